@@ -22,7 +22,7 @@ endfunction()
 
 coterie_unit(base base)
 coterie_unit(core core)
-coterie_unit(repl repl)
+coterie_unit(repl repl reftree)
 coterie_unit(store store)
 coterie_unit(net net)
 coterie_unit(fs fs)

@@ -203,7 +203,7 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
                 timer_arm(e, f->arm.id, f->arm.at_ms);
                 break;
         case EFFECT_READ_LOG:
-                engine_read_log(e, f->read_log.tag, f->read_log.from_seq, f->read_log.to_seq);
+                engine_read_log(e, &f->read_log);
                 break;
         case EFFECT_REPLACE:
                 engine_replace(e, f);

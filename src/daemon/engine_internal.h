@@ -88,7 +88,8 @@ struct store_job {
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* persist, found */
         uint64_t seq;                      /* position that a checkpoint captured */
         enum store_checkpoint_kind kind;   /* checkpoint */
-        uint64_t tag, from_seq, to_seq;    /* read_log; replace: tag is the serial of its invalidation */
+        struct repl_log_read read;         /* read_log */
+        uint64_t tag;                      /* replace: the serial of its invalidation */
         struct waiter *waiters;            /* checkpoint, set_level, found */
 };
 struct waiter {
@@ -221,7 +222,7 @@ errint_t engine_bring_home(struct engine *e); /* after the threads have ended: t
 void engine_persist(struct engine *e, const struct repl_effect *f);
 void engine_replace(struct engine *e, const struct repl_effect *f);
 void engine_keep_conflicts(struct engine *e);
-void engine_read_log(struct engine *e, uint64_t tag, uint64_t from_seq, uint64_t to_seq);
+void engine_read_log(struct engine *e, const struct repl_log_read *read);
 /* engine_latency.c: as the runner; nothing of it where latency is NULL */
 struct engine_latency *latency_new(void);
 void latency_free(struct engine_latency *l);

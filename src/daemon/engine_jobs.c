@@ -255,17 +255,14 @@ struct log_reader {
 static struct event *log_part_event(const struct store_job *job, size_t extra) {
         struct event *ev = event_new(EVENT_REPL, extra);
         ev->repl.kind = REPL_LOG_PART;
-        ev->repl.log_part.tag = job->tag;
+        ev->repl.log_part.tag = job->read.tag;
         return ev;
 }
 
 static bool log_record(void *ctx, struct position pos, const void *head, size_t head_len, const void *payload, size_t payload_len) {
         struct log_reader *r = ctx;
-        struct event *ev;
+        struct event *ev = log_part_event(r->job, head_len + payload_len);
 
-        if (pos.seq > r->job->to_seq)
-                return false;
-        ev = log_part_event(r->job, head_len + payload_len);
         memcpy(ev->data, head, head_len);
         if (payload_len > 0)
                 memcpy(ev->data + head_len, payload, payload_len);
@@ -275,13 +272,13 @@ static bool log_record(void *ctx, struct position pos, const void *head, size_t 
         ev->repl.log_part.payload = ev->data + head_len;
         ev->repl.log_part.payload_len = payload_len;
         engine_post_async(r->e, ev, false);
-        return true;
+        return repl_log_read_takes(&r->job->read, pos.seq, head_len + payload_len);
 }
 
 static errint_t read_log_run(struct engine *e, struct store_job *job) {
         struct store *store = e->config.store;
         struct log_reader r = {.e = e, .job = job};
-        return store->ops->read_log(store, job->from_seq, log_record, &r);
+        return store->ops->read_log(store, job->read.from_seq, log_record, &r);
 }
 
 static void read_log_done(struct engine *e, struct store_job *job, errint_t error) {
@@ -292,8 +289,8 @@ static void read_log_done(struct engine *e, struct store_job *job, errint_t erro
         free(job);
 }
 
-void engine_read_log(struct engine *e, uint64_t tag, uint64_t from_seq, uint64_t to_seq) {
+void engine_read_log(struct engine *e, const struct repl_log_read *read) {
         struct store_job *job = NEW(struct store_job);
-        *job = (struct store_job){.run = read_log_run, .done = read_log_done, .tag = tag, .from_seq = from_seq, .to_seq = to_seq};
+        *job = (struct store_job){.run = read_log_run, .done = read_log_done, .read = *read};
         engine_job_start(e, job);
 }

@@ -26,7 +26,7 @@ static bool list_entry(void *ctx, uint64_t cookie, const char *name, size_t len,
         return !l->e->err;
 }
 
-static errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, struct enc *e) {
+errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, struct enc *e) {
         const struct attr *a = &s->attr;
         enc_varint(e, a->ino);
         enc_u32(e, a->mode);
@@ -87,7 +87,7 @@ errint_t record_decode(const uint8_t *p, size_t n, struct record *ret) {
         return 0;
 }
 
-/* --- taking */
+/* --- putting together */
 size_t capture_add(struct capture *c, const struct capture_inode *inode) {
         if (c->n_inodes == c->cap_inodes) {
                 c->cap_inodes = c->cap_inodes ? 2 * c->cap_inodes : 64;
@@ -95,29 +95,6 @@ size_t capture_add(struct capture *c, const struct capture_inode *inode) {
         }
         c->inodes[c->n_inodes] = *inode;
         return c->n_inodes++;
-}
-
-struct taking {
-        struct capture *c;
-        const struct tree *tree;
-        struct enc e; /* used again for each */
-        errint_t err;
-};
-static bool take_inode(void *ctx, const struct tree_inode_state *s) {
-        struct taking *t = ctx;
-        if (s->attr.nlink == 0)
-                return true; /* an orphan is this node's alone */
-        enc_reset(&t->e);
-        t->err = record_encode(t->tree, s, &t->e);
-        if (t->err < 0)
-                return false;
-        struct capture_inode x = {
-                .ino = s->attr.ino, .hash = hash128_of(t->e.data, t->e.len), .record = xmalloc(t->e.len), .len = t->e.len};
-        memcpy(x.record, t->e.data, t->e.len);
-        if (mode_has_content(s->attr.mode))
-                x.content = blob_ref(s->content);
-        (void)capture_add(t->c, &x);
-        return true;
 }
 
 static void level_push(struct capture *c, unsigned level, const struct capture_node *node) {
@@ -157,46 +134,10 @@ static void build_level(struct capture *c, unsigned level) {
         }
 }
 
-static void take_bytes(struct enc *e, uint8_t **ret, size_t *ret_len) {
-        *ret = memcpy(xmalloc(e->len), e->data, e->len);
-        *ret_len = e->len;
-        enc_reset(e);
-}
-
-errint_t capture_take(const struct state *s, uint64_t adopted, struct capture **ret) {
-        CLEANUP(capture_freep) struct capture *c = NEW(struct capture);
-        struct tree_usage usage;
-        tree_usage(s->tree, &usage);
-        c->pos = s->pos;
-        c->history = s->history;
-        c->digest = state_digest(s);
-        c->adopted = adopted;
-        c->next_ino = usage.next_ino;
-        c->settings = *tree_settings(s->tree);
-        c->setting_changes = xcalloc(settings_count(), sizeof(*c->setting_changes));
-        for (size_t i = 0; i < settings_count(); i++) {
-                const struct setting_change *who = tree_setting_change(s->tree, settings_info(i));
-                if (who)
-                        c->setting_changes[i] = *who;
-        }
-        struct taking t = {.c = c, .tree = s->tree};
-        enc_init(&t.e, TRANSFER_OBJECT_MAX);
-        tree_each_inode(s->tree, 0, take_inode, &t);
-        enc_reset(&t.e);
-        errint_t r = t.err < 0 ? t.err : state_rest_encode(s, &t.e);
-        if (r == 0) {
-                take_bytes(&t.e, &c->sessions, &c->sessions_len);
-                r = clusterlog_encode(tree_log(s->tree), &t.e);
-        }
-        if (r == 0) {
-                take_bytes(&t.e, &c->clusterlog, &c->clusterlog_len);
-                build_leaves(c);
-                for (unsigned level = 1; level < TRANSFER_LEVELS; level++)
-                        build_level(c, level);
-                *ret = steal_pointer(&c);
-        }
-        enc_done(&t.e);
-        return r;
+void capture_index(struct capture *c) {
+        build_leaves(c);
+        for (unsigned level = 1; level < TRANSFER_LEVELS; level++)
+                build_level(c, level);
 }
 
 void capture_free(struct capture *c) {

@@ -247,6 +247,10 @@ void catchup_give(struct repl *r, size_t from, const void *body, size_t len) {
         const struct repl_member *me = &repl_me(r)->id;
         if (!c || d.err || repl_phase(r) != PHASE_CATCHUP || from != c->donor || h.target.node != me->node || h.target.pid != me->pid)
                 return;
+        if (h.transfer == c->transfer && dec_left(&d) == 0) { /* it prepares; and is to know that we still wait */
+                c->last_piece = r->quiet;
+                catchup_send(r, NULL, 0);
+        }
         while (h.transfer == c->transfer && repl_phase(r) == PHASE_CATCHUP && r->catchup && piece_decode(&d, &p)) {
                 c->last_piece = r->quiet;
                 c->received += p.len;
@@ -358,10 +362,8 @@ static void read_conflicts(struct repl *r) {
         uint64_t end = r->recent_first - 1;
         order_queue_drop(&c->conflicts);
         c->conflict_tag = ++r->next_tag;
-        struct repl_effect *e = repl_effect(r, EFFECT_READ_LOG);
-        e->read_log.tag = c->conflict_tag;
-        e->read_log.from_seq = end - c->conflict_span + 1;
-        e->read_log.to_seq = end;
+        repl_effect(r, EFFECT_READ_LOG)->read_log =
+                (struct repl_log_read){.tag = c->conflict_tag, .from_seq = end - c->conflict_span + 1, .to_seq = end, .bytes = UINT64_MAX};
 }
 
 static void conflicts_read(struct repl *r) {

@@ -1,5 +1,8 @@
 /* donor.c: the donor's side of state transfer: proves whether a newcomer's history is the beginning of ours, freezes a position, gives what
- * is asked for, never more than a few messages at a time, because everybody gets them. */
+ * is asked for, never more than a few messages at a time, because everybody gets them.
+ *
+ * Proving and freezing take as long as log and tree are large. They are done in portions, between which operations have their turn. After
+ * each an empty GIVE tells the newcomer that it is not forgotten; the next one follows when that has come round. */
 #include "transfer.h"
 
 #include <inttypes.h>
@@ -8,41 +11,59 @@ struct given_op {
         uint64_t seq, epoch;
         struct opbuf *op;
 };
+/* The position that newcomers are to reach. Those who ask while it is being taken, or before it is outdated, share it. */
+struct target {
+        unsigned refs;
+        struct freeze *freeze;   /* while it is being taken */
+        struct capture *capture; /* then; without inodes for who goes by log. NULL: it could not be taken */
+};
+enum stage { STAGE_NEW, STAGE_PROVING, STAGE_BY_LOG, STAGE_BY_DIFFERENCE };
 struct transfer {
         struct transfer *next;
         size_t member;
         uint64_t id, last_ask; /* on the quiet clock */
         struct wish wishes[TRANSFER_WISHES];
         size_t n_wishes;
-        uint8_t mode;          /* 0: not decided yet */
-        struct capture *begin; /* BY_LOG: the position to reach, without inodes */
+        enum stage stage;
+        struct target *target; /* NULL at STAGE_NEW */
         uint64_t tag;          /* of the log being read; 0: none */
-        bool proving;
-        struct hash128 chain;
-        uint64_t chained; /* sequence */
+        uint64_t read_from;    /* where that read began */
+        uint64_t next_seq;     /* of the log, to be proved or given */
+        struct hash128 chain;  /* proving: the history before next_seq */
         struct given_op *ops;
         size_t n_ops, cap_ops, at_op;
-        uint64_t op_bytes, next_seq; /* next_seq: what LOG_END tells */
         bool log_ready;
 };
 struct donor {
         struct transfer *list;
-        struct capture *capture; /* shared by all who catch up in this round */
+        struct target *newest; /* for a transfer by difference; no other one is being taken */
         uint32_t numbers[TRANSFER_UNDER_WAY];
 };
+
+static struct target *target_ref(struct target *x) {
+        x->refs++;
+        return x;
+}
+
+static void target_unref(struct target *x) {
+        if (!x || --x->refs > 0)
+                return;
+        freeze_free(x->freeze);
+        capture_free(x->capture);
+        free(x);
+}
 
 static void ops_drop(struct transfer *t) {
         for (size_t i = 0; i < t->n_ops; i++)
                 opbuf_unref(t->ops[i].op);
         t->n_ops = t->at_op = 0;
-        t->op_bytes = 0;
         t->log_ready = false;
 }
 
 static void transfer_free(struct transfer *t) {
         ops_drop(t);
         free(t->ops);
-        capture_free(t->begin);
+        target_unref(t->target);
         free(t);
 }
 
@@ -54,7 +75,7 @@ void donor_stop(struct repl *r) {
                 r->donor->list = t->next;
                 transfer_free(t);
         }
-        capture_free(r->donor->capture);
+        target_unref(r->donor->newest);
         free(r->donor);
         r->donor = NULL;
 }
@@ -78,18 +99,38 @@ static struct transfer *transfer_of(struct repl *r, size_t member, uint64_t id) 
 }
 
 /* --- beginning */
-static void by_difference(struct repl *r, struct transfer *t) {
-        t->mode = TRANSFER_BY_DIFFERENCE;
-        if (!r->donor->capture && capture_take(r->state, r->adopted, &r->donor->capture) < 0)
-                repl_log(r, 3, "the state cannot be captured for node %u", r->members[t->member].id.node);
+/* Who begins again has fallen too far behind the last position, perhaps: given that once more, it would never arrive. */
+static bool target_is_current(const struct repl *r, const struct target *x) {
+        return x && (x->freeze || (x->capture && x->capture->pos.seq == r->state->pos.seq));
 }
 
-static void read_log(struct repl *r, struct transfer *t, uint64_t from, uint64_t to) {
+static void by_difference(struct repl *r, struct transfer *t) {
+        struct donor *d = r->donor;
+        if (!target_is_current(r, d->newest)) {
+                target_unref(d->newest);
+                d->newest = target_ref(NEW(struct target));
+                d->newest->freeze = freeze_begin(r->state);
+        }
+        target_unref(t->target);
+        t->target = target_ref(d->newest);
+        t->stage = STAGE_BY_DIFFERENCE;
+}
+
+static struct freeze *freezing(const struct repl *r) {
+        return r->donor && r->donor->newest ? r->donor->newest->freeze : NULL;
+}
+
+void donor_applied(struct repl *r) {
+        if (freezing(r))
+                freeze_note(freezing(r), &r->changes);
+}
+
+/* A portion, from next_seq on. */
+static void read_log(struct repl *r, struct transfer *t, uint64_t to_seq) {
         t->tag = ++r->next_tag;
-        struct repl_effect *e = repl_effect(r, EFFECT_READ_LOG);
-        e->read_log.tag = t->tag;
-        e->read_log.from_seq = from;
-        e->read_log.to_seq = to;
+        t->read_from = t->next_seq;
+        repl_effect(r, EFFECT_READ_LOG)->read_log =
+                (struct repl_log_read){.tag = t->tag, .from_seq = t->next_seq, .to_seq = to_seq, .bytes = r->config.portion_bytes};
 }
 
 static void begin(struct repl *r, struct transfer *t, const struct wish *w) {
@@ -98,43 +139,61 @@ static void begin(struct repl *r, struct transfer *t, const struct wish *w) {
                 by_difference(r, t);
                 return;
         }
-        t->begin = NEW(struct capture);
-        *t->begin = (struct capture){.pos = s->pos,
-                                     .history = s->history,
-                                     .digest = state_digest(s),
-                                     .adopted = r->adopted,
-                                     .settings = *tree_settings(s->tree)};
+        t->target = target_ref(NEW(struct target));
+        t->target->capture = NEW(struct capture);
+        *t->target->capture = (struct capture){.pos = s->pos,
+                                               .history = s->history,
+                                               .digest = state_digest(s),
+                                               .adopted = r->adopted,
+                                               .settings = *tree_settings(s->tree)};
         if (w->id == s->pos.seq) {
-                t->mode = TRANSFER_BY_LOG;
+                t->stage = STAGE_BY_LOG;
                 return;
         }
-        t->proving = true;
+        t->stage = STAGE_PROVING;
         t->chain = w->history;
-        t->chained = w->id;
-        read_log(r, t, w->id + 1, s->pos.seq);
+        t->next_seq = w->id + 1;
+        read_log(r, t, s->pos.seq);
 }
 
 /* One link from the newcomer's history towards ours. */
 static void prove(struct transfer *t, const struct repl_event *ev) {
         struct op op;
         void *scratch = NULL;
-        if (ev->log_part.pos.seq != t->chained + 1 ||
+        if (ev->log_part.pos.seq != t->next_seq ||
             op_decode(ev->log_part.head, ev->log_part.head_len, ev->log_part.payload, ev->log_part.payload_len, &op, &scratch) < 0)
                 return; /* the chain does not reach the end: by difference */
         t->chain = state_history_next(t->chain, ev->log_part.pos.epoch, ev->log_part.head, ev->log_part.head_len, &op.payload);
-        t->chained++;
+        t->next_seq++;
         free(scratch);
 }
 
-static void proved(struct repl *r, struct transfer *t, errint_t error) {
-        t->proving = false;
-        if (error == 0 && t->chained == t->begin->pos.seq && hash128_equal(t->chain, t->begin->history)) {
-                t->mode = TRANSFER_BY_LOG;
-                return;
+static void portion_proved(struct repl *r, struct transfer *t, errint_t error) {
+        const struct capture *goal = t->target->capture;
+        bool nearer = error == 0 && t->next_seq > t->read_from;
+        if (nearer && t->next_seq <= goal->pos.seq)
+                return; /* prepare() goes on */
+        if (nearer && hash128_equal(t->chain, goal->history))
+                t->stage = STAGE_BY_LOG;
+        else
+                by_difference(r, t);
+}
+
+/* The next portion of what BEGIN waits for, if one is due. True: there was one, and the answer is not ready yet. */
+static bool prepare(struct repl *r, struct transfer *t) {
+        struct target *x = t->target;
+        if (t->stage == STAGE_PROVING && t->tag == 0) {
+                read_log(r, t, x->capture->pos.seq);
+                return true;
         }
-        capture_free(t->begin);
-        t->begin = NULL;
-        by_difference(r, t);
+        if (!x || !x->freeze)
+                return false;
+        if (freeze_portion(x->freeze, r->state, r->config.portion_bytes))
+                return true;
+        if (freeze_end(x->freeze, r->state, r->adopted, &x->capture) < 0)
+                repl_log(r, 3, "the state cannot be captured for node %u", r->members[t->member].id.node);
+        freeze_free(steal_pointer(&x->freeze));
+        return false;
 }
 
 void donor_log_part(struct repl *r, const struct repl_event *ev) {
@@ -145,20 +204,19 @@ void donor_log_part(struct repl *r, const struct repl_event *ev) {
                 return;
         if (ev->log_part.end) {
                 t->tag = 0;
-                if (t->proving)
-                        proved(r, t, ev->log_part.error);
+                if (t->stage == STAGE_PROVING)
+                        portion_proved(r, t, ev->log_part.error);
                 else
                         t->log_ready = true;
-        } else if (t->proving) {
+        } else if (t->stage == STAGE_PROVING) {
                 prove(t, ev);
-        } else if (t->op_bytes < TRANSFER_LOG_BYTES && ev->log_part.pos.seq == t->next_seq) {
+        } else if (ev->log_part.pos.seq == t->next_seq) {
                 if (t->n_ops == t->cap_ops) {
                         t->cap_ops = t->cap_ops ? 2 * t->cap_ops : 64;
                         t->ops = xrealloc(t->ops, t->cap_ops * sizeof(*t->ops));
                 }
                 struct opbuf *b = opbuf_new(ev->log_part.head, ev->log_part.head_len, ev->log_part.payload, ev->log_part.payload_len);
                 t->ops[t->n_ops++] = (struct given_op){ev->log_part.pos.seq, ev->log_part.pos.epoch, b};
-                t->op_bytes += b->len;
                 t->next_seq++;
         }
 }
@@ -179,7 +237,7 @@ void donor_ask(struct repl *r, size_t from, const void *body, size_t len) {
                 if (t->n_wishes == TRANSFER_WISHES)
                         break; /* more than a newcomer may have outstanding */
                 t->wishes[t->n_wishes++] = w;
-                if (w.kind == OBJECT_BEGIN && t->mode == 0 && !t->proving)
+                if (w.kind == OBJECT_BEGIN && t->stage == STAGE_NEW)
                         begin(r, t, &w);
         }
 }
@@ -219,7 +277,7 @@ static bool give_log(struct repl *r, struct transfer *t, struct enc *e, struct w
                         if (w->id > r->state->pos.seq)
                                 t->log_ready = true;
                         else
-                                read_log(r, t, w->id, r->state->pos.seq);
+                                read_log(r, t, r->state->pos.seq);
                 }
                 if (!t->log_ready)
                         return false;
@@ -244,14 +302,12 @@ static bool give_log(struct repl *r, struct transfer *t, struct enc *e, struct w
 }
 
 static bool give(struct repl *r, struct transfer *t, struct enc *e, struct wish *w) {
-        const struct capture *c = r->donor->capture;
+        if (t->stage == STAGE_PROVING || (t->target && t->target->freeze))
+                return false;
         if (w->kind == OBJECT_LOG)
                 return give_log(r, t, e, w);
-        if (w->kind == OBJECT_BEGIN && t->mode == 0)
-                return false; /* still proving */
-        if (w->kind == OBJECT_BEGIN && t->mode == TRANSFER_BY_LOG)
-                c = t->begin;
-        if (!c)
+        const struct capture *c = t->target ? t->target->capture : NULL;
+        if (!c || (t->stage == STAGE_BY_LOG && w->kind != OBJECT_BEGIN))
                 return true; /* nothing to give it from: it will ask again */
         if (w->kind == OBJECT_CONTENT)
                 return give_content(c, e, w);
@@ -264,7 +320,7 @@ static bool give(struct repl *r, struct transfer *t, struct enc *e, struct wish 
                 return give_bytes(e, w, c->clusterlog, c->clusterlog_len);
         CLEANUP(enc_done) struct enc object;
         enc_init(&object, WIRE_PIECE_MAX);
-        if (capture_object(c, w->kind, w->id, t->mode, &object) < 0)
+        if (capture_object(c, w->kind, w->id, t->stage == STAGE_BY_LOG ? TRANSFER_BY_LOG : TRANSFER_BY_DIFFERENCE, &object) < 0)
                 enc_reset(&object); /* an object that is not there is empty */
         if (w->kind == OBJECT_BEGIN)
                 w->offset = 0; /* was a flag */
@@ -277,15 +333,31 @@ static bool give_message(struct repl *r, struct transfer *t) {
         struct transfer_head h = {.target = r->members[t->member].id, .transfer = t->id};
         transfer_head_encode(&h, &e);
         size_t before = e.len, done = 0;
+        bool preparing = prepare(r, t);
         while (done < t->n_wishes && room(&e) > 0 && give(r, t, &e, &t->wishes[done]))
                 done++;
         t->n_wishes -= done;
         memmove(t->wishes, t->wishes + done, t->n_wishes * sizeof(t->wishes[0]));
         PRE(!e.err);
-        if (e.len == before)
+        if (e.len == before && !preparing)
                 return false;
         send_message(r, WIRE_GIVE, e.data, e.len, NULL, 0);
         return true;
+}
+
+/* One message, for the first newcomer for whom there is one. It goes to the end of the line, so that none is left to run out of patience.
+ */
+static bool give_next(struct repl *r) {
+        for (struct transfer **p = &r->donor->list; *p; p = &(*p)->next) {
+                struct transfer *t = *p;
+                if (!give_message(r, t))
+                        continue;
+                for (*p = steal_pointer(&t->next); *p;)
+                        p = &(*p)->next;
+                *p = t;
+                return true;
+        }
+        return false;
 }
 
 static size_t give_under_way(const struct repl *r) {
@@ -310,13 +382,13 @@ void donor_pump(struct repl *r) {
                 donor_stop(r);
                 return;
         }
-        for (struct transfer *t = r->donor->list; t; t = t->next) {
-                size_t most = r->recent_n > 0 ? 1 : TRANSFER_UNDER_WAY; /* operations come first */
-                while (give_under_way(r) < most && give_message(r, t))
-                        for (size_t i = 0; i < TRANSFER_UNDER_WAY; i++)
-                                if (r->donor->numbers[i] <= r->own_seen) {
-                                        r->donor->numbers[i] = r->own_number;
-                                        break;
-                                }
-        }
+        if (r->donor->newest && r->donor->newest->refs == 1) /* nobody wants it any more */
+                target_unref(steal_pointer(&r->donor->newest));
+        size_t most = r->recent_n > 0 || freezing(r) ? 1 : TRANSFER_UNDER_WAY; /* operations come first */
+        while (give_under_way(r) < most && give_next(r))
+                for (size_t i = 0; i < TRANSFER_UNDER_WAY; i++)
+                        if (r->donor->numbers[i] <= r->own_seen) {
+                                r->donor->numbers[i] = r->own_number;
+                                break;
+                        }
 }

@@ -8,7 +8,7 @@
  *   expel.c     who owes what, back-off         conflict.c operations that a losing side had applied
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
  *   nodestatus.c what members say of themselves
- *   donor.c     the donor's side                capture.c  a frozen position; transfer.c messages */
+ *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
 #include "base/table.h"
@@ -425,5 +425,6 @@ void catchup_progress(const struct repl *r, struct repl_progress *ret); /* untou
 bool catchup_owes(const struct repl *r, size_t member);                 /* the donor owes us a piece */
 void donor_ask(struct repl *r, size_t from, const void *body, size_t len);
 void donor_log_part(struct repl *r, const struct repl_event *ev);
+void donor_applied(struct repl *r); /* an operation was, with r->changes */
 void donor_pump(struct repl *r);
 void donor_stop(struct repl *r);

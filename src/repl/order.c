@@ -74,6 +74,7 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
         /* Our own operations are waited for here alone; but one may end a wait for a lock elsewhere. */
         bool awaited = !q || r->changes.n_locks > 0;
         stable_push(r, b, changed, ends_our_wait(r), awaited, state_digest(r->state));
+        donor_applied(r);
         if (op_is_lock(op->kind))
                 holders_changed(r);
         if (q)

@@ -67,6 +67,8 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
                 r->config.read_only_grace_ms = REPL_READ_ONLY_GRACE_MS;
         if (!r->config.window_bytes)
                 r->config.window_bytes = REPL_WINDOW_DEFAULT;
+        if (!r->config.portion_bytes)
+                r->config.portion_bytes = REPL_PORTION_DEFAULT;
         change_set_init(&r->changes);
         stable_rebase(r, false);
         return r;

@@ -8,6 +8,7 @@
  *   ASK:  target node u32, target pid u32, transfer u64, then wishes to the end: kind u8, id varint, offset varint; BEGIN also: history 16
  *   GIVE: target node u32, target pid u32, transfer u64, then pieces to the end: kind u8, id varint, total varint, offset varint, bytes
  *         (varint length, then so many)
+ * Without wishes or pieces they say that the sender is still at it.
  *
  *   BEGIN     id: the newcomer's sequence; offset 1: by difference only. Given: struct transfer_begin
  *   NODE      id: index * 16 + level (1 and up): per child that has inodes: its place u8 (0..63), digest 16
@@ -26,7 +27,6 @@ enum object_kind { OBJECT_BEGIN = 1, OBJECT_NODE, OBJECT_LEAF, OBJECT_INODE, OBJ
                    OBJECT_KIND_COUNT };
 #define TRANSFER_WISHES     128u           /* in one ASK, and outstanding */
 #define TRANSFER_UNDER_WAY  2u             /* messages of a donor; 1 while operations wait for acknowledgements */
-#define TRANSFER_LOG_BYTES  (4 * MIB)      /* of operations that a donor holds for one answer */
 #define TRANSFER_OBJECT_MAX (UINT64_C(1) << 30)
 #define TRANSFER_LEVELS     11u            /* 64^11 > 2^62 */
 #define TRANSFER_SETTINGS   64u
@@ -70,20 +70,30 @@ struct capture {
         uint8_t *sessions, *clusterlog;
         size_t sessions_len, clusterlog_len;
 };
-/* Copies everything but content, which is shared. O(inodes), and the one long step that a transfer costs its donor. */
-errint_t capture_take(const struct state *s, uint64_t adopted, struct capture **ret);
 void capture_free(struct capture *c);
 DEFINE_FREEP(capture_free, struct capture)
 uint8_t capture_height(const struct capture *c); /* the level whose node 0 covers every inode number below next_ino */
 const struct capture_node *capture_node(const struct capture *c, unsigned level, uint64_t index); /* NULL: nothing there */
 const struct capture_inode *capture_inode(const struct capture *c, uint64_t ino);
 size_t capture_add(struct capture *c, const struct capture_inode *inode); /* takes record and reference over; its place */
+void capture_index(struct capture *c); /* the tree of digests, when all inodes are there and sorted */
 /* An object into e; -ENOENT. Not CONTENT: that is read from the blob. `mode` for BEGIN. */
 errint_t capture_object(const struct capture *c, enum object_kind kind, uint64_t id, uint8_t mode, struct enc *e);
 /* The state that a complete capture describes, built beside the old one; sorts the inodes. -EBADMSG with a line in fault: what was given
  * does not fit together. `begin`: as the donor gave it. */
 errint_t capture_build(struct capture *c, const struct transfer_begin *b, const uint8_t *begin, size_t begin_len, uint64_t hash_seed,
                        struct state *ret, char *fault, size_t fault_size);
+
+/* --- taking one (freeze.c). Everything is copied but content, which is shared. That is O(inodes), so who has writers waiting does it in
+ * portions, between which operations are applied: what these change is taken once more at the end, and the position is that of the end. */
+struct freeze;
+struct freeze *freeze_begin(const struct state *s);
+bool freeze_portion(struct freeze *f, const struct state *s, uint64_t bytes); /* of records, at least one. True: more is to be done */
+void freeze_note(struct freeze *f, const struct change_set *changes);         /* of each operation applied since the beginning */
+errint_t freeze_end(struct freeze *f, const struct state *s, uint64_t adopted, struct capture **ret); /* takes all that is left; once */
+void freeze_free(struct freeze *f);
+DEFINE_FREEP(freeze_free, struct freeze)
+errint_t capture_take(const struct state *s, uint64_t adopted, struct capture **ret); /* in one step */
 
 /* --- the record of an inode: ino varint, mode, uid, gid, nlink, rdev u32 each; atime, mtime, ctime: seconds svarint, nanoseconds u32 each; xattrs (as
  * tree_xattrs_encode) as bytes. Files and symlinks: size varint, digest 16 of the content. Directories: parent varint, next cookie varint, then entries
@@ -96,6 +106,7 @@ struct record {
         struct hash128 digest;
         struct dec entries; /* directories */
 };
+errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, struct enc *e);
 errint_t record_decode(const uint8_t *p, size_t n, struct record *ret);
 
 /* --- messages */

@@ -229,37 +229,34 @@ static errint_t replace(struct node *x, const struct job *job) {
 
 struct reading {
         struct node *x;
-        uint64_t tag, to;
+        struct repl_log_read read;
 };
 static bool log_part(void *ctx, struct position pos, const void *head, size_t head_len, const void *payload, size_t payload_len) {
         struct reading *r = ctx;
-        struct pending_event *e;
+        struct pending_event *e = driver_event(REPL_LOG_PART, head_len + payload_len);
 
-        if (pos.seq > r->to)
-                return false;
-        e = driver_event(REPL_LOG_PART, head_len + payload_len);
         memcpy(e->data, head, head_len);
         if (payload_len)
                 memcpy(e->data + head_len, payload, payload_len);
-        e->ev.log_part.tag = r->tag;
+        e->ev.log_part.tag = r->read.tag;
         e->ev.log_part.pos = pos;
         e->ev.log_part.head = e->data;
         e->ev.log_part.head_len = head_len;
         e->ev.log_part.payload = e->data + head_len;
         e->ev.log_part.payload_len = payload_len;
         driver_post(r->x, e);
-        return pos.seq < r->to;
+        return repl_log_read_takes(&r->read, pos.seq, head_len + payload_len);
 }
 
 static void read_log(struct node *x, const struct job *job) {
-        struct reading r = {.x = x, .tag = job->tag, .to = job->to};
+        struct reading r = {.x = x, .read = job->read};
         struct pending_event *e;
-        errint_t error = x->failed ? -EIO : x->store->ops->read_log(x->store, job->from, log_part, &r);
+        errint_t error = x->failed ? -EIO : x->store->ops->read_log(x->store, job->read.from_seq, log_part, &r);
 
         if (error == -ENOENT)
                 sim_probe(x->sim, PROBE_LOG_TOO_OLD);
         e = driver_event(REPL_LOG_PART, 0);
-        e->ev.log_part.tag = job->tag;
+        e->ev.log_part.tag = job->read.tag;
         e->ev.log_part.end = true;
         e->ev.log_part.error = error;
         driver_post(x, e);

@@ -231,8 +231,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 break;
         case EFFECT_READ_LOG:
                 sim_probe(x->sim, PROBE_LOG_READ);
-                disk_job(x, &(struct job){
-                                    .kind = JOB_READ_LOG, .tag = f->read_log.tag, .from = f->read_log.from_seq, .to = f->read_log.to_seq});
+                disk_job(x, &(struct job){.kind = JOB_READ_LOG, .read = f->read_log});
                 break;
         case EFFECT_ROLE:
                 x->primary = f->role.primary;

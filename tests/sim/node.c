@@ -111,6 +111,8 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
                                               .forgetful = forgetful,
                                               .ack_timeout_ms = 3000,
                                               .forgetful_wait_ms = UINT64_MAX};
+        if (x->repl_config.incarnation & 2) /* trees and logs are small here: so that they take several portions too */
+                x->repl_config.portion_bytes = 512u << (x->repl_config.incarnation >> 2) % 8;
         memcpy(x->repl_config.cluster_id, loaded->cluster_id, sizeof x->repl_config.cluster_id);
         x->repl = repl_new(&x->repl_config, x->state);
         ev = driver_event(REPL_START, 0);

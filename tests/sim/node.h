@@ -36,7 +36,8 @@ enum job_kind { JOB_WRITE_OUT, JOB_BARRIER, JOB_PERSIST, JOB_REPLACE, JOB_CHECKP
 struct job {
         enum job_kind kind;
         enum store_checkpoint_kind checkpoint;
-        uint64_t promised, adopted, tag, from, to, seq;
+        uint64_t promised, adopted, seq;
+        struct repl_log_read read;
         bool has_cluster_id;
         uint8_t cluster_id[16];
 };

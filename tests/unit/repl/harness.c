@@ -100,24 +100,27 @@ static void commit(struct hnode *x, const struct repl_effect *f) {
 }
 
 static void read_log(struct hnode *x, const struct repl_effect *f) {
+        struct repl_log_read read = f->read_log;
         errint_t error = 0;
-        if (x->n_log == 0 || x->log[0].pos.seq > f->read_log.from_seq || x->log_from > f->read_log.from_seq)
+        if (x->n_log == 0 || x->log[0].pos.seq > read.from_seq || x->log_from > read.from_seq)
                 error = -ENOENT;
         for (size_t i = 0; i < x->n_log && !error; i++) {
                 const struct hlog *l = &x->log[i];
-                if (l->pos.seq < f->read_log.from_seq || l->pos.seq > f->read_log.to_seq)
+                if (l->pos.seq < read.from_seq)
                         continue;
                 struct hevent *e = push_event(x, REPL_LOG_PART);
                 e->op = opbuf_ref(l->op);
-                e->ev.log_part.tag = f->read_log.tag;
+                e->ev.log_part.tag = read.tag;
                 e->ev.log_part.pos = l->pos;
                 e->ev.log_part.head = l->op->bytes + l->op->head_at;
                 e->ev.log_part.head_len = l->op->head_len;
                 e->ev.log_part.payload = l->op->bytes + l->op->payload_at;
                 e->ev.log_part.payload_len = l->op->payload_len;
+                if (!repl_log_read_takes(&read, l->pos.seq, l->op->head_len + l->op->payload_len))
+                        break;
         }
         struct hevent *e = push_event(x, REPL_LOG_PART);
-        e->ev.log_part.tag = f->read_log.tag;
+        e->ev.log_part.tag = read.tag;
         e->ev.log_part.end = true;
         e->ev.log_part.error = error;
 }

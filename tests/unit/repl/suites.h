@@ -5,8 +5,10 @@
 
 Suite *suite_alone(void);
 Suite *suite_cluster(void);
+Suite *suite_donor(void);
 Suite *suite_explore(void);
 Suite *suite_founding(void);
+Suite *suite_freeze(void);
 Suite *suite_image(void);
 Suite *suite_merge(void);
 Suite *suite_nodestatus_messages(void);

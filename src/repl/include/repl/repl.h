@@ -18,8 +18,9 @@
  *   store->set_adopted, behind all COMMITs executed before, which are then on the medium as well. REPLACE: store->replace, and the kernel's
  *   caches are clear of the old history, before PERSISTED; WRITTEN, FLUSHED and INVALIDATED of the old history must not be
  *   given after that PERSISTED. `old` is the state that was replaced (pins and orphans live there); it is freed in the next step.
- * - EFFECT_READ_LOG(tag, from, to): one REPL_LOG_PART per operation from..to in order, then one with end (error: -ENOENT when the log does
- *   not reach back so far; parts before it may have come). A read that was begun runs to its end; parts of a tag no longer wanted are ignored.
+ * - EFFECT_READ_LOG: one REPL_LOG_PART per operation from from_seq on, in order, for as long as repl_log_read_takes says, then one with end
+ *   (error: -ENOENT when the log does not reach back so far; parts before it may have come). A read that was begun runs to its end; parts
+ *   of a tag no longer wanted are ignored.
  * - EFFECT_ARM(id, at): one timer per id; arming again moves it; 0 disarms.
  * - EFFECT_LEAVE: leave the group; then no more views come. EFFECT_FATAL: the state can not be trusted: stop the process. */
 #pragma once
@@ -86,6 +87,16 @@ struct repl_event {
         };
 };
 
+/* The operations from_seq..to_seq, at least one; it ends earlier, with the one whose head and payload use `bytes` up. */
+struct repl_log_read {
+        uint64_t tag, from_seq, to_seq, bytes;
+};
+/* The driver has given operation `seq` of `len` bytes. True: the read takes the next one too. */
+static inline bool repl_log_read_takes(struct repl_log_read *read, uint64_t seq, uint64_t len) {
+        read->bytes -= MIN_OF(len, read->bytes);
+        return seq < read->to_seq && read->bytes > 0;
+}
+
 enum repl_effect_kind {
         EFFECT_SEND = 1,   /* send: hand to the transport, in order */
         EFFECT_COMMIT,     /* commit: append to the store; then WRITTEN; FLUSHED after barriers */
@@ -114,7 +125,7 @@ struct repl_effect {
                 struct { uint64_t promised, adopted; const uint8_t *cluster_id; /* NULL: unchanged; else 16 bytes for store->set_cluster_id */ } persist;
                 struct { uint64_t token; struct op_result result; struct position pos; } reply; /* result.error also EROFS, EIO, EINTR, ESTALE (rules 13, 14) */
                 struct { unsigned id; uint64_t at_ms; } arm;
-                struct { uint64_t tag, from_seq, to_seq; } read_log;
+                struct repl_log_read read_log;
                 struct { const struct change_set *changes; uint64_t adopted; bool everything; struct state *old;
                          uint64_t lost_ino; /* numbers of `old` from here on may be other files' in the new history, or nobody's */ } replace;
                 struct { bool primary; const char *reason; uint64_t epoch;
@@ -135,6 +146,7 @@ struct repl_effects {
 #define REPL_FORGETFUL_WAIT_MS  60000u
 #define REPL_READ_ONLY_GRACE_MS 5000u
 #define REPL_WINDOW_DEFAULT     (8u * 1024u * 1024u)
+#define REPL_PORTION_DEFAULT    (512u * 1024u)
 
 struct repl_config {
         uint32_t node;
@@ -146,6 +158,7 @@ struct repl_config {
         uint64_t forgetful_wait_ms; /* UINT64_MAX: never */
         uint64_t read_only_grace_ms; /* how long requests wait for a primary view during a view change before they are refused */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
+        uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
 };
 struct repl;
 struct repl *repl_new(const struct repl_config *config, struct state *state); /* state stays the driver's; repl_step changes it */

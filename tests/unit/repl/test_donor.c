@@ -1,0 +1,167 @@
+/* test_donor.c: what a transfer costs the member that gives it, and that it ends however long it takes. */
+#include "harness.h"
+
+#include "suites.h"
+
+#include <stdio.h>
+
+#define LARGE ((size_t)MIB)
+#define MANY  20000u /* inodes: several portions */
+
+static void third_goes_away(struct hcluster *c) {
+        hc_three(c);
+        hc_work(c, 0, 1, "file");
+        hc_crash(c, 2);
+        hc_view(c, HC_SET(0, 1));
+        hc_settle(c);
+}
+
+static void third_comes_back(struct hcluster *c) {
+        hc_boot(c, 2);
+        hc_view(c, ALL3);
+}
+
+static void logs_are_lost(struct hcluster *c) {
+        c->nodes[0].log_from = c->nodes[1].log_from = SIZE_MAX;
+}
+
+static void write_large(struct hcluster *c, unsigned times) {
+        cleanup_free uint8_t *data = xmalloc(LARGE);
+        uint64_t ino;
+        ck_assert_int_eq(tree_lookup(c->nodes[0].state.tree, INO_ROOT, "file0", 5, &ino), 0);
+        for (unsigned k = 0; k < times; k++) {
+                memset(data, (int)k + 1, LARGE);
+                uint64_t token = hc_write(c, 0, ino, data, LARGE);
+                hc_settle(c);
+                hc_ok(c, 0, token);
+        }
+}
+
+/* Each member gets one answer of its driver, or else one message. */
+static void turn(struct hcluster *c) {
+        for (size_t i = 0; i < 3; i++) {
+                if (!hc_event(c, i))
+                        (void)hc_deliver(c, i);
+        }
+}
+
+static void third_is_synced_within(struct hcluster *c, unsigned turns) {
+        while (turns-- > 0 && !c->nodes[2].primary)
+                turn(c);
+        ck_assert(c->nodes[2].primary);
+        hc_settle(c);
+        hc_alike(c, ALL3);
+}
+
+struct reads {
+        size_t bytes, in_this, in_longest;
+};
+static void count_reads(struct hcluster *c, size_t i, const struct hevent *e) {
+        struct reads *reads = c->hooks.ctx;
+        (void)i;
+        if (e->ev.kind != REPL_LOG_PART)
+                return;
+        reads->bytes += e->ev.log_part.payload_len;
+        reads->in_this = e->ev.log_part.end ? 0 : reads->in_this + e->ev.log_part.payload_len;
+        reads->in_longest = MAX_OF(reads->in_longest, reads->in_this);
+}
+
+START_TEST(the_log_is_read_once_to_prove_and_once_to_give) {
+        struct hcluster c;
+        struct reads reads = {0};
+        third_goes_away(&c);
+        write_large(&c, 24);
+        c.hooks = (struct hhooks){.event = count_reads, .ctx = &reads};
+        third_comes_back(&c);
+        third_is_synced_within(&c, 10000);
+        ck_assert_uint_eq(reads.bytes, 2 * 24 * LARGE);
+        ck_assert_uint_eq(reads.in_longest, LARGE);
+        hc_done(&c);
+}
+END_TEST
+
+/* The donor's disk gives an operation in a tenth of ack_timeout: the proof takes much longer than anybody waits for a piece. */
+START_TEST(a_slow_proof_is_waited_for) {
+        struct hcluster c;
+        struct reads reads = {0};
+        third_goes_away(&c);
+        write_large(&c, 24);
+        c.hooks = (struct hhooks){.event = count_reads, .ctx = &reads};
+        third_comes_back(&c);
+        for (unsigned turns = 0; turns < 3000 && !c.nodes[2].primary; turns++) {
+                size_t before = reads.bytes;
+                turn(&c);
+                if (reads.bytes == before)
+                        continue;
+                c.now += REPL_ACK_TIMEOUT_MS / 10;
+                for (size_t i = 0; i < 3; i++)
+                        hc_step(&c, i, &(struct repl_event){.kind = REPL_TIMER, .timer.id = REPL_TIMER_CHECK});
+        }
+        third_is_synced_within(&c, 0);
+        ck_assert_uint_eq(reads.bytes, 2 * 24 * LARGE);
+        hc_done(&c);
+}
+END_TEST
+
+static uint64_t catches_up_to(const struct hcluster *c) {
+        struct repl_status status;
+        repl_status(c->nodes[2].r, &status);
+        return status.progress.to_seq;
+}
+
+START_TEST(writers_go_on_while_a_position_is_frozen) {
+        struct hcluster c;
+        third_goes_away(&c);
+        hc_work(&c, 0, MANY, "a");
+        logs_are_lost(&c);
+        third_comes_back(&c);
+        uint64_t asked_at = c.nodes[0].state.pos.seq;
+        for (unsigned k = 0; catches_up_to(&c) == 0; k++) {
+                char name[20];
+                snprintf(name, sizeof(name), "a%u", k);
+                (void)hc_unlink(&c, 0, name);
+                name[0] = 'b';
+                (void)hc_mkdir(&c, 1, name);
+                turn(&c);
+        }
+        ck_assert_uint_gt(catches_up_to(&c), asked_at);
+        third_is_synced_within(&c, 100000);
+        ck_assert_uint_eq(c.nodes[2].n_replaces, 1);
+        hc_done(&c);
+}
+END_TEST
+
+/* While the newcomer writes what it got, more is delivered than it keeps, and than the logs hold; with each donor in turn. */
+START_TEST(who_falls_behind_again_gets_a_newer_position) {
+        struct hcluster c;
+        third_goes_away(&c);
+        write_large(&c, 1);
+        logs_are_lost(&c);
+        third_comes_back(&c);
+        struct hnode *third = &c.nodes[2];
+        for (unsigned k = 1; k <= 3; k++) {
+                while (third->n_replaces < k)
+                        turn(&c);
+                ck_assert_uint_eq(third->state.pos.seq, c.nodes[0].state.pos.seq);
+                struct hevent *persisted = steal_pointer(&third->events);
+                third->events_tail = &third->events;
+                write_large(&c, REPL_LATE_BUFFER / LARGE + 1);
+                third->events = persisted;
+                third->events_tail = &persisted->next;
+        }
+        third_is_synced_within(&c, 10000);
+        hc_done(&c);
+}
+END_TEST
+
+Suite *suite_donor(void) {
+        Suite *s = suite_create("donor");
+        TCase *t = tcase_create("donor");
+        tcase_set_timeout(t, 300);
+        tcase_add_test(t, the_log_is_read_once_to_prove_and_once_to_give);
+        tcase_add_test(t, a_slow_proof_is_waited_for);
+        tcase_add_test(t, writers_go_on_while_a_position_is_frozen);
+        tcase_add_test(t, who_falls_behind_again_gets_a_newer_position);
+        suite_add_tcase(s, t);
+        return s;
+}

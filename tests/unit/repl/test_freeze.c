@@ -1,0 +1,76 @@
+/* test_freeze.c: a capture that is taken in portions, with random operations between them, is the one taken in one step at its end. */
+#include "opgen.h"
+#include "suites.h"
+#include "transfer.h"
+
+struct world {
+        struct opgen gen;
+        struct reftree *ref;
+        struct state state;
+        struct change_set changes;
+};
+
+static void operate(struct world *w) {
+        const struct op *op = opgen_next(&w->gen, w->ref);
+        struct op_result result;
+        reftree_apply(w->ref, op, &result);
+        ck_assert_int_eq(tree_apply(w->state.tree, op, ++w->state.pos.seq, &w->changes, &result), 0);
+}
+
+static bool captures_equal(const struct capture *a, const struct capture *b) {
+        bool equal = a->n_inodes == b->n_inodes && a->pos.seq == b->pos.seq && a->next_ino == b->next_ino;
+        for (size_t i = 0; equal && i < a->n_inodes; i++)
+                equal = hash128_equal(a->inodes[i].hash, b->inodes[i].hash) && a->inodes[i].content == b->inodes[i].content;
+        return equal && hash128_equal(capture_node(a, capture_height(a), 0)->hash, capture_node(b, capture_height(b), 0)->hash);
+}
+
+static bool freezes_rightly(struct world *w, bool noted) {
+        CLEANUP(freeze_freep) struct freeze *f = freeze_begin(&w->state);
+        CLEANUP(capture_freep) struct capture *in_portions = NULL, *at_once = NULL;
+        for (bool more = true; more;) {
+                more = freeze_portion(f, &w->state, 1 + opgen_random(&w->gen, 2000));
+                for (uint64_t n = opgen_random(&w->gen, 4); n > 0; n--) {
+                        operate(w);
+                        if (noted)
+                                freeze_note(f, &w->changes);
+                }
+        }
+        ck_assert_int_eq(freeze_end(f, &w->state, 0, &in_portions), 0);
+        ck_assert_int_eq(capture_take(&w->state, 0, &at_once), 0);
+        return captures_equal(in_portions, at_once);
+}
+
+static unsigned wrong_captures(uint64_t seed, bool noted) {
+        struct world w = {.ref = reftree_new()};
+        unsigned wrong = 0;
+        opgen_init(&w.gen, seed);
+        state_init(&w.state);
+        change_set_init(&w.changes);
+        while (w.state.pos.seq < 5000)
+                wrong += !freezes_rightly(&w, noted);
+        change_set_done(&w.changes);
+        state_done(&w.state);
+        opgen_done(&w.gen);
+        reftree_free(w.ref);
+        return wrong;
+}
+
+START_TEST(portions_make_the_capture_of_their_end) {
+        ck_assert_uint_eq(wrong_captures((uint64_t)_i, true), 0);
+}
+END_TEST
+
+START_TEST(changes_that_are_not_noted_are_found_out) {
+        ck_assert_uint_gt(wrong_captures(1, false), 0);
+}
+END_TEST
+
+Suite *suite_freeze(void) {
+        Suite *s = suite_create("freeze");
+        TCase *t = tcase_create("freeze");
+        tcase_set_timeout(t, 300);
+        tcase_add_loop_test(t, portions_make_the_capture_of_their_end, 1, 5);
+        tcase_add_test(t, changes_that_are_not_noted_are_found_out);
+        suite_add_tcase(s, t);
+        return s;
+}
