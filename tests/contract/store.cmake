@@ -25,3 +25,5 @@ foreach(kind powercut faults lives flip threads)
   set_tests_properties(store.${kind} PROPERTIES LABELS full TIMEOUT 2400)
 endforeach()
 target_include_directories(store_lives PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # what the content file holds
+add_test(NAME store.lives-long COMMAND store_lives nightly)
+set_tests_properties(store.lives-long PROPERTIES LABELS nightly TIMEOUT 7200)

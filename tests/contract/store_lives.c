@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -217,10 +218,14 @@ static int live(uint64_t seed) {
         return bad;
 }
 
+/* store_lives short|full|nightly [SEED] */
 int main(int argc, char **argv) {
-        bool full = argc > 1 && strcmp(argv[1], "full") == 0;
-        uint64_t first = argc > 2 ? strtoull(argv[2], NULL, 10) : 1, n = argc > 2 ? 1 : full ? 10000 : 500;
+        const char *tier = argc > 1 ? argv[1] : "short";
+        uint64_t seeds = strcmp(tier, "nightly") == 0 ? 20000 : strcmp(tier, "full") == 0 ? 2000 : 300;
+        uint64_t first = argc > 2 ? strtoull(argv[2], NULL, 10) : 1, n = argc > 2 ? 1 : seeds;
         log_set_level(LOG_LEVEL_ERROR);
+        (void)mallopt(M_MMAP_THRESHOLD, 64 << 20); /* disks come and go by the thousand: their memory stays */
+        (void)mallopt(M_TRIM_THRESHOLD, 512 << 20);
         for (uint64_t seed = first; seed < first + n; seed++)
                 if (live(seed) < 0) {
                         fprintf(stderr, "again: store_lives full %" PRIu64 "\n", seed);
