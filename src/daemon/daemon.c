@@ -169,7 +169,7 @@ static errint_t found_cluster(struct daemon *d, struct fault *f) {
                 memcpy(d->loaded.cluster_id, id, sizeof(id));
                 return 0;
         }
-        if (has_one && (error == -ENOSPC || error == -EDQUOT)) { /* a full disk is no reason not to start */
+        if (has_one && disk_is_full(error)) { /* a full disk is no reason not to start */
                 log_warning("database %s has no room for a cluster id of its own: if it is of a cluster's member, do not write here and "
                             "bring it back there; free space and restart coteried",
                             d->options->db.text);

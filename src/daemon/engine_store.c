@@ -192,9 +192,9 @@ static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_
                         rescue_over(e);
         }
         waiters_done(job->waiters, error);
-        if (error == -ENOSPC || error == -EDQUOT)
+        if (disk_is_full(error))
                 disk_full(e);
-        else if (error < 0 && job->kind == CHECKPOINT_RESCUE)
+        else if (error < 0 && error != -EAGAIN && job->kind == CHECKPOINT_RESCUE)
                 engine_failed(e, error);
         else if (error < 0)
                 engine_trouble(e, error, "checkpoint");

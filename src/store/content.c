@@ -51,6 +51,14 @@ static errint_t header_check(struct disk_file *f, const uint8_t id[OPLOG_ID_SIZE
         return memcmp(in, want, sizeof in) == 0 ? -EXDEV : -EBADMSG;
 }
 
+static errint_t write_header(struct disk_file *f, const uint8_t id[OPLOG_ID_SIZE]) {
+        cleanup_free uint8_t *page = aligned(CONTENT_UNIT);
+        memset(page, 0, CONTENT_UNIT);
+        header_encode(page, id);
+        errint_t r = failpoint("store.content.write");
+        return r < 0 ? r : disk_pwrite(f, page, CONTENT_UNIT, 0);
+}
+
 static errint_t create_file(struct disk *disk, const char *path, const uint8_t id[OPLOG_ID_SIZE], struct metrics *m) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         bool made = true;
@@ -66,12 +74,7 @@ static errint_t create_file(struct disk *disk, const char *path, const uint8_t i
         }
         if (r < 0)
                 return r;
-        cleanup_free uint8_t *page = aligned(CONTENT_UNIT);
-        memset(page, 0, CONTENT_UNIT);
-        header_encode(page, id);
-        r = failpoint("store.content.write");
-        if (r == 0)
-                r = disk_pwrite(f, page, CONTENT_UNIT, 0);
+        r = write_header(f, id);
         if (r == 0)
                 r = disk_sync(f, SYNC_FSYNC);
         if (r == 0)
@@ -93,6 +96,8 @@ static errint_t open_file(struct content *c, const uint8_t id[OPLOG_ID_SIZE], bo
                 r = header_check(c->file, id);
         if (r == 0)
                 r = c->file->ops->size(c->file, &size);
+        if (r == 0 && size < CONTENT_UNIT && !c->read_only) /* its creation was torn behind the header */
+                r = write_header(c->file, id);
         if (r == 0)
                 r = c->disk->ops->info(c->disk, c->path, &info);
         /* What a killed daemon wrote may be in the page cache only; what replay is about to find must stay. */
@@ -102,9 +107,8 @@ static errint_t open_file(struct content *c, const uint8_t id[OPLOG_ID_SIZE], bo
                 return r;
         c->sector = info.logical_sector;
         c->direct_refused = c->sector > CONTENT_UNIT;
-        map_grow(&c->map, size / CONTENT_UNIT);
-        if (c->map.total > 0)
-                map_take(&c->map, 0, 1); /* the header */
+        map_grow(&c->map, MAX_OF(size / CONTENT_UNIT, UINT64_C(1)));
+        map_take(&c->map, 0, 1); /* the header */
         return 0;
 }
 

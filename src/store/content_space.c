@@ -48,7 +48,7 @@ static errint_t grow(struct content *c, uint64_t need) {
                 return -ENOSPC; /* a failing fallocate may take what there is before it fails */
         uint64_t to = total + MAX_OF(need, step);
         r = extend(c, total, to);
-        if ((r == -ENOSPC || r == -EDQUOT) && to > total + need)
+        if (disk_is_full(r) && to > total + need)
                 r = extend(c, total, to = total + need);
         if (r < 0)
                 content_count(c, METRIC_STORE_ERRORS, 1);
@@ -128,7 +128,7 @@ errint_t content_allocate(struct content *c, uint64_t bytes, struct oplog_extent
 void content_give_back(struct content *c, const struct oplog_extent *e, size_t n, errint_t error) {
         HOLD(&c->lock);
         for (size_t i = 0; i < n; i++) {
-                if (error == -ENOSPC || error == -EDQUOT)
+                if (disk_is_full(error))
                         map_give(&c->map, e[i].offset / CONTENT_UNIT, content_units(e[i].length));
                 else
                         c->bad_units += content_units(e[i].length);
@@ -239,7 +239,7 @@ static struct content *unconst(const struct content *c) {
 
 uint64_t content_live_bytes(const struct content *c) {
         HOLD(&unconst(c)->lock);
-        return (c->map.total - c->map.free - c->dead_units - c->bad_units - MIN_OF(c->map.total, 1)) * CONTENT_UNIT;
+        return (c->map.total - c->map.free - c->dead_units - c->bad_units - 1) * CONTENT_UNIT;
 }
 
 uint64_t content_dead_bytes(const struct content *c) {

@@ -428,6 +428,8 @@ errint_t store_checkpoint_run(struct store *base) {
         (void)pthread_mutex_lock(&s->home_lock);
         (void)pthread_mutex_lock(&s->lock);
         errint_t r = s->failed[0] ? -EROFS : !c->active ? -EINVAL : c->error;
+        if (r == 0 && c->kind == CHECKPOINT_RESCUE && s->content_lost < 0)
+                r = -EAGAIN; /* the capture believes in extents that a flush has lost since */
         bool nothing = r == 0 && c->nothing;
         (void)pthread_mutex_unlock(&s->lock);
         if (r == 0 && !nothing) {

@@ -150,6 +150,7 @@ struct sqlite_store {
         bool forgetful; /* see store_loaded; under home_lock */
         bool flushes;   /* at level file since all before was on the medium; under home_lock */
         uint64_t log_size, record_max;
+        uint64_t told_seq; /* config->replayed has heard of all up to here, from a first try to open */
         bool read_only;
 
         pthread_mutex_t home_lock;
@@ -266,7 +267,6 @@ void store_release(struct store *base, uint64_t bytes);
 bool ballast_make(struct sqlite_store *s);    /* true: it is there */
 void ballast_find(struct sqlite_store *s);    /* of an earlier life */
 bool ballast_give_up(struct sqlite_store *s); /* true: there was one */
-bool disk_is_full(errint_t r);
 
 /* store_replay.c: the log's halves into the state, through the same door as any operation. */
 struct replayed {

@@ -84,7 +84,7 @@ static errint_t apply_record(struct replay *x, const struct oplog_record *r, con
                 .pos = x->state->pos, .op = &op, .head = r->head, .head_len = r->head_len, .changes = &x->changes, .state = x->state};
         if (!x->s->read_only)
                 track_record(x->s, &record, placed);
-        if (x->config->replayed)
+        if (x->config->replayed && record.pos.seq > x->s->told_seq)
                 x->config->replayed(x->config->replayed_ctx, before, &record, &result);
         x->out->operations++;
         return 0;

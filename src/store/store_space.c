@@ -7,10 +7,6 @@
 #include "base/log.h"
 #include <string.h>
 
-bool disk_is_full(errint_t r) {
-        return r == -ENOSPC || r == -EDQUOT;
-}
-
 /* Once per change, not per refusal: a status that says "writable" is no answer to ENOSPC. */
 static void tell_about_room(struct sqlite_store *s, bool room) {
         (void)pthread_mutex_lock(&s->lock);

@@ -333,15 +333,9 @@ static errint_t announce(struct opening *o, const struct replayed *x) {
         for (unsigned h = 0; h < 2; h++)
                 if (!x->used[h])
                         meta.salt[h] = store_random();
-        errint_t r = 0;
-        do {
-                r = store_fresh_home(s);
-                if (r == 0)
-                        r = home_begin(s->home);
-                if (r == 0)
-                        r = home_commit(s->home, &meta);
-                s->home_doubtful = r < 0;
-        } while (disk_is_full(r) && ballast_give_up(s));
+        errint_t r = home_begin(s->home);
+        if (r == 0)
+                r = home_commit(s->home, &meta);
         if (r < 0)
                 return refuse(o, r, s->path, strerror(-r));
         s->meta = meta;
@@ -386,7 +380,6 @@ static errint_t start(struct opening *o, const struct state *state, const struct
         struct sqlite_store *s = o->s;
         s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
         s->content_ok_seq = s->opened_seq = s->pos.seq;
-        ballast_find(s);
         errint_t r = x->cut || x->used[1 - s->meta.half] ? come_home(o, state) : go_on(o, x);
         if (r < 0)
                 return r;
@@ -403,6 +396,8 @@ static errint_t open_all(struct opening *o, struct state *state) {
         struct store_loaded *out = o->out;
         struct replayed x = {0};
         errint_t r = open_home(o, &out->fresh);
+        if (r == 0 && !s->read_only)
+                ballast_find(s);
         if (r == 0)
                 r = open_content(o, out->fresh);
         if (r == 0)
@@ -441,21 +436,34 @@ errint_t store_inspect(const struct store_config *config, struct state *state, v
         return r;
 }
 
-errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret) {
-        CLEANUP(sqlite_store_freep) struct sqlite_store *s = sqlite_store_new(config);
-        struct opening o = {.s = s, .config = config, .out = ret_loaded};
-        *ret_loaded = (struct store_loaded){0};
+static errint_t open_once(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out) {
+        struct opening o = {.s = s, .config = config, .out = out};
+        *out = (struct store_loaded){0};
         if (s->log_size < OPLOG_SIZE_MIN || s->log_size > OPLOG_SIZE_MAX || s->log_size % (2 * OPLOG_PAGE) != 0)
                 return refuse(&o, -EINVAL, s->log_path, "its size must be 64 KiB to 2 GiB, and a multiple of 8 KiB");
         errint_t r = open_all(&o, state);
         if (r < 0) {
-                if (!ret_loaded->reason[0])
+                if (!out->reason[0])
                         (void)refuse(&o, r, s->path, strerror(-r));
-                free(ret_loaded->damaged);
-                ret_loaded->damaged = NULL;
-                ret_loaded->n_damaged = 0;
-                return r;
+                free(steal_pointer(&out->damaged));
+                out->n_damaged = 0;
         }
+        return r;
+}
+
+/* A start that finds the disk full begins once more, with the ballast's room: from the top, because nothing is retried in place. */
+errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret) {
+        CLEANUP(sqlite_store_freep) struct sqlite_store *s = sqlite_store_new(config);
+        errint_t r = open_once(s, config, state, ret_loaded);
+        if (disk_is_full(r) && ballast_give_up(s)) {
+                uint64_t told_seq = s->pos.seq;
+                sqlite_store_free(s);
+                s = sqlite_store_new(config);
+                s->told_seq = told_seq;
+                r = open_once(s, config, state, ret_loaded);
+        }
+        if (r < 0)
+                return r;
         ret_loaded->read_only = s->read_only;
         *ret = &steal_pointer(&s)->base;
         return 0;

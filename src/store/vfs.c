@@ -56,7 +56,7 @@ static int fail(struct vfs *v, errint_t error, int code) {
         if (v->error == 0)
                 v->error = error;
         metric_add(v->metrics, METRIC_STORE_ERRORS, 1);
-        return error == -ENOSPC || error == -EDQUOT ? SQLITE_FULL : code;
+        return disk_is_full(error) ? SQLITE_FULL : code;
 }
 
 /* --- layers --- */

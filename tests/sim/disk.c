@@ -74,7 +74,7 @@ static void no_room(struct node *x) {
 static void rescue_failed(struct node *x, errint_t error) {
         if (error == -ENOSPC)
                 no_room(x);
-        else
+        else if (error != -EAGAIN) /* then it is begun again */
                 store_failed(x);
 }
 

@@ -1,6 +1,8 @@
 /* store_helper.c: see store_helper.h. */
 #include "store_helper.h"
 
+#include <sys/stat.h>
+
 void bed_begin(struct bed *b, uint64_t log_size) {
         *b = (struct bed){.disk = simdisk_new(NULL)};
         struct store_config config = {.path = DB,
@@ -18,4 +20,20 @@ void bed_end(struct bed *b) {
 void bed_kill(struct bed *b) {
         rig_close(&b->r);
         simdisk_kill(b->disk);
+}
+void bed_file(struct bed *b, const char *name, size_t size) {
+        cleanup_free uint8_t *p = xmalloc(size);
+        rig_bytes(&b->r, p, size);
+        if (!rig_lookup(&b->r, name))
+                OK(rig_create(&b->r, name, S_IFREG | 0644));
+        OK(rig_replace(&b->r, name, p, size));
+        OK(rig_write_out(&b->r));
+}
+void bed_reopen(struct bed *b) {
+        uint64_t end = b->r.state.pos.seq;
+        OK(rig_write_out(&b->r));
+        bed_kill(b);
+        OK(rig_open(&b->r));
+        ck_assert(!b->r.loaded.read_only);
+        OK(rig_verify(&b->r, end, end));
 }

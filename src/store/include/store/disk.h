@@ -57,6 +57,7 @@ struct disk_file {
 };
 struct disk *disk_system(void);
 
+static inline bool disk_is_full(errint_t r) { return r == -ENOSPC || r == -EDQUOT; }
 static inline errint_t disk_open(struct disk *d, const char *path, unsigned flags, struct disk_file **ret) { return d->ops->open(d, path, flags, ret); }
 static inline void disk_close(struct disk_file *f) {
         if (f)

@@ -14,7 +14,8 @@
  * of run: wants_checkpoint stays true then, and it takes another one). A rescue that finds the disk full (-ENOSPC, -EDQUOT) changes
  * nothing: it is tried again until there is room, and reserve says -ENOSPC meanwhile. If it fails otherwise, store_fail has the reason and
  * every later call returns -EROFS; the caller turns read-only and serves the state that it has, which holds all that was acknowledged. A
- * failed flush is treated alike: nothing is flushed again in place. */
+ * failed flush is treated alike: nothing is flushed again in place. One that fails between prepare and run of a rescue makes run
+ * return -EAGAIN: that rescue was not tried, and is to be prepared again. */
 #pragma once
 
 #include "base/metrics.h"
