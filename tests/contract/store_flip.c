@@ -44,7 +44,7 @@ static void note(struct sample *x) {
 
 /* A database with everything in it: small and large contents, edits, links, xattrs, settings; a log that holds more of it if `with_log`. */
 static int sample_make(struct sample *x, bool with_log) {
-        *x = (struct sample){.disk = simdisk_new(NULL)};
+        *x = (struct sample){.disk = simdisk_new(&(struct simdisk_config){.capacity = RIG_SMALL_DISK})};
         x->contents = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         x->names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         rig_init(&x->r,

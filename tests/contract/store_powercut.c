@@ -48,7 +48,7 @@ static uint64_t durable_at(const struct run *x, uint64_t at) {
 
 static void run_begin(struct run *x, enum sync_level level, uint64_t seed, const char *what) {
         *x = (struct run){.what = what, .seed = seed};
-        x->disk = simdisk_new(&(struct simdisk_config){.seed = seed, .history = true});
+        x->disk = simdisk_new(&(struct simdisk_config){.capacity = RIG_SMALL_DISK, .seed = seed, .history = true});
         x->told = g_array_new(FALSE, FALSE, sizeof(struct told));
         rig_init(&x->r, &(struct store_config){
                                 .path = "d/db", .level = level, .log_size = LOG_SIZE, .boot_id = "1", .disk = simdisk_disk(x->disk)});

@@ -7,6 +7,9 @@
 
 #include <glib.h>
 
+/* For disks that are copied by the thousand: never full, but the content file grows by an eighth of this, not by 4 MiB of zeros. */
+#define RIG_SMALL_DISK (2 * MIB)
+
 struct rig {
         struct store_config config;
         bool memory; /* store_open_memory */
