@@ -335,11 +335,13 @@ static char *journal_path(const char *path) {
         return journal;
 }
 
-/* Nothing half made stays behind when a new database could not be finished. */
+/* Nothing half made stays behind when a new database could not be finished. The journal goes last: should the file stay, or come back
+ * after a power cut, that is what makes it empty again. */
 static void remove_half_made(const struct store_config *config) {
+        struct disk *disk = config->disk;
         cleanup_free char *journal = journal_path(config->path);
-        (void)config->disk->ops->unlink(config->disk, config->path); /* the first error is the one to tell */
-        (void)config->disk->ops->unlink(config->disk, journal);
+        if (disk->ops->unlink(disk, config->path) == 0 && disk->ops->sync_dir(disk, config->path) == 0)
+                (void)disk->ops->unlink(disk, journal); /* the first error is the one to tell */
 }
 
 errint_t home_open(const struct store_config *config, struct home **ret, struct home_meta *ret_meta, bool *ret_fresh, char *ret_reason,

@@ -218,6 +218,11 @@ static int live(uint64_t seed) {
         return bad;
 }
 
+static const uint64_t failed_once[] = {
+        6899,  /* a content file shorter than its header's unit */
+        13988, /* a half made database that came back without its journal */
+};
+
 /* store_lives short|full|nightly [SEED] */
 int main(int argc, char **argv) {
         const char *tier = argc > 1 ? argv[1] : "short";
@@ -226,6 +231,9 @@ int main(int argc, char **argv) {
         log_set_level(LOG_LEVEL_ERROR);
         (void)mallopt(M_MMAP_THRESHOLD, 64 << 20); /* disks come and go by the thousand: their memory stays */
         (void)mallopt(M_TRIM_THRESHOLD, 512 << 20);
+        for (size_t i = 0; argc <= 2 && i < ARRAY_LEN(failed_once); i++)
+                if (live(failed_once[i]) < 0)
+                        return EXIT_FAILURE;
         for (uint64_t seed = first; seed < first + n; seed++)
                 if (live(seed) < 0) {
                         fprintf(stderr, "again: store_lives full %" PRIu64 "\n", seed);
