@@ -31,9 +31,10 @@ bin=${COTERIE_BIN:-$root/build/bin}
 token_ms=${COTERIE_TOKEN_MS:-1000}
 disk_mib=${COTERIE_DISK_MIB:-512}
 cluster_name=${COTERIE_CLUSTER:-testcluster}
+marker=$dir/coterie-test-cluster # written by up; without it nothing there is ours to end or remove
 
 die() { echo "cluster.sh: $*" >&2; exit 1; }
-nodes() { [ -d "$dir" ] && (cd "$dir" && ls -d node* 2>/dev/null | sed 's/^node//' | sort -n) || true; }
+nodes() { [ -d "$dir" ] && (cd "$dir" && ls -d node[0-9]* 2>/dev/null | sed 's/^node//' | sort -n) || true; }
 init_pid() { cat "$dir/node$1/init.pid" 2>/dev/null || die "there is no node $1; nodes: $(nodes | paste -sd' ')"; }
 runs() { grep -qs '^State:[[:space:]][^ZX]' "/proc/$1/status"; } # one that ended and waits for its parent does not
 is_left() { # NAMESPACE INIT: nobody runs there any more but the init, which waits for whoever began something in it, the ended included
@@ -151,6 +152,16 @@ pids_of() { # every process of this PID namespace
                 awk -v want="$1" '$1 == want { split($2, part, "/"); print part[3] }'
 }
 
+with_files() { "$@" "$dir"/node[0-9]* "$dir"/{switch.pid,daemon.options,authkey,corosync.conf}; } # what lies beside them is somebody's
+refuse_any() { # PATH...
+        local path
+        for path in "$@"; do
+                if [ -e "$path" ] || [ -L "$path" ]; then
+                        die "$path is no test cluster's (there is no $marker); give another directory with --dir"
+                fi
+        done
+}
+
 up() {
         local count=3 daemon=yes
         while [ $# -gt 0 ]; do
@@ -163,10 +174,12 @@ up() {
                 shift
         done
         [ "$(id -u)" = 0 ] || die "namespaces need root: run it with sudo"
+        [ -e "$marker" ] || with_files refuse_any
         [ -e "$dir/switch.pid" ] && die "a cluster is up in $dir; take it down first: tools/cluster.sh --dir $dir down"
         command -v corosync >/dev/null || die "corosync is not installed: apt-get install corosync"
         mkdir -p "$dir"
-        rm -rf "$dir"/node* # of a cluster that was not taken down to the end
+        touch "$marker"
+        with_files rm -rf # of a cluster that was not taken down to the end
         printf '%s\n' "$@" >"$dir/daemon.options"
         [ $# -gt 0 ] || : >"$dir/daemon.options"
         trap 'down; die "could not come up"' ERR
@@ -226,6 +239,7 @@ wait_writable() {
 down() {
         local n pid spaces=()
         trap - ERR
+        [ -e "$marker" ] || { with_files refuse_any; return 0; }
         for n in $(nodes); do
                 [ -s "$dir/node$n/init.pid" ] || { kill -9 "$(cat "$dir/node$n/unshare.pid" 2>/dev/null)" 2>/dev/null || true; continue; }
                 spaces[n]=$(readlink "/proc/$(init_pid "$n")/ns/pid" || true)
@@ -238,7 +252,8 @@ down() {
                 for loop in $(losetup -n -O NAME -j "$dir/node$n/disk.img" 2>/dev/null); do losetup -d "$loop" 2>/dev/null || true; done
         done
         [ -e "$dir/switch.pid" ] && kill -9 "$(cat "$dir/switch.pid")" 2>/dev/null || true
-        rm -rf "$dir"/node* "$dir"/{switch.pid,daemon.options,authkey,corosync.conf} # what lies beside them is somebody's
+        with_files rm -rf
+        rm -f "$marker"
         [ ! -d "$dir" ] || rmdir --ignore-fail-on-non-empty "$dir"
 }
 

@@ -157,3 +157,15 @@ def tools_called_wrong(t):
         done = subprocess.run([ROOT / 'tools' / words[0], *words[1:]], capture_output=True, text=True)
         eq((words, done.returncode, done.stderr.count('\n')), (words, status, status > 0), done.stderr)
     eq((os.listdir(t.dir), (ROOT / '--help').exists()), (['mine'], False))
+
+
+@test(needs_fuse=False)
+def no_test_cluster_there(t):
+    """As with --dir /etc/corosync."""
+    for name in 'authkey', 'corosync.conf', 'node1':
+        (t.dir / name).write_text('mine')
+        for words in ['down'], ['up', '0', '--no-daemon']:
+            done = subprocess.run([ROOT / 'tools/cluster.sh', '--dir', t.dir, *words], capture_output=True, text=True)
+            eq((done.returncode, os.listdir(t.dir)), (1, [name]), done.stderr)
+            eq((t.dir / name).read_text(), 'mine')
+        (t.dir / name).unlink()
