@@ -32,6 +32,9 @@ if(TARGET unit_fuse)
 endif()
 coterie_unit(ctl ctl)
 coterie_unit(daemon daemon)
+if(TARGET unit_daemon)
+  target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c
+endif()
 # These have the kernel's scheduling in them. What the label `machine` means: tools/test.sh.
 foreach(name fuse daemon)
   if(TARGET unit_${name})

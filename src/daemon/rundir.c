@@ -44,6 +44,49 @@ bool rundir_holder_is_dying(const char *path) {
         return end && (strncmp(end, ") Z", 3) == 0 || strncmp(end, ") X", 3) == 0);
 }
 
+static errint_t cannot_write(const struct rundir *r, struct fault *f) {
+        return fault_set(f, 1, -errno, "cannot write the run directory %s: %s; run as root, or give another with --run-dir", r->path,
+                         strerror(errno));
+}
+
+/* Whoever may rename what lies in it, or owns the symlink that it is, puts his own socket, log or pid file there, which root then asks or
+ * writes. Other groups than ours are let in by whoever made the directory, and are trusted. */
+static errint_t check_owner(const struct rundir *r, int fd, struct stat *st, struct fault *f) {
+        if (fd < 0 || fstat(fd, st) < 0)
+                return cannot_write(r, f);
+        if (st->st_uid != 0 && st->st_uid != geteuid())
+                return fault_set(f, 1, -EPERM, "the run directory %s belongs to another user (%u); give another with --run-dir", r->path,
+                                 st->st_uid);
+        if (S_ISDIR(st->st_mode) && st->st_mode & S_IWOTH)
+                return fault_set(f, 1, -EPERM, "everybody can write the run directory %s; chmod o-w it, or give another with --run-dir",
+                                 r->path);
+        return 0;
+}
+
+/* In the very directory that was checked; with the file in it, no daemon that ends can remove that any more. */
+static errint_t open_checked(const struct rundir *r, int *ret, struct fault *f) {
+        cleanup_free char *name = xstrdup(r->path);
+        struct stat st = {0};
+
+        for (size_t n = strlen(name); n > 1 && (name[n - 1] == '/' || strcmp(name + n - 2, "/.") == 0); n--)
+                name[n - 1] = '\0'; /* with these at its end a symlink is followed all the same */
+        cleanup_fd int dir = open(name, O_PATH | O_CLOEXEC | O_NOFOLLOW);
+        errint_t error = check_owner(r, dir, &st, f);
+        if (error == 0 && S_ISLNK(st.st_mode)) {
+                (void)close(dir);
+                dir = open(name, O_PATH | O_CLOEXEC);
+                error = check_owner(r, dir, &st, f);
+        }
+        if (error < 0)
+                return error;
+        /* Closed to others: whoever can open it can hold the lock on it. */
+        int fd = openat(dir, PID_FILE, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        if (fd < 0)
+                return cannot_write(r, f);
+        *ret = fd;
+        return 0;
+}
+
 /* Made if missing, as often as one that ends removes it. */
 static errint_t open_pid_file(struct rundir *r, int *ret, struct fault *f) {
         for (unsigned tries = 0;; tries++) {
@@ -52,15 +95,9 @@ static errint_t open_pid_file(struct rundir *r, int *ret, struct fault *f) {
                 else if (errno != EEXIST)
                         return fault_set(f, 1, -errno, "cannot make the run directory %s: %s; run as root, or give another with --run-dir",
                                          r->path, strerror(errno));
-                /* Closed to others: whoever can open it can hold the lock on it. */
-                int fd = open(r->pid_path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-                if (fd >= 0) {
-                        *ret = fd;
-                        return 0;
-                }
-                if (errno != ENOENT || tries == ENTER_TRIES)
-                        return fault_set(f, 1, -errno, "cannot write the run directory %s: %s; run as root, or give another with --run-dir",
-                                         r->path, strerror(errno));
+                errint_t error = open_checked(r, ret, f);
+                if (error != -ENOENT || tries == ENTER_TRIES)
+                        return error;
         }
 }
 
@@ -86,22 +123,6 @@ static errint_t lock_pid_file(struct rundir *r, struct fault *f) {
         }
 }
 
-/* Whoever may rename what lies in it puts his own socket, log or pid file there, which root then asks or writes. Other groups than ours
- * are let in by whoever made the directory, and are trusted. */
-static errint_t check_owner(const struct rundir *r, struct fault *f) {
-        struct stat st;
-
-        if (stat(r->path, &st) < 0)
-                return 0; /* opening what is in it says why */
-        if (S_ISDIR(st.st_mode) && st.st_uid != 0 && st.st_uid != geteuid())
-                return fault_set(f, 1, -EPERM, "the run directory %s belongs to another user (%u); give another with --run-dir", r->path,
-                                 st.st_uid);
-        if (S_ISDIR(st.st_mode) && st.st_mode & S_IWOTH)
-                return fault_set(f, 1, -EPERM, "everybody can write the run directory %s; chmod o-w it, or give another with --run-dir",
-                                 r->path);
-        return 0;
-}
-
 errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f) {
         struct rundir *r = NEW(struct rundir);
 
@@ -109,9 +130,7 @@ errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f) {
         r->path = xstrdup(path);
         r->pid_path = xmalloc(strlen(path) + sizeof("/" PID_FILE));
         (void)sprintf(r->pid_path, "%s/" PID_FILE, path);
-        errint_t error = check_owner(r, f);
-        if (error == 0)
-                error = lock_pid_file(r, f);
+        errint_t error = lock_pid_file(r, f);
         if (error == 0 && (fchmod(r->pid_fd, 0600) < 0 || ftruncate(r->pid_fd, 0) < 0 || dprintf(r->pid_fd, "%ld\n", (long)getpid()) < 0))
                 error = fault_set(f, 1, -errno, "cannot write %s; free space there", r->pid_path);
         if (error < 0) {

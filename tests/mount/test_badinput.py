@@ -280,6 +280,16 @@ def run_directory_of_others(t):
     os.chmod(t.dir / 'open', 0o1777)
     for name, says in (('theirs', 'belongs to another user (65534)'), ('open', 'everybody can write')):
         refused(t, 1, [name, says, '--run-dir'], '--standalone', '--db', t.dir / 'x.db', '--run-dir', t.dir / name, mnt)
+    (t.dir / 'ours').mkdir()
+    d = t.daemon()
+    d.stop()
+    d.run_dir = t.dir / 'link'
+    d.run_dir.symlink_to('ours')
+    d.start().stop()
+    os.lchown(d.run_dir, 65534, 65534)  # he can point it elsewhere at any time
+    for end in '', '/', '/.':
+        done = d.try_start('--run-dir', str(d.run_dir) + end)
+        eq((done.returncode, 'belongs to another user (65534)' in done.stderr), (1, True), done.stderr)
 
 
 @test

@@ -38,10 +38,36 @@ START_TEST(the_one_before_takes_it_away) {
 }
 END_TEST
 
+static bool plant;
+int __real_mkdir(const char *name, mode_t mode);
+int __wrap_mkdir(const char *name, mode_t mode);
+int __wrap_mkdir(const char *name, mode_t mode) {
+        if (plant && __real_mkdir(name, mode) == 0)
+                ck_assert_int_eq(chmod(name, 0777), 0);
+        return __real_mkdir(name, mode);
+}
+
+START_TEST(somebody_makes_it_first) {
+        struct rundir *r = NULL;
+        static struct fault f;
+        strcpy(dir, "/tmp/coterie-unit.XXXXXX");
+        ck_assert_ptr_nonnull(mkdtemp(dir));
+        (void)snprintf(path, sizeof(path), "%s/run", dir);
+        plant = true;
+        errint_t error = rundir_open(path, &r, &f);
+        plant = false;
+        rundir_close(r);
+        ck_assert_int_eq(rmdir(path), 0);
+        ck_assert_int_eq(rmdir(dir), 0);
+        ck_assert_int_eq(error, -EPERM);
+}
+END_TEST
+
 static Suite *suite(void) {
         Suite *s = suite_create("daemon.rundir");
         TCase *t = tcase_create("rundir");
         tcase_add_test(t, the_one_before_takes_it_away);
+        tcase_add_test(t, somebody_makes_it_first);
         suite_add_tcase(s, t);
         return s;
 }
