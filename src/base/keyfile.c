@@ -143,17 +143,27 @@ static errint_t take_line(char *line, const char **ret_name, const char **ret_va
         return 0;
 }
 
+errint_t keyfile_line(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]) {
+        const char *name = NULL, *value = NULL, *fault = next_line(k);
+
+        if (fault) {
+                k->ended = true;
+                (void)snprintf(reason, KEYFILE_REASON, "%s", fault);
+                return -EINVAL;
+        }
+        errint_t error = take_line(k->text, &name, &value, reason);
+        if (error < 0)
+                return error;
+        *ret_name = name;
+        *ret_value = value;
+        return 0;
+}
+
 errint_t keyfile_next(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]) {
         const char *name = NULL, *value = NULL;
 
         while (!name && !k->ended) {
-                const char *fault = next_line(k);
-                if (fault) {
-                        k->ended = true;
-                        (void)snprintf(reason, KEYFILE_REASON, "%s", fault);
-                        return -EINVAL;
-                }
-                errint_t error = take_line(k->text, &name, &value, reason);
+                errint_t error = keyfile_line(k, &name, &value, reason);
                 if (error < 0)
                         return error;
         }

@@ -4,6 +4,7 @@
 #include "interrupt.h"
 #include "progress.h"
 
+#include "base/keyfile.h"
 #include "store/probe.h"
 #include <fcntl.h>
 #include <inttypes.h>
@@ -140,20 +141,12 @@ static void report_json(const struct probe_report *r) {
 
 /* --- applying: lines of these names are replaced, the rest of the file stays as it is */
 
-static bool is_setting_line(const char *line, size_t n) {
-        static const char *const names[] = {"sync_level", "sync_method", "direct", "padding"};
-        size_t skip = strspn(line, " \t");
+static bool is_advised(const char *name) {
+        static const char *const names[] = {"sync_level", "sync-level", "sync_method", "sync-method", "direct", "padding"};
 
-        for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-                size_t len = strlen(names[i]);
-                if (skip + len > n)
-                        continue;
-                bool same = true;
-                for (size_t k = 0; k < len && same; k++)
-                        same = line[skip + k] == names[i][k] || (names[i][k] == '_' && line[skip + k] == '-');
-                if (same && strchr(" \t=", line[skip + len]))
+        for (size_t i = 0; i < ARRAY_LEN(names); i++)
+                if (strcmp(name, names[i]) == 0)
                         return true;
-        }
         return false;
 }
 
@@ -183,13 +176,22 @@ static errint_t read_config(const char *path, char **ret) {
 }
 
 static void write_settings(FILE *f, char *text, const struct probe_report *r) {
-        for (char *line = text; *line;) {
-                size_t n = strcspn(line, "\n");
-                bool last = line[n] == '\0';
-                if (!is_setting_line(line, n))
-                        (void)fprintf(f, "%.*s\n", (int)n, line);
-                line += n + (last ? 0 : 1);
+        size_t len = strlen(text), at = 0;
+        FILE *in = fmemopen(text, len, "r");
+        char reason[KEYFILE_REASON];
+        struct keyfile k;
+
+        POST(in != NULL);
+        keyfile_begin(&k, in);
+        while (at < len) {
+                const char *name = NULL, *value;
+                bool replaced = keyfile_line(&k, &name, &value, reason) == 0 && name && is_advised(name);
+                size_t end = k.ended ? len : (size_t)ftell(in); /* what cannot be read stays too */
+                if (!replaced)
+                        (void)fprintf(f, "%.*s%s", (int)(end - at), text + at, strchr("\r\n", text[end - 1]) ? "" : "\n");
+                at = end;
         }
+        (void)fclose(in); /* was read only */
         print_settings(f, r);
 }
 

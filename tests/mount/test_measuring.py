@@ -189,6 +189,17 @@ def probe_writes_a_configuration(t):
     eq(str(t.dir / 'no' / 'such.conf') in done.stderr, True)
 
 
+@test(timeout=120)
+def probe_reads_lines_as_the_daemon_does(t):
+    image = t.image(size=256 * MIB)
+    config = t.dir / 'coterie.conf'
+    for before, kept in (('sync_level=none\r# ours\rcache = no\r', '# ours\rcache = no\r'),
+                         ('\ufeffdirect=no\r\nnonsense\r\n\xa0padding\xa0= 0\n#direct=no', 'nonsense\r\n#direct=no\n')):
+        config.write_bytes(before.encode())
+        shown = coterie('probe-sync', image.directory, '--seconds', 2, '--apply', config).stdout
+        eq(config.read_bytes().decode(), kept + re.search(r'recommended:\n((?:.* = .*\n)+)', shown).group(1))
+
+
 @test(needs_fuse=False)
 def wrong_calls_are_refused_by_name(t):
     (t.dir / 'file').write_text('')

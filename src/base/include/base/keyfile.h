@@ -25,3 +25,5 @@ static inline void keyfile_begin(struct keyfile *k, FILE *f) {
 /* The next assignment, in k->text; *ret_name NULL: there is none any more, or the stream has failed (ferror(3)). -EINVAL, with one line in reason:
  * k->line holds none; one may go on behind it. */
 errint_t keyfile_next(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]);
+/* The same for one line, until k->ended; *ret_name NULL: it is blank or a comment. The stream then stands at the start of the next. */
+errint_t keyfile_line(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]);
