@@ -78,6 +78,19 @@ uint64_t blob_allocated(const struct blob *b) {
         return b ? b->allocated : 0;
 }
 
+uint64_t blob_allocated_after(const struct blob *b, uint64_t offset, uint64_t n) {
+        uint64_t sum = blob_allocated(b), size = blob_size(b), end = offset + n;
+        if (n == 0)
+                return sum;
+        uint64_t from = offset - offset % BLOB_CHUNK, to = MIN_OF((end + BLOB_CHUNK - 1) / BLOB_CHUNK * BLOB_CHUNK, MAX_OF(size, end));
+        for (uint64_t at = from; at < MIN_OF(to, size); at += BLOB_CHUNK)
+                if (blob_chunk(b, at / BLOB_CHUNK))
+                        sum -= MIN_OF(size - at, (uint64_t)BLOB_CHUNK);
+        if (size < from && size % BLOB_CHUNK != 0 && blob_chunk(b, size / BLOB_CHUNK))
+                sum += BLOB_CHUNK - size % BLOB_CHUNK; /* the last one is the last no more */
+        return sum + to - from;
+}
+
 size_t blob_span(const struct blob *b, uint64_t offset, const uint8_t **ret_ptr) {
         if (offset >= blob_size(b))
                 return 0;

@@ -168,6 +168,20 @@ static uint64_t view_size(const struct node *n) {
         return MAX_OF(blob_size(n->view), run->len > 0 ? run->offset + run->len : 0);
 }
 
+/* Likewise. Exact unless the run has chunks of zeros. */
+static uint64_t view_allocated(const struct node *n) {
+        return blob_allocated_after(n->view, n->g.run.offset, n->g.run.len);
+}
+
+/* The most that data can add to any content: each extent may begin and end in a hole, and the last chunk may be filled up. */
+static uint64_t growth_bound(uint64_t data_bytes, size_t extents) {
+        return data_bytes + (2 * extents + 1) * BLOB_CHUNK;
+}
+
+static uint64_t edit_growth_bound(const struct edit *e) {
+        return edit_is_none(e) ? 0 : growth_bound(e->data_bytes, e->n);
+}
+
 static void account(struct node *n, uint64_t growth) {
         (void)atomic_fetch_add(&n->fs->growth, growth - n->growth);
         n->growth = growth;
@@ -179,7 +193,7 @@ static uint64_t grown(uint64_t now, uint64_t before) {
 }
 
 static void account_view(struct node *n) {
-        account(n, grown(blob_allocated(n->view) + n->g.run.len, blob_allocated(n->base)));
+        account(n, grown(view_allocated(n), blob_allocated(n->base)));
 }
 
 void gather_attr(struct node *n, struct blob *base, struct attr *a) {
@@ -248,7 +262,7 @@ static errint_t room_for_next(struct node *n, const struct tree *t, const struct
 
 /* First by an upper bound, then exactly. */
 static errint_t gather_room(struct node *n, const struct tree *t, const struct extent *x, const struct gather_args *w) {
-        if (room_for(n, t, &w->caller, blob_allocated(n->view) + n->g.run.len + x->length) == 0 || tree_is_orphan(t, n->ino))
+        if (room_for(n, t, &w->caller, view_allocated(n) + growth_bound(x->length, 1)) == 0 || tree_is_orphan(t, n->ino))
                 return 0;
         errint_t r = run_fold(n);
         CLEANUP(blob_unrefp) struct blob *next = NULL;
@@ -474,8 +488,8 @@ void gather_settled(struct node *n) {
                 return;
         }
         /* The view is made again when somebody looks: here the state may be locked for writing. Until then, a bound. */
-        uint64_t most = n->g.edit.data_bytes;
+        uint64_t most = edit_growth_bound(&n->g.edit);
         for (const struct flight *f = n->queue; f; f = f->next)
-                most += flight_pending(f) ? f->edit.data_bytes : 0;
+                most += flight_pending(f) ? edit_growth_bound(&f->edit) : 0;
         account(n, MIN_OF(n->growth, most));
 }

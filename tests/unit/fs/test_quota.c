@@ -169,8 +169,27 @@ START_TEST(room_without_writing) {
 }
 END_TEST
 
+START_TEST(whole_chunks_count) {
+        struct fake *k = begin(FAKE_AT_ONCE, "20K");
+        uint64_t fh, f = create(k, &alice, "f", &fh), gh, g = create(k, &alice, "g", &gh);
+        ck_assert_int_eq(cut(k, &alice, f, fh, MIB), 0);
+        ck_assert_int_eq(put(k, &alice, f, fh, 100 * KIB, 1), 0);
+        ck_assert_int_eq(put(k, &alice, g, gh, 0, 8 * KIB), -EDQUOT);
+        ck_assert_int_eq(put(k, &alice, f, fh, 200 * KIB, 1), -EDQUOT);
+        ck_assert_int_eq(put(k, &alice, g, gh, 0, 8 * KIB), -EDQUOT); /* a refusal frees nothing */
+        ck_assert_int_eq(put(k, &alice, g, gh, 0, 1), 0);
+        ck_assert_int_eq(put(k, &alice, g, gh, BLOB_CHUNK, 1), -EDQUOT); /* would fill the chunk before */
+        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        ck_assert_int_eq(do_flush(k, g, gh), 0);
+        do_release(k, f, fh);
+        do_release(k, g, gh);
+        end(k);
+}
+END_TEST
+
 static Suite *suite_fs_quota(void) {
-        const TTest *const tests[] = {met_at_the_write, what_is_under_way_counts, root_may_exceed_it, a_lower_limit, room_without_writing};
+        const TTest *const tests[] = {met_at_the_write, what_is_under_way_counts, root_may_exceed_it,
+                                      a_lower_limit,    room_without_writing,     whole_chunks_count};
         return suite_of("fs quota", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_fs_quota)

@@ -17,6 +17,7 @@ DEFINE_FREEP(blob_unref, struct blob)
 errint_t blob_from_bytes(const void *p, size_t n, struct blob **ret); /* p NULL: n zeros */
 uint64_t blob_size(const struct blob *b);
 uint64_t blob_allocated(const struct blob *b);                                    /* bytes in chunks, for st_blocks and quotas */
+uint64_t blob_allocated_after(const struct blob *b, uint64_t offset, uint64_t n); /* if n bytes were written there; zeros may take less */
 size_t blob_read(const struct blob *b, uint64_t offset, void *buf, size_t n);     /* bytes read, short at the end */
 size_t blob_span(const struct blob *b, uint64_t offset, const uint8_t **ret_ptr); /* contiguous bytes from offset; 0 at the end; zeros for a hole */
 int64_t blob_next(const struct blob *b, uint64_t offset, bool data);              /* SEEK_DATA / SEEK_HOLE; -ENXIO as lseek(2) */
