@@ -2,6 +2,8 @@
  * each change, made anew when a tree is restored, neither stored nor in any digest. */
 #include "tree_internal.h"
 
+#include <stdio.h> /* RENAME_* */
+
 static bool user_eq(const void *user, const void *uid) {
         return ((const struct tree_user *)user)->uid == *(const uint32_t *)uid;
 }
@@ -95,6 +97,71 @@ size_t tree_users(const struct tree *t, struct tree_user **ret) {
         qsort(list, n, sizeof(*list), owns_less);
         *ret = list;
         return n;
+}
+
+/* --- what an operation will ask of apply_room --- */
+
+static uint64_t encoded_len(size_t len) { /* by enc_bytes */
+        uint64_t sum = len + 1;
+        for (; len >= 0x80; len >>= 7)
+                sum++;
+        return sum;
+}
+
+static uint64_t acl_needs(const char *name, size_t len) {
+        return len > 0 ? encoded_len(strlen(name)) + encoded_len(len) : 0;
+}
+
+static uint64_t setxattr_needs(const struct inode *in, const struct op *op) {
+        const uint8_t *old = NULL;
+        size_t old_len = 0;
+        if (!xattrs_find(in->xattrs, op->setxattr.name.text, op->setxattr.name.len, &old, &old_len))
+                return encoded_len(op->setxattr.name.len) + encoded_len(op->setxattr.len);
+        return op->setxattr.len > old_len ? encoded_len(op->setxattr.len) - encoded_len(old_len) : 0;
+}
+
+static uint64_t rename_needs(const struct tree *t, const struct op *op) {
+        uint64_t more =
+                entry_find(t, op->rename.new_parent, op->rename.new_name.text, op->rename.new_name.len) ? 0 : op->rename.new_name.len;
+        if (op->rename.flags & RENAME_WHITEOUT)
+                return more + INODE_BYTES;
+        return more > op->rename.name.len ? more - op->rename.name.len : 0;
+}
+
+uint64_t tree_room_needed(const struct tree *t, const struct op *op, uint32_t *ret_owner) {
+        const struct inode *in = NULL;
+        const struct entry *e = NULL;
+        uint64_t bytes = 0;
+        switch (op->kind) {
+        case OP_CREATE:
+                *ret_owner = op->create.uid;
+                if (entry_find(t, op->create.parent, op->create.name.text, op->create.name.len))
+                        return 0;
+                return INODE_BYTES + op->create.name.len + op->create.target.len + acl_needs(XATTR_ACL_ACCESS, op->create.acl_access.len) +
+                       acl_needs(XATTR_ACL_DEFAULT, op->create.acl_default.len);
+        case OP_LINK:
+                if ((in = inode_find(t, op->link.ino)))
+                        bytes = op->link.name.len;
+                break;
+        case OP_ADOPT: /* known where it is an orphan */
+                if ((in = inode_find_any(t, op->adopt.ino)))
+                        bytes = INODE_BYTES + op->adopt.name.len + blob_allocated(in->content) + op->adopt.xattrs_len;
+                break;
+        case OP_SETXATTR:
+                if ((in = inode_find(t, op->setxattr.ino)))
+                        bytes = setxattr_needs(in, op);
+                break;
+        case OP_RENAME:
+                if ((e = entry_find(t, op->rename.parent, op->rename.name.text, op->rename.name.len))) {
+                        in = e->child;
+                        bytes = rename_needs(t, op);
+                }
+                break;
+        default:
+                break;
+        }
+        *ret_owner = in ? in->uid : 0;
+        return bytes;
 }
 
 /* --- what the limits leave --- */

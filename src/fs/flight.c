@@ -217,6 +217,8 @@ static void launch_to_backend(struct flight *f) {
         struct payload payload = {0};
         errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : f->prepare ? f->prepare(f) : 0;
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
+        if (r == 0)
+                r = quota_admit(fs, &op);
         if (r == 0 && f->kind == FLIGHT_CONTENT)
                 r = content_payload(f, &op, &payload);
         if (f->node) {

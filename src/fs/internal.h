@@ -135,6 +135,8 @@ uint32_t quota_owner(const struct tree *t, uint64_t ino); /* whose limit counts 
 void quota_charge(struct node *n, uint32_t owner, uint64_t bytes); /* node->lock held: what it will add to what he owns */
 /* May the owner's files grow by `more`, beside what is gathered (of which `own` is the asker's)? -EDQUOT; root may always. */
 errint_t quota_room(struct fs *fs, const struct tree *t, uint32_t owner, const struct op_caller *c, uint64_t own, uint64_t more);
+/* No lock held. Does the operation leave the room that accepted writes need? -EDQUOT, -ENOSPC. */
+errint_t quota_admit(struct fs *fs, const struct op *op);
 
 /* node_io.c: the same with all locks taken inside. */
 errint_t node_change(struct node *n, struct gather_args *w);

@@ -44,3 +44,18 @@ errint_t quota_room(struct fs *fs, const struct tree *t, uint32_t owner, const s
         (void)pthread_mutex_unlock(&fs->owed_lock);
         return u.bytes + others + more <= tree_settings(t)->user_size_max ? 0 : -EDQUOT;
 }
+
+errint_t quota_admit(struct fs *fs, const struct op *op) {
+        if (op->kind == OP_WRITE || atomic_load(&fs->growth) == 0)
+                return 0;
+        struct tree_usage u;
+        uint32_t owner = 0;
+        const struct tree *t = shared_state_read(fs->config.state)->tree;
+        uint64_t more = tree_room_needed(t, op, &owner);
+        errint_t r = more > 0 && tree_settings(t)->user_size_max > 0 ? quota_room(fs, t, owner, &op->caller, 0, more) : 0;
+        tree_usage(t, &u);
+        if (r == 0 && more > 0 && u.bytes + atomic_load(&fs->growth) + more > u.bytes_max)
+                r = -ENOSPC;
+        shared_state_done_read(fs->config.state);
+        return r;
+}

@@ -187,9 +187,53 @@ START_TEST(whole_chunks_count) {
 }
 END_TEST
 
+static struct fake *begin_small_tree(void) {
+        struct fake *k = begin(FAKE_AT_ONCE, "");
+        struct op op = {.kind = OP_SETTING, .setting = {.name = {"tree_size_max", 13}, .text = "1M", .len = 2}};
+        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+        return k;
+}
+
+/* Gathers all that there is room for, but one byte. */
+static void fill_and_name(struct fake *k, int refusal) {
+        uint64_t fh, f = create(k, &alice, "f", &fh), gh, g = create(k, &alice, "g", &gh);
+        struct answer a[9];
+        for (size_t i = 0; i < ARRAY_LEN(a); i++)
+                answer_init(k, &a[i]);
+        fs_tmpfile(k->fs, &alice, INO_ROOT, 0600, O_RDWR, &a[0].reply);
+        ck_assert_int_eq(do_setxattr(k, g, "user.a", "old", 3, 0), 0);
+        ck_assert_int_eq(put(k, &alice, f, fh, 0, MIB - 2 * 257 - 11 - (refusal == -ENOSPC ? 256 : 0) - 1), 0);
+        fs_mkdir(k->fs, &alice, INO_ROOT, "d", 0755, &a[1].reply);
+        fs_symlink(k->fs, &alice, INO_ROOT, "s", "f", &a[2].reply);
+        fs_link(k->fs, &alice, g, INO_ROOT, "gg", &a[3].reply);
+        fs_link(k->fs, &alice, a[0].entry.ino, INO_ROOT, "t", &a[4].reply);
+        fs_rename(k->fs, &alice, INO_ROOT, "g", INO_ROOT, "ggg", 0, &a[5].reply);
+        fs_setxattr(k->fs, &alice, g, "user.b", "", 0, 0, false, &a[6].reply);
+        fs_create(k->fs, &alice, INO_ROOT, "c", 0600, O_RDWR, &a[7].reply);
+        fs_setxattr(k->fs, &alice, g, "user.a", "more", 4, 0, false, &a[8].reply); /* the last byte */
+        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        for (size_t i = 1; i < ARRAY_LEN(a); i++)
+                ck_assert_int_eq(a[i].error, i < 8 ? refusal : 0);
+        do_release(k, a[0].entry.ino, a[0].open.fh);
+        do_release(k, f, fh);
+        do_release(k, g, gh);
+        end(k);
+}
+
+START_TEST(names_leave_room_for_what_is_gathered) {
+        fill_and_name(begin(FAKE_AT_ONCE, "1M"), -EDQUOT);
+        fill_and_name(begin_small_tree(), -ENOSPC);
+}
+END_TEST
+
 static Suite *suite_fs_quota(void) {
-        const TTest *const tests[] = {met_at_the_write, what_is_under_way_counts, root_may_exceed_it,
-                                      a_lower_limit,    room_without_writing,     whole_chunks_count};
+        const TTest *const tests[] = {met_at_the_write,
+                                      what_is_under_way_counts,
+                                      root_may_exceed_it,
+                                      a_lower_limit,
+                                      room_without_writing,
+                                      whole_chunks_count,
+                                      names_leave_room_for_what_is_gathered};
         return suite_of("fs quota", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_fs_quota)

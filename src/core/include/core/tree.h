@@ -56,6 +56,8 @@ struct tree_user {
 };
 void tree_user(const struct tree *t, uint32_t uid, struct tree_user *ret); /* 0, 0: he owns nothing */
 size_t tree_users(const struct tree *t, struct tree_user **ret);           /* who owns something, most first; free it */
+/* Bytes that a new inode, name or xattr would add if op were applied now, and for whom. 0 for other operations. Refuses nothing. */
+uint64_t tree_room_needed(const struct tree *t, const struct op *op, uint32_t *ret_owner);
 const struct settings *tree_settings(const struct tree *t);
 const struct setting_change *tree_setting_change(const struct tree *t, const struct setting_info *info); /* who set it last; NULL: nobody did */
 const struct clusterlog *tree_log(const struct tree *t);
