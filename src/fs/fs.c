@@ -206,6 +206,7 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
                         continue;
                 (void)pthread_mutex_lock(&n->lock);
                 uint64_t unused = n->open == 0 ? gather_drop(n) : 0;
+                gather_orphaned(n);
                 (void)pthread_mutex_unlock(&n->lock);
                 if (unused > 0)
                         backend_of(fs)->release(backend_of(fs)->ctx, unused);

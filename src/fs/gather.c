@@ -192,8 +192,8 @@ static uint64_t grown(uint64_t now, uint64_t before) {
         return now > before ? now - before : 0;
 }
 
-static void account_view(struct node *n) {
-        account(n, grown(view_allocated(n), blob_allocated(n->base)));
+static void account_view(struct node *n, const struct tree *t) {
+        account(n, tree_is_orphan(t, n->ino) ? 0 : grown(view_allocated(n), blob_allocated(n->base)));
 }
 
 void gather_attr(struct node *n, struct blob *base, struct attr *a) {
@@ -256,7 +256,7 @@ static errint_t room_for_next(struct node *n, const struct tree *t, const struct
         uint64_t now = blob_allocated(next);
         if (now <= blob_allocated(n->view) || (now <= blob_allocated(n->base) && !any_pending(n)) || tree_is_orphan(t, n->ino))
                 return 0;
-        account_view(n);
+        account_view(n, t);
         return room_for(n, t, c, now);
 }
 
@@ -301,7 +301,7 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
         g->time = w->now;
         g->kill_suid = g->kill_suid || w->kill_suid;
         set_overlay(n, true);
-        account_view(n);
+        account_view(n, t);
 }
 
 static errint_t gather_write(struct node *n, const struct tree *t, struct gather_args *w) {
@@ -477,6 +477,10 @@ uint64_t gather_drop(struct node *n) {
                 view_drop(n); /* made again without the gather, when somebody looks */
         gather_settled(n);
         return reserved;
+}
+
+void gather_orphaned(struct node *n) {
+        account(n, 0);
 }
 
 void gather_settled(struct node *n) {

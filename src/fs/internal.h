@@ -127,6 +127,7 @@ void gather_attr(struct node *n, struct blob *base, struct attr *a);        /* w
 /* What is gathered becomes a flight at the end of the queue. Nothing gathered: 0. */
 errint_t gather_detach(struct node *n, struct blob *base);
 uint64_t gather_drop(struct node *n); /* forgets it; returns the bytes to release */
+void gather_orphaned(struct node *n); /* its last name is gone: it will add nothing to the tree. node->lock is enough */
 /* A flight was applied, refused or given up: drops what is no longer needed. */
 void gather_settled(struct node *n);
 

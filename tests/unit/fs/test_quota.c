@@ -226,6 +226,20 @@ START_TEST(names_leave_room_for_what_is_gathered) {
 }
 END_TEST
 
+START_TEST(orphans_take_no_room) {
+        struct fake *k = begin_small_tree();
+        uint64_t fh, f = create(k, &alice, "f", &fh), gh, g = create(k, &bob, "g", &gh);
+        ck_assert_int_eq(put(k, &alice, f, fh, 0, 600 * KIB), 0);
+        ck_assert_int_eq(do_unlink(k, INO_ROOT, "f"), 0);
+        ck_assert_int_eq(put(k, &bob, g, gh, 0, 600 * KIB), 0);
+        ck_assert_int_eq(put(k, &alice, f, fh, 0, MIB), 0);
+        ck_assert_int_eq(put(k, &bob, g, gh, 0, 700 * KIB), 0);
+        do_release(k, f, fh);
+        do_release(k, g, gh);
+        end(k);
+}
+END_TEST
+
 static Suite *suite_fs_quota(void) {
         const TTest *const tests[] = {met_at_the_write,
                                       what_is_under_way_counts,
@@ -233,7 +247,8 @@ static Suite *suite_fs_quota(void) {
                                       a_lower_limit,
                                       room_without_writing,
                                       whole_chunks_count,
-                                      names_leave_room_for_what_is_gathered};
+                                      names_leave_room_for_what_is_gathered,
+                                      orphans_take_no_room};
         return suite_of("fs quota", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_fs_quota)
