@@ -204,9 +204,10 @@ bool handle_writes(const struct handle *h) {
 }
 
 /* Who wrote: the caller of the request, whose program is looked up once per handle; what the kernel writes back by itself (pid 0)
- * belongs to the opener. */
+ * belongs to the opener. An opener that has changed its ids is somebody else. */
 struct op_caller handle_caller(struct handle *h, const struct fs_caller *c) {
-        bool other = c->pid != 0 && c->pid != h->opener.pid;
+        bool kernel = c->pid == 0 && c->uid == 0;
+        bool other = !kernel && (c->pid != h->opener.pid || c->uid != h->opener.uid || c->gid != h->opener.gid);
         struct op_caller ret;
         if (other) {
                 fill_caller(h->node->fs, c, &ret);

@@ -240,6 +240,19 @@ START_TEST(orphans_take_no_room) {
 }
 END_TEST
 
+START_TEST(root_no_more) {
+        struct fake *k = begin(FAKE_AT_ONCE, "100K");
+        struct fs_caller dropped = {.uid = alice.uid, .gid = alice.gid, .pid = root_caller.pid};
+        uint64_t fh, f = create(k, &alice, "f", &fh), rh = do_open(k, f, O_RDWR);
+        ck_assert_int_eq(put(k, &dropped, f, rh, 0, 200 * KIB), -EDQUOT);
+        dropped.pid = 0; /* of a PID namespace that we do not see */
+        ck_assert_int_eq(put(k, &dropped, f, rh, 0, 200 * KIB), -EDQUOT);
+        do_release(k, f, fh);
+        do_release(k, f, rh);
+        end(k);
+}
+END_TEST
+
 static Suite *suite_fs_quota(void) {
         const TTest *const tests[] = {met_at_the_write,
                                       what_is_under_way_counts,
@@ -248,7 +261,8 @@ static Suite *suite_fs_quota(void) {
                                       room_without_writing,
                                       whole_chunks_count,
                                       names_leave_room_for_what_is_gathered,
-                                      orphans_take_no_room};
+                                      orphans_take_no_room,
+                                      root_no_more};
         return suite_of("fs quota", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_fs_quota)
