@@ -47,7 +47,8 @@ const struct cli_command cli_commands[] = {
         {"set", "NAME=VALUE…", "change settings",
          "Settings of scope cluster are replicated and kept; those of scope mount hold until the daemon ends: to keep one, write it to "
          "the\n"
-         "configuration file. An empty value restores the default of a cluster setting.\n\n"
+         "configuration file. An empty value restores the default of a cluster setting.\n"
+         "All are checked first, then set one by one, those of the cluster first. If one fails, those set before it are named.\n\n"
          "  coterie set sync_level=file\n  coterie set file_size_max=32M\n",
          cli_set},
         {"usage", "[--json]", "who owns how much of the tree, and how much he may",

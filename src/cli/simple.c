@@ -2,6 +2,7 @@
 #include "cli.h"
 #include "progress.h"
 
+#include "core/settings.h"
 #include <string.h>
 #include <unistd.h>
 
@@ -129,6 +130,22 @@ static int set_one(const struct cli *cli, const char *assignment, bool check) {
         return cli_ask(cli, check ? 4 : 3, (const char *const[]){"set", name, assignment + n + 1, "check"}, &r);
 }
 
+/* Those of the cluster first: they are what fails without a quorum, and nothing has changed then. */
+static int set_all(const struct cli *cli, int argc, char **argv) {
+        cleanup_free int *done = xcalloc((size_t)argc, sizeof(*done));
+        int n = 0, exit = 0;
+
+        for (int round = 0; round < 2; round++)
+                for (int i = 0; i < argc && exit == 0; i++) {
+                        bool of_cluster = settings_find(argv[i], strcspn(argv[i], "=")) != NULL;
+                        if (of_cluster == (round == 0) && (exit = set_one(cli, argv[i], false)) == 0)
+                                done[n++] = i;
+                }
+        for (int i = 0; i < n && exit != 0; i++)
+                (void)cli_fail(cli, exit, "%s was set before that, and stays", argv[done[i]]);
+        return exit;
+}
+
 int cli_set(struct cli *cli, int argc, char **argv) {
         if (argc == 0)
                 return cli_usage(cli);
@@ -136,11 +153,9 @@ int cli_set(struct cli *cli, int argc, char **argv) {
                 if (!strchr(argv[i], '=') || argv[i][0] == '=')
                         return cli_usage(cli);
         int exit = 0;
-        for (int i = 0; i < argc && exit == 0 && argc > 1; i++) /* all or none */
+        for (int i = 0; i < argc && exit == 0 && argc > 1; i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);
-        for (int i = 0; i < argc && exit == 0; i++)
-                exit = set_one(cli, argv[i], false);
-        return exit;
+        return exit != 0 ? exit : set_all(cli, argc, argv);
 }
 
 static int print_body(const struct cli *cli, const char *word) {

@@ -3,6 +3,8 @@ import errno
 import json
 import os
 import re
+import select
+import socket
 import subprocess
 import time
 
@@ -284,3 +286,31 @@ def first_impressions(t):
     eq(d.coterie('conflicts').stdout, 'no conflicts\n')
     eq(d.coterie('help').stdout, d.coterie('--help').stdout)
     eq(d.coterie('help', 'log').stdout, d.coterie('log', '--help').stdout)
+
+
+@test
+def several_settings_of_which_one_fails(t):
+    """Both pass the check; then one of them does not get to the daemon."""
+    d = t.daemon(level='file')
+    real, = (p for p in d.run_dir.iterdir() if p.is_socket())
+    with socket.socket(socket.AF_UNIX) as relay:
+        relay.bind(str(t.dir / real.name))
+        relay.listen()
+        for lost, size, told in (b'file_size_max', 16 << 20, []), (b'sync_level', 32 << 20, ['coterie set: file_size_max=32M was set before that, and stays']):
+            setter = subprocess.Popen([BIN / 'coterie', '--run-dir', t.dir, 'set', 'sync_level=none', 'file_size_max=32M'], stderr=subprocess.PIPE, text=True)
+            while pass_on(relay, real, lost):
+                pass
+            eq((setter.communicate()[1].splitlines()[1:], setter.returncode), (told, 3))
+            eq([d.coterie('get', name).stdout.strip() for name in ('sync_level', 'file_size_max')], ['file', str(size)])
+
+
+def pass_on(relay, real, lost):
+    """One connection. False: it was to set `lost`, and was cut."""
+    with relay.accept()[0] as client, socket.socket(socket.AF_UNIX) as server:
+        server.connect(str(real))
+        while True:
+            source = select.select([client, server], [], [])[0][0]
+            data = source.recv(65536)
+            if not data or (source is client and lost in data and b'check' not in data):
+                return not data
+            (server if source is client else client).sendall(data)
