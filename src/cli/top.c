@@ -239,11 +239,7 @@ static void on_signal(int number_) {
                 ended = 1;
 }
 
-static bool has_ended(void) {
-        return ended;
-}
-
-static struct top *on_terminal; /* of screen_leave */
+static struct top *on_terminal; /* of screen_leave and gives_up */
 
 static void screen_enter(struct top *t) {
         struct termios raw = t->before;
@@ -265,11 +261,29 @@ static void screen_leave(void) {
         t->shown = false;
 }
 
+/* ^Z: the shell gets its screen back until we go on. */
+static void suspend(struct top *t) {
+        suspended = 0;
+        screen_leave();
+        (void)raise(SIGSTOP);
+        screen_enter(t);
+}
+
+/* A signal came while the daemon owes an answer. */
+static bool gives_up(void) {
+        int saved = errno;
+
+        if (suspended)
+                suspend(on_terminal);
+        errno = saved;
+        return ended;
+}
+
 static void terminal_begin(struct top *t) {
         static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGWINCH, SIGTSTP};
         struct sigaction action = {.sa_handler = on_signal};
 
-        ctl_gives_up = has_ended;
+        ctl_gives_up = gives_up;
         t->terminal = isatty(STDOUT_FILENO) == 1 && !t->cli->json && tcgetattr(STDIN_FILENO, &t->before) == 0;
         for (size_t i = 0; i < ARRAY_LEN(signals); i++)
                 if (t->terminal || (signals[i] != SIGTSTP && signals[i] != SIGHUP))
@@ -278,14 +292,6 @@ static void terminal_begin(struct top *t) {
                 return;
         on_terminal = t;
         t->cli->before_message = screen_leave;
-        screen_enter(t);
-}
-
-/* ^Z: the shell gets its screen back until we go on. */
-static void suspend(struct top *t) {
-        suspended = 0;
-        screen_leave();
-        (void)raise(SIGSTOP);
         screen_enter(t);
 }
 
