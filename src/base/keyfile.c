@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include <string.h>
+#include <strings.h>
 
 /* --- characters */
 
@@ -170,4 +171,19 @@ errint_t keyfile_next(struct keyfile *k, const char **ret_name, const char **ret
         *ret_name = name;
         *ret_value = value;
         return 0;
+}
+
+errint_t keyfile_bool(const char *text, bool *ret) {
+        static const char *const yes[] = {"yes", "true", "on", "1"}, *const no[] = {"no", "false", "off", "0"};
+
+        for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
+                if (strcasecmp(text, yes[i]) == 0)
+                        *ret = true;
+                else if (strcasecmp(text, no[i]) == 0)
+                        *ret = false;
+                else
+                        continue;
+                return 0;
+        }
+        return -EINVAL;
 }

@@ -6,7 +6,6 @@
 #include "base/keyfile.h"
 #include <fcntl.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #define CONFIG_DEFAULT   "/etc/coterie/coterie.conf"
@@ -37,17 +36,12 @@ static void take(char to[PATH_MAX], const char *value) {
 }
 
 static void take_option(struct doctor *d, const char *name, const char *value) {
-        static const char *const yes[] = {"yes", "true", "on", "1"}; /* as coteried has it */
-
         if (strcmp(name, "db") == 0)
                 take(d->db, value);
         else if (strcmp(name, "mountpoint") == 0)
                 take(d->mountpoint, value);
-        if (strcmp(name, "standalone") != 0)
-                return;
-        d->standalone = false;
-        for (size_t i = 0; i < ARRAY_LEN(yes); i++)
-                d->standalone = d->standalone || strcasecmp(value, yes[i]) == 0;
+        else if (strcmp(name, "standalone") == 0 && keyfile_bool(value, &d->standalone) < 0)
+                d->standalone = false;
 }
 
 /* What is wrong with the file is `coteried --check-config`'s to say. */

@@ -177,7 +177,7 @@ static int wait_for_child(int fd) {
 }
 
 /* What whoever started us has open beyond the standard files, a lock or a pipe perhaps, is not held for as long as we live. */
-static void close_all_but(int fd) {
+static void close_inherited_but(int fd) {
         if (fd > STDERR_FILENO + 1)
                 (void)close_range(STDERR_FILENO + 1, (unsigned)fd - 1, 0);
         (void)close_range((unsigned)fd + 1, UINT_MAX, 0);
@@ -196,7 +196,7 @@ static int run_in_background(struct options *o) {
                 return wait_for_child(fds[0]);
         }
         struct background b = {.fd = fds[1]};
-        close_all_but(b.fd);
+        close_inherited_but(b.fd);
         (void)setsid();
         if (chdir("/") < 0)
                 return 1;

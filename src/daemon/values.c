@@ -1,6 +1,7 @@
 /* values.c: texts of sizes, durations, groups and yes or no. */
 #include "daemon/options.h"
 
+#include "base/keyfile.h"
 #include <ctype.h>
 #include <grp.h>
 #include <stdio.h>
@@ -60,18 +61,12 @@ errint_t parse_duration(const char *text, uint64_t *ret) {
 }
 
 errint_t parse_bool(const char *text, uint64_t *ret) {
-        static const char *const yes[] = {"yes", "true", "on", "1"}, *const no[] = {"no", "false", "off", "0"};
+        bool yes = false;
+        errint_t error = keyfile_bool(text, &yes);
 
-        for (size_t i = 0; i < ARRAY_LEN(yes); i++) {
-                if (strcasecmp(text, yes[i]) == 0)
-                        *ret = 1;
-                else if (strcasecmp(text, no[i]) == 0)
-                        *ret = 0;
-                else
-                        continue;
-                return 0;
-        }
-        return -EINVAL;
+        if (error == 0)
+                *ret = yes;
+        return error;
 }
 
 errint_t parse_group(const char *text, uint64_t *ret) {

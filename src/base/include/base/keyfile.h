@@ -27,3 +27,4 @@ static inline void keyfile_begin(struct keyfile *k, FILE *f) {
 errint_t keyfile_next(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]);
 /* The same for one line, until k->ended; *ret_name NULL: it is blank or a comment. The stream then stands at the start of the next. */
 errint_t keyfile_line(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]);
+errint_t keyfile_bool(const char *text, bool *ret); /* yes no true false on off 1 0, in any case; -EINVAL */
