@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 from harness import eq
+from machine import Skip
 
 ALL = (1, 2, 3)
 # Says with which errno it ended.
@@ -110,7 +111,8 @@ def crashed(c):
 
 
 def without_it(c):
-    """That the test would notice: with the guardian gone the daemon does not end, and the next start cuts it off."""
+    """That the test would notice: with the guardian gone the daemon does not end, and the next start cuts it off. So on Linux 6.18;
+    7.3 ends it by itself."""
     anew(c)
     maker, other = get_stuck(c, 2)
     victim = daemon_of(c, 2)
@@ -118,8 +120,8 @@ def without_it(c):
         if name == 'mount-guardian':
             os.kill(pid, signal.SIGKILL)
     os.kill(victim, signal.SIGKILL)
-    c.wait(lambda: [states for pid, _, states in processes(c, 2) if pid == victim and states[0] in 'ZX'], 20, 'it has been killed')
-    eq((maker.poll(), is_notifying(victim)), (None, True))
+    c.wait(lambda: all(states[:1] in 'ZX' for pid, _, states in processes(c, 2) if pid == victim), 20, 'it has been killed')
+    stuck = maker.poll() is None and is_notifying(victim)
     c.script('cont', 3, 'daemon')
     c.script('start', 2, 'daemon')
     eq(c.wait_ended(maker, 'who waited goes on') in (errno.ENOTCONN, errno.ECONNABORTED), True)
@@ -127,6 +129,8 @@ def without_it(c):
     c.wait_primary(ALL, 30, synced=3)
     c.wait_equal()
     nobody_is_stuck(c, 2)
+    if not stuck:
+        raise Skip('this kernel ends a killed daemon that waits in a notification by itself')
 
 
 TESTS = [(killed, 60), (crashed, 60), (without_it, 60)]

@@ -231,6 +231,13 @@ END_TEST
 static bool has_checkpointed(void) {
         return !rig.store->ops->wants_checkpoint(rig.store);
 }
+static bool has_tried_a_checkpoint(void) {
+        return disk_calls(STORE_CHECKPOINT) > 0;
+}
+static void not_awaited(void *ctx, const struct op_result *result) {
+        (void)ctx;
+        (void)result;
+}
 /* A checkpoint that finds the disk full is tried again after a pause, not at once and without end. */
 START_TEST(a_full_disk_is_not_asked_all_the_time) {
         rig.config.log_size = 8 * KIB;
@@ -239,8 +246,9 @@ START_TEST(a_full_disk_is_not_asked_all_the_time) {
         store_backing_fail(rig.backing, &(struct store_fault){.calls = STORE_CHECKPOINT, .nth = 1, .sticky = true, .error = -ENOSPC});
         struct answer a = ANSWER;
         struct mkdir_op m;
-        for (unsigned i = 0; !rig.store->ops->wants_checkpoint(rig.store); i++)
-                ck_assert_int_eq(do_mkdir(0, i), 0);
+        for (unsigned i = 0; i < 200; i++) /* more than the log takes: the last ones wait for room */
+                engine_submit(rig.engine, mkdir_op(&m, 0, i), not_awaited, NULL, NULL);
+        ck_assert(rig_wait_for(has_tried_a_checkpoint));
         uint64_t before = disk_calls(STORE_CHECKPOINT);
         usleep(500000);
         ck_assert_uint_le(disk_calls(STORE_CHECKPOINT) - before, 2);
