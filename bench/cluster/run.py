@@ -376,7 +376,7 @@ def main():
     parser.add_argument('parts', nargs='*', metavar='PART', help=' '.join(PARTS))
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix='coterie-bench-') as work:
-        c = Cluster(Path(work) / 'cluster', Path(options.bin).resolve())
+        c = Cluster(Path(work) / 'cluster', options.bin)
         try:
             os.environ.setdefault('COTERIE_DISK_MIB', '2048')
             for part in options.parts or PARTS:

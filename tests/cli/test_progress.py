@@ -132,7 +132,8 @@ def sync_and_others_of_a_daemon_that_does_not_answer(t):
     for done in (sync, home, get, stop):
         eq((done.process.args[5], done.end() in (0, 3)), (done.process.args[5], True), done.seen)
     doctor.end()
-    eq(get.seen.endswith('\r\x1b[K'), True, get.seen)
+    # The line is wiped; if `stop` came first, that is told behind it.
+    eq(bool(re.search(r'\r\x1b\[K(coterie get: the daemon closed the connection.*\n)?\Z', get.seen)), True, get.seen)
 
 
 @test

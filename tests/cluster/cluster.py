@@ -35,7 +35,7 @@ class Running:
 class Cluster:
     def __init__(self, directory, binaries, count=3, options=(), token_ms=3000):
         """`options`: what its daemons are always started with."""
-        self.dir, self.bin, self.count, self.options, self.token_ms = Path(directory), Path(binaries), count, options, token_ms
+        self.dir, self.bin, self.count, self.options, self.token_ms = Path(directory), Path(binaries).resolve(), count, options, token_ms
         self.is_up, self.preload = False, ''
 
     # --- life

@@ -359,8 +359,8 @@ def main(where):
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.bin:
-        os.environ['COTERIE_BIN'] = options.bin
-        daemon_module.BIN = Path(options.bin)
+        daemon_module.BIN = Path(options.bin).resolve()
+        os.environ['COTERIE_BIN'] = str(daemon_module.BIN)
     sys.path.insert(0, str(where))
     for group in options.groups:
         if not (Path(where) / ('test_%s.py' % group)).exists():
