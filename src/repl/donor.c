@@ -129,6 +129,7 @@ void donor_applied(struct repl *r) {
 static void read_log(struct repl *r, struct transfer *t, uint64_t to_seq) {
         t->tag = ++r->next_tag;
         t->read_from = t->next_seq;
+        to_seq = MIN_OF(to_seq, t->next_seq + TRANSFER_LOG_OPS - 1);
         repl_effect(r, EFFECT_READ_LOG)->read_log =
                 (struct repl_log_read){.tag = t->tag, .from_seq = t->next_seq, .to_seq = to_seq, .bytes = r->config.portion_bytes};
 }

@@ -27,6 +27,7 @@ enum object_kind { OBJECT_BEGIN = 1, OBJECT_NODE, OBJECT_LEAF, OBJECT_INODE, OBJ
                    OBJECT_KIND_COUNT };
 #define TRANSFER_WISHES     128u           /* in one ASK, and outstanding */
 #define TRANSFER_UNDER_WAY  2u             /* messages of a donor; 1 while operations wait for acknowledgements */
+#define TRANSFER_LOG_OPS    512u           /* in a portion of the log, however small they are: flushes wait while it is read */
 #define TRANSFER_OBJECT_MAX (UINT64_C(1) << 30)
 #define TRANSFER_LEVELS     11u            /* 64^11 > 2^62 */
 #define TRANSFER_SETTINGS   64u

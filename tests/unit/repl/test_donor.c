@@ -2,6 +2,7 @@
 #include "harness.h"
 
 #include "suites.h"
+#include "transfer.h"
 
 #include <stdio.h>
 
@@ -54,7 +55,8 @@ static void third_is_synced_within(struct hcluster *c, unsigned turns) {
 }
 
 struct reads {
-        size_t bytes, in_this, in_longest;
+        size_t bytes;
+        size_t in_this, in_longest; /* operations */
 };
 static void count_reads(struct hcluster *c, size_t i, const struct hevent *e) {
         struct reads *reads = c->hooks.ctx;
@@ -62,7 +64,7 @@ static void count_reads(struct hcluster *c, size_t i, const struct hevent *e) {
         if (e->ev.kind != REPL_LOG_PART)
                 return;
         reads->bytes += e->ev.log_part.payload_len;
-        reads->in_this = e->ev.log_part.end ? 0 : reads->in_this + e->ev.log_part.payload_len;
+        reads->in_this = e->ev.log_part.end ? 0 : reads->in_this + 1;
         reads->in_longest = MAX_OF(reads->in_longest, reads->in_this);
 }
 
@@ -75,7 +77,21 @@ START_TEST(the_log_is_read_once_to_prove_and_once_to_give) {
         third_comes_back(&c);
         third_is_synced_within(&c, 10000);
         ck_assert_uint_eq(reads.bytes, 2 * 24 * LARGE);
-        ck_assert_uint_eq(reads.in_longest, LARGE);
+        ck_assert_uint_eq(reads.in_longest, 1);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(small_operations_are_read_in_portions_too) {
+        struct hcluster c;
+        struct reads reads = {0};
+        third_goes_away(&c);
+        hc_work(&c, 0, 3 * TRANSFER_LOG_OPS + 1, "a");
+        c.hooks = (struct hhooks){.event = count_reads, .ctx = &reads};
+        third_comes_back(&c);
+        third_is_synced_within(&c, 100000);
+        ck_assert_uint_eq(reads.in_longest, TRANSFER_LOG_OPS);
+        ck_assert_uint_eq(c.nodes[2].n_replaces, 0);
         hc_done(&c);
 }
 END_TEST
@@ -159,6 +175,7 @@ Suite *suite_donor(void) {
         TCase *t = tcase_create("donor");
         tcase_set_timeout(t, 300);
         tcase_add_test(t, the_log_is_read_once_to_prove_and_once_to_give);
+        tcase_add_test(t, small_operations_are_read_in_portions_too);
         tcase_add_test(t, a_slow_proof_is_waited_for);
         tcase_add_test(t, writers_go_on_while_a_position_is_frozen);
         tcase_add_test(t, who_falls_behind_again_gets_a_newer_position);
