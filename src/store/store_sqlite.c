@@ -455,7 +455,7 @@ static errint_t open_once(struct sqlite_store *s, const struct store_config *con
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret) {
         CLEANUP(sqlite_store_freep) struct sqlite_store *s = sqlite_store_new(config);
         errint_t r = open_once(s, config, state, ret_loaded);
-        if (disk_is_full(r) && ballast_give_up(s)) {
+        if (disk_is_full(r) && (ballast_give_up(s) || s->waits_for_room /* a checkpoint has given it up */)) {
                 uint64_t told_seq = s->pos.seq;
                 sqlite_store_free(s);
                 s = sqlite_store_new(config);

@@ -386,6 +386,8 @@ START_TEST(a_start_that_finds_the_disk_full) {
                 uint64_t told = 0;
                 bed_begin(&b, 0);
                 bed_file(&b, "f", 30000);
+                if (_i == 1) /* records in both halves: the start is a checkpoint */
+                        OK(b.r.store->ops->checkpoint_prepare(b.r.store, &b.r.state, CHECKPOINT_NORMAL));
                 bed_file(&b, "g", 30000);
                 b.r.config.replayed = count_replayed;
                 b.r.config.replayed_ctx = &told;
@@ -418,7 +420,7 @@ static Suite *suite_trouble(void) {
         tcase_add_test(t, a_start_that_looks_finished);
         tcase_add_test(t, a_content_file_of_half_a_unit);
         tcase_add_test(t, a_flush_fails_behind_a_rescue);
-        tcase_add_test(t, a_start_that_finds_the_disk_full);
+        tcase_add_loop_test(t, a_start_that_finds_the_disk_full, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }
