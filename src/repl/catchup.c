@@ -247,7 +247,7 @@ void catchup_give(struct repl *r, size_t from, const void *body, size_t len) {
         const struct repl_member *me = &repl_me(r)->id;
         if (!c || d.err || repl_phase(r) != PHASE_CATCHUP || from != c->donor || h.target.node != me->node || h.target.pid != me->pid)
                 return;
-        if (h.transfer == c->transfer && dec_left(&d) == 0) { /* it prepares; and is to know that we still wait */
+        if (h.transfer == c->transfer && c->stage == CATCHUP_BEGIN && dec_left(&d) == 0) { /* it prepares, and we still wait */
                 c->last_piece = r->quiet;
                 catchup_send(r, NULL, 0);
         }

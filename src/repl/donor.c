@@ -294,8 +294,9 @@ static bool give_log(struct repl *r, struct transfer *t, struct enc *e, struct w
                 if (!whole)
                         return false;
         }
-        if (t->at_op < t->n_ops || room(e) == 0)
+        if (t->at_op < t->n_ops)
                 return false;
+        /* With the last operation, in what room() keeps back: alone it would say that the log has nothing. */
         struct piece end = {.kind = OBJECT_LOG_END, .id = t->next_seq, .data = (const uint8_t *)""};
         piece_encode(&end, e);
         ops_drop(t);

@@ -71,11 +71,30 @@ bool freeze_portion(struct freeze *f, const struct state *s, uint64_t bytes) {
 }
 
 /* --- what changes behind it */
+static int number_cmp(const void *a, const void *b) {
+        const uint64_t *x = a, *y = b;
+        return *x < *y ? -1 : *x > *y;
+}
+
+/* In order, and each once. */
+static void changed_sort(struct freeze *f) {
+        if (f->n_changed == 0)
+                return;
+        qsort(f->changed, f->n_changed, sizeof(*f->changed), number_cmp);
+        size_t n = 1;
+        for (size_t i = 1; i < f->n_changed; i++)
+                if (f->changed[i] != f->changed[n - 1])
+                        f->changed[n++] = f->changed[i];
+        f->n_changed = n;
+}
+
+/* The list grows with the inodes that change, not with the operations. */
 static void note_inode(struct freeze *f, uint64_t ino) {
         if (ino == 0 || ino >= f->next_ino)
                 return;
         if (f->n_changed == f->cap_changed) {
-                f->cap_changed = f->cap_changed ? 2 * f->cap_changed : 64;
+                changed_sort(f);
+                f->cap_changed = 2 * f->n_changed + 8;
                 f->changed = xrealloc(f->changed, f->cap_changed * sizeof(*f->changed));
         }
         f->changed[f->n_changed++] = ino;
@@ -88,23 +107,16 @@ void freeze_note(struct freeze *f, const struct change_set *changes) {
         }
 }
 
-static int number_cmp(const void *a, const void *b) {
-        const uint64_t *x = a, *y = b;
-        return *x < *y ? -1 : *x > *y;
-}
-
 /* A merge, because an inode may also be new among the old ones: a file of O_TMPFILE has its number long before its name. */
 static void take_changed(struct freeze *f, const struct tree *tree) {
         struct capture *c = f->c;
         cleanup_free struct capture_inode *old = steal_pointer(&c->inodes);
         size_t n_old = c->n_inodes, at = 0;
         c->n_inodes = c->cap_inodes = 0;
-        qsort(f->changed, f->n_changed, sizeof(*f->changed), number_cmp);
+        changed_sort(f);
         for (size_t i = 0; i < f->n_changed; i++) {
                 uint64_t ino = f->changed[i];
                 struct tree_inode_state now;
-                if (i > 0 && f->changed[i - 1] == ino)
-                        continue;
                 while (at < n_old && old[at].ino < ino)
                         (void)capture_add(c, &old[at++]);
                 if (at < n_old && old[at].ino == ino) {

@@ -26,16 +26,18 @@ static void logs_are_lost(struct hcluster *c) {
         c->nodes[0].log_from = c->nodes[1].log_from = SIZE_MAX;
 }
 
-static void write_large(struct hcluster *c, unsigned times) {
-        cleanup_free uint8_t *data = xmalloc(LARGE);
+static void write_file(struct hcluster *c, size_t size, int byte) {
+        cleanup_free uint8_t *data = memset(xmalloc(size), byte, size);
         uint64_t ino;
         ck_assert_int_eq(tree_lookup(c->nodes[0].state.tree, INO_ROOT, "file0", 5, &ino), 0);
-        for (unsigned k = 0; k < times; k++) {
-                memset(data, (int)k + 1, LARGE);
-                uint64_t token = hc_write(c, 0, ino, data, LARGE);
-                hc_settle(c);
-                hc_ok(c, 0, token);
-        }
+        uint64_t token = hc_write(c, 0, ino, data, size);
+        hc_settle(c);
+        hc_ok(c, 0, token);
+}
+
+static void write_large(struct hcluster *c, unsigned times) {
+        for (unsigned k = 0; k < times; k++)
+                write_file(c, LARGE, (int)k + 1);
 }
 
 /* Each member gets one answer of its driver, or else one message. */
@@ -93,6 +95,22 @@ START_TEST(small_operations_are_read_in_portions_too) {
         ck_assert_uint_eq(reads.in_longest, TRANSFER_LOG_OPS);
         ck_assert_uint_eq(c.nodes[2].n_replaces, 0);
         hc_done(&c);
+}
+END_TEST
+
+/* A LOG_END that came alone, behind an operation that filled its message, would say that the log has no more. */
+START_TEST(a_portion_that_ends_with_its_message) {
+        for (size_t size = WIRE_PIECE_MAX - 256; size < WIRE_PIECE_MAX; size++) {
+                struct hcluster c;
+                third_goes_away(&c);
+                c.nodes[0].r->config.portion_bytes = c.nodes[1].r->config.portion_bytes = 1;
+                write_file(&c, size, 1);
+                write_file(&c, 1, 2);
+                third_comes_back(&c);
+                third_is_synced_within(&c, 10000);
+                ck_assert_msg(c.nodes[2].n_replaces == 0, "%zu bytes: by difference", size);
+                hc_done(&c);
+        }
 }
 END_TEST
 
@@ -176,6 +194,7 @@ Suite *suite_donor(void) {
         tcase_set_timeout(t, 300);
         tcase_add_test(t, the_log_is_read_once_to_prove_and_once_to_give);
         tcase_add_test(t, small_operations_are_read_in_portions_too);
+        tcase_add_test(t, a_portion_that_ends_with_its_message);
         tcase_add_test(t, a_slow_proof_is_waited_for);
         tcase_add_test(t, writers_go_on_while_a_position_is_frozen);
         tcase_add_test(t, who_falls_behind_again_gets_a_newer_position);
