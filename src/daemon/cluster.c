@@ -46,7 +46,7 @@ void cluster_reason(struct daemon *d, const struct engine_status *s, char *buf, 
                 (void)snprintf(buf, size, "%s", s->store_reason);
         else if (cluster_info(d, &info) && !info.connected && info.problem[0])
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);
-        else if (!s->repl.primary && !s->repl.founded && s->repl.n_members > 0)
+        else if (!s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0)
                 (void)snprintf(
                         buf, size,
                         "%s; this node is empty: it receives the tree of the others; `coterie cluster init` on one node founds a cluster",
