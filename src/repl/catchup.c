@@ -132,7 +132,8 @@ static void reached(struct repl *r) {
                 r->work_late = true;
         } else { /* what lies between has fallen out of the buffer */
                 c->attempt++;
-                c->by_difference = false;
+                /* A log that grows about as fast as it is given has no end. What differs is at most what is being written to. */
+                c->by_difference = c->stage == CATCHUP_LOG && end - at > (at - c->log_from) / 2;
                 ask_begin(r);
         }
 }
@@ -228,6 +229,7 @@ static void begin_piece(struct repl *r, const struct piece *p) {
                 c->stage = CATCHUP_LOG;
                 repl_log(r, 6, "catching up with node %u by its log, from %" PRIu64 " to %" PRIu64, r->members[c->donor].id.node,
                          r->state->pos.seq, c->begin.pos.seq);
+                c->log_from = r->state->pos.seq;
                 c->log_next = UINT64_MAX;
                 catchup_replayed(r);
         } else {

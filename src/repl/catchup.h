@@ -32,7 +32,7 @@ struct catchup {
         struct transfer_begin begin;
         uint8_t *begin_bytes;
         size_t begin_len;
-        uint64_t log_next;
+        uint64_t log_from, log_next; /* our sequence when this attempt by log began; what its last LOG_END said */
         uint64_t received, told_at; /* bytes of pieces, for people; and when the log was told last */
 
         struct capture *own, *target;

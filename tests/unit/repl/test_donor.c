@@ -188,6 +188,25 @@ START_TEST(who_falls_behind_again_gets_a_newer_position) {
 }
 END_TEST
 
+/* One large file is written all the time, faster than a donor gives: its log never ends, but the difference stays small. */
+START_TEST(a_log_that_runs_away_is_given_up) {
+        struct hcluster c;
+        cleanup_free uint8_t *data = xmalloc(LARGE);
+        uint64_t ino, token = 0;
+        third_goes_away(&c);
+        write_large(&c, 12);
+        ck_assert_int_eq(tree_lookup(c.nodes[0].state.tree, INO_ROOT, "file0", 5, &ino), 0);
+        third_comes_back(&c);
+        for (int writes = 0; c.nodes[2].n_replaces == 0 && !c.nodes[2].primary; turn(&c))
+                if (token == 0 || hc_reply(&c, 0, token)) {
+                        ck_assert_int_lt(++writes, 200);
+                        token = hc_write(&c, 0, ino, memset(data, writes, LARGE), LARGE);
+                }
+        third_is_synced_within(&c, 100000);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_donor(void) {
         Suite *s = suite_create("donor");
         TCase *t = tcase_create("donor");
@@ -198,6 +217,7 @@ Suite *suite_donor(void) {
         tcase_add_test(t, a_slow_proof_is_waited_for);
         tcase_add_test(t, writers_go_on_while_a_position_is_frozen);
         tcase_add_test(t, who_falls_behind_again_gets_a_newer_position);
+        tcase_add_test(t, a_log_that_runs_away_is_given_up);
         suite_add_tcase(s, t);
         return s;
 }
