@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs what is needed, builds, and runs a tier of the tests. Safe to run again. Root, for packages, FUSE and loop devices; without
 # them the tests that need them are skipped, with the reason, and counted. The last line counts tests, not programs.
-# usage: tools/test.sh [quick|full|nightly]       quick: under 2 minutes; full (what CI runs): under 25 minutes; nightly: hours
+# usage: tools/test.sh [quick|full|nightly]       quick: under 2 minutes; full (what CI runs): 25 to 40 minutes; nightly: hours
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
