@@ -93,3 +93,5 @@ errint_t home_commit(struct home *h, const struct home_meta *meta);
 void home_rollback(struct home *h);
 /* After a failed transaction: a new connection, which rolls back what the old one left. ret_meta: what the home says now. */
 errint_t home_reopen(struct home *h, struct home_meta *ret_meta);
+
+char *home_path_with(const char *path, const char *suffix); /* of a file beside the database; the caller frees it */

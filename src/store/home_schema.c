@@ -329,17 +329,19 @@ static struct home *home_new(const struct store_config *config) {
         return h;
 }
 
-static char *journal_path(const char *path) {
-        char *journal = xmalloc(strlen(path) + sizeof("-journal"));
-        (void)sprintf(journal, "%s-journal", path);
-        return journal;
+char *home_path_with(const char *path, const char *suffix) {
+        size_t n = strlen(path), m = strlen(suffix);
+        char *p = xmalloc(n + m + 1);
+        memcpy(p, path, n);
+        memcpy(p + n, suffix, m + 1);
+        return p;
 }
 
 /* Nothing half made stays behind when a new database could not be finished. The journal goes last: should the file stay, or come back
  * after a power cut, that is what makes it empty again. */
 static void remove_half_made(const struct store_config *config) {
         struct disk *disk = config->disk;
-        cleanup_free char *journal = journal_path(config->path);
+        cleanup_free char *journal = home_path_with(config->path, "-journal");
         if (disk->ops->unlink(disk, config->path) == 0 && disk->ops->sync_dir(disk, config->path) == 0)
                 (void)disk->ops->unlink(disk, journal); /* the first error is the one to tell */
 }
@@ -378,7 +380,7 @@ errint_t home_open(const struct store_config *config, struct home **ret, struct 
 /* The flush that ends a transaction may have failed: then the journal looks finished, on the medium it is not, and it stays so if the same
  * transaction comes again, as that changes nothing. Its header is written once more. */
 static errint_t finish_journal(struct home *h) {
-        cleanup_free char *path = journal_path(h->path);
+        cleanup_free char *path = home_path_with(h->path, "-journal");
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         uint8_t header[512];
         size_t n = 0;

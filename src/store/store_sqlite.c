@@ -51,21 +51,13 @@ static const struct store_ops sqlite_ops = {
         .close = store_close_sqlite,
 };
 
-static char *path_with(const char *path, const char *suffix) {
-        size_t n = strlen(path), m = strlen(suffix);
-        char *p = xmalloc(n + m + 1);
-        memcpy(p, path, n);
-        memcpy(p + n, suffix, m + 1);
-        return p;
-}
-
 struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         struct sqlite_store *s = NEW(struct sqlite_store);
         s->base.ops = &sqlite_ops;
         s->path = xstrdup(config->path);
-        s->log_path = path_with(config->path, "-oplog");
-        s->content_path = path_with(config->path, "-content");
-        s->ballast_path = path_with(config->path, "-ballast");
+        s->log_path = home_path_with(config->path, "-oplog");
+        s->content_path = home_path_with(config->path, "-content");
+        s->ballast_path = home_path_with(config->path, "-ballast");
         s->disk = config->disk ? config->disk : disk_system();
         s->metrics = config->metrics ? config->metrics : &s->own_metrics;
         (void)snprintf(s->boot_id, sizeof(s->boot_id) - 1, "%s",
