@@ -31,7 +31,7 @@ if(TARGET unit_fuse)
   target_link_options(unit_fuse PRIVATE -Wl,--wrap=fs_told,--wrap=notify_known) # test_late.c
 endif()
 coterie_unit(ctl ctl)
-coterie_unit(daemon daemon)
+coterie_unit(daemon daemon memstore)
 if(TARGET unit_daemon)
   target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c
 endif()
@@ -43,7 +43,7 @@ foreach(name fuse daemon)
 endforeach()
 
 # Every other kind of test has a folder with its own CMakeLists.txt.
-foreach(kind layers simdisk contract sim fault fuzz model mount cli package posix cluster amplification)
+foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster amplification)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)
     add_subdirectory(${kind})
   endif()

@@ -25,7 +25,7 @@
  * of level, which exchanges its descriptor, for writing. */
 #pragma once
 
-#include "home.h"
+#include "home/home.h"
 #include "pool.h"
 
 #include <glib.h>

@@ -9,10 +9,10 @@ void bench_begin(struct bench *b, int which, enum sync_level level) {
                 config.disk = simdisk_disk(b->disk);
         } else {
                 b->backing = store_backing_new();
-                config.backing = b->backing;
         }
         rig_init(&b->r, &config);
         b->r.memory = which == MEMORY;
+        b->r.backing = b->backing;
 }
 void bench_open(struct bench *b, int which, enum sync_level level) {
         bench_begin(b, which, level);

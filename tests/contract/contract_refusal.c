@@ -11,7 +11,7 @@ START_TEST(one_at_a_time) {
         struct store *second = NULL;
         bench_open(&b, _i, LEVEL_FILESYSTEM);
         state_init(&state);
-        errint_t e = _i == MEMORY ? store_open_memory(&b.r.config, &state, &loaded, &second)
+        errint_t e = _i == MEMORY ? store_open_memory(&b.r.config, b.backing, &state, &loaded, &second)
                                   : store_open_sqlite(&b.r.config, &state, &loaded, &second);
         ck_assert_int_eq(e, -EBUSY);
         ck_assert_str_ne(loaded.reason, "");

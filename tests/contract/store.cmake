@@ -1,7 +1,7 @@
 # The store: one contract, two implementations; and what the real one owes when disks fail, fill, forget and rot.
 add_library(coterie_store_rig STATIC store_rig.c)
 target_include_directories(coterie_store_rig PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(coterie_store_rig PUBLIC coterie_store coterie_simdisk)
+target_link_libraries(coterie_store_rig PUBLIC coterie_store coterie_memstore coterie_simdisk)
 
 if(TARGET unit_store)
   target_link_libraries(unit_store PRIVATE coterie_store_rig)

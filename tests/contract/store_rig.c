@@ -33,7 +33,7 @@ errint_t rig_open(struct rig *r) {
         state_done(&r->state);
         state_init(&r->state);
         free(r->loaded.damaged);
-        errint_t e = r->memory ? store_open_memory(&r->config, &r->state, &r->loaded, &r->store)
+        errint_t e = r->memory ? store_open_memory(&r->config, r->backing, &r->state, &r->loaded, &r->store)
                                : store_open_sqlite(&r->config, &r->state, &r->loaded, &r->store);
         if (e == 0) {
                 r->epoch = MAX_OF(r->epoch, r->state.pos.epoch);

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "store/store.h"
-#include "store/store_memory.h"
+#include "store_memory.h"
 
 #include <glib.h>
 
@@ -13,6 +13,7 @@
 struct rig {
         struct store_config config;
         bool memory; /* store_open_memory */
+        struct store_backing *backing; /* for store_open_memory */
         struct metrics metrics;
         struct state state;
         bool have_state;

@@ -73,8 +73,8 @@ static int round_of(uint64_t seed, bool memory, int operations) {
                                             .level = (enum sync_level)(seed % 3),
                                             .log_size = 256 * KIB,
                                             .boot_id = "1",
-                                            .disk = simdisk_disk(disk),
-                                            .backing = backing});
+                                            .disk = simdisk_disk(disk)});
+        r.backing = backing;
         r.memory = memory;
         r.random = seed;
         struct shared x = {.r = &r};

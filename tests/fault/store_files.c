@@ -7,7 +7,7 @@
  * power cuts. Prints the seed first; a run that failed is repeated by its seed alone. Exit 0, or 1 at the first broken promise. */
 #include "base/hash.h"
 #include "base/log.h"
-#include "content.h"
+#include "content/content.h"
 #include "oplog_model.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* fuzz_edit.c: edits as the home keeps them, against any bytes. Input: the edit. Checked: what decodes encodes to the very same bytes, and
  * is laid over a content, or over nothing, or refused, without reading behind the bytes it has. */
-#include "home.h"
+#include "home/home.h"
 
 #include <string.h>
 

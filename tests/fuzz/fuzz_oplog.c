@@ -3,7 +3,7 @@
  *
  * Checked: nothing is read out of bounds; what does not decode leaves the walk where it was; what decodes encodes to the very same bytes
  * (unless it states a position that follows by itself), and moves the walk on alike; a header that decodes encodes to itself. */
-#include "oplog_format.h"
+#include "oplog/oplog_format.h"
 
 #include "base/hash.h"
 #include <string.h>

@@ -11,7 +11,7 @@ endif()
 execute_process(COMMAND git -C ${CMAKE_SOURCE_DIR} describe --always --dirty OUTPUT_VARIABLE revision OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie-sim ${sources})
-target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_fs coterie_simdisk coterie_reftree PkgConfig::GLIB)
+target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
 set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVISION=\"${revision}\"")
 
 # Tests: docs/SIMULATION.md says what each tier runs.

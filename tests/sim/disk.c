@@ -27,12 +27,11 @@ errint_t disk_open_store(struct node *x, struct store_loaded *ret) {
                                       .log_size = 256 * KIB,
                                       .boot_id = boot,
                                       .disk = x->sim->config.store ? simdisk_disk(x->disk) : NULL,
-                                      .metrics = &x->metrics,
-                                      .backing = x->backing};
+                                      .metrics = &x->metrics};
 
         (void)snprintf(boot, sizeof boot, "boot-%u-%" G_GUINT64_FORMAT, x->i + 1, x->boot);
         return x->sim->config.store ? store_open_sqlite(&config, x->state, ret, &x->store)
-                                    : store_open_memory(&config, x->state, ret, &x->store);
+                                    : store_open_memory(&config, x->backing, x->state, ret, &x->store);
 }
 
 /* --- trouble, as coteried meets it: rescue, else read-only */

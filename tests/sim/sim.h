@@ -10,7 +10,7 @@
 #include "fs/fs.h"
 #include "repl/repl.h"
 #include "store/store.h"
-#include "store/store_memory.h"
+#include "store_memory.h"
 
 #include <glib.h>
 

@@ -20,8 +20,7 @@ void rig_open(void) {
         rig.config.boot_id = "boot";
         rig.config.path = NULL;
         struct state *s = shared_state_write(rig.state);
-        rig.config.backing = rig.backing;
-        errint_t error = store_open_memory(&rig.config, s, &loaded, &rig.store);
+        errint_t error = store_open_memory(&rig.config, rig.backing, s, &loaded, &rig.store);
         shared_state_done_write(rig.state);
         ck_assert_int_eq(error, 0);
         struct engine_config c = {.state = rig.state,

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "daemon/engine.h"
-#include "store/store_memory.h"
+#include "store_memory.h"
 
 #include <pthread.h>
 

@@ -1,8 +1,8 @@
 /* content.c: the content file: what is free, where contents go, what they cost, and when their units return. */
 #include "base/failpoint.h"
 #include "base/hash.h"
-#include "content_map.h"
-#include "content_private.h"
+#include "content/content_map.h"
+#include "content/content_private.h"
 #include "simdisk.h"
 #include "unit.h"
 

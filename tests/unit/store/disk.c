@@ -1,5 +1,5 @@
 /* disk.c: the same assertions on the real disk and on the simulated one, and what only one of them can show. */
-#include "disk_private.h"
+#include "disk/disk_private.h"
 #include "simdisk.h"
 #include "unit.h"
 

@@ -1,5 +1,5 @@
 /* home_test.c: whose database it is, what it says, and that plain SQLite can read it. */
-#include "home_private.h"
+#include "home/home_private.h"
 #include "store_helper.h"
 #include "unit.h"
 

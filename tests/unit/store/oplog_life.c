@@ -1,5 +1,5 @@
 /* oplog_life.c: the operation log over its life: restarts, failures, many threads, crashes and damage. */
-#include "oplog_private.h"
+#include "oplog/oplog_private.h"
 #include "oplog_rig.h"
 
 #include "base/failpoint.h"

@@ -4,7 +4,7 @@
  * The home is played by the model: a commit is durable at once, as a checkpoint's transaction is when it returns. */
 #pragma once
 
-#include "oplog.h"
+#include "oplog/oplog.h"
 #include "simdisk.h"
 
 #include <glib.h>

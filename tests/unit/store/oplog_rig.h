@@ -1,7 +1,7 @@
 /* oplog_rig.h: an operation log on a simulated disk, for the tests of the log. One log at a time; one thread but where a test says so. */
 #pragma once
 
-#include "oplog_format.h"
+#include "oplog/oplog_format.h"
 #include "oplog_model.h"
 #include "unit.h"
 

@@ -1,5 +1,5 @@
 /* probe.c: the engine of probe-sync: that it measures all it promises and leaves nothing behind, and that its judgement is sound. */
-#include "probe_private.h"
+#include "probe/probe_private.h"
 #include "simdisk.h"
 #include "unit.h"
 

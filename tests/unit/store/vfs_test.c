@@ -1,7 +1,7 @@
 /* vfs_test.c: SQLite through the disk interface. */
+#include "home/vfs.h"
 #include "simdisk.h"
 #include "unit.h"
-#include "vfs.h"
 
 #include <sqlite3.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* store.h: what keeps a node's state over restarts: an operation log in front of an SQLite home, large content written once into extents
- * of a content file (docs/FORMAT.md). One contract, two implementations: store_open_sqlite, and store_open_memory for tests.
+ * of a content file (docs/FORMAT.md). One contract, two implementations: store_open_sqlite, and one in memory (tests/memstore).
  *
  * Threads: append, write_out and checkpoint_prepare are called by one thread at a time (the executor, which holds the state); barrier,
  * checkpoint_run and write_out at level `file` may run on another thread meanwhile. The store starts no threads. Nothing here
@@ -44,7 +44,6 @@ struct store_config {
         void (*replayed)(void *ctx, struct position before, const struct store_record *r, const struct op_result *result);
         void *replayed_ctx;
         const struct store_progress *progress; /* of store_check; else NULL */
-        struct store_backing *backing; /* store_open_memory alone (store_memory.h); NULL: nothing survives close */
 };
 #define CLUSTER_ID_SIZE 16
 #define STORE_REASON (4096u + 256u) /* room for a path */
@@ -113,7 +112,6 @@ struct store {
  * ret->reason: -EBUSY (another daemon has it), -ENOTSUP (newer schema: untouched), -EBADMSG (not ours, or log of another database),
  * -ENOSPC, -EACCES, -EROFS, -EIO. A damaged database is no error: it loads what it can, read_only is set. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret);
-errint_t store_open_memory(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret);
 
 /* Offline check of a database, its log and content file: structure, checksums, tree invariants, rolling digest = recomputed. Calls
  * `fault` once per fault with one line; 0 when it could be checked at all, else ret->reason says why not. Writes nothing. */

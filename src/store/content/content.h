@@ -6,7 +6,7 @@
  * (buffers aligned inside). The file grows in steps (docs/decisions/0002-content-file-growth.md). Threads: serialised inside. */
 #pragma once
 
-#include "oplog.h"
+#include "oplog/oplog.h"
 
 #define CONTENT_UNIT 4096u
 #define CONTENT_THRESHOLD 4096u /* stored size from which a content goes here */

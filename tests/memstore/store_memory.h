@@ -12,6 +12,10 @@ struct store_backing *store_backing_new(void);
 void store_backing_free(struct store_backing *b); /* after the store on it is closed; NULL is fine */
 DEFINE_FREEP(store_backing_free, struct store_backing)
 
+/* Like store_open_sqlite. With a NULL backing, nothing survives close. */
+errint_t store_open_memory(const struct store_config *config, struct store_backing *backing, struct state *state,
+                           struct store_loaded *ret_loaded, struct store **ret);
+
 /* What happens to a disk between close (without a clean stop: a killed process) and the next open. `random` decides how many of the
  * unflushed records are kept: always a prefix. */
 void store_backing_power_cut(struct store_backing *b, uint64_t random);

@@ -5,7 +5,7 @@
  * Threads: one at a time (store_sqlite.c holds a lock around all of it). */
 #pragma once
 
-#include "content.h"
+#include "content/content.h"
 
 #define HOME_APPLICATION_ID 0x436f5465 /* "CoTe" */
 #define HOME_SCHEMA 2u

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli.h"
-#include "corosync_conf.h"
+#include "cluster/corosync_conf.h"
 
 #include <limits.h>
 

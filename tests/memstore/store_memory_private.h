@@ -1,7 +1,7 @@
 /* store_memory_private.h: what store_memory.c (the store) and store_memory_backing.c (what it writes to, which outlives it) share. */
 #pragma once
 
-#include "store/store_memory.h"
+#include "store_memory.h"
 
 #include <glib.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* probe.c: see store/probe.h. Measures; probe_advice.c judges. */
-#include "disk_private.h"
+#include "disk/disk_private.h"
 #include "probe_private.h"
 
 #include "base/env.h"

@@ -1,4 +1,4 @@
-/* store_memory.c: see store/store_memory.h: the store itself; what it writes to is in store_memory_backing.c. */
+/* store_memory.c: see store_memory.h: the store itself; what it writes to is in store_memory_backing.c. */
 #include "store_memory_private.h"
 
 #include <string.h>
@@ -408,12 +408,12 @@ static errint_t replay(struct memory_store *s, struct state *state, uint64_t *re
         return r;
 }
 
-static struct memory_store *memory_new(const struct store_config *config) {
+static struct memory_store *memory_new(const struct store_config *config, struct store_backing *backing) {
         struct memory_store *s = NEW(struct memory_store);
         s->base.ops = &memory_ops;
         (void)pthread_mutex_init(&s->lock, NULL);
-        s->own_backing = !config->backing;
-        s->backing = config->backing ? config->backing : store_backing_new();
+        s->own_backing = !backing;
+        s->backing = backing ? backing : store_backing_new();
         s->metrics = config->metrics ? config->metrics : &s->own_metrics;
         s->level = config->level;
         s->log_size = config->log_size ? config->log_size : 16 * MIB;
@@ -426,13 +426,14 @@ static struct memory_store *memory_new(const struct store_config *config) {
         return s;
 }
 
-errint_t store_open_memory(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret) {
+errint_t store_open_memory(const struct store_config *config, struct store_backing *backing, struct state *state,
+                           struct store_loaded *ret_loaded, struct store **ret) {
         *ret_loaded = (struct store_loaded){0};
-        if (config->backing && config->backing->open) {
+        if (backing && backing->open) {
                 (void)g_strlcpy(ret_loaded->reason, "the backing is in use by another store", sizeof(ret_loaded->reason));
                 return -EBUSY;
         }
-        struct memory_store *s = memory_new(config);
+        struct memory_store *s = memory_new(config, backing);
         struct store_backing *b = s->backing;
         b->open = true;
         uint64_t hash_seed = tree_hash_seed_of(state->tree);

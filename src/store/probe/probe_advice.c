@@ -1,5 +1,5 @@
 /* probe_advice.c: what is known of the mount and the device, and what follows from facts and figures: warnings, recommendation. */
-#include "disk_private.h"
+#include "disk/disk_private.h"
 #include "probe_private.h"
 
 #include <limits.h>
