@@ -1,11 +1,14 @@
 /* daemon.c: a whole coteried: putting the parts together and taking them apart. */
-#include "crash.h"
-#include "leases.h"
+#include "wiring.h"
 
 #include "base/log.h"
 #include "base/waker.h"
+#include "guardian/crash.h"
+#include "logging.h"
+#include "mountpoint.h"
+#include "rundir.h"
+#include "service.h"
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -20,25 +23,11 @@
 #define STOP_QUIESCE_MS 2000u
 #define STOP_BUSY_MS    300u /* while the mount is there, busy processes go on beginning operations: that never gets quiet */
 
-errint_t fault_set(struct fault *f, int exit, errint_t error, const char *fmt, ...) {
-        va_list ap;
-
-        f->exit = exit;
-        va_start(ap, fmt);
-        (void)vsnprintf(f->text, sizeof(f->text), fmt, ap);
-        va_end(ap);
-        return error;
-}
-
-void daemon_wake(struct daemon *d) {
-        waker_wake(d->wake);
-}
-
 void daemon_request_stop(struct daemon *d, int exit_status) {
         int zero = 0;
         (void)atomic_compare_exchange_strong(&d->exit_status, &zero, exit_status); /* the first reason counts */
         atomic_store(&d->stop, true);
-        daemon_wake(d);
+        waker_wake(d->wake);
 }
 
 /* --- opening */
@@ -211,6 +200,18 @@ static void make_engine(struct daemon *d) {
         daemon_set_hooks(d);
 }
 
+static struct net *cluster_net_new(struct daemon *d) {
+        struct net_handler handler = engine_net_handler(d->engine);
+        struct net_corosync_config config = {.group = d->options->group.text};
+
+        cleanup_fd int network = service_take_network();
+
+        if (d->options->standalone.number)
+                return net_loop_new((uint32_t)d->options->node.number, &handler);
+        config.network = steal_fd(&network);
+        return net_corosync_new(&config, &handler);
+}
+
 static void make_fs(struct daemon *d) {
         struct fs_config config = {.state = d->state,
                                    .backend = daemon_backend(d),
@@ -228,7 +229,6 @@ static void make_fs(struct daemon *d) {
 static errint_t start_engine(struct daemon *d, struct fault *f) {
         struct timespec until;
 
-        d->net = cluster_net_new(d);
         errint_t error = engine_start(d->engine, d->net);
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
@@ -271,7 +271,8 @@ static uint64_t order_of_edge(void *ctx) {
 }
 
 /* A node that waits for a process is waited for by all: it must not be expelled for that. */
-void daemon_set_patience(struct daemon *d, uint64_t ack_timeout_ms) {
+static void daemon_set_patience(void *ctx, uint64_t ack_timeout_ms) {
+        struct daemon *d = ctx;
         struct fuse_edge *edge = atomic_load(&d->edge);
         if (edge)
                 fuse_edge_set_patience(edge, ack_timeout_ms / 10);
@@ -332,7 +333,8 @@ static errint_t start_herald(struct daemon *d, struct fault *f) {
 }
 
 /* By the option. Root can ask in any case. */
-void daemon_admit_group(struct daemon *d) {
+static void daemon_admit_group(void *ctx) {
+        struct daemon *d = ctx;
         const struct option_value *group = &d->options->control_group;
         errint_t error = ctl_server_set_group(d->ctl, (uint32_t)group->number);
 
@@ -343,11 +345,53 @@ void daemon_admit_group(struct daemon *d) {
                 rundir_admit(d->rundir, (uint32_t)group->number);
 }
 
+static void stop_asked(void *ctx) {
+        daemon_request_stop(ctx, 0);
+}
+
+static void make_admin(struct daemon *d) {
+        struct mount_settings_config settings = {.options = d->options,
+                                                 .engine = d->engine,
+                                                 .fs = d->fs,
+                                                 .store = d->store,
+                                                 .set_ack_timeout = daemon_set_patience,
+                                                 .control_group_changed = daemon_admit_group,
+                                                 .ctx = d};
+        struct images_config images = {.engine = d->engine,
+                                       .state = d->state,
+                                       .fs = d->fs,
+                                       .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                                       .wake = d->wake};
+
+        d->cluster = (struct cluster){.engine = d->engine, .net = d->net, .standalone = d->options->standalone.number != 0};
+        d->admin = (struct command_targets){.cluster = &d->cluster,
+                                            .state = d->state,
+                                            .fs = d->fs,
+                                            .trace = d->trace,
+                                            .report = &d->report,
+                                            .settings = mount_settings_new(&settings),
+                                            .messages = messages_new(&d->cluster, d->state, d->metrics),
+                                            .nodekeys = nodekeys_new(d->engine, d->net),
+                                            .images = images_new(&images),
+                                            .stop = stop_asked,
+                                            .stop_ctx = d};
+        d->report = (struct report_sources){.cluster = &d->cluster,
+                                            .options = d->options,
+                                            .settings = d->admin.settings,
+                                            .state = d->state,
+                                            .metrics = d->metrics,
+                                            .conflicts = d->conflicts,
+                                            .edge = &d->edge,
+                                            .herald = &d->herald,
+                                            .started_ms = d->started_ms,
+                                            .looks = d->looks};
+}
+
 /* only_look: could it be opened? Asked before the database is touched: one that a standalone start takes out of its cluster
  * does not come back. */
 static errint_t start_ctl(struct daemon *d, bool only_look, struct fault *f) {
         cleanup_free char *path = xmalloc(strlen(rundir_path(d->rundir)) + sizeof("/" CTL_SOCKET));
-        struct ctl_server_config config = {.path = path, .commands = daemon_commands, .n_commands = daemon_commands_n, .ctx = d};
+        struct ctl_server_config config = {.path = path, .commands = daemon_commands, .n_commands = daemon_commands_n, .ctx = &d->admin};
 
         (void)sprintf(path, "%s/" CTL_SOCKET, rundir_path(d->rundir));
         errint_t error = only_look ? ctl_server_try(path) : ctl_server_start(&config, &d->ctl);
@@ -416,8 +460,11 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
                 return error;
         d->conflicts = conflicts_new(d->options->db.text);
         make_engine(d);
+        d->net = cluster_net_new(d);
         make_fs(d);
-        if ((error = feed_server_start(d->feed, d->fs, &d->feed_server)) < 0 || (error = lease_server_start(d, &d->leases)) < 0)
+        make_admin(d);
+        if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
+            (error = lease_server_start(&d->cluster, d->state, &d->admin.leases)) < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         if ((error = start_engine(d, f)) < 0 || (error = start_ctl(d, false, f)) < 0 || (error = start_edge(d, f)) < 0)
                 return error;
@@ -497,10 +544,11 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
 
         atomic_store(&d->stopping, true);
         service_notify("STOPPING=1");
-        liveness_end(d);
+        if (d->guardian)
+                guardian_rest(d->guardian);
         if (d->ctl)
                 ctl_server_stop(d->ctl);
-        lease_server_stop(d->leases);
+        lease_server_stop(d->admin.leases);
         if (d->engine_started) {
                 stop_requests(d);
                 error = engine_stop(d->engine);
@@ -509,7 +557,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 if (error < 0)
                         log_error("the database could not be closed properly: %s; the next start replays the log", strerror(-error));
         }
-        feed_server_stop(d->feed_server);
+        feed_server_stop(d->admin.feed);
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_free(atomic_exchange(&d->edge, NULL)); /* stopped before the engine, which invalidates until it ends */
         fs_free(d->fs);
@@ -518,7 +566,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 d->net->ops->close(d->net);
         if (d->engine)
                 engine_free(d->engine);
-        lease_server_free(d->leases);
+        lease_server_free(d->admin.leases);
         if (d->conflicts)
                 conflicts_write(d->conflicts); /* what could not be written before */
         conflicts_free(d->conflicts);

@@ -1,12 +1,11 @@
 /* daemon_hooks.c: what the parts of a daemon ask of each other: the engine's hooks, by which the request layer, the feed, the herald, the
  * kernel edge and the leases hear what happened, and what the request layer asks of its backend beyond the engine. All of them run on the
  * threads of who asks. */
-#include "leases.h"
+#include "wiring.h"
 
-#include <fcntl.h>
-#include <stdio.h>
+#include "admin/caller.h"
+#include "service.h"
 #include <string.h>
-#include <unistd.h>
 
 /* --- hooks of the engine */
 
@@ -42,7 +41,7 @@ static void hook_changed(void *ctx, const struct change_set *changes, uint64_t s
         struct daemon *d = ctx;
         fs_changed(d->fs, changes, seq, local);
         if (changes->n_locks > 0)
-                lease_server_moved(d->leases);
+                lease_server_moved(d->admin.leases);
         if (!local)
                 herald_changed(atomic_load(&d->herald), changes, seq);
 }
@@ -85,7 +84,7 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
         (void)pthread_cond_broadcast(&d->changed);
         (void)pthread_mutex_unlock(&d->lock);
         service_notify("STATUS=%s%s", primary ? "primary" : "read-only: ", primary ? "" : reason);
-        messages_role(d, primary, reason);
+        messages_role(d->admin.messages, primary, reason);
 }
 static void hook_locks_stable(void *ctx, uint64_t seq) {
         fs_locks_stable(((struct daemon *)ctx)->fs, seq);
@@ -129,46 +128,33 @@ static bool backend_kernel_knows(void *ctx, uint64_t ino) {
         return edge && fuse_edge_knows(edge, ino);
 }
 
-/* A process that has ended meanwhile has no name any more. */
-void daemon_program(int32_t pid, char program[LIMIT_PROGRAM]) {
-        char path[48], name[LIMIT_PROGRAM + 1];
-
-        memset(program, 0, LIMIT_PROGRAM);
-        if (pid <= 0)
-                return;
-        (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
-                return;
-        ssize_t n = read(fd, name, sizeof(name));
-        while (n > 0 && name[n - 1] == '\n')
-                n--;
-        if (n > 0)
-                memcpy(program, name, MIN_OF((size_t)n, (size_t)LIMIT_PROGRAM));
-}
-
 static void backend_program(void *ctx, int32_t pid, char program[LIMIT_PROGRAM]) {
         (void)ctx;
-        daemon_program(pid, program);
+        caller_program(pid, program);
 }
 
 static errint_t backend_say(void *ctx, const struct op_caller *caller, uint8_t severity, const void *text, size_t n,
                             void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
-        return messages_say(engine_hooks_ctx(ctx), caller, severity, NULL, text, n, done, done_ctx);
+        struct daemon *d = engine_hooks_ctx(ctx);
+        return messages_say(d->admin.messages, caller, severity, NULL, text, n, done, done_ctx);
 }
 
 static size_t backend_members(void *ctx, struct fs_member list[FS_MEMBERS_MAX]) {
-        return nodekeys_members(engine_hooks_ctx(ctx), list);
+        struct daemon *d = engine_hooks_ctx(ctx);
+        return nodekeys_members(d->admin.nodekeys, list);
 }
 static errint_t backend_node_get(void *ctx, uint32_t node, struct enc *e) {
-        return nodekeys_get(engine_hooks_ctx(ctx), node, e);
+        struct daemon *d = engine_hooks_ctx(ctx);
+        return nodekeys_get(d->admin.nodekeys, node, e);
 }
 static errint_t backend_node_set(void *ctx, const char *key, const void *value, size_t n) {
-        return nodekeys_set(engine_hooks_ctx(ctx), key, value, n);
+        struct daemon *d = engine_hooks_ctx(ctx);
+        return nodekeys_set(d->admin.nodekeys, key, value, n);
 }
 
 static errint_t backend_virtual_text(void *ctx, const char *name, struct enc *e) {
-        return report_virtual(engine_hooks_ctx(ctx), name, e);
+        struct daemon *d = engine_hooks_ctx(ctx);
+        return strcmp(name, "log") == 0 ? messages_text(d->admin.messages, e) : report_virtual(&d->report, name, e);
 }
 
 static errint_t backend_writable_mount(void *ctx) {

@@ -1,11 +1,13 @@
 /* launch.c: running a daemon: signals, the loop, foreground and background. */
-#include "crash.h"
-#include "daemon_internal.h"
+#include "daemon/daemon.h"
+#include "wiring.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/waker.h"
+#include "guardian/crash.h"
+#include "service.h"
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
@@ -22,7 +24,7 @@ static void handle_signal(struct daemon *d, int fd) {
 
         while (read(fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
                 if (info.ssi_signo == SIGHUP)
-                        mount_settings_reload(d);
+                        mount_settings_reload(d->admin.settings);
                 else
                         daemon_request_stop(d, 0);
         }
@@ -33,10 +35,14 @@ static int sooner(int a_ms, int b_ms) { /* -1: never */
 }
 
 static void run(struct daemon *d, int signals) {
-        liveness_begin(d);
+        liveness_begin(&d->liveness, &(struct liveness_config){.engine = d->engine,
+                                                               .ctl = d->ctl,
+                                                               .guardian = d->guardian,
+                                                               .hang_report_ms = d->options->hang_report.number,
+                                                               .hang_kill_ms = d->options->hang_kill.number});
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
-                int n = poll(fds, ARRAY_LEN(fds), sooner(images_expire(d->images), liveness_beat(d)));
+                int n = poll(fds, ARRAY_LEN(fds), sooner(images_expire(d->admin.images), liveness_beat(&d->liveness)));
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);
                 if (n > 0 && fds[1].revents)
@@ -62,10 +68,7 @@ static void init(struct daemon *d, struct options *o) {
         *d = (struct daemon){.options = o,
                              .metrics = NEW(struct metrics),
                              .trace = trace_ring_new(),
-                             .state = shared_state_new(env_random64(env_system())),
-                             .images = images_new(),
-                             .messages = messages_new(),
-                             .nodekeys = nodekeys_new()};
+                             .state = shared_state_new(env_random64(env_system()))};
         d->feed = feed_new(o->feed_size.number, d->metrics);
         (void)waker_open(&d->wake); /* -1, which poll(2) passes over, where there is none */
         (void)pthread_mutex_init(&d->lock, NULL);
@@ -81,10 +84,11 @@ static void done(struct daemon *d) {
         (void)pthread_mutex_destroy(&d->lock);
         (void)pthread_cond_destroy(&d->changed);
         free(d->reason);
-        images_free(d->images);
+        images_free(d->admin.images);
         feed_free(d->feed);
-        messages_free(d->messages);
-        nodekeys_free(d->nodekeys);
+        messages_free(d->admin.messages);
+        nodekeys_free(d->admin.nodekeys);
+        mount_settings_free(d->admin.settings);
         free(d->metrics);
         trace_ring_free(d->trace);
 }
@@ -95,7 +99,7 @@ static void log_mounted(struct daemon *d) {
         struct position pos = state->pos;
 
         shared_state_done_read(d->state);
-        mount_setting_text(d, "sync_level", level, sizeof(level));
+        mount_setting_text(d->admin.settings, "sync_level", level, sizeof(level));
         log_info("mounted %s, database %s, position (%llu, %llu), level %s", d->options->mountpoint, d->options->db.text,
                  (unsigned long long)pos.epoch, (unsigned long long)pos.seq, level);
 }
@@ -115,7 +119,8 @@ static int run_daemon(struct options *o, void (*announce)(void *ctx, int exit, c
                 return f.exit;
         }
         log_mounted(&d);
-        (void)nodekeys_set(&d, "version", COTERIE_VERSION_TEXT, strlen(COTERIE_VERSION_TEXT)); /* fits; for `coterie doctor` elsewhere */
+        (void)nodekeys_set(d.admin.nodekeys, "version", COTERIE_VERSION,
+                           strlen(COTERIE_VERSION)); /* fits; for `coterie doctor` elsewhere */
         service_notify("READY=1\nMAINPID=%ld", (long)getpid());
         announce(ctx, 0, "");
         run(&d, signals);

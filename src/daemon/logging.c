@@ -1,5 +1,5 @@
 /* logging.c: where the lines go: a file, the journal, standard error, syslog, or a file in the run directory where there is no syslog. */
-#include "daemon_internal.h"
+#include "logging.h"
 
 #include "base/utc.h"
 #include <fcntl.h>

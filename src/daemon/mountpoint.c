@@ -1,7 +1,8 @@
 /* mountpoint.c: is this a place to mount? */
-#include "daemon_internal.h"
+#include "mountpoint.h"
 
 #include "base/log.h"
+#include "fuse/fuse.h"
 #include <dirent.h>
 #include <stdio.h>
 #include <string.h>

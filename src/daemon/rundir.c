@@ -1,5 +1,5 @@
 /* rundir.c: the run directory: one daemon per directory, held by a lock on its pid file. */
-#include "daemon_internal.h"
+#include "rundir.h"
 
 #include "base/log.h"
 #include <fcntl.h>

@@ -1,7 +1,8 @@
 /* service.c: the notification protocol of systemd: datagrams of NAME=VALUE lines to $NOTIFY_SOCKET (sd_notify(3)). So small that the
  * daemon does not depend on libsystemd for it, and the same program runs without systemd. */
-#include "daemon_internal.h"
+#include "service.h"
 
+#include "daemon/daemon.h"
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>

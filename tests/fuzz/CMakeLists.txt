@@ -8,7 +8,7 @@ coterie_fuzz(wire fuzz_wire.c repl)
 coterie_fuzz(repl fuzz_repl.c repl)
 coterie_fuzz(image fuzz_image.c repl)
 coterie_fuzz(ctl fuzz_ctl.c ctl)
-coterie_fuzz(config fuzz_config.c daemon)
+coterie_fuzz(config fuzz_config.c config)
 coterie_fuzz(oplog fuzz_oplog.c store)
 coterie_fuzz(edit fuzz_edit.c store)
 foreach(target replay_oplog replay_edit fuzz_oplog fuzz_edit) # private headers of the store

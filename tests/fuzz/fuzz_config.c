@@ -2,7 +2,7 @@
  *
  * Checked: what is refused is refused with one line that begins with the file and a line of it; what is taken stays within its bounds, and
  * says the same when it is written out and read again. */
-#include "daemon/options.h"
+#include "config/options.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* conflicts.c: `coterie conflicts`: operations that this node had applied and that the surviving history does not have. The daemon keeps
- * one file for each beside the database (src/daemon/conflicts.c); they are read and removed here. */
+ * one file for each beside the database (src/engine/conflicts.c); they are read and removed here. */
 #include "conflicts.h"
 #include "progress.h"
 

@@ -1,5 +1,6 @@
 /* main.c: coteried. */
 #include "daemon/daemon.h"
+#include "inotify/process.h"
 
 #include <fcntl.h>
 #include <malloc.h>
@@ -35,7 +36,7 @@ int main(int argc, char **argv) {
         } else if (o.help) {
                 options_usage(STDOUT_FILENO);
         } else if (o.version) {
-                (void)printf("coteried %s\n", COTERIE_VERSION_TEXT);
+                (void)printf("coteried %s\n", COTERIE_VERSION);
         } else if (o.check_config) {
                 (void)printf("%s\n", o.config_file ? "the configuration is valid" : "the options are valid");
         } else if (o.keep_network) {

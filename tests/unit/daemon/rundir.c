@@ -1,7 +1,8 @@
 /* rundir.c: a run directory is entered whatever the daemon before it does with it while it ends. */
-#include "daemon_internal.h"
+#include "rundir.h"
 
 #include "unit.h"
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -1,0 +1,91 @@
+/* cluster.c: being one of several: who may found a cluster, and what status tells of it. */
+#include "admin/cluster.h"
+
+#include "base/log.h"
+#include <stdio.h>
+#include <string.h>
+
+bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_SIZE]) {
+        for (size_t i = 0; i < CLUSTER_ID_SIZE; i++)
+                if (id[i])
+                        return false;
+        return true;
+}
+
+void cluster_id_make(uint8_t ret[CLUSTER_ID_SIZE]) {
+        for (size_t i = 0; i < CLUSTER_ID_SIZE; i += sizeof(uint64_t)) {
+                uint64_t r = env_random64(env_system());
+                memcpy(ret + i, &r, sizeof(r));
+        }
+}
+
+bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret) {
+        if (cluster->standalone)
+                return false;
+        net_corosync_info(cluster->net, ret);
+        return true;
+}
+
+/* Without a connection the transport knows better than the machine why. */
+void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
+        struct net_cluster_info info;
+
+        if (s->store_failed)
+                (void)snprintf(buf, size, "%s", s->store_reason);
+        else if (cluster_info(cluster, &info) && !info.connected && info.problem[0])
+                (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);
+        else if (!s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0)
+                (void)snprintf(
+                        buf, size,
+                        "%s; this node is empty: it receives the tree of the others; `coterie cluster init` on one node founds a cluster",
+                        s->repl.reason);
+        else
+                (void)snprintf(buf, size, "%s", s->repl.reason);
+}
+
+void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error, const char *what) {
+        if (error == -EROFS) {
+                struct engine_status s;
+                engine_status(cluster->engine, &s);
+                char reason[512];
+                cluster_reason(cluster, &s, reason, sizeof(reason));
+                ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, "%s%sthe node is read-only: %s", what, what[0] ? ": " : "",
+                              reason[0] ? reason : "no quorum");
+                return;
+        }
+        ctl_call_fail(c, CTL_FAILED, "%s%s%s", what, what[0] ? ": " : "", strerror(-error));
+}
+
+/* --- coterie cluster init, on a running daemon */
+
+static void init_done(void *ctx, errint_t error) {
+        struct ctl_call *c = ctx;
+
+        if (error == -EEXIST)
+                ctl_call_fail(c, CTL_FAILED, "this node belongs to a cluster already; `coterie members` shows it");
+        else if (error < 0)
+                ctl_call_fail(c, CTL_FAILED, "the database cannot be written: %s", strerror(-error));
+        else
+                ctl_call_reply(c, CTL_OK, "", NULL, 0);
+}
+
+void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
+        const char *name = ctl_call_count(c) > 1 ? ctl_call_word(c, 1) : NULL;
+        struct net_cluster_info info;
+        uint8_t id[CLUSTER_ID_SIZE];
+
+        if (strcmp(ctl_call_word(c, 0), "init") != 0) {
+                ctl_call_fail(c, CTL_USAGE, "usage: cluster init [NAME]");
+                return;
+        }
+        if (name && cluster_info(cluster, &info) && strcmp(name, info.cluster_name) != 0) {
+                char quoted[300];
+                ctl_call_fail(c, CTL_FAILED, "%s%s%s",
+                              info.connected ? "corosync's cluster is named " : "not connected to corosync, so the name cannot be compared",
+                              info.connected ? log_quote(info.cluster_name, strlen(info.cluster_name), quoted, sizeof(quoted)) : "",
+                              info.connected ? ": set cluster_name in corosync.conf, or give that name" : "");
+                return;
+        }
+        cluster_id_make(id);
+        engine_found(cluster->engine, id, init_done, c);
+}

@@ -1,0 +1,182 @@
+/* images.c: the whole state at one position, given to `coterie backup` and `coterie dump` bit by bit: frozen by `image begin`, fetched by
+ * `image next` until an answer is empty. One at a time: a frozen image keeps old contents in memory. It is dropped when the client says
+ * `image end`, or has not asked for a while; another one may have its turn earlier. The client fetches, so a slow one fills no queue here.
+ */
+#include "admin/images.h"
+
+#include "base/env.h"
+#include "base/log.h"
+#include "base/waker.h"
+#include "repl/image.h"
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#define IMAGE_IDLE_MS UINT64_C(60000)
+#define IMAGE_TURN_MS UINT64_C(10000) /* who has not asked for so long gives way: it was interrupted, most likely */
+#define IMAGE_ANSWER  (1u * 1024u * 1024u)
+static_assert(IMAGE_ANSWER + IMAGE_FRAME_MAX + CTL_MESSAGE_MAX < CTL_REPLY_MAX, "an answer and the frame that ends it fit in a reply");
+
+struct images {
+        struct images_config config;
+        pthread_mutex_t lock;
+        struct image *image; /* protected by lock, and what follows */
+        uint64_t token, used_ms;
+        struct ctl_call *beginning; /* the call that waits for freeze() */
+};
+
+struct images *images_new(const struct images_config *config) {
+        struct images *i = NEW(struct images);
+        i->config = *config;
+        (void)pthread_mutex_init(&i->lock, NULL);
+        return i;
+}
+
+void images_free(struct images *i) {
+        if (!i)
+                return;
+        image_free(i->image);
+        (void)pthread_mutex_destroy(&i->lock);
+        free(i);
+}
+
+static void drop(struct images *i) { /* lock held */
+        image_free(i->image);
+        i->image = NULL;
+        i->token = 0;
+}
+
+int images_expire(struct images *i) {
+        int wait = -1;
+        uint64_t now = env_monotonic_ms(env_system());
+
+        (void)pthread_mutex_lock(&i->lock);
+        if (i->image && now >= i->used_ms + IMAGE_IDLE_MS) {
+                log_notice("a backup or dump was not finished: its client has not asked for %u s", (unsigned)(IMAGE_IDLE_MS / 1000u));
+                drop(i);
+        } else if (i->image) {
+                wait = (int)(i->used_ms + IMAGE_IDLE_MS - now);
+        }
+        (void)pthread_mutex_unlock(&i->lock);
+        return wait;
+}
+
+/* --- image begin */
+
+static void begun(struct ctl_call *c, const struct image_info *info, uint64_t token) {
+        char digest[HASH128_TEXT], text[512];
+
+        hash128_text(info->digest, digest);
+        int n = snprintf(text, sizeof(text),
+                         "{\"token\": \"%016" PRIx64 "\", \"epoch\": %" PRIu64 ", \"sequence\": %" PRIu64
+                         ", \"digest\": \"%s\", \"inodes\": %" PRIu64 ", \"bytes\": %" PRIu64 "}",
+                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes);
+        POST(n > 0 && (size_t)n < sizeof(text));
+        ctl_call_reply(c, CTL_OK, "", text, (size_t)n);
+}
+
+/* The state and the epoch it belongs to: another history may be taken over between the two looks. */
+static errint_t take(struct images *i, struct image **ret) {
+        struct engine_status before, after;
+
+        engine_status(i->config.engine, &after);
+        do {
+                before = after;
+                image_free(*ret);
+                *ret = NULL;
+                const struct state *state = shared_state_read(i->config.state);
+                errint_t error = image_take(state, before.repl.adopted, ret);
+                shared_state_done_read(i->config.state);
+                if (error < 0)
+                        return error;
+                engine_status(i->config.engine, &after);
+        } while (after.repl.adopted != before.repl.adopted);
+        return 0;
+}
+
+static void freeze(void *ctx) {
+        struct images *i = ctx;
+        struct image *image = NULL;
+        struct image_info info;
+        errint_t error = take(i, &image);
+
+        (void)pthread_mutex_lock(&i->lock);
+        struct ctl_call *c = steal_pointer(&i->beginning);
+        if (error == 0) {
+                i->image = image;
+                i->used_ms = env_monotonic_ms(env_system());
+                do
+                        i->token = env_random64(env_system());
+                while (i->token == 0);
+                image_info(image, &info);
+        }
+        uint64_t token = i->token;
+        (void)pthread_mutex_unlock(&i->lock);
+        if (error < 0) {
+                ctl_call_fail(c, CTL_FAILED, "the state cannot be frozen: %s", strerror(-error));
+                return;
+        }
+        waker_wake(i->config.wake); /* there is something to expire */
+        begun(c, &info, token);
+}
+
+static void begin(struct ctl_call *c, struct images *i) {
+        if (i->config.read_only_reason) {
+                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read", i->config.read_only_reason);
+                return;
+        }
+        (void)pthread_mutex_lock(&i->lock);
+        bool busy = i->beginning || (i->image && env_monotonic_ms(env_system()) < i->used_ms + IMAGE_TURN_MS);
+        if (!busy) {
+                drop(i);
+                i->beginning = c;
+        }
+        (void)pthread_mutex_unlock(&i->lock);
+        if (busy)
+                ctl_call_fail(c, CTL_FAILED, "another backup or dump is running; one at a time");
+        else
+                fs_shutdown(i->config.fs, freeze, i); /* what was written and not closed yet belongs to it */
+}
+
+/* --- image next, image end */
+
+static void next(struct ctl_call *c, struct images *i, uint64_t token) {
+        CLEANUP(enc_done) struct enc e;
+        errint_t error = -ESTALE;
+
+        enc_init(&e, IMAGE_ANSWER + IMAGE_FRAME_MAX);
+        (void)pthread_mutex_lock(&i->lock);
+        if (i->image && i->token == token) {
+                i->used_ms = env_monotonic_ms(env_system());
+                error = image_read(i->image, &e, IMAGE_ANSWER);
+        }
+        (void)pthread_mutex_unlock(&i->lock);
+        if (error < 0)
+                ctl_call_fail(c, CTL_FAILED, "the frozen state is gone: %s",
+                              error == -ESTALE ? "it was not asked for in time" : strerror(-error));
+        else
+                ctl_call_reply(c, CTL_OK, "", e.data, e.len);
+}
+
+static void end(struct ctl_call *c, struct images *i, uint64_t token) {
+        (void)pthread_mutex_lock(&i->lock);
+        if (i->image && i->token == token)
+                drop(i);
+        (void)pthread_mutex_unlock(&i->lock);
+        ctl_call_reply(c, CTL_OK, "", NULL, 0);
+}
+
+void images_command(struct images *i, struct ctl_call *c) {
+        const char *what = ctl_call_word(c, 0);
+        uint64_t token = ctl_call_count(c) > 1 ? strtoull(ctl_call_word(c, 1), NULL, 16) : 0;
+
+        if (strcmp(what, "begin") == 0 && ctl_call_count(c) == 1)
+                begin(c, i);
+        else if (strcmp(what, "next") == 0 && ctl_call_count(c) == 2)
+                next(c, i, token);
+        else if (strcmp(what, "end") == 0 && ctl_call_count(c) == 2)
+                end(c, i, token);
+        else
+                ctl_call_fail(c, CTL_USAGE, "usage: image begin | next TOKEN | end TOKEN");
+}

@@ -1,0 +1,11 @@
+/* caller.h: identifies the process behind a request.
+ *
+ * Any thread may call. Reads /proc and keeps no state. */
+#pragma once
+
+#include "core/op.h"
+#include "ctl/server.h"
+
+/* The process name, zero-padded but not always terminated. All zeros if the process is gone. */
+void caller_program(int32_t pid, char program[LIMIT_PROGRAM]);
+struct op_caller caller_of(const struct ctl_call *c);

@@ -1,0 +1,26 @@
+/* cluster.h: this node's place in the cluster: founding one, quorum details, and why the node is
+ * read-only.
+ *
+ * Any thread may call. A struct cluster is immutable and borrows the engine and the transport. */
+#pragma once
+
+#include "ctl/server.h"
+#include "engine/engine.h"
+
+struct cluster {
+        struct engine *engine;
+        struct net *net;
+        bool standalone; /* net is the loopback transport */
+};
+
+bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_SIZE]);
+void cluster_id_make(uint8_t ret[CLUSTER_ID_SIZE]);
+/* Returns false on a standalone node. */
+bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret);
+/* Why the node is not writable, or "". */
+void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf,
+                    size_t size);
+/* Fails the call, adding the reason to -EROFS. `what` prefixes the message unless it is "". */
+void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error,
+                       const char *what);
+void cluster_command(const struct cluster *cluster, struct ctl_call *c);

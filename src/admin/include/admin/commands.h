@@ -1,0 +1,32 @@
+/* commands.h: the command table of the control socket.
+ *
+ * Commands run on the control thread. The context of the control server must be a struct
+ * command_targets. Only the dispatcher sees it: each module is passed its own object. The
+ * targets are borrowed until every call has been answered. */
+#pragma once
+
+#include "admin/feed.h"
+#include "admin/images.h"
+#include "admin/leases.h"
+#include "admin/messages.h"
+#include "admin/nodekeys.h"
+#include "admin/report.h"
+
+struct command_targets {
+        const struct cluster *cluster;
+        struct shared_state *state;
+        struct fs *fs;
+        struct trace_ring *trace;
+        const struct report_sources *report;
+        struct mount_settings *settings;
+        struct messages *messages;
+        struct nodekeys *nodekeys;
+        struct feed_server *feed;
+        struct lease_server *leases;
+        struct images *images;
+        void (*stop)(void *ctx); /* requests a shutdown; must not block */
+        void *stop_ctx;
+};
+
+extern const struct ctl_command daemon_commands[];
+extern const size_t daemon_commands_n;

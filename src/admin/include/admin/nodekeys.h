@@ -1,0 +1,20 @@
+/* nodekeys.h: the key-value pairs that each node publishes about itself (core/nodestatus.h).
+ *
+ * Any thread may call. The object owns this node's pairs and borrows the engine and the
+ * transport. */
+#pragma once
+
+#include "ctl/server.h"
+#include "engine/engine.h"
+
+struct nodekeys;
+
+struct nodekeys *nodekeys_new(struct engine *engine, struct net *net);
+void nodekeys_free(struct nodekeys *k);
+/* Sets a key of this node; a NULL value removes it. Fails like nodestatus_set. */
+errint_t nodekeys_set(struct nodekeys *k, const char *key, const void *value, size_t n);
+/* Appends a node's encoded pairs to e. Returns -ENOENT if the node is not a member. */
+errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e);
+/* Lists the members, this node first, and returns their number: 0 until the node id is known. */
+size_t nodekeys_members(struct nodekeys *k, struct fs_member list[FS_MEMBERS_MAX]);
+void nodekeys_command(struct nodekeys *k, struct ctl_call *c);

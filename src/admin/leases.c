@@ -1,0 +1,564 @@
+/* leases.c: leases by name for who asks over the control socket. A lease belongs to a connection: it is taken for it, kept when it asks,
+ * and given up at once when its last holder has closed it. One thread looks after all of them; each has at most one operation under way.
+ *
+ * The words of a connection after `lease NAME TTL WAIT`: the first reply tells the token, or why there is none. Then `keep` is answered by
+ * 0 (kept), 1 (lost) or 4 (not now: nobody knows); `drop` by 0 (given up) or 1 (it had been lost). What is not known to be given up is
+ * given up again later.
+ *
+ * What became of a request that was queued is looked up in the table; whoever waits no longer asks once more: who holds a lease already
+ * gets its token, in an answer that is as stable as any. */
+#include "admin/leases.h"
+
+#include "admin/caller.h"
+#include "base/altstack.h"
+#include "base/env.h"
+#include "base/log.h"
+#include "base/utc.h"
+#include "base/waker.h"
+#include <poll.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define LEASES_MAX      256u
+#define LEASE_TELL_MS   1000u /* between two signs of life to who waits */
+#define LEASE_LOOK_MS   1000u /* a history that was taken over tells no events */
+#define LEASE_RETRY_MS  500u  /* giving up what could not be given up */
+#define LEASE_WORDS_MAX 64u   /* bytes of a request of a connection that has its lease */
+#define FOREVER         UINT64_MAX
+
+enum phase {
+        TAKING,  /* LEASE_TAKE is under way */
+        WAITING, /* it is queued */
+        HELD,
+        KEEPING,     /* LEASE_KEEP is under way */
+        WITHDRAWING, /* of those that leave: WITHDRAW, */
+        DROPPING,    /* LEASE_DROP is under way */
+        GONE
+};
+struct lease {
+        struct lease *next;
+        struct lease_server *server;
+        int fd; /* -1: its client is gone */
+        enum phase phase;
+        char name[LIMIT_NAME + 1];
+        uint64_t owner, ttl_ms, until_ms /* of the wait; 0: none */, wait_ms, retry_ms, told_ms, looked_ms;
+        uint64_t token; /* 0: not known */
+        struct op_caller caller;
+        bool fresh; /* nothing was asked yet */
+        bool leaving, keep_wanted;
+        uint8_t in[LEASE_WORDS_MAX];
+        size_t in_len;
+        bool asked;    /* an operation is under way */
+        bool answered; /* protected by the server's lock, as the result */
+        struct op_result result;
+};
+struct lease_server {
+        const struct cluster *cluster;
+        struct shared_state *state;
+        int wake; /* a waker */
+        pthread_t thread;
+        pthread_mutex_t lock;
+        struct lease *arrived; /* protected by lock, and what follows */
+        unsigned n;
+        bool ending, moved;   /* moved: something happened to locks */
+        struct lease *leases; /* the thread's own, and what follows */
+        uint64_t next_owner;
+};
+
+/* --- what the client is told */
+
+static void leave(struct lease *l) {
+        l->leaving = true;
+        cleanup_fdp_(&l->fd);
+        l->fd = -1;
+}
+
+/* Replies are so short that the socket takes them whole, unless nobody reads. */
+static void send_frame(struct lease *l, const struct enc *e) {
+        if (l->fd >= 0 && send(l->fd, e->data, e->len, MSG_NOSIGNAL) != (ssize_t)e->len)
+                leave(l);
+}
+
+static void reply(struct lease *l, enum ctl_status status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+static void reply(struct lease *l, enum ctl_status status, const char *fmt, ...) {
+        CLEANUP(enc_done) struct enc e;
+        char message[CTL_MESSAGE_MAX];
+        va_list ap;
+
+        va_start(ap, fmt);
+        (void)vsnprintf(message, sizeof(message), fmt, ap);
+        va_end(ap);
+        enc_init(&e, CTL_MESSAGE_MAX + 64);
+        errint_t error = ctl_reply_encode(&e, status, message, NULL, 0);
+        POST(error == 0);
+        send_frame(l, &e);
+}
+
+static void tell(struct lease *l, uint64_t now) {
+        CLEANUP(enc_done) struct enc e;
+
+        l->told_ms = now;
+        enc_init(&e, CTL_HEADER + 2);
+        (void)ctl_wait_encode(&e); /* fits */
+        send_frame(l, &e);
+}
+
+/* Not the lease's fault. */
+static void reply_error(struct lease *l, errint_t error, enum ctl_status otherwise) {
+        struct engine_status s;
+        char reason[512];
+
+        if (error != -EROFS) {
+                reply(l, otherwise, "%s",
+                      error == -ENOLCK ? "the limit on locks is reached (locks_max, lock_waits_max)" : strerror(-error));
+                return;
+        }
+        engine_status(l->server->cluster->engine, &s);
+        cluster_reason(l->server->cluster, &s, reason, sizeof(reason));
+        reply(l, s.store_failed ? otherwise : CTL_NO_QUORUM, "the node is read-only: %s", reason[0] ? reason : "no quorum");
+}
+
+/* --- what the table says */
+
+struct found {
+        const struct lease *lease;
+        struct lock_owner self;
+        bool held, orphaned;
+        struct lock_info holder;
+        uint64_t waits; /* the number of our request that waits */
+};
+static bool look(void *ctx, const struct lock_info *info) {
+        struct found *f = ctx;
+        bool ours =
+                info->owner.node == f->self.node && info->owner.incarnation == f->self.incarnation && info->owner.owner == f->self.owner;
+
+        if (info->what != LOCK_LEASE || strcmp(info->name, f->lease->name) != 0)
+                return true;
+        if (info->number == 0) {
+                f->held = true;
+                f->holder = *info;
+        } else if (ours) {
+                f->waits = info->number;
+        }
+        return true;
+}
+
+static struct found find(const struct lease *l) {
+        struct found f = {.lease = l, .self.owner = l->owner};
+        const struct fs_backend b = engine_backend(l->server->cluster->engine);
+
+        b.self(b.ctx, &f.self.node, &f.self.incarnation);
+        const struct state *s = shared_state_read(l->server->state);
+        locks_each(s->locks, look, &f);
+        shared_state_done_read(l->server->state);
+        return f;
+}
+
+static void reply_held(struct lease *l, const char *still) {
+        struct found f = find(l);
+        char quoted[4 * LIMIT_NAME + 8], program[4 * LIMIT_PROGRAM + 8], node[256] = "-", when[UTC_TEXT];
+        struct net *net = l->server->cluster->net;
+
+        (void)log_quote(l->name, strlen(l->name), quoted, sizeof(quoted));
+        if (!f.held) {
+                reply(l, CTL_FAILED, "%s was held by another a moment ago", quoted);
+                return;
+        }
+        (void)net->ops->node_name(net, f.holder.owner.node, node, sizeof(node)); /* unknown: "-" */
+        (void)log_quote(f.holder.program, strlen(f.holder.program), program, sizeof(program));
+        reply(l, CTL_FAILED, "%s is %sheld by process %d (%s) on node %u (%s) since %s%s", quoted, still, (int)f.holder.pid, program,
+              f.holder.owner.node, node, utc_text(f.holder.since.sec, when),
+              f.holder.orphaned ? ", whose daemon or node is gone: it ends when its time is over" : "");
+}
+
+/* --- operations */
+
+static void done(void *ctx, const struct op_result *result) {
+        struct lease *l = ctx;
+        struct lease_server *s = l->server;
+
+        (void)pthread_mutex_lock(&s->lock); /* the wake-up too: once the lock is free the lease may be gone, and the server */
+        l->result = *result;
+        l->answered = true;
+        waker_wake(s->wake);
+        (void)pthread_mutex_unlock(&s->lock);
+}
+
+static void submit(struct lease *l, enum phase phase, struct op *op) {
+        op->caller = l->caller;
+        env_system()->realtime(NULL, &op->time.sec, &op->time.nsec);
+        l->phase = phase;
+        l->asked = true;
+        engine_submit(l->server->cluster->engine, op, done, l, NULL);
+}
+
+static struct op_name name_of(const struct lease *l) {
+        return (struct op_name){.text = l->name, .len = strlen(l->name)};
+}
+
+static void take(struct lease *l, bool wait) {
+        struct op op = {.kind = OP_LEASE_TAKE,
+                        .lease_take = {.name = name_of(l), .owner = l->owner, .ttl_ms = l->ttl_ms, .flags = wait ? LOCK_WAIT : 0}};
+        submit(l, TAKING, &op);
+}
+
+/* Whatever there is of it in the table goes: a token, a request that waits, or what an operation left that nobody has an answer to. */
+static void give_up(struct lease *l, uint64_t now) {
+        if (now < l->retry_ms)
+                return;
+        if (l->token) {
+                struct op op = {.kind = OP_LEASE_DROP, .lease_drop = {.name = name_of(l), .token = l->token}};
+                submit(l, DROPPING, &op);
+                return;
+        }
+        uint64_t waits = find(l).waits;
+        if (waits) {
+                struct op op = {.kind = OP_WITHDRAW, .withdraw = {.number = waits}};
+                submit(l, WITHDRAWING, &op);
+                return;
+        }
+        take(l, false);
+}
+
+static void taken(struct lease *l, const struct op_result *r, uint64_t now) {
+        if (r->error == 0 && r->offset == 0) {
+                l->token = r->ino;
+                l->phase = HELD;
+                if (!l->leaving)
+                        reply(l, CTL_OK, "%llu", (unsigned long long)l->token);
+                return;
+        }
+        l->phase = WAITING;
+        if (r->error == 0)
+                return;
+        bool nothing = r->error == -EAGAIN || r->error == -ENOLCK; /* is left of it, but for an earlier request */
+        if (!l->leaving && r->error == -EAGAIN)
+                reply_held(l, "");
+        else if (!l->leaving)
+                reply_error(l, r->error, CTL_FAILED);
+        if (!nothing)
+                l->retry_ms = l->leaving ? now + LEASE_RETRY_MS : 0;
+        leave(l);
+        if (nothing && find(l).waits == 0)
+                l->phase = GONE;
+}
+
+static void kept(struct lease *l, const struct op_result *r) {
+        l->phase = HELD;
+        if (r->error == 0)
+                reply(l, CTL_OK, "kept");
+        else if (r->error != -ESTALE)
+                reply_error(l, r->error, CTL_NO_QUORUM);
+        else {
+                reply(l, CTL_FAILED, "its time was over, and it was taken away");
+                leave(l);
+                l->phase = GONE;
+        }
+}
+
+static void dropped(struct lease *l, const struct op_result *r, uint64_t now) {
+        if (r->error != 0 && r->error != -ESTALE) {
+                l->retry_ms = now + LEASE_RETRY_MS;
+                return;
+        }
+        reply(l, r->error == 0 ? CTL_OK : CTL_FAILED, "%s", r->error == 0 ? "dropped" : "its time was over, and it was taken away");
+        leave(l);
+        l->phase = GONE;
+}
+
+static void take_answer(struct lease *l, uint64_t now) {
+        (void)pthread_mutex_lock(&l->server->lock);
+        bool answered = l->answered;
+        struct op_result r = l->result;
+        l->answered = false;
+        (void)pthread_mutex_unlock(&l->server->lock);
+        if (!answered)
+                return;
+        l->asked = false;
+        if (l->phase == TAKING)
+                taken(l, &r, now);
+        else if (l->phase == KEEPING)
+                kept(l, &r);
+        else if (l->phase == DROPPING)
+                dropped(l, &r, now);
+        else if (r.error != 0 && r.error != -ENOENT) /* WITHDRAWING; -ENOENT: it may have been granted */
+                l->retry_ms = now + LEASE_RETRY_MS;
+}
+
+static void wait_on(struct lease *l, uint64_t now, bool moved) {
+        char still[64];
+
+        if (now >= l->until_ms) {
+                (void)snprintf(still, sizeof(still), "after %llu ms still ", (unsigned long long)l->wait_ms);
+                reply_held(l, still);
+                leave(l);
+        } else if (moved || now >= l->looked_ms + LEASE_LOOK_MS) {
+                l->looked_ms = now;
+                if (find(l).waits == 0)
+                        take(l, true);
+        }
+}
+
+static void act(struct lease *l, uint64_t now, bool moved) {
+        take_answer(l, now);
+        if (l->asked || l->phase == GONE)
+                return;
+        if (l->fresh)
+                l->phase = l->leaving ? GONE : WAITING;
+        if (l->fresh && !l->leaving)
+                take(l, l->until_ms != 0);
+        else if (!l->leaving && l->phase == WAITING)
+                wait_on(l, now, moved);
+        l->fresh = false;
+        if (l->asked || l->phase == GONE)
+                return;
+        if (l->leaving) {
+                give_up(l, now);
+        } else if (l->phase == HELD && l->keep_wanted) {
+                struct op op = {.kind = OP_LEASE_KEEP, .lease_keep = {.name = name_of(l), .token = l->token}};
+                l->keep_wanted = false;
+                submit(l, KEEPING, &op);
+        }
+}
+
+/* --- what the client says */
+
+static bool obey(struct lease *l, const uint8_t *body, size_t n) {
+        struct ctl_request request;
+        bool known = false;
+
+        if (ctl_request_decode(body, n, &request) < 0)
+                return false;
+        if (l->token && strcmp(request.words[0], "keep") == 0)
+                known = l->keep_wanted = true;
+        else if (l->token && strcmp(request.words[0], "drop") == 0)
+                known = l->leaving = true; /* the connection stays for the answer */
+        ctl_request_done(&request);
+        return known;
+}
+
+static void hear(struct lease *l) {
+        while (l->fd >= 0) {
+                size_t n = 0;
+                ssize_t got = recv(l->fd, l->in + l->in_len, sizeof(l->in) - l->in_len, MSG_DONTWAIT);
+                if (got < 0 && errno == EINTR)
+                        continue;
+                if (got < 0 && errno == EAGAIN)
+                        return;
+                if (got <= 0) {
+                        leave(l);
+                        return;
+                }
+                l->in_len += (size_t)got;
+                while (l->in_len >= CTL_HEADER) {
+                        if (ctl_frame_length(l->in, sizeof(l->in) - CTL_HEADER, &n) < 0) {
+                                leave(l);
+                                return;
+                        }
+                        if (l->in_len < CTL_HEADER + n)
+                                break;
+                        if (!obey(l, l->in + CTL_HEADER, n)) {
+                                leave(l);
+                                return;
+                        }
+                        l->in_len -= CTL_HEADER + n;
+                        memmove(l->in, l->in + CTL_HEADER + n, l->in_len);
+                }
+        }
+}
+
+/* --- the thread */
+
+static bool take_arrived(struct lease_server *s, bool *ret_moved) {
+        (void)pthread_mutex_lock(&s->lock);
+        while (s->arrived) {
+                struct lease *l = s->arrived;
+                s->arrived = l->next;
+                l->next = s->leases;
+                s->leases = l;
+                l->owner = ++s->next_owner;
+        }
+        bool ending = s->ending;
+        *ret_moved = s->moved;
+        s->moved = false;
+        (void)pthread_mutex_unlock(&s->lock);
+        return ending;
+}
+
+static uint64_t next_look(const struct lease *l) {
+        uint64_t at = FOREVER;
+
+        if (l->phase == WAITING && !l->leaving)
+                at = MIN_OF(l->until_ms, l->looked_ms + LEASE_LOOK_MS);
+        if (l->leaving && !l->asked)
+                at = l->retry_ms;
+        if (l->fd >= 0 && !l->token)
+                at = MIN_OF(at, l->told_ms + LEASE_TELL_MS);
+        return at;
+}
+
+static void drop_gone(struct lease_server *s) {
+        for (struct lease **link = &s->leases; *link;) {
+                struct lease *l = *link;
+                if (l->phase != GONE) {
+                        link = &l->next;
+                        continue;
+                }
+                *link = l->next;
+                cleanup_fdp_(&l->fd);
+                free(l);
+                (void)pthread_mutex_lock(&s->lock);
+                s->n--;
+                (void)pthread_mutex_unlock(&s->lock);
+        }
+}
+
+static void *server_main(void *arg) {
+        struct lease_server *s = arg;
+        struct pollfd fds[LEASES_MAX + 1];
+        bool moved;
+
+        altstack_set();
+        while (!take_arrived(s, &moved)) {
+                uint64_t now = env_monotonic_ms(env_system()), at = FOREVER;
+                nfds_t n = 1;
+
+                fds[0] = (struct pollfd){.fd = s->wake, .events = POLLIN};
+                for (struct lease *l = s->leases; l; l = l->next) {
+                        act(l, now, moved);
+                        if (l->fd >= 0 && !l->token && now >= l->told_ms + LEASE_TELL_MS)
+                                tell(l, now);
+                        at = MIN_OF(at, next_look(l));
+                }
+                drop_gone(s);
+                for (struct lease *l = s->leases; l; l = l->next)
+                        fds[n++] = (struct pollfd){.fd = l->fd, .events = POLLIN};
+                now = env_monotonic_ms(env_system());
+                int timeout = at == FOREVER ? -1 : at <= now ? 0 : (int)MIN_OF(at - now, (uint64_t)60000);
+                if (poll(fds, n, timeout) <= 0)
+                        continue;
+                if (fds[0].revents)
+                        waker_clear(s->wake); /* what it stands for is looked at in any case */
+                n = 1;
+                for (struct lease *l = s->leases; l; l = l->next)
+                        if (fds[n++].revents)
+                                hear(l);
+        }
+        return NULL;
+}
+
+errint_t lease_server_start(const struct cluster *cluster, struct shared_state *state, struct lease_server **ret) {
+        struct lease_server *s = NEW(struct lease_server);
+
+        s->cluster = cluster;
+        s->state = state;
+        (void)pthread_mutex_init(&s->lock, NULL);
+        errint_t error = waker_open(&s->wake);
+        if (error == 0)
+                error = -pthread_create(&s->thread, NULL, server_main, s);
+        if (error < 0) {
+                cleanup_fdp_(&s->wake);
+                (void)pthread_mutex_destroy(&s->lock);
+                free(s);
+                return error;
+        }
+        *ret = s;
+        return 0;
+}
+
+void lease_server_stop(struct lease_server *s) {
+        if (!s)
+                return;
+        (void)pthread_mutex_lock(&s->lock);
+        s->ending = true;
+        (void)pthread_mutex_unlock(&s->lock);
+        waker_wake(s->wake);
+        (void)pthread_join(s->thread, NULL);
+        for (struct lease *l = s->leases; l; l = l->next)
+                leave(l);
+}
+
+void lease_server_free(struct lease_server *s) {
+        if (!s)
+                return;
+        while (s->leases) {
+                struct lease *l = s->leases;
+                s->leases = l->next;
+                free(l);
+        }
+        cleanup_fdp_(&s->wake);
+        (void)pthread_mutex_destroy(&s->lock);
+        free(s);
+}
+
+void lease_server_moved(struct lease_server *s) {
+        if (!s)
+                return;
+        (void)pthread_mutex_lock(&s->lock);
+        bool anybody = s->n > 0;
+        s->moved = s->moved || anybody;
+        (void)pthread_mutex_unlock(&s->lock);
+        if (anybody)
+                waker_wake(s->wake);
+}
+
+/* --- the command */
+
+static bool milliseconds(const char *text, uint64_t max, uint64_t *ret) {
+        char *end;
+
+        errno = 0;
+        *ret = strtoull(text, &end, 10);
+        return errno == 0 && text[0] >= '0' && text[0] <= '9' && *end == '\0' && *ret <= max;
+}
+
+/* A place for one more. */
+static bool reserve(struct lease_server *s) {
+        (void)pthread_mutex_lock(&s->lock);
+        bool room = s->n < LEASES_MAX;
+        s->n += room;
+        (void)pthread_mutex_unlock(&s->lock);
+        return room;
+}
+
+void lease_command(struct lease_server *s, struct ctl_call *c) {
+        const char *name = ctl_call_word(c, 0), *wait = ctl_call_word(c, 2);
+        uint64_t ttl_ms, wait_ms = 0, now = env_monotonic_ms(env_system());
+        bool forever = strcmp(wait, "forever") == 0;
+
+        if (!op_name_valid(name, strlen(name))) {
+                ctl_call_fail(c, CTL_USAGE, "a lease's name has 1 to %u bytes, no slash, and is not \".\" or \"..\"", LIMIT_NAME);
+                return;
+        }
+        if (!milliseconds(ctl_call_word(c, 1), LEASE_TTL_MAX_MS, &ttl_ms) || ttl_ms < LEASE_TTL_MIN_MS ||
+            (!forever && !milliseconds(wait, LIMIT_LEASE_TTL_MS, &wait_ms))) {
+                ctl_call_fail(c, CTL_USAGE, "usage: lease NAME TTL_MS forever|WAIT_MS; a time to live is 1 s to 24 h");
+                return;
+        }
+        if (!reserve(s)) {
+                ctl_call_fail(c, CTL_FAILED, "%u leases are held or waited for through this daemon already", LEASES_MAX);
+                return;
+        }
+        struct lease *l = NEW(struct lease);
+        *l = (struct lease){.server = s,
+                            .fd = -1,
+                            .ttl_ms = ttl_ms,
+                            .wait_ms = wait_ms,
+                            .told_ms = now,
+                            .looked_ms = now,
+                            .phase = WAITING,
+                            .fresh = true,
+                            .caller = caller_of(c)};
+        memcpy(l->name, name, strlen(name));
+        l->until_ms = forever ? FOREVER : wait_ms ? now + wait_ms : 0;
+        l->fd = ctl_call_take(c);
+        (void)pthread_mutex_lock(&s->lock);
+        l->next = s->arrived;
+        s->arrived = l;
+        (void)pthread_mutex_unlock(&s->lock);
+        waker_wake(s->wake);
+}

@@ -1,0 +1,291 @@
+/* report.c: what the daemon tells about itself: status as JSON (its keys are documented in coterie(1)). report_metrics.c: metrics. */
+#include "admin/report.h"
+
+#include "report_locks.h"
+#include "report_metrics.h"
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static json_t *number(uint64_t v) {
+        return json_integer((json_int_t)v);
+}
+
+static void set(json_t *object, const char *key, json_t *value) {
+        int failed = json_object_set_new(object, key, value);
+        POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
+}
+
+/* Text that came from outside may hold any bytes. */
+static json_t *text(const char *s) {
+        json_t *j = json_string(s);
+        char quoted[4096];
+        return j ? j : json_string(log_quote(s, strlen(s), quoted, sizeof(quoted)));
+}
+
+static json_t *members(const struct report_sources *src, const struct repl_status *r) {
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < r->n_members; i++) {
+                json_t *m = json_object();
+                char name[256];
+                set(m, "node", number(r->members[i].node));
+                set(m, "pid", number(r->members[i].pid));
+                if (src->cluster->net->ops->node_name(src->cluster->net, r->members[i].node, name, sizeof(name)) == 0)
+                        set(m, "name", text(name));
+                set(m, "synced", json_boolean(r->members[i].synced));
+                set(m, "expelled", json_boolean(r->members[i].expelled));
+                set(m, "acked_sequence", number(r->members[i].acked_seq));
+                set(m, "flushed_sequence", number(r->members[i].acked_medium));
+                int64_t behind;
+                if (engine_clock_behind(src->cluster->engine, r->members[i].node, &behind))
+                        set(m, "clock_behind_ms", json_integer(behind));
+                (void)json_array_append_new(list, m); /* a new array and a new object */
+        }
+        return list;
+}
+
+static json_t *counters(const struct metrics *m) {
+        json_t *object = json_object();
+        for (int i = 0; i < METRIC_COUNT; i++)
+                set(object, metric_name((enum metric)i), number(metric_get(m, (enum metric)i)));
+        return object;
+}
+
+/* By the kinds that there were. What a checkpoint writes is of many operations at once: home_bytes has no kinds. */
+static json_t *kinds(const struct metrics *m) {
+        json_t *object = json_object();
+        for (unsigned i = 0; i < OP_KIND_COUNT; i++) {
+                const struct metrics_kind *k = &m->kinds[i];
+                if (atomic_load_explicit(&k->records, memory_order_relaxed) == 0)
+                        continue;
+                json_t *o = json_object();
+                set(o, "records", number(atomic_load_explicit(&k->records, memory_order_relaxed)));
+                set(o, "log_bytes", number(atomic_load_explicit(&k->log_bytes, memory_order_relaxed)));
+                set(o, "content_bytes", number(atomic_load_explicit(&k->content_bytes, memory_order_relaxed)));
+                set(object, op_kind_text((enum op_kind)i), o);
+        }
+        return object;
+}
+
+static void add_tree(const struct report_sources *src, json_t *root) {
+        char digest[HASH128_TEXT];
+        struct tree_usage usage;
+        const struct state *state = shared_state_read(src->state);
+        struct position pos = state->pos;
+
+        hash128_text(state_digest(state), digest);
+        tree_usage(state->tree, &usage);
+        shared_state_done_read(src->state);
+        set(root, "sequence", number(pos.seq));
+        set(root, "digest", json_string(digest));
+        json_t *u = json_object();
+        set(u, "inodes", number(usage.inodes));
+        set(u, "inodes_max", number(usage.inodes_max));
+        set(u, "bytes", number(usage.bytes));
+        set(u, "bytes_max", number(usage.bytes_max));
+        set(root, "usage", u);
+}
+
+static void add_settings(const struct report_sources *src, json_t *root) {
+        static const char *const shown[] = {"control_group", "sync_level", "sync_method", "commit_interval", "commit_bytes"};
+        char buf[OPTION_TEXT_MAX];
+
+        for (size_t i = 0; i < ARRAY_LEN(shown); i++) {
+                mount_setting_text(src->settings, shown[i], buf, sizeof(buf));
+                set(root, shown[i], text(buf));
+        }
+}
+
+static json_t *store_object(const struct report_sources *src, const struct engine_status *s) {
+        json_t *o = json_object();
+        set(o, "appended_sequence", number(s->appended_seq));
+        set(o, "written_sequence", number(s->written_seq));
+        set(o, "flushed_sequence", number(s->flushed_seq));
+        set(o, "waiting", json_boolean(s->stalled));
+        set(o, "failed", json_boolean(s->store_failed && !src->looks));
+        set(o, "reason", text(s->store_reason));
+        return o;
+}
+
+static json_t *conflicts_object(const struct report_sources *src) {
+        struct conflicts_count count;
+        json_t *o = json_object();
+
+        conflicts_count(src->conflicts, &count);
+        set(o, "records", number(count.records));
+        set(o, "bytes", number(count.bytes));
+        set(o, "waiting", number(count.waiting));
+        return o;
+}
+
+static json_t *notify_object(const struct report_sources *src) {
+        struct herald_status s;
+        json_t *o = json_object();
+
+        herald_status(atomic_load(src->herald), &s);
+        set(o, "enabled", json_boolean(atomic_load(src->herald) != NULL));
+        set(o, "queued", number(s.queued));
+        set(o, "watched", number(s.watched));
+        set(o, "watches_unknown", json_boolean(s.watches_unknown));
+        set(o, "herald", number((uint64_t)s.caller));
+        set(o, "service", json_boolean(s.guest));
+        set(o, "hung", json_boolean(s.hung));
+        return o;
+}
+
+static void add_progress(const struct repl_progress *p, json_t *root) {
+        json_t *o = json_object();
+
+        set(o, "from_node", number(p->donor));
+        set(o, "by", json_string(p->by_log ? "log" : "difference"));
+        set(o, "received_bytes", number(p->received));
+        set(o, "missing_objects", number(p->known));
+        set(o, "to_sequence", number(p->to_seq));
+        set(o, "writing", json_boolean(p->writing));
+        set(root, "catching_up", o);
+}
+
+static void add_cluster(const struct report_sources *src, const struct repl_status *r, json_t *root) {
+        struct net_cluster_info info;
+        json_t *c, *ring;
+
+        if (!cluster_info(src->cluster, &info))
+                return;
+        c = json_object();
+        ring = json_object();
+        set(c, "name", text(info.cluster_name));
+        set(c, "node", number(src->cluster->net->ops->node_id(src->cluster->net)));
+        set(c, "connected", json_boolean(info.connected));
+        set(c, "problem", text(info.connected ? "" : info.problem));
+        set(c, "member", json_boolean(r->founded));
+        set(ring, "node", number(r->ring.node));
+        set(ring, "sequence", number(r->ring.seq));
+        set(c, "ring", ring);
+        set(c, "quorate", json_boolean(info.connected && info.quorate));
+        set(c, "votes", number(info.total_votes));
+        set(c, "votes_own", number(info.node_votes));
+        set(c, "votes_needed", number(info.quorum_votes));
+        set(c, "votes_expected", number(info.expected_votes));
+        set(c, "weak_quorum", text(info.weak_reason ? info.weak_reason : ""));
+        set(c, "token_ms", number(info.token_ms));
+        set(c, "consensus_ms", number(info.consensus_ms));
+        set(root, "cluster", c);
+}
+
+char *report_status(const struct report_sources *src) {
+        struct engine_status s;
+        json_t *root = json_object();
+        char reason[512];
+
+        engine_status(src->cluster->engine, &s);
+        set(root, "version", json_string(COTERIE_VERSION));
+        set(root, "mode", json_string(src->options->standalone.number ? "standalone" : "cluster"));
+        set(root, "pid", number((uint64_t)getpid()));
+        set(root, "uptime_seconds", number((env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u));
+        set(root, "mountpoint", text(src->options->mountpoint));
+        set(root, "database", text(src->options->db.text));
+        set(root, "run_dir", text(src->options->run_dir.text));
+        set(root, "state", json_string(s.repl.state));
+        set(root, "primary", json_boolean(s.repl.primary));
+        set(root, "writable", json_boolean(engine_writable(src->cluster->engine) == 0 && !src->options->read_only.number));
+        cluster_reason(src->cluster, &s, reason, sizeof(reason));
+        set(root, "reason", text(reason));
+        add_cluster(src, &s.repl, root);
+        if (s.repl.progress.donor)
+                add_progress(&s.repl.progress, root);
+        set(root, "epoch", number(s.repl.epoch));
+        set(root, "promised", number(s.repl.promised));
+        set(root, "adopted", number(s.repl.adopted));
+        add_tree(src, root);
+        set(root, "stable_sequence", number(s.repl.stable_seq));
+        set(root, "requests", number(s.in_flight));
+        set(root, "queued_events", number(s.queued));
+        set(root, "queued_messages", number(s.unsent));
+        set(root, "members", members(src, &s.repl));
+        add_settings(src, root);
+        set(root, "store", store_object(src, &s));
+        set(root, "conflicts", conflicts_object(src));
+        set(root, "notify", notify_object(src));
+        set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));
+        set(root, "counters", counters(src->metrics));
+        set(root, "by_kind", kinds(src->metrics));
+        set(root, "latency", report_latency(src->metrics));
+        set(root, "errors", report_errors(src->metrics));
+        char *out = json_dumps(root, JSON_INDENT(2));
+        json_decref(root);
+        POST(out != NULL);
+        return out;
+}
+
+/* --- who owns what */
+
+#define USERS_SHOWN 10000u
+
+char *report_usage(struct shared_state *shared) {
+        cleanup_free struct tree_user *users = NULL;
+        json_t *root = json_object(), *list = json_array();
+        const struct state *state = shared_state_read(shared);
+        struct settings settings = *tree_settings(state->tree);
+        size_t n = tree_users(state->tree, &users), shown = MIN_OF(n, (size_t)USERS_SHOWN);
+
+        shared_state_done_read(shared);
+        for (size_t i = 0; i < shown; i++) {
+                json_t *u = json_object();
+                set(u, "uid", number(users[i].uid));
+                set(u, "bytes", number(users[i].bytes));
+                set(u, "inodes", number(users[i].inodes));
+                (void)json_array_append_new(list, u); /* a new array and a new object */
+        }
+        set(root, "user_size_max", number(settings.user_size_max));
+        set(root, "user_inodes_max", number(settings.user_inodes_max));
+        set(root, "users", list);
+        set(root, "left_out", number(n - shown));
+        char *out = json_dumps(root, JSON_INDENT(2));
+        json_decref(root);
+        POST(out != NULL);
+        return out;
+}
+
+/* --- virtual files */
+
+static char *report_members(const struct report_sources *src) {
+        struct engine_status s;
+        char *out = NULL;
+        size_t n = 0;
+        FILE *f = open_memstream(&out, &n);
+
+        POST(f != NULL);
+        engine_status(src->cluster->engine, &s);
+        for (size_t i = 0; i < s.repl.n_members; i++) {
+                char name[256] = "-";
+                (void)src->cluster->net->ops->node_name(src->cluster->net, s.repl.members[i].node, name, sizeof(name)); /* unknown: "-" */
+                (void)fprintf(f, "%u %s %s\n", s.repl.members[i].node, name,
+                              s.repl.members[i].expelled ? "expelled"
+                              : s.repl.members[i].synced ? "synced"
+                                                         : "joining");
+        }
+        int failed = fclose(f);
+        POST(failed == 0); /* memory */
+        return out;
+}
+
+errint_t report_virtual(const struct report_sources *src, const char *name, struct enc *e) {
+        cleanup_free char *out = NULL;
+
+        if (strcmp(name, "status") == 0)
+                out = report_status(src);
+        else if (strcmp(name, "metrics") == 0)
+                out = report_metrics(src);
+        else if (strcmp(name, "members") == 0)
+                out = report_members(src);
+        else if (strcmp(name, "locks") == 0)
+                out = report_locks_lines(src->state, src->cluster->net, atomic_load(src->edge));
+        else
+                return -ENOENT;
+        enc_raw(e, out, strlen(out));
+        if (strcmp(name, "status") == 0)
+                enc_u8(e, '\n');
+        return e->err;
+}

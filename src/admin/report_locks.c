@@ -1,0 +1,173 @@
+/* report_locks.c: who holds a lock or waits for one, as JSON for `coterie locks` and as lines for .coterie/locks: in the cluster, and by
+ * the kernel's own account on this node. */
+#include "report_locks.h"
+
+#include "base/env.h"
+#include "base/log.h"
+#include "fuse/replay.h"
+#include "kernel_locks.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ACL_ACCESS "system.posix_acl_access"
+
+struct locks_report {
+        struct net *net;
+        const struct tree *tree;
+        bool public; /* for readers to whom not every directory is open */
+        int64_t now;
+        json_t *list; /* or */
+        FILE *lines;
+};
+
+static const char *kind_text(enum lock_what what) {
+        return what == LOCK_RANGE ? "range" : what == LOCK_FLOCK ? "flock" : "lease";
+}
+
+static void put(json_t *object, const char *key, json_t *value) {
+        int failed = json_object_set_new(object, key, value);
+        POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
+}
+
+/* Names may be any bytes: what is not UTF-8 is shown escaped. */
+static json_t *text(const char *s) {
+        json_t *j = json_string(s);
+        char quoted[4 * LIMIT_PATH + 8];
+        return j ? j : json_string(log_quote(s, strlen(s), quoted, sizeof(quoted)));
+}
+
+static void add_json(struct locks_report *r, const struct lock_info *i, const char *path, const char *node, int64_t age) {
+        json_t *o = json_object();
+        put(o, "node", json_integer(i->owner.node));
+        put(o, "name", text(node));
+        put(o, "pid", json_integer(i->pid));
+        put(o, "command", text(i->program));
+        if (age >= 0)
+                put(o, "age", json_integer(age));
+        put(o, "kind", json_string(kind_text(i->what)));
+        put(o, "mode", json_string(i->write ? "exclusive" : "shared"));
+        put(o, "state", json_string(i->number ? "waits" : i->orphaned ? "orphaned" : "held"));
+        if (i->what == LOCK_LEASE) {
+                put(o, "lease", text(i->name));
+                put(o, "ttl_ms", json_integer((json_int_t)i->ttl_ms));
+                if (!i->number)
+                        put(o, "token", json_integer((json_int_t)i->seq));
+        } else {
+                put(o, "inode", json_integer((json_int_t)i->ino));
+                put(o, "path", text(path));
+        }
+        if (i->what == LOCK_RANGE) {
+                put(o, "start", json_integer((json_int_t)i->start));
+                put(o, "end", json_integer((json_int_t)MIN_OF(i->end, (uint64_t)INT64_MAX)));
+        }
+        int failed = json_array_append_new(r->list, o);
+        POST(failed == 0);
+}
+
+static bool open_to_all(const struct tree *tree, uint64_t dir) {
+        const uint8_t *acl;
+        size_t len;
+        struct attr a;
+        return tree_getattr(tree, dir, &a) == 0 && (a.mode & 0555u) == 0555u &&
+               tree_xattr_get(tree, dir, ACL_ACCESS, strlen(ACL_ACCESS), &acl, &len) < 0;
+}
+
+/* Can everybody list all directories on the way? Who of several classes of users somebody is decides the kernel, so all must be let in. */
+static bool path_is_public(const struct tree *tree, const char *path) {
+        uint64_t ino = INO_ROOT;
+        for (const char *p = path; *p; p += strcspn(p, "/")) {
+                p += *p == '/';
+                if (!open_to_all(tree, ino))
+                        return false;
+                if (*p && tree_lookup(tree, ino, p, strcspn(p, "/"), &ino) < 0)
+                        return false;
+        }
+        return true;
+}
+
+/* age -1: nobody knows. */
+static void add(struct locks_report *r, const struct lock_info *i, int64_t age) {
+        char path[LIMIT_PATH] = "", node[256] = "-", quoted[4 * LIMIT_PATH + 8], program[4 * LIMIT_PROGRAM + 8];
+        char seconds[24] = "-";
+        (void)r->net->ops->node_name(r->net, i->owner.node, node, sizeof(node)); /* unknown: "-" */
+        if (i->ino)
+                (void)tree_path(r->tree, i->ino, path, sizeof(path)); /* none: it was removed */
+        if (r->public && !path_is_public(r->tree, path))
+                path[0] = '\0';
+        if (r->list) {
+                add_json(r, i, path, node, age);
+                return;
+        }
+        if (age >= 0)
+                (void)snprintf(seconds, sizeof(seconds), "%" PRId64, age);
+        (void)fprintf(r->lines, "%u %s %" PRId32 " %s %s %s %s %s ", i->owner.node, node, i->pid,
+                      log_quote(i->program, strlen(i->program), program, sizeof(program)), seconds, kind_text(i->what),
+                      i->write ? "exclusive" : "shared",
+                      i->number     ? "waits"
+                      : i->orphaned ? "orphaned"
+                                    : "held");
+        if (i->what == LOCK_RANGE)
+                (void)fprintf(r->lines, "%" PRIu64 "-%" PRIu64 " ", i->start, MIN_OF(i->end, (uint64_t)INT64_MAX));
+        else
+                (void)fprintf(r->lines, "- ");
+        const char *what = i->name ? i->name : path;
+        (void)fprintf(r->lines, "%" PRIu64 " %s\n", i->ino, log_quote(what, strlen(what), quoted, sizeof(quoted)));
+}
+
+static bool add_replicated(void *ctx, const struct lock_info *i) {
+        struct locks_report *r = ctx;
+        add(r, i, MAX_OF(r->now - i->since.sec, (int64_t)0));
+        return true;
+}
+
+static void add_kernels(struct locks_report *r, uint32_t node, const struct kernel_lock *l) {
+        struct lock_info i = {.what = l->flock ? LOCK_FLOCK : LOCK_RANGE,
+                              .write = l->write,
+                              .ino = l->ino,
+                              .start = l->start,
+                              .end = l->end,
+                              .owner.node = node,
+                              .pid = l->pid,
+                              .number = l->waits};
+        memcpy(i.program, l->program, sizeof(l->program));
+        add(r, &i, -1);
+}
+
+static void report(struct shared_state *state, struct net *net, struct fuse_edge *edge, struct locks_report *r) {
+        cleanup_free struct kernel_lock *kernels = NULL;
+        uint32_t unused = 0, node = net->ops->node_id(net);
+        size_t n = 0;
+        r->net = net;
+        env_system()->realtime(NULL, &r->now, &unused);
+        if (edge)
+                kernel_locks_read(fuse_edge_device(edge), &kernels, &n);
+        const struct state *s = shared_state_read(state);
+        r->tree = s->tree;
+        locks_each(s->locks, add_replicated, r);
+        for (size_t i = 0; i < n; i++)
+                add_kernels(r, node, &kernels[i]);
+        shared_state_done_read(state);
+}
+
+char *report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge) {
+        char *out = NULL;
+        size_t n = 0;
+        struct locks_report r = {.public = true, .lines = open_memstream(&out, &n)};
+        POST(r.lines != NULL);
+        report(state, net, edge, &r);
+        int failed = fclose(r.lines);
+        POST(failed == 0); /* memory */
+        return out;
+}
+
+char *report_locks(struct shared_state *state, struct net *net, struct fuse_edge *edge, bool public) {
+        struct locks_report r = {.public = public, .list = json_array()};
+        report(state, net, edge, &r);
+        char *out = json_dumps(r.list, JSON_INDENT(2));
+        json_decref(r.list);
+        POST(out != NULL);
+        return out;
+}

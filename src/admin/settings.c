@@ -1,0 +1,200 @@
+/* settings.c: settings of this mount, changed while it is mounted. They hold until the daemon ends; to keep one, write it to the
+ * configuration file. */
+#include "admin/settings.h"
+
+#include "base/log.h"
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#define CONTROL_GROUP "control_group" /* not settable with `coterie set`: who is let in is said in the file */
+
+static const struct mount_setting settings[] = {
+        {"sync_level", "what is durable before an operation is acknowledged: none, filesystem, file"},
+        {"sync_method", "how log writes are made durable"},
+        {"direct", "O_DIRECT for the log at level file"},
+        {"padding", "records at level file are padded to so many bytes"},
+        {"commit_interval", "at level filesystem a barrier comes at least so often"},
+        {"commit_bytes", "and after so many bytes since the last one"},
+        {"gather_time", "writes to an open file become one operation after so long, or at close"},
+        {"ack_timeout", "a member that makes no progress for so long is expelled"},
+        {"forgetful_wait", "how long a quorum that needs a forgetful member waits for the others"},
+        {"read_only_grace", "how long a request waits for a quorum to come back"},
+        {"send_window", "bytes sent and not yet acknowledged by all"},
+        {"log_level", "how much is logged: error, warning, notice, info, debug"},
+};
+
+const struct mount_setting *mount_settings(size_t *ret_n) {
+        *ret_n = ARRAY_LEN(settings);
+        return settings;
+}
+
+const struct mount_setting *mount_setting_find(const char *name) {
+        for (size_t i = 0; i < ARRAY_LEN(settings); i++)
+                if (strcmp(settings[i].name, name) == 0)
+                        return &settings[i];
+        return NULL;
+}
+
+struct mount_settings {
+        struct mount_settings_config config;
+        pthread_mutex_t lock; /* protects the options in settings[], and control_group */
+};
+
+struct mount_settings *mount_settings_new(const struct mount_settings_config *config) {
+        struct mount_settings *s = NEW(struct mount_settings);
+
+        s->config = *config;
+        (void)pthread_mutex_init(&s->lock, NULL);
+        return s;
+}
+
+void mount_settings_free(struct mount_settings *s) {
+        if (!s)
+                return;
+        (void)pthread_mutex_destroy(&s->lock);
+        free(s);
+}
+
+void mount_setting_text(struct mount_settings *s, const char *name, char *buf, size_t size) {
+        (void)pthread_mutex_lock(&s->lock);
+        options_text(s->config.options, options_find(name), buf, size);
+        (void)pthread_mutex_unlock(&s->lock);
+}
+
+static uint32_t padding_bytes(uint64_t choice) {
+        return choice == 0 ? 0 : choice == 1 ? 512u : 4096u;
+}
+
+static bool concerns_level(const char *name) {
+        return strcmp(name, "sync_level") == 0 || strcmp(name, "sync_method") == 0 || strcmp(name, "direct") == 0 ||
+               strcmp(name, "padding") == 0;
+}
+
+struct level_change {
+        struct mount_settings *s;
+        struct option_value before[4];
+        void (*done)(void *ctx, errint_t error);
+        void *ctx;
+};
+
+static void level_changed(void *ctx, errint_t error) {
+        struct level_change *c = ctx;
+        struct options *o = c->s->config.options;
+
+        if (error < 0) {
+                (void)pthread_mutex_lock(&c->s->lock);
+                o->sync_level = c->before[0];
+                o->sync_method = c->before[1];
+                o->direct = c->before[2];
+                o->padding = c->before[3];
+                (void)pthread_mutex_unlock(&c->s->lock);
+        }
+        c->done(c->ctx, error);
+        free(c);
+}
+
+errint_t mount_setting_set(struct mount_settings *s, const char *name, const char *value, void (*done)(void *ctx, errint_t error),
+                           void *ctx, char reason[OPTIONS_REASON]) {
+        struct options *o = s->config.options;
+        struct level_change *c = NEW(struct level_change);
+
+        (void)pthread_mutex_lock(&s->lock);
+        *c = (struct level_change){.s = s, .before = {o->sync_level, o->sync_method, o->direct, o->padding}, .done = done, .ctx = ctx};
+        errint_t error = options_set(o, name, value, reason);
+        struct engine_level level = {.level = (enum sync_level)o->sync_level.number,
+                                     .method = (enum sync_method)o->sync_method.number,
+                                     .direct = o->direct.number != 0,
+                                     .padding = padding_bytes(o->padding.number)};
+        struct repl_bounds bounds = {.ack_timeout_ms = o->ack_timeout.number,
+                                     .forgetful_wait_ms = o->forgetful_wait.number,
+                                     .read_only_grace_ms = o->read_only_grace.number,
+                                     .window_bytes = o->send_window.number};
+        uint64_t interval = o->commit_interval.number, bytes = o->commit_bytes.number, log_level = o->log_level.number;
+        uint64_t gather = o->gather_time.number;
+        (void)pthread_mutex_unlock(&s->lock);
+        if (error < 0) {
+                free(c);
+                return error;
+        }
+        if (concerns_level(name)) {
+                engine_set_level(s->config.engine, &level, level_changed, c);
+                return 0;
+        }
+        free(c);
+        engine_set_commit_interval(s->config.engine, interval);
+        engine_set_bounds(s->config.engine, &bounds);
+        s->config.set_ack_timeout(s->config.ctx, bounds.ack_timeout_ms);
+        fs_set_gather(s->config.fs, gather);
+        s->config.store->ops->set_barrier_bytes(s->config.store, bytes);
+        log_set_level((enum log_level)(LOG_LEVEL_ERROR + log_level));
+        done(ctx, 0);
+        return 0;
+}
+
+static void reloaded(void *ctx, errint_t error) {
+        if (error < 0)
+                log_error("configuration: %s could not be changed: %s", (const char *)ctx, strerror(-error));
+}
+
+/* Paths were made absolute when the daemon began; in the file they may be relative. */
+static bool same_value(const struct option_info *info, const char *now, const char *fresh) {
+        size_t n = strlen(now), m = strlen(fresh);
+
+        return strcmp(now, fresh) == 0 ||
+               (info->type == OPTION_TEXT && now[0] == '/' && m > 0 && m < n && now[n - m - 1] == '/' && strcmp(now + n - m, fresh) == 0);
+}
+
+/* The others hold as long as the daemon runs. */
+static void tell_of_the_rest(struct mount_settings *s, const struct options *fresh) {
+        for (size_t i = 0; i < options_count(); i++) {
+                const struct option_info *info = options_info(i);
+                char now[OPTION_TEXT_MAX], after[OPTION_TEXT_MAX];
+                if (mount_setting_find(info->name) || strcmp(info->name, CONTROL_GROUP) == 0)
+                        continue;
+                options_text(s->config.options, info, now, sizeof(now));
+                options_text(fresh, info, after, sizeof(after));
+                if (!same_value(info, now, after))
+                        log_notice("configuration: %s is %s and will be %s after the next start", info->name, now, after);
+        }
+}
+
+static void reload_control_group(struct mount_settings *s, struct options *fresh) {
+        struct option_value *now = &s->config.options->control_group;
+
+        if (strcmp(now->text, fresh->control_group.text) == 0 && now->number == fresh->control_group.number)
+                return;
+        log_notice("configuration: %s was %s, is %s", CONTROL_GROUP, now->text[0] ? now->text : "nobody",
+                   fresh->control_group.text[0] ? fresh->control_group.text : "nobody");
+        (void)pthread_mutex_lock(&s->lock);
+        struct option_value before = *now;
+        *now = fresh->control_group;
+        fresh->control_group = before;
+        (void)pthread_mutex_unlock(&s->lock);
+        s->config.control_group_changed(s->config.ctx);
+}
+
+void mount_settings_reload(struct mount_settings *s) {
+        struct options fresh;
+        char reason[OPTIONS_REASON];
+
+        errint_t error = options_reload(s->config.options, &fresh, reason);
+        if (error < 0)
+                log_error("configuration not read again: %s", reason);
+        for (size_t i = 0; error == 0 && i < ARRAY_LEN(settings); i++) {
+                char before[OPTION_TEXT_MAX], after[OPTION_TEXT_MAX];
+                mount_setting_text(s, settings[i].name, before, sizeof(before));
+                options_text(&fresh, options_find(settings[i].name), after, sizeof(after));
+                if (strcmp(before, after) == 0)
+                        continue;
+                log_notice("configuration: %s was %s, is %s", settings[i].name, before, after);
+                error = mount_setting_set(s, settings[i].name, after, reloaded, (void *)(uintptr_t)settings[i].name, reason);
+                if (error < 0)
+                        log_error("configuration: %s", reason);
+        }
+        if (error == 0) {
+                reload_control_group(s, &fresh);
+                tell_of_the_rest(s, &fresh);
+        }
+        options_done(&fresh);
+}

@@ -1,0 +1,1 @@
+coterie_library(config USES base core)

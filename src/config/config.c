@@ -1,0 +1,46 @@
+/* config.c: the configuration file: one `name = value` per line (base/keyfile.h). */
+#include "config/options.h"
+
+#include "base/keyfile.h"
+#include <stdio.h>
+#include <string.h>
+
+static_assert(OPTION_TEXT_MAX + 64u < KEYFILE_LINE, "a line has room for the longest value");
+
+static errint_t say_where(const char *path, unsigned line, const char *what, char reason[OPTIONS_REASON]) {
+        (void)snprintf(reason, OPTIONS_REASON, "%.200s:%u: %.300s", path, line, what);
+        return -EINVAL;
+}
+
+errint_t config_read_stream(struct options *o, FILE *f, const char *path, char reason[OPTIONS_REASON]) {
+        struct keyfile k;
+        char what[OPTIONS_REASON];
+        const char *name, *value;
+
+        keyfile_begin(&k, f);
+        while (keyfile_next(&k, &name, &value, what) == 0) {
+                if (!name && !ferror(f))
+                        return 0;
+                if (!name) {
+                        (void)snprintf(reason, OPTIONS_REASON, "%.300s: cannot be read: is it a file?", path);
+                        return -EIO;
+                }
+                if (options_set(o, name, value, what) < 0)
+                        break;
+        }
+        return say_where(path, k.line, what, reason);
+}
+
+errint_t config_read(struct options *o, const char *path, char reason[OPTIONS_REASON]) {
+        FILE *f = fopen(path, "re");
+        errint_t error;
+
+        if (!f) {
+                error = -errno;
+                (void)snprintf(reason, OPTIONS_REASON, "%.300s: %s", path, strerror(errno));
+                return error;
+        }
+        error = config_read_stream(o, f, path, reason);
+        (void)fclose(f); /* was read only */
+        return error;
+}

@@ -1,0 +1,18 @@
+/* rundir.h: the run directory, which one daemon holds by locking its pid file.
+ *
+ * Main thread only. The object owns the lock and the pid file. */
+#pragma once
+
+#include "fault.h"
+
+struct rundir;
+
+/* Creates the directory if needed and locks it. Returns -EBUSY if another daemon holds it. */
+errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f);
+/* Removes the pid file, and the directory if it is empty and rundir_open created it. */
+void rundir_close(struct rundir *r);
+const char *rundir_path(const struct rundir *r);
+/* Lets the group enter the directory, or logs a warning that it cannot. */
+void rundir_admit(struct rundir *r, uint32_t gid);
+/* True if the holder was killed but still has a thread blocked in the kernel. */
+bool rundir_holder_is_dying(const char *path);

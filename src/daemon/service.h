@@ -1,0 +1,15 @@
+/* service.h: notifications to the service manager (sd_notify(3)). Without a manager, these
+ * functions do nothing.
+ *
+ * Any thread may notify; the other functions are for the main thread. Keeps no state. */
+#pragma once
+
+#include <stdint.h>
+
+void service_notify(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* How often to send WATCHDOG=1, or 0 if there is no watchdog. */
+uint64_t service_watchdog_ms(void);
+/* PrivateNetwork= cuts the daemon off from corosync's sockets, so `coteried --keep-network` puts
+ * the host's network namespace in the manager's descriptor store before the daemon starts.
+ * Returns that descriptor, which the caller then owns, or -1. Clears the LISTEN_* variables. */
+int service_take_network(void);

@@ -1,0 +1,1 @@
+coterie_library(engine USES base core repl store net fs)

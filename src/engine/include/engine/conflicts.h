@@ -1,0 +1,24 @@
+/* conflicts.h: saves operations that were discarded after a partition as files beside the
+ * database.
+ *
+ * The engine's hooks add and write records; any thread may count them. The object owns a copy of
+ * each record until it is on disk. */
+#pragma once
+
+#include "engine/engine.h"
+
+#define CONFLICTS_SUFFIX "-conflicts"
+
+struct conflicts;
+struct conflicts_count {
+        uint64_t records, bytes; /* on disk */
+        uint64_t waiting;        /* records that are only in memory */
+};
+
+struct conflicts *conflicts_new(const char *db);
+void conflicts_free(struct conflicts *c);
+/* Queues a record. Does no I/O, so it may be called under the state's lock. */
+void conflicts_add(struct conflicts *c, const struct engine_conflict *lost);
+/* Writes the queue durably, one thread at a time. Logs failures and keeps those records queued. */
+void conflicts_write(struct conflicts *c);
+void conflicts_count(struct conflicts *c, struct conflicts_count *ret);

@@ -1,0 +1,19 @@
+/* guardian_process.h: the guardian process and the messages that the daemon sends it.
+ *
+ * Called by guardian.c in the forked child, which has one thread and owns the descriptors passed
+ * to it. */
+#pragma once
+
+#include "guardian/guardian.h"
+
+/* A message is two bytes: the type and a detail. */
+enum guardian_message {
+        GUARDIAN_MOUNTED = 'M', /* carries the abort file of the FUSE connection */
+        GUARDIAN_BEAT = 'B',
+        GUARDIAN_REST = 'R',
+        GUARDIAN_CRASH = 'C',
+};
+
+/* fd is the message socket; life is the read end of a pipe that closes when the daemon dies. */
+_Noreturn void guardian_process(const struct guardian_config *config, int fd, int life,
+                                pid_t daemon);

@@ -1,0 +1,1 @@
+coterie_library(inotify USES base core fs fuse)

@@ -1,0 +1,50 @@
+/* herald_internal.h: what herald.c (hooks, thread, the caller's life) and herald_replay.c (what is done with one change) share. */
+#pragma once
+
+#include "inotify/herald.h"
+#include "herald_caller.h"
+#include "herald_queue.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+struct herald {
+        struct herald_config config;
+        pthread_t thread;
+        bool started;
+        int wake; /* a waker */
+        int door; /* where a guest comes; -1: nowhere */
+        _Atomic bool stop, sleeps;
+        _Atomic uint64_t told_seq;
+        pthread_mutex_t lock;
+        struct herald_queue queue;   /* protected by lock */
+        bool lost;                   /* protected by lock: something was dropped since the last resync */
+        struct herald_status status; /* protected by lock */
+        struct herald_caller caller; /* written by the thread under lock */
+        /* The thread's own: */
+        uint64_t started_ms, start_at_ms, restart_ms; /* of the caller */
+        uint64_t door_at_ms;                          /* nobody is let in before */
+        uint64_t woken_ms;                            /* when the last rest ended */
+        uint64_t scanned_ms, scan_at_ms;              /* when the last look began; before when there is no other */
+        GHashTable *watched;                          /* inode numbers */
+        bool unknown;                                 /* the last look was incomplete */
+        GQueue unsure;                                /* changes that wait for a look */
+        _Atomic size_t n_unsure;
+        struct herald_command command;
+        struct herald_answer answer;
+};
+static inline gpointer herald_key(uint64_t ino) {
+        return (gpointer)(uintptr_t)ino;
+}
+static inline uint64_t herald_ino(gconstpointer key) {
+        return (uint64_t)(uintptr_t)key;
+}
+
+bool herald_is_watched(const struct herald *h, uint64_t ino); /* as of the last look */
+/* One command and its one answer; on failure the caller has been ended. */
+errint_t herald_ask(struct herald *h, const struct herald_command *command, struct herald_answer *ret, unsigned timeout_ms);
+
+/* herald_replay.c */
+enum herald_interest { INTEREST_NONE, INTEREST_UNSURE, INTEREST_SURE };
+enum herald_interest herald_interest(struct herald *h, const struct herald_entry *e);
+void herald_replay(struct herald *h, const struct herald_entry *e);

@@ -1,0 +1,64 @@
+/* modules.c: the admin modules on a bare engine, without a daemon or a mount. */
+#include "admin/messages.h"
+#include "admin/nodekeys.h"
+
+#include "core/nodestatus.h"
+#include "engine/engine_rig.h"
+#include "unit.h"
+#include <string.h>
+
+static void begin(void) {
+        rig_setup();
+        rig_open();
+        rig_start();
+}
+
+static void end(void) {
+        ck_assert_int_eq(rig_stop(), 0);
+        rig_teardown();
+}
+
+START_TEST(message_reaches_the_log) {
+        const struct op_caller caller = {.program = "tester"};
+        struct answer answer = ANSWER;
+        CLEANUP(enc_done) struct enc text = {0};
+
+        begin();
+        struct cluster cluster = {.engine = rig.engine, .net = rig.net, .standalone = true};
+        struct messages *m = messages_new(&cluster, rig.state, &rig.metrics);
+        ck_assert_int_eq(messages_say(m, &caller, 5, NULL, "", 0, answered, &answer), -EINVAL);
+        ck_assert_int_eq(messages_say(m, &caller, 5, NULL, "hello", 5, answered, &answer), 0);
+        ck_assert_int_eq(wait_answer(&answer), 0);
+        enc_init(&text, 1024);
+        ck_assert_int_eq(messages_text(m, &text), 0);
+        enc_u8(&text, 0);
+        ck_assert_ptr_nonnull(strstr((const char *)text.data, " notice tester: hello\n"));
+        messages_free(m);
+        end();
+}
+END_TEST
+
+START_TEST(node_key_is_read_back) {
+        CLEANUP(enc_done) struct enc keys = {0};
+        struct nodestatus_item item;
+
+        begin();
+        struct nodekeys *k = nodekeys_new(rig.engine, rig.net);
+        enc_init(&keys, NODESTATUS_MAX);
+        ck_assert_int_eq(nodekeys_set(k, "rack", "b7", 2), 0);
+        ck_assert_int_eq(nodekeys_get(k, 2, &keys), -ENOENT);
+        ck_assert_int_eq(nodekeys_get(k, 1, &keys), 0);
+        struct dec dec = nodestatus_begin(keys.data, keys.len);
+        ck_assert(nodestatus_next(&dec, &item));
+        ck_assert_uint_eq(item.len, 2);
+        ck_assert_mem_eq(item.value, "b7", 2);
+        nodekeys_free(k);
+        end();
+}
+END_TEST
+
+static Suite *suite(void) {
+        const TTest *const tests[] = {message_reaches_the_log, node_key_is_read_back};
+        return suite_of("admin", tests, ARRAY_LEN(tests));
+}
+UNIT_SUITE(suite)
