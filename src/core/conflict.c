@@ -2,6 +2,7 @@
 #include "core/conflict.h"
 
 #include "base/hash.h"
+#include "core/op_traits.h"
 #include <string.h>
 
 #define MAGIC   "CoterieX"
@@ -72,56 +73,15 @@ static char *path_below(const struct tree *t, uint64_t parent, const struct op_n
         return path;
 }
 
-void conflict_paths(const struct tree *t, const struct op *op, char **ret_path, char **ret_new_path) {
-        char *path = NULL, *new_path = NULL;
+static char *target_path(const struct tree *t, const struct op *op, unsigned i) {
+        struct op_target target = op_target(op, i);
 
-        switch (op->kind) {
-        case OP_CREATE:
-                path = path_below(t, op->create.parent, &op->create.name);
-                break;
-        case OP_LINK:
-                path = path_of(t, op->link.ino);
-                new_path = path_below(t, op->link.parent, &op->link.name);
-                break;
-        case OP_UNLINK:
-                path = path_below(t, op->unlink.parent, &op->unlink.name);
-                break;
-        case OP_RMDIR:
-                path = path_below(t, op->rmdir.parent, &op->rmdir.name);
-                break;
-        case OP_RENAME:
-                path = path_below(t, op->rename.parent, &op->rename.name);
-                new_path = path_below(t, op->rename.new_parent, &op->rename.new_name);
-                break;
-        case OP_SETATTR:
-                path = path_of(t, op->setattr.ino);
-                break;
-        case OP_WRITE:
-                path = path_of(t, op->write.ino);
-                break;
-        case OP_SETXATTR:
-                path = path_of(t, op->setxattr.ino);
-                break;
-        case OP_REMOVEXATTR:
-                path = path_of(t, op->removexattr.ino);
-                break;
-        case OP_ADOPT:
-                path = path_below(t, op->adopt.parent, &op->adopt.name);
-                break;
-        case OP_NOTHING:
-        case OP_RESERVE_INO:
-        case OP_SETTING:
-        case OP_LOCK:
-        case OP_UNLOCK:
-        case OP_WITHDRAW:
-        case OP_MEMBER_GONE:
-        case OP_LEASE_TAKE:
-        case OP_LEASE_KEEP:
-        case OP_LEASE_DROP:
-        case OP_LOG:
-        case OP_KIND_COUNT:
-                break;
-        }
-        *ret_path = path ? path : xstrdup("");
-        *ret_new_path = new_path ? new_path : xstrdup("");
+        if (i >= op_traits(op->kind)->n_paths)
+                return xstrdup("");
+        return target.name ? path_below(t, target.ino, target.name) : path_of(t, target.ino);
+}
+
+void conflict_paths(const struct tree *t, const struct op *op, char **ret_path, char **ret_new_path) {
+        *ret_path = target_path(t, op, 0);
+        *ret_new_path = target_path(t, op, 1);
 }

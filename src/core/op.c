@@ -2,89 +2,22 @@
 #include "op_internal.h"
 
 #include "core/clusterlog.h"
+#include "core/op_traits.h"
 
 #include <string.h>
 #include <sys/stat.h>
 
 const char *op_kind_text(enum op_kind kind) {
-        static const char *const text[OP_KIND_COUNT] = {
-                [OP_NOTHING] = "nothing",
-                [OP_CREATE] = "create",
-                [OP_LINK] = "link",
-                [OP_UNLINK] = "unlink",
-                [OP_RMDIR] = "rmdir",
-                [OP_RENAME] = "rename",
-                [OP_SETATTR] = "setattr",
-                [OP_WRITE] = "write",
-                [OP_SETXATTR] = "setxattr",
-                [OP_ADOPT] = "adopt",
-                [OP_REMOVEXATTR] = "removexattr",
-                [OP_RESERVE_INO] = "reserve-ino",
-                [OP_SETTING] = "setting",
-                [OP_LOCK] = "lock",
-                [OP_UNLOCK] = "unlock",
-                [OP_WITHDRAW] = "withdraw",
-                [OP_MEMBER_GONE] = "member-gone",
-                [OP_LEASE_TAKE] = "lease-take",
-                [OP_LEASE_KEEP] = "lease-keep",
-                [OP_LEASE_DROP] = "lease-drop",
-                [OP_LOG] = "log",
-        };
-        return (unsigned)kind < OP_KIND_COUNT ? text[kind] : "unknown";
-}
-
-/* The inodes that it names by number; 0: none. */
-static void numbers_of(const struct op *op, uint64_t ret[2]) {
-        ret[0] = ret[1] = 0;
-        switch (op->kind) {
-        case OP_CREATE:
-                ret[0] = op->create.parent;
-                break;
-        case OP_LINK:
-                ret[0] = op->link.ino;
-                ret[1] = op->link.parent;
-                break;
-        case OP_UNLINK:
-                ret[0] = op->unlink.parent;
-                break;
-        case OP_RMDIR:
-                ret[0] = op->rmdir.parent;
-                break;
-        case OP_RENAME:
-                ret[0] = op->rename.parent;
-                ret[1] = op->rename.new_parent;
-                break;
-        case OP_SETATTR:
-                ret[0] = op->setattr.ino;
-                break;
-        case OP_WRITE:
-                ret[0] = op->write.ino;
-                break;
-        case OP_SETXATTR:
-                ret[0] = op->setxattr.ino;
-                break;
-        case OP_REMOVEXATTR:
-                ret[0] = op->removexattr.ino;
-                break;
-        case OP_ADOPT:
-                ret[0] = op->adopt.ino;
-                ret[1] = op->adopt.parent;
-                break;
-        case OP_LOCK:
-                ret[0] = op->lock.ino;
-                break;
-        case OP_UNLOCK:
-                ret[0] = op->unlock.ino;
-                break;
-        default:
-                break;
-        }
+        return op_traits(kind)->name;
 }
 
 bool op_names_number(const struct op *op, uint64_t first, uint64_t end) {
-        uint64_t numbers[2];
-        numbers_of(op, numbers);
-        return (numbers[0] >= first && numbers[0] < end) || (numbers[1] >= first && numbers[1] < end);
+        for (unsigned i = 0; i < OP_TARGETS_MAX; i++) {
+                uint64_t ino = op_target(op, i).ino;
+                if (ino >= first && ino < end)
+                        return true;
+        }
+        return false;
 }
 
 errint_t op_name_check(const struct op_name *name) {
@@ -155,7 +88,7 @@ static errint_t write_check(const struct op *op) {
 
 static errint_t payload_check(const struct op *op) {
         const struct op_payload *p = &op->payload;
-        if (op->kind != OP_WRITE && op->kind != OP_ADOPT)
+        if (!op_kind_has(op->kind, OP_HAS_PAYLOAD))
                 return p->raw_len == 0 && p->len == 0 && p->form == FORM_RAW ? 0 : -EINVAL;
         if (p->raw_len > OP_PAYLOAD_MAX || p->len > OP_PAYLOAD_MAX)
                 return -E2BIG;

@@ -2,6 +2,7 @@
  * bytes it came from, so a head can be compared, hashed and logged as it is. */
 #include "op_internal.h"
 
+#include "core/op_traits.h"
 #include <string.h>
 #include <sys/stat.h>
 
@@ -263,28 +264,6 @@ static errint_t decode_body(struct dec *d, unsigned bits, struct op *op, void **
         return 0;
 }
 
-/* Bits that a kind knows. */
-static unsigned known_bits(enum op_kind kind) {
-        switch (kind) {
-        case OP_CREATE:
-                return HEAD_CREATE_OR_OPEN | HEAD_CREATE_ACL_ACCESS | HEAD_CREATE_ACL_DEFAULT;
-        case OP_WRITE:
-                return HEAD_ZSTD | HEAD_WRITE_KEEP | HEAD_WRITE_SIZE | HEAD_WRITE_APPEND | HEAD_WRITE_KILL_SUID | HEAD_WRITE_NO_MTIME;
-        case OP_SETXATTR:
-                return HEAD_XATTR_SET_MODE | HEAD_XATTR_KILL_SGID;
-        case OP_ADOPT:
-                return HEAD_ZSTD;
-        case OP_LOCK:
-                return HEAD_LOCK_EXCLUSIVE | HEAD_LOCK_WHOLE | HEAD_LOCK_WAIT;
-        case OP_UNLOCK:
-                return HEAD_LOCK_WHOLE;
-        case OP_LEASE_TAKE:
-                return HEAD_LOCK_WAIT;
-        default:
-                return 0;
-        }
-}
-
 errint_t op_decode(const void *head, size_t head_len, const void *payload_data, size_t payload_len, struct op *ret, void **ret_scratch) {
         if (head_len > OP_HEAD_MAX)
                 return -EBADMSG;
@@ -294,10 +273,10 @@ errint_t op_decode(const void *head, size_t head_len, const void *payload_data, 
         memset(&op, 0, sizeof(op)); /* every member of the union */
         dec_init(&d, head, head_len);
         uint8_t kind = dec_u8(&d), bits = dec_u8(&d);
-        if (kind >= OP_KIND_COUNT || (bits & ~known_bits((enum op_kind)kind)) != 0)
+        if (kind >= OP_KIND_COUNT || (bits & ~op_traits((enum op_kind)kind)->head_bits) != 0)
                 return -EBADMSG;
         op.kind = (enum op_kind)kind;
-        op.payload.form = bits & HEAD_ZSTD && known_bits(op.kind) & HEAD_ZSTD ? FORM_ZSTD : FORM_RAW;
+        op.payload.form = bits & HEAD_ZSTD && op_kind_has(op.kind, OP_HAS_PAYLOAD) ? FORM_ZSTD : FORM_RAW;
         decode_common(&d, &op);
         errint_t r = decode_body(&d, bits, &op, &scratch);
         if (r < 0)

@@ -6,6 +6,7 @@
 #include "tree_internal.h"
 
 #include "base/compress.h"
+#include "core/op_traits.h"
 
 #define MARKED_NAMES 16u /* an inode may have LIMIT_LINKS of them, and each operation on it would walk them all */
 
@@ -470,24 +471,7 @@ errint_t tree_apply(struct tree *t, const struct op *op, uint64_t seq, struct ch
 errint_t tree_apply_orphan(struct tree *t, const struct op *op, struct op_result *ret) {
         struct apply a = {.t = t, .op = op};
         errint_t r = op_check(op);
-        if (r == 0) {
-                switch (op->kind) {
-                case OP_SETATTR:
-                        r = apply_to_inode(&a, op->setattr.ino, true);
-                        break;
-                case OP_WRITE:
-                        r = apply_to_inode(&a, op->write.ino, true);
-                        break;
-                case OP_SETXATTR:
-                        r = apply_to_inode(&a, op->setxattr.ino, true);
-                        break;
-                case OP_REMOVEXATTR:
-                        r = apply_to_inode(&a, op->removexattr.ino, true);
-                        break;
-                default:
-                        r = -EINVAL;
-                        break;
-                }
-        }
+        if (r == 0)
+                r = op_kind_has(op->kind, OP_EDITS_INODE) ? apply_to_inode(&a, op_target(op, 0).ino, true) : -EINVAL;
         return apply_answer(&a, r, ret);
 }

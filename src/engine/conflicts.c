@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "core/conflict.h"
+#include "core/op_traits.h"
 #include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -66,10 +67,6 @@ void conflicts_free(struct conflicts *c) {
 }
 
 /* --- putting together */
-static bool changes_something(enum op_kind kind) {
-        return kind != OP_NOTHING && kind != OP_RESERVE_INO && kind != OP_LOG; /* what was said of a lost history goes with it */
-}
-
 void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
         CLEANUP(enc_done) struct enc e = {0};
         cleanup_free char *path = NULL, *new_path = NULL;
@@ -83,7 +80,7 @@ void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
 
         if (op_decode(lost->head, lost->head_len, lost->payload.data, lost->payload.len, &op, &scratch) < 0)
                 return; /* it was decoded when it was applied */
-        bool wanted = changes_something(op.kind);
+        bool wanted = op_kind_has(op.kind, OP_KEPT_IF_LOST);
         if (wanted && lost->old)
                 conflict_paths(lost->old->tree, &op, &path, &new_path);
         free(scratch);

@@ -1,6 +1,7 @@
 /* engine.c: the monitor: events, the runner, requests. */
 #include "engine_internal.h"
 
+#include "core/op_traits.h"
 #include <string.h>
 
 struct event *event_new(enum event_kind kind, size_t extra) {
@@ -350,25 +351,7 @@ static struct request *request_new(struct engine *e, enum repl_request_kind kind
 
 /* Operations that give room back, or that an administrator needs to get there, may use the ballast. */
 static bool frees_room(const struct op *op) {
-        switch (op->kind) {
-        case OP_NOTHING:
-        case OP_UNLINK:
-        case OP_RMDIR:
-        case OP_REMOVEXATTR:
-        case OP_SETTING:
-        case OP_LOCK:
-        case OP_UNLOCK:
-        case OP_WITHDRAW:
-        case OP_MEMBER_GONE:
-        case OP_LEASE_TAKE:
-        case OP_LEASE_KEEP:
-        case OP_LEASE_DROP:
-                return true;
-        case OP_WRITE:
-                return op->write.n_extents == 0;
-        default:
-                return false;
-        }
+        return op_kind_has(op->kind, OP_USES_BALLAST) || (op->kind == OP_WRITE && op->write.n_extents == 0);
 }
 
 /* Is the head within bounds whatever its origin will be? An operation that takes a number must be sent. */

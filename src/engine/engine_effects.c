@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/usdt.h"
+#include "core/op_traits.h"
 #include <string.h>
 
 /* --- sending */
@@ -90,7 +91,7 @@ static void count_operation(struct engine *e, const struct repl_effect *f) {
         metric_add(m, METRIC_OPERATIONS, 1);
         if (f->commit.result.error < 0)
                 metric_add(m, METRIC_OPERATIONS_REFUSED, 1);
-        else if (f->commit.op->kind == OP_WRITE || f->commit.op->kind == OP_ADOPT)
+        else if (op_kind_has(f->commit.op->kind, OP_HAS_PAYLOAD))
                 metric_add(m, METRIC_CONTENT_OPERATIONS, 1);
 }
 

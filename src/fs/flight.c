@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "base/log.h"
+#include "core/op_traits.h"
 
 struct timestamp fs_now(struct fs *fs) {
         struct timestamp t;
@@ -74,22 +75,10 @@ void flight_queue(struct node *n, struct flight *f) {
 
 /* The inode that an operation changes, where it changes one alone. */
 static bool changes_inode(const struct op *op, uint64_t *ret_ino) {
-        switch (op->kind) {
-        case OP_WRITE:
-                *ret_ino = op->write.ino;
-                return true;
-        case OP_SETATTR:
-                *ret_ino = op->setattr.ino;
-                return true;
-        case OP_SETXATTR:
-                *ret_ino = op->setxattr.ino;
-                return true;
-        case OP_REMOVEXATTR:
-                *ret_ino = op->removexattr.ino;
-                return true;
-        default:
+        if (!op_kind_has(op->kind, OP_EDITS_INODE))
                 return false;
-        }
+        *ret_ino = op_target(op, 0).ino;
+        return true;
 }
 
 void flight_overrules(const struct flight *f) {

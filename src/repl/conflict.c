@@ -1,6 +1,7 @@
 /* conflict.c: operations that this node had applied and that the history it takes over lacks: they are kept, never dropped silently. */
 #include "machine.h"
 
+#include "core/op_traits.h"
 #include <inttypes.h>
 
 static bool still_waits(const struct repl *r, const struct op_origin *o) {
@@ -52,7 +53,7 @@ static bool takes_number(struct repl *r, const struct state *now, const struct o
         free(scratch); /* neither kind nor origin is in it */
         *ret_same = result_in(r->state, &op.origin, &ours) && result_in(now, &op.origin, &theirs) && ours.error == theirs.error &&
                     ours.ino == theirs.ino;
-        return op.kind == OP_CREATE || op.kind == OP_RESERVE_INO || op.kind == OP_RENAME;
+        return op_kind_has(op.kind, OP_ALLOCATES_INO);
 }
 
 uint64_t conflict_first_ino(struct repl *r, const struct state *now, const struct op_queue *logged) {

@@ -2,6 +2,7 @@
  * content consists since then. */
 #include "store_private.h"
 
+#include "core/op_traits.h"
 #include <string.h>
 
 void piece_done(struct file_piece *p) {
@@ -134,7 +135,7 @@ static void track_whole(struct sqlite_store *s, const struct store_record *r, ui
 }
 
 static void track_content(struct sqlite_store *s, const struct store_record *r, const struct change *c, struct oplog_record *placed) {
-        bool with_payload = r->op->kind == OP_ADOPT || r->op->kind == OP_WRITE;
+        bool with_payload = op_kind_has(r->op->kind, OP_HAS_PAYLOAD);
         bool stored = with_payload && r->op->payload.len > 0 && (placed->n_extents > 0 || placed->log_len > 0);
         if (stored && c->size > 0 && payload_is_content(r->op, c->size)) {
                 track_whole(s, r, c->ino, placed);

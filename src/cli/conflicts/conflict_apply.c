@@ -2,6 +2,7 @@
 #include "conflicts.h"
 
 #include "base/compress.h"
+#include "core/op_traits.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/openat2.h>
@@ -443,7 +444,7 @@ int conflict_diff(const struct cli *cli, int root, const struct conflict_file *f
         CLEANUP(blob_unrefp) struct blob *now = NULL, *then = NULL;
         char what[512], quoted[1024];
 
-        if (f->op.kind != OP_WRITE && f->op.kind != OP_ADOPT) {
+        if (!op_kind_has(f->op.kind, OP_HAS_PAYLOAD)) {
                 conflict_describe(&f->op, what, sizeof(what));
                 (void)printf("%s %s: %s\n", f->name, log_quote(f->path, strlen(f->path), quoted, sizeof(quoted)), what);
                 return 0;

@@ -14,7 +14,7 @@
 #pragma once
 
 #include "core/change.h"
-#include "core/op.h"
+#include "core/op_traits.h"
 #include "core/settings.h"
 
 struct locks;
@@ -22,7 +22,7 @@ struct locks *locks_new(void);
 void locks_free(struct locks *l);
 DEFINE_FREEP(locks_free, struct locks)
 
-static inline bool op_is_lock(enum op_kind kind) { return kind >= OP_LOCK && kind <= OP_LEASE_DROP; }
+static inline bool op_is_lock(enum op_kind kind) { return op_kind_has(kind, OP_EDITS_LOCKS); }
 /* An operation of these kinds, at position (epoch, seq). Appends to changes->locks alone. Everything can be decided. */
 void locks_apply(struct locks *l, const struct op *op, uint64_t epoch, uint64_t seq, const struct settings *settings, struct change_set *changes,
                  struct op_result *ret);
