@@ -1,4 +1,4 @@
-coterie_library(daemon USES base core repl store net fs fuse ctl config engine inotify guardian admin)
+coterie_library(daemon USES base core repl store net fs fuse ctl config engine inotify guardian admin LIBS PkgConfig::SYSTEMD)
 target_compile_definitions(coterie_daemon PUBLIC COTERIE_VERSION="${PROJECT_VERSION}")
 
 # main() in a folder of its own, so that tests can link all the rest.

@@ -2,6 +2,7 @@
 #include "edge.h"
 
 #include "base/log.h"
+#include "base/mounts.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -13,6 +14,7 @@
 #include <sys/mount.h>
 #include <sys/pidfd.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -38,48 +40,14 @@ __attribute__((format(printf, 4, 5))) static errint_t fail(char *reason, size_t 
         return error;
 }
 
-/* mountinfo writes blanks and backslashes in octal. */
-static void unescape(char *s) {
-        char *to = s;
-        for (const char *p = s; *p;)
-                if (p[0] == '\\' && p[1] >= '0' && p[1] <= '3' && p[2] >= '0' && p[2] <= '7' && p[3] >= '0' && p[3] <= '7') {
-                        *to++ = (char)((p[1] - '0') * 64 + (p[2] - '0') * 8 + (p[3] - '0'));
-                        p += 4;
-                } else {
-                        *to++ = *p++;
-                }
-        *to = '\0';
-}
-
-/* proc(5): ID PARENT MAJOR:MINOR ROOT MOUNTPOINT OPTIONS [TAG...] - FSTYPE SOURCE OPTIONS */
-static void mountinfo_line(char *line, const char *path, struct found_mount *found) {
-        struct mount_id id;
-        int at = 0;
-        if (sscanf(line, "%*s %*s %u:%u %*s %n", &id.dev_major, &id.dev_minor, &at) < 2 || at == 0)
-                return;
-        char *point = line + at, *end = strchr(point, ' ');
-        const char *dash = end ? strstr(end, " - ") : NULL;
-        if (!dash)
-                return;
-        *end = '\0';
-        unescape(point);
-        if (strcmp(point, path) != 0)
-                return;
-        *found = (struct found_mount){.id = id, .found = true};
-        (void)sscanf(dash + 3, "%63s", found->fstype); /* left empty: not ours then */
-}
-
 /* The topmost mount at a path: the last line that names it. Asks no filesystem, so that it cannot hang. */
 static struct found_mount find_mount(const char *path) {
         struct found_mount found = {.found = false};
-        FILE *f = fopen("/proc/self/mountinfo", "re");
-        if (!f)
+        struct mount_entry m;
+        if (mounts_find_path(path, &m) < 0)
                 return found;
-        cleanup_free char *line = NULL;
-        size_t cap = 0;
-        while (getline(&line, &cap, f) > 0)
-                mountinfo_line(line, path, &found);
-        (void)fclose(f); /* was read only */
+        found = (struct found_mount){.id = {.dev_major = major(m.device), .dev_minor = minor(m.device)}, .found = true};
+        (void)snprintf(found.fstype, sizeof(found.fstype), "%s", m.type); /* fits */
         return found;
 }
 

@@ -1,12 +1,12 @@
 /* doctor_disk.c: where the database lies: room, the filesystem and how it is mounted, who may read it. */
 #include "doctor.h"
 
+#include "base/mounts.h"
 #include "core/limits.h"
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/sysmacros.h>
 
 #define SPACE_LOW (64 * MIB)
 
@@ -49,35 +49,13 @@ void check_space(struct doctor *d) {
 
 /* --- the filesystem, as /proc/self/mountinfo has it (proc(5)) */
 
-struct place {
-        char type[64], options[1024], super[1024], source[256];
-};
-
-static bool mounted(const char *directory, struct place *ret) {
+static bool mounted(const char *directory, struct mount_entry *ret) {
         struct stat st;
-        char *line = NULL;
-        size_t cap = 0;
-        bool any = false;
-        FILE *f = stat(directory, &st) == 0 ? fopen("/proc/self/mountinfo", "re") : NULL;
 
-        while (f && getline(&line, &cap, f) > 0) {
-                unsigned major_number, minor_number;
-                struct place p;
-                const char *dash = strstr(line, " - ");
-                if (dash && sscanf(line, "%*s %*s %u:%u %*s %*s %1023s", &major_number, &minor_number, p.options) == 3 &&
-                    sscanf(dash, " - %63s %255s %1023s", p.type, p.source, p.super) == 3 && major_number == major(st.st_dev) &&
-                    minor_number == minor(st.st_dev)) {
-                        *ret = p; /* the last one lies on top */
-                        any = true;
-                }
-        }
-        free(line);
-        if (f)
-                (void)fclose(f);
-        return any;
+        return stat(directory, &st) == 0 && mounts_find_device(st.st_dev, ret) == 0;
 }
 
-static bool has_option(const struct place *p, const char *option) {
+static bool has_option(const struct mount_entry *p, const char *option) {
         const char *const lists[] = {p->options, p->super};
         size_t n = strlen(option);
 
@@ -88,7 +66,7 @@ static bool has_option(const struct place *p, const char *option) {
         return false;
 }
 
-static bool check_type(struct doctor *d, const struct place *p) {
+static bool check_type(struct doctor *d, const struct mount_entry *p) {
         static const struct {
                 const char *type, *finding;
                 enum level level;
@@ -115,7 +93,7 @@ static bool check_type(struct doctor *d, const struct place *p) {
         return false;
 }
 
-static bool check_options(struct doctor *d, const struct place *p) {
+static bool check_options(struct doctor *d, const struct mount_entry *p) {
         static const struct {
                 const char *option, *finding, *remedy;
                 enum level level;
@@ -136,8 +114,8 @@ static bool check_options(struct doctor *d, const struct place *p) {
 
         for (size_t i = 0; i < ARRAY_LEN(options); i++)
                 if (has_option(p, options[i].option)) {
-                        found(d, options[i].level, "mount options", options[i].remedy, "%s, option %s: %s", p->source, options[i].option,
-                              options[i].finding);
+                        found(d, options[i].level, "mount options", options[i].remedy, "%s, option %s: %s", p->source_escaped,
+                              options[i].option, options[i].finding);
                         any = true;
                 }
         return any;
@@ -145,7 +123,7 @@ static bool check_options(struct doctor *d, const struct place *p) {
 
 void check_filesystem(struct doctor *d) {
         char directory[PATH_MAX];
-        struct place p;
+        struct mount_entry p;
 
         if (!d->db[0] || !directory_of(d, "filesystem", directory))
                 return; /* told with the space */
@@ -155,7 +133,7 @@ void check_filesystem(struct doctor *d) {
         }
         bool type = check_type(d, &p), options = check_options(d, &p);
         if (!type && !options)
-                found(d, LEVEL_OK, "filesystem", "", "%s on %s", p.type, p.source);
+                found(d, LEVEL_OK, "filesystem", "", "%s on %s", p.type, p.source_escaped);
 }
 
 /* It has every file of the tree in it, whatever their modes. */

@@ -2,8 +2,9 @@
  * cannot be found there is said to be not found, never guessed. */
 #include "disk_private.h"
 
-#include <ctype.h>
+#include "base/mounts.h"
 #include <fcntl.h>
+#include <glib.h>
 #include <limits.h>
 #include <linux/capability.h>
 #include <stdio.h>
@@ -33,59 +34,20 @@ static errint_t existing_path(const char *path, char ret[PATH_MAX]) {
         return access(ret, F_OK) < 0 ? -errno : 0;
 }
 
-/* mountinfo escapes blanks as \040 and the like. */
-static void unescape(char *s) {
-        char *out = s;
-        for (const char *in = s; *in; out++) {
-                if (in[0] == '\\' && in[1] >= '0' && in[1] <= '3' && isdigit((unsigned char)in[2]) && isdigit((unsigned char)in[3])) {
-                        *out = (char)((in[1] - '0') * 64 + (in[2] - '0') * 8 + (in[3] - '0'));
-                        in += 4;
-                } else {
-                        *out = *in++;
-                }
-        }
-        *out = '\0';
-}
-
-/* proc(5): id parent major:minor root mount_point options [optional...] - type source super_options */
-static bool parse_mount(char *line, uint64_t want_id, struct disk_mount *ret) {
-        char *save = NULL, *word = strtok_r(line, " \n", &save);
-        char *mount_options = NULL;
-        if (!word || strtoull(word, NULL, 10) != want_id)
-                return false;
-        for (int i = 1; (word = strtok_r(NULL, " \n", &save)) && strcmp(word, "-") != 0; i++)
-                if (i == 5)
-                        mount_options = word;
-        char *type = strtok_r(NULL, " \n", &save), *source = strtok_r(NULL, " \n", &save), *super_options = strtok_r(NULL, " \n", &save);
-        if (!mount_options || !type || !source)
-                return false;
-        unescape(source);
-        (void)snprintf(ret->fs_type, sizeof ret->fs_type, "%s", type); /* cut, if ever */
-        (void)snprintf(ret->source, sizeof ret->source, "%s", source); /* cut, if ever */
-        (void)snprintf(ret->options, sizeof ret->options, "%s%s%s", mount_options, super_options ? "," : "",
-                       super_options ? super_options : "");
-        return true;
-}
-
 errint_t disk_mount_of(const char *path, struct disk_mount *ret) {
         struct statx stx;
         if (statx(AT_FDCWD, path, 0, STATX_MNT_ID, &stx) < 0)
                 return -errno;
         if (!(stx.stx_mask & STATX_MNT_ID))
                 return -ENOENT;
-        FILE *f = fopen("/proc/self/mountinfo", "re");
-        if (!f)
-                return -ENOENT;
-        cleanup_free char *line = NULL;
-        size_t size = 0;
-        errint_t r = -ENOENT;
-        while (getline(&line, &size, f) >= 0)
-                if (parse_mount(line, stx.stx_mnt_id, ret)) {
-                        r = 0;
-                        break;
-                }
-        (void)fclose(f); /* only read */
-        return r;
+        struct mount_entry m;
+        errint_t r = mounts_find_id(stx.stx_mnt_id, &m);
+        if (r < 0)
+                return r;
+        (void)g_strlcpy(ret->fs_type, m.type, sizeof ret->fs_type); /* cut, if ever */
+        (void)g_strlcpy(ret->source, m.source, sizeof ret->source); /* cut, if ever */
+        (void)g_snprintf(ret->options, sizeof ret->options, "%s%s%s", m.options, m.super[0] ? "," : "", m.super);
+        return 0;
 }
 
 errint_t disk_sys_read(const char *dir, const char *name, char *ret, size_t size) {

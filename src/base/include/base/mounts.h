@@ -1,0 +1,26 @@
+/* mounts.h: looks up mounts in /proc/self/mountinfo. A lookup never touches a mount point, so a
+ * dead or hung FUSE mount cannot block it.
+ *
+ * Any thread may call, but not a signal handler. Each call reads the table again and keeps
+ * neither memory nor descriptors, so nothing is shared with a forked child. Results are copies. */
+#pragma once
+
+#include "base/base.h"
+
+/* Strings that do not fit are truncated. */
+struct mount_entry {
+        dev_t device;
+        char type[64];
+        char source[256];
+        char source_escaped[256]; /* for display: whitespace and backslashes in octal */
+        char options[1024];       /* of the mount, comma-separated */
+        char super[1024];         /* options of the filesystem */
+};
+
+/* Each returns the last match, or -ENOENT if there is none or the table cannot be read. */
+
+/* The topmost mount at path, which must already be canonical. */
+errint_t mounts_find_path(const char *path, struct mount_entry *ret);
+/* id is the STATX_MNT_ID of statx(2). */
+errint_t mounts_find_id(uint64_t id, struct mount_entry *ret);
+errint_t mounts_find_device(dev_t device, struct mount_entry *ret);

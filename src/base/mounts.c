@@ -1,0 +1,61 @@
+/* mounts.c: see base/mounts.h. */
+#include "base/mounts.h"
+
+#include <libmount.h>
+#include <stdio.h>
+#include <string.h>
+
+DEFINE_FREEP(mnt_unref_table, struct libmnt_table)
+DEFINE_FREEP(mnt_free_iter, struct libmnt_iter)
+
+static void copy_text(char *to, size_t size, const char *text) {
+        (void)snprintf(to, size, "%s", text ? text : ""); /* truncation is intended */
+}
+
+static errint_t find(int (*matches)(struct libmnt_fs *fs, void *key), void *key,
+                     struct mount_entry *ret) {
+        CLEANUP(mnt_unref_tablep) struct libmnt_table *table = mnt_new_table();
+        CLEANUP(mnt_free_iterp) struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_BACKWARD);
+        struct libmnt_fs *fs = NULL;
+
+        POST(table && iter); /* out of memory */
+        if (mnt_table_parse_file(table, "/proc/self/mountinfo") != 0 ||
+            mnt_table_find_next_fs(table, iter, matches, key, &fs) != 0)
+                return -ENOENT;
+
+        ret->device = mnt_fs_get_devno(fs);
+        copy_text(ret->type, sizeof(ret->type), mnt_fs_get_fstype(fs));
+        copy_text(ret->source, sizeof(ret->source), mnt_fs_get_source(fs));
+        copy_text(ret->options, sizeof(ret->options), mnt_fs_get_vfs_options(fs));
+        copy_text(ret->super, sizeof(ret->super), mnt_fs_get_fs_options(fs));
+        cleanup_free char *escaped = mnt_mangle(ret->source);
+        copy_text(ret->source_escaped, sizeof(ret->source_escaped), escaped);
+        return 0;
+}
+
+/* Compares strings only. mnt_table_find_target may canonicalize paths, which can block. */
+static int has_path(struct libmnt_fs *fs, void *key) {
+        const char *target = mnt_fs_get_target(fs);
+
+        return target && strcmp(target, *(const char **)key) == 0;
+}
+
+static int has_id(struct libmnt_fs *fs, void *key) {
+        return (uint64_t)mnt_fs_get_id(fs) == *(uint64_t *)key;
+}
+
+static int has_device(struct libmnt_fs *fs, void *key) {
+        return mnt_fs_get_devno(fs) == *(dev_t *)key;
+}
+
+errint_t mounts_find_path(const char *path, struct mount_entry *ret) {
+        return find(has_path, &path, ret);
+}
+
+errint_t mounts_find_id(uint64_t id, struct mount_entry *ret) {
+        return find(has_id, &id, ret);
+}
+
+errint_t mounts_find_device(dev_t device, struct mount_entry *ret) {
+        return find(has_device, &device, ret);
+}
