@@ -3,24 +3,17 @@
 add_test(NAME layers.includes
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/includes.sh ${CMAKE_CURRENT_SOURCE_DIR}/includes.rules ${CMAKE_SOURCE_DIR}/src)
 
-set(pure)
-foreach(layer core repl)
-  get_target_property(type coterie_${layer} TYPE)
-  if(type STREQUAL STATIC_LIBRARY)
-    list(APPEND pure $<TARGET_FILE:coterie_${layer}>)
-  endif()
-endforeach()
+set(pure $<TARGET_FILE:coterie_core> $<TARGET_FILE:coterie_repl>)
 add_test(NAME layers.purity COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/purity.sh ${CMAKE_CURRENT_SOURCE_DIR}/purity.allow ${pure})
 
-# The include path that each layer's own sources get; for a layer of headers alone, the one it would hand on.
+# The include path that each layer's own sources get.
 set(lines)
-foreach(layer base core repl store net fs fuse ctl daemon)
-  get_target_property(type coterie_${layer} TYPE)
-  if(type STREQUAL STATIC_LIBRARY)
-    string(APPEND lines "${layer}: $<TARGET_PROPERTY:coterie_${layer},INCLUDE_DIRECTORIES>\n")
-  else()
-    string(APPEND lines "${layer}: $<TARGET_PROPERTY:coterie_${layer},INTERFACE_INCLUDE_DIRECTORIES>\n")
+foreach(layer ${COTERIE_LAYERS})
+  set(target coterie_${layer})
+  if(layer STREQUAL cli)
+    set(target coterie)
   endif()
+  string(APPEND lines "${layer}: $<TARGET_PROPERTY:${target},INCLUDE_DIRECTORIES>\n")
 endforeach()
 file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/include_paths CONTENT "${lines}")
 add_test(NAME layers.planted

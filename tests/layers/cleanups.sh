@@ -3,6 +3,9 @@
 # whatever lay on the stack is freed. Compilers do not see it, because the cleanup gets an address.
 set -euo pipefail
 export LC_ALL=C
+for dir in "${@:?no directory given}"; do
+  [ -n "$(find "$dir" -name '*.[ch]' -print -quit)" ] || { echo "cleanups: no sources below $dir" >&2; exit 2; }
+done
 found=$(find "$@" -name '*.[ch]' -print0 | sort -z | xargs -0 awk '
         FNR == 1 || /^}/ { split("", open) }
         /^[ \t]+(CLEANUP\([a-z0-9_]+\)|cleanup_[a-z0-9_]+) [^=]*;/ {

@@ -9,8 +9,6 @@ shopt -s extglob nullglob globstar
 declare -A class=()
 declare -A allowed=() # layer -> "|"-joined patterns of system headers
 declare -A uses=()    # layer -> " "-joined layers
-declare -A known=()
-for dir in "$src"/*/; do known[$(basename "$dir")]=1; done
 
 while IFS=: read -r key words; do
   read -ra list <<<"$words" # split without expanding patterns
@@ -29,8 +27,10 @@ why() {
   local layer=$1 file=$2 header=$3 first=${3%%/*}
   if [[ $header == *..* || $header == /* ]]; then
     echo "reaches around the include path"
-  elif [[ $header == */* && -n ${known[$first]:-} ]]; then
+  elif [[ -f $src/$first/include/$header ]]; then # by file, not by prefix: <net/if.h> is a system header
     [[ $first == "$layer" || ${uses[$layer]:-} == *" $first "* ]] || echo "layer $layer may not use layer $first"
+  elif [[ $layer == daemon && ${header##*/} == wiring.h ]]; then
+    [[ $file == "$src"/daemon/@(daemon|daemon_hooks|launch).c ]] || echo "only the wiring may see struct daemon"
   elif [[ -e $(dirname "$file")/$header || -e $src/$layer/$header ]]; then
     : # private to the layer
   else
@@ -48,6 +48,8 @@ for file in "$src"/*/**/*.[ch]; do
     bad=1
     continue
   fi
+  found=$(grep -anE '^[[:space:]]*#[[:space:]]*include' "$file") || [[ $? -eq 1 ]] || exit 2
+  [[ -n $found ]] || continue
   while IFS=: read -r line text; do
     if [[ $text =~ ^[[:space:]]*#[[:space:]]*include(_next)?[[:space:]]*[\<\"]([^\>\"]+)[\>\"] ]]; then
       header=${BASH_REMATCH[2]}
@@ -56,7 +58,7 @@ for file in "$src"/*/**/*.[ch]; do
       header=$text reason="its name is computed"
     fi
     [[ -z $reason ]] || { echo "includes: $file:$line: $header: $reason" >&2; bad=1; }
-  done < <(grep -nE '^[[:space:]]*#[[:space:]]*include' "$file" || true)
+  done <<<"$found"
 done
 [[ $files -gt 0 ]] || { echo "includes: no sources below $src" >&2; exit 2; }
 exit $bad

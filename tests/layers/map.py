@@ -33,6 +33,7 @@ def unnamed(source, text):
     """Folders with files of the project that text does not name."""
     files = subprocess.run(['find', 'src', 'tests', 'bench', '-mindepth', '2', '-maxdepth', '2', '-type', 'f', '-not', '-path', '*/.*'],
                            cwd=source, capture_output=True, text=True, check=True).stdout.split()
+    files += glob.glob('src/*/*/*.c', root_dir=source)
     folders = {os.path.dirname(f) for f in files if '__pycache__' not in f}
     return sorted(f for f in folders if not re.search(r'`%s[`/]' % re.escape(f), text))
 
@@ -42,7 +43,7 @@ def main():
     with open(os.path.join(source, 'docs/ARCHITECTURE.md'), encoding='utf-8') as f:
         text = f.read()
     bad = ['not there: ' + name for name in missing(source, text)] + ['not named: ' + name for name in unnamed(source, text)]
-    if missing(source, '`src/core/tree_*.c`, `nowhere.c`') != ['src/core/nowhere.c'] or 'src/core' not in unnamed(source, ''):
+    if missing(source, '`src/core/tree_*.c`, `nowhere.c`') != ['src/core/nowhere.c'] or not {'src/core', 'src/fs/virtual'} <= set(unnamed(source, '')):
         bad.append('this check cannot fail')
     print('\n'.join(bad), end='\n' if bad else '')
     return 1 if bad else 0

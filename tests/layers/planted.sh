@@ -11,6 +11,8 @@ cc=${CC:-cc}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failed=0 checks=0
+layers=()
+for dir in "$source_dir"/src/*/; do layers+=("$(basename "$dir")"); done
 
 complain() {
   echo "planted: $*" >&2
@@ -60,42 +62,64 @@ purity_says slot has_a_thread_local <<<'_Thread_local int slot; int plant(void);
 # uses LAYER: the layers that includes.rules let it use, itself among them.
 uses() { echo " $1 $(sed -n "s/^$1: *//p" "$here/includes.rules" | tr -s ' ' '\n' | grep -vE '[/@.]' | tr '\n' ' ')"; }
 
-# A header of LAYER, as others write it; none while a layer has no public header.
-header_of() { [[ ! -d $source_dir/src/$1/include/$1 ]] || (cd "$source_dir/src/$1/include" && find "$1" -name "*.h" | sort | head -1); }
+# A system header may have the name of one of ours, as libfuse 2's <fuse/fuse.h> does. So the check asks which file an include
+# resolves to, and gives every public header such a namesake, whatever is installed.
+declare -A headers=()
+for layer in "${layers[@]}"; do
+  grep -q "^$layer: ." "$includes" || complain "no include path is known for $layer"
+  mkdir -p "$work/src/$layer"
+  [[ $layer != cli ]] || continue # a program: it has no public headers
+  cp -r "$source_dir/src/$layer/include" "$work/src/$layer/"
+  find "$work/src/$layer" -type f -exec truncate -s 0 {} +
+  cp -rT "$work/src/$layer/include" "$work/system"
+  headers[$layer]=$(find "$work/src/$layer/include" -name '*.h' -printf '#include <%P>\n')
+  [[ -n ${headers[$layer]} ]] || complain "$layer has no public headers"
+done
+compile=("$cc" -std=gnu17 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -isystem "$work/system" -x c)
 
-while IFS=: read -r layer dirs; do
-  flags=()
-  IFS=';' read -ra dirs <<<"${dirs# }"
-  for dir in "${dirs[@]}"; do flags+=(-I "$dir"); done
-  for other in base core repl store net fs fuse ctl daemon cli; do
-    header=$(header_of "$other")
-    [[ -n $header ]] || continue
-    checks=$((checks + 1))
-    status=0
-    out=$("$cc" -std=gnu17 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -fsyntax-only "${flags[@]}" -x c - 2>&1 <<<"#include <$header>") || status=$?
-    missing=0
-    [[ $out == *"$header"*"No such file"* || $out == *"$header"*"file not found"* ]] && missing=1
-    if [[ $(uses "$layer") != *" $other "* ]]; then
-      [[ $status -ne 0 && $missing -eq 1 ]] || complain "$layer can include <$header>: $out"
-    elif [[ $other == "$layer" || $other == base ]]; then
-      [[ $status -eq 0 ]] || complain "$layer cannot include <$header>: $out"
-    else # the layer's CMakeLists.txt may ask for less than the rules let it
-      [[ $status -eq 0 || $missing -eq 1 ]] || complain "$layer: <$header> does not compile alone: $out"
-    fi
+# reached FLAG...: the layers whose public headers can be included with these flags, one per line.
+reached() {
+  local out other
+  out=$(printf '%s\n' "${headers[@]}" | "${compile[@]}" "$@" -M -MG -H - 2>&1 >/dev/null) || { echo "$out" >&2; return 1; }
+  out=$(sed -n 's/^\.\.* //p' <<<"$out" | xargs -rd '\n' realpath --relative-to="$source_dir") || return 1
+  for other in "${layers[@]}"; do
+    [[ $'\n'$out != *$'\n'"src/$other/include/"* ]] || echo "$other"
   done
+}
+
+seen=$(reached -I "$source_dir/src/fuse/include")
+[[ $seen == fuse ]] || complain "a planted include path of fuse alone reaches: $seen"
+
+while IFS=: read -r layer path; do
+  flags=()
+  IFS=';' read -ra dirs <<<"${path# }"
+  for dir in "${dirs[@]}"; do [[ -z $dir ]] || flags+=(-I "$dir"); done
+  seen=$(reached "${flags[@]}")
+  for other in base "$layer"; do
+    [[ $other == cli ]] || grep -qx "$other" <<<"$seen" || complain "$layer cannot include the headers of $other"
+  done
+  for other in $seen; do
+    checks=$((checks + 1))
+    [[ $(uses "$layer") == *" $other "* ]] || complain "$layer can include the headers of $other"
+    out=$("${compile[@]}" "${flags[@]}" -fsyntax-only - 2>&1 <<<"${headers[$other]}") || complain "$layer: headers of $other do not compile: $out"
+  done
+  while read -r line; do
+    checks=$((checks + 1))
+    out=$("${compile[@]}" "${flags[@]}" -fsyntax-only - 2>&1 <<<"$line") || complain "$layer: $line does not compile alone: $out"
+  done <<<"${headers[$layer]:-}"
 done <"$includes"
 
 # --- the scan ---------------------------------------------------------------------------------------------------------------------
 
-# scan_says WANT LAYER LINE: a tree with this one file. WANT: "pass", or the header that includes.sh must name.
+# scan_says WANT FOLDER LINE: a tree with this one file and empty public headers. WANT: "pass", or the header that includes.sh must name.
 scan_says() {
   local want=$1 layer=$2 line=$3 out status=0
   checks=$((checks + 1))
-  rm -rf "$work/src"
-  mkdir -p "$work"/src/{base,core,repl,store,net,fs,fuse,ctl,daemon,cli}
+  mkdir -p "$work/src/$layer"
   touch "$work/src/$layer/private.h"
   printf '#include <string.h>\n%s\n' "$line" >"$work/src/$layer/planted.c"
   out=$("$here/includes.sh" "$here/includes.rules" "$work/src" 2>&1) || status=$?
+  rm "$work/src/$layer"/{planted.c,private.h}
   if [[ $want == pass ]]; then
     [[ $status -eq 0 ]] || complain "$layer may have \"$line\", yet: $out"
   else
@@ -130,6 +154,24 @@ scan_says sqlite3.h net '#include <sqlite3.h>'
 scan_says corosync/cpg.h store '#include <corosync/cpg.h>'
 scan_says sqlite3.h daemon '#include <sqlite3.h>'
 scan_says daemon/daemon.h cli '#include "daemon/daemon.h"'
+scan_says pass admin '#include <engine/engine.h>'
+scan_says pass inotify '#include <fuse/replay.h>'
+scan_says pass cli '#include <net/if.h>'
+scan_says fuse/fuse_lowlevel.h daemon '#include <fuse/fuse_lowlevel.h>'
+scan_says fuse/fuse.h engine '#include <fuse/fuse.h>'
+scan_says ctl/server.h engine '#include <ctl/server.h>'
+scan_says config/options.h engine '#include <config/options.h>'
+scan_says engine/engine.h inotify '#include <engine/engine.h>'
+scan_says core/tree.h guardian '#include <core/tree.h>'
+scan_says store/store.h config '#include <store/store.h>'
+scan_says daemon/daemon.h admin '#include <daemon/daemon.h>'
+scan_says guardian/guardian.h admin '#include <guardian/guardian.h>'
+scan_says engine_internal.h admin '#include <engine_internal.h>'
+scan_says systemd/sd-daemon.h admin '#include <systemd/sd-daemon.h>'
+scan_says libmount.h fuse '#include <libmount.h>'
+scan_says fs/fs.h store/oplog '#include <fs/fs.h>'
+touch "$work/src/daemon/wiring.h"
+scan_says wiring.h daemon '#include "wiring.h"'
 
 # --- cleanups -----------------------------------------------------------------------------------------------------------------------
 
@@ -151,6 +193,26 @@ cleanup_says pass 'CLEANUP(enc_done) struct enc e;' 'x++;'
 cleanup_says pass 'struct enc e;' 'if (x) return 1;'
 cleanup_says 3 'CLEANUP(enc_done) struct enc e;' 'if (x) return 1;'
 cleanup_says 3 'cleanup_free uint8_t *e;' 'return 1;'
+
+# --- a check with nothing to read, or with a broken tool, must fail ---------------------------------------------------------------
+
+must_fail() {
+  checks=$((checks + 1))
+  ! "$@" >/dev/null 2>&1 || complain "passed without checking anything: $*"
+}
+
+mkdir "$work/empty"
+must_fail "$here/cleanups.sh" "$work/empty"
+must_fail "$here/includes.sh" "$here/includes.rules" "$work/empty"
+for tool in awk grep; do
+  mkdir "$work/no-$tool"
+  printf '#!/bin/sh\nexit 127\n' >"$work/no-$tool/$tool"
+  chmod +x "$work/no-$tool/$tool"
+done
+must_fail env PATH="$work/no-awk:$PATH" "$here/purity.sh" "$here/purity.allow" "$core"
+must_fail env PATH="$work/no-awk:$PATH" "$here/cleanups.sh" "$source_dir/src"
+must_fail env PATH="$work/no-grep:$PATH" "$here/includes.sh" "$here/includes.rules" "$source_dir/src"
+must_fail env NM=false "$here/purity.sh" "$here/purity.allow" "$core"
 
 echo "planted: $checks checks"
 exit $failed
