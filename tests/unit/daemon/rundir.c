@@ -10,12 +10,15 @@
 
 static char dir[64], path[96];
 static _Atomic bool over;
+/* Removals left for this open. Without a limit, the threads can run in lockstep until rundir_open has used up its retries. */
+static _Atomic int removals;
 
 /* One daemon after the other that made the directory and takes it away. */
 static void *come_and_go(void *arg) {
         while (!over) {
                 (void)mkdir(path, 0755);
-                (void)rmdir(path);
+                if (removals > 0 && rmdir(path) == 0)
+                        removals--;
         }
         return arg;
 }
@@ -29,6 +32,7 @@ START_TEST(the_one_before_takes_it_away) {
         for (int i = 0; i < 3000; i++) {
                 struct rundir *r = NULL;
                 static struct fault f;
+                removals = 10;
                 ck_assert_msg(rundir_open(path, &r, &f) == 0, "try %d: %s", i, f.text);
                 rundir_close(r);
         }
