@@ -4,8 +4,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 # Whose text is shown to people, and in which files. `fail` and `snprintf` have other uses elsewhere.
-SPEAKERS = ((r'log_(?:error|warning|notice|info|debug)', '**/*.c'), (r'fault_set', 'daemon/*.c'), (r'fail', 'fuse/mount.c'),
-            (r'repl_log|repl_fail|repl_move|repl_move_text|minority', 'repl/*.c'), (r'snprintf\((?:ret_reason|x->out->reason)', 'store/*.c'))
+SPEAKERS = ((r'log_(?:error|warning|notice|info|debug)', '**/*.c'), (r'fault_set', 'daemon/**/*.c'), (r'fail', 'fuse/mount.c'),
+            (r'repl_log|repl_fail|repl_move|repl_move_text|minority', 'repl/**/*.c'), (r'snprintf\((?:ret_reason|x->out->reason)', 'store/**/*.c'))
 LITERAL = re.compile(r'"((?:[^"\\]|\\.)*)"')
 ANY = re.compile(r'%[-+ #0]*(?:\d+|\*)?(?:\.(?:\d+|\*))?(?:hh|h|ll|l|z|j|t)?[diouxXcsfgeEG]')
 

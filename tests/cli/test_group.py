@@ -112,7 +112,7 @@ def arguments(name, least):
 def every_other_command_is_refused(t):
     """Each command of the daemon, with every first word that its usage has: what is not named here must not be answered, also what is new."""
     d = daemon(t)
-    source = (Path(__file__).resolve().parents[2] / 'src/daemon/commands.c').read_text()
+    source = (Path(__file__).resolve().parents[2] / 'src/admin/commands.c').read_text()
     table = re.findall(r'\{"(\w+)", (\d+), [^"]*"([^"]*)", \w+, (NULL|"\w*")\}', source[source.index('daemon_commands[] = {'):])
     eq(len(table) >= 14, True, table)
     before = d.counters()['operations']
