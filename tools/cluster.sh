@@ -162,6 +162,23 @@ refuse_any() { # PATH...
         done
 }
 
+need_programs() {
+        local pair programs=() packages=()
+        for pair in corosync:corosync ip:iproute2 mkfs.ext4:e2fsprogs {mount,umount,losetup}:mount {unshare,nsenter,setsid}:util-linux \
+                hostname:hostname find:findutils awk:mawk; do
+                command -v "${pair%:*}" >/dev/null && continue
+                programs+=("${pair%:*}")
+                [[ " ${packages[*]} " = *" ${pair#*:} "* ]] || packages+=("${pair#*:}")
+        done
+        [ ${#programs[@]} -eq 0 ] || die "not found in PATH: ${programs[*]}; install with: apt-get install ${packages[*]}"
+}
+need_built() { # PROGRAM...
+        local program
+        for program in "$@"; do
+                [ -x "$bin/$program" ] || die "$bin/$program is not built; build first or set COTERIE_BIN"
+        done
+}
+
 up() {
         local count=3 daemon=yes
         while [ $# -gt 0 ]; do
@@ -174,9 +191,10 @@ up() {
                 shift
         done
         [ "$(id -u)" = 0 ] || die "namespaces need root: run it with sudo"
+        need_programs
         [ -e "$marker" ] || with_files refuse_any
         [ -e "$dir/switch.pid" ] && die "a cluster is up in $dir; take it down first: tools/cluster.sh --dir $dir down"
-        command -v corosync >/dev/null || die "corosync is not installed: apt-get install corosync"
+        [ $daemon = no ] || need_built coteried coterie
         mkdir -p "$dir"
         touch "$marker"
         with_files rm -rf # of a cluster that was not taken down to the end
@@ -216,7 +234,6 @@ up() {
                 start_corosync "$n"
         done
         if [ $daemon = yes ]; then
-                [ -x "$bin/coteried" ] || die "$bin/coteried is not built; build first or set COTERIE_BIN"
                 inside 1 "$bin/coterie" cluster init --db /var/lib/coterie/tree.db # the others are empty and receive its tree
                 for n in $(seq "$count"); do start_daemon "$n"; done
                 wait_writable
