@@ -7,11 +7,6 @@ import shutil
 import subprocess
 import time
 
-# Published for pmxcfs (/etc/pve), KiB written to disk per replaced file (temporary file and rename): file size in KiB, then the file
-# written by write(2) calls of 4 KiB, of 128 KiB, and by one call.
-PUBLISHED = [(1, 48, 45, 41), (8, 121, 90, 89), (64, 1472, 826, 259), (128, 5585, 3765, 452), (256, 20424, 10743, 2351),
-             (512, 86715, 43650, 3204), (1024, 369568, 187496, 15845)]
-
 
 def number(value, digits=0):
     return '-' if value is None else '{:,.{}f}'.format(value, digits)
@@ -73,9 +68,6 @@ def plot(directory, results):
         for title, points in sorted(curves.items()):
             titles.append((title, 'lw 3 pt 7'))
             f.write('\n'.join('%g %g' % p for p in sorted(points)) + '\n\n\n')
-        for column, title in ((1, 'pmxcfs, published, 4 KiB writes'), (2, 'pmxcfs, published, 128 KiB writes'), (3, 'pmxcfs, published, one write')):
-            titles.append((title, 'lw 1.5 dt 2 pt 6'))
-            f.write('\n'.join('%g %g' % (p[0], p[column] / p[0]) for p in PUBLISHED) + '\n\n\n')
     curves_text = ', '.join('"%s" index %d with linespoints %s title "%s"' % (data, i, style, title) for i, (title, style) in enumerate(titles))
     for terminal, suffix in (('svg size 900,560 background "white"', 'svg'), ('png size 900,560', 'png')):
         script = ('set terminal %s; set output "%s"; set logscale xy; set xrange [0.1:1400]; set grid; set key outside bottom center horizontal maxcols 2;'
