@@ -1,5 +1,5 @@
-# Targets for a person and for CI: `lint` (fast, must be quiet) and `tidy` (clang-tidy, slow); `format` lays out the .c files as
-# `lint` wants them.
-foreach(what lint tidy format)
-  add_custom_target(${what} COMMAND ${CMAKE_SOURCE_DIR}/cmake/lint.sh ${what} ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR} VERBATIM)
-endforeach()
+# `lint` runs the linters as CI does, `tidy` only clang-tidy; `format` lays out C files as `lint` wants them.
+set(lint ${CMAKE_SOURCE_DIR}/tools/lint.py --build ${CMAKE_BINARY_DIR})
+add_custom_target(lint COMMAND ${lint} VERBATIM)
+add_custom_target(tidy COMMAND ${lint} --only clang-tidy VERBATIM)
+add_custom_target(format COMMAND ${lint} --format VERBATIM)

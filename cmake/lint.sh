@@ -1,48 +1,36 @@
 #!/bin/bash
-# lint.sh WHAT SOURCE_DIR BUILD_DIR: WHAT is "lint" (clang-format, cppcheck, shellcheck, each where it is installed), "tidy"
-# (clang-tidy, slow), "format" (writes what clang-format would say), or one of the tests: "shell" (shellcheck), "clang" (all of src
-# compiled by the other compiler, nothing written), "style" (clang-format, cppcheck), which return 77 without their tool. Says nothing
-# and returns 0 when there is nothing to say. The build directory holds compile_commands.json.
-#
-# clang-format looks at .c files only: headers hold tables (fields with their comments, one-line functions) that are laid out by
-# hand to be read, which no setting of it reproduces.
+# lint.sh WHAT SOURCE_DIR BUILD_DIR: checks of the whole tree, beside those that tools/lint.py makes on newer files. WHAT is "shell"
+# (shellcheck's warnings), "clang" (all of src compiled by the other compiler, nothing written) or "style" (cppcheck; the older .c files
+# keep their layout of 140 columns). Says nothing and returns 0 when there is nothing to say; a missing tool is a failure.
+# The build directory holds compile_commands.json.
 set -uo pipefail
-what=$1 source=$2 build=$3
+what=$1 source=$(realpath "$2") build=$(realpath "$3")
 cd / # cppcheck matches the filter against paths that it shortens below the current directory
 bad=0
 
-# have TOOL: is it there? A missing tool is said, so that silence means that it ran.
-have() { command -v "$1" >/dev/null || { echo "$what: $1 is not installed, skipped" >&2; false; }; }
-
-sources() { find "$source/src" "$source/tests" "$source/bench" -name '*.c' -print0 2>/dev/null | sort -z; }
-
-lint() {
-  style
-  if have shellcheck; then
-    shell
-  fi
+need() {
+  type -P "$1" >/dev/null || { echo "lint.sh: $1 is not installed; run tools/install-packages.sh --tests nightly" >&2; exit 1; }
 }
 
 style() {
-  if have clang-format; then
-    sources | xargs -0 clang-format --dry-run -Werror --style=file || bad=1
-  fi
-  if have cppcheck; then
-    cppcheck --quiet --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -j "$(nproc)" \
-      --suppressions-list="$source/cmake/cppcheck.suppressions" --file-filter="$source/src/*" \
-      --project="$build/compile_commands.json" || bad=1
-  fi
+  need clang-format
+  need cppcheck
+  (cd "$source" && grep '\.c$' tools/lint-exempt.txt |
+    xargs clang-format --dry-run -Werror --style='{BasedOnStyle: InheritParentConfig, ColumnLimit: 140}') || bad=1
+  cppcheck --quiet --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -j "$(nproc)" \
+    --suppressions-list="$source/cmake/cppcheck.suppressions" --file-filter="$source/src/*" \
+    --project="$build/compile_commands.json" || bad=1
 }
 
 shell() {
-  have shellcheck || exit 77
+  need shellcheck
   find "$source" -name '*.sh' -not -path "$source/build*/*" -print0 | xargs -0 shellcheck --severity=warning || bad=1
   shellcheck --severity=warning "$source"/cmake/package/p* || bad=1
 }
 
 # The commands of the build, but for the compiler and what they would write.
 clang() {
-  command -v clang >/dev/null || exit 77
+  need clang
   python3 - "$source" "$build" <<'END' | xargs -0 -P "$(nproc)" -n 1 bash -c || bad=1
 import json, shlex, sys
 for entry in json.load(open(sys.argv[2] + '/compile_commands.json')):
@@ -62,17 +50,8 @@ for entry in json.load(open(sys.argv[2] + '/compile_commands.json')):
 END
 }
 
-format() {
-  have clang-format && sources | xargs -0 clang-format -i --style=file || bad=1
-}
-
-tidy() {
-  have clang-tidy || return
-  find "$source/src" -name '*.c' -print0 | sort -z | xargs -0 -P "$(nproc)" -n 4 clang-tidy --quiet -p "$build" 2>/dev/null || bad=1
-}
-
 case $what in
-  lint | tidy | format | style | shell | clang) "$what" ;;
-  *) echo "lint.sh: lint, tidy, format, style, shell or clang?" >&2; exit 2 ;;
+  style | shell | clang) "$what" ;;
+  *) echo "lint.sh: style, shell or clang?" >&2; exit 2 ;;
 esac
 exit $bad

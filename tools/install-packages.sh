@@ -1,20 +1,26 @@
 #!/bin/bash
 # Installs the Debian packages that building (and with --tests: testing) Coterie needs; only those that are missing. Root.
-# usage: tools/install-packages.sh [--tests]
+# usage: tools/install-packages.sh [--tests [quick|full|nightly]]
 set -euo pipefail
 
 build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev
-       libarchive-dev libjansson-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev systemtap-sdt-dev check sqlite3 python3"
+       libarchive-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev systemtap-sdt-dev check sqlite3 python3"
 tests="acl attr binutils bpftrace corosync e2fsprogs fuse3 git gnuplot-nox iproute2 jq kmod libacl1-dev man-db procps prometheus psmisc rsync shellcheck util-linux xfsprogs zstd
        ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof mercurial
-       moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip"
+       moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
+       btrfs-progs bzip2 fish xz-utils zsh"
+# Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
+full="clang clang-format-19 clang-tidy-19 flake8 mypy systemd"
+nightly="clang-format cppcheck lintian spin"
 
 wanted=$build
-case "${1:-}" in
+case "$*" in
 "") ;;
---tests) wanted="$build $tests" ;;
+"--tests quick") wanted="$build $tests" ;;
+--tests | "--tests full") wanted="$build $tests $full" ;;
+"--tests nightly") wanted="$build $tests $full $nightly" ;;
 *)
-        echo "usage: tools/install-packages.sh [--tests]" >&2
+        echo "usage: tools/install-packages.sh [--tests [quick|full|nightly]]" >&2
         exit 2
         ;;
 esac

@@ -1,0 +1,107 @@
+#!/usr/bin/env python3
+"""Runs the linters on every source file that tools/lint-exempt.txt does not list."""
+import argparse
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+EXEMPT = Path('tools/lint-exempt.txt')
+ROOTS = ('.ci', 'bench', 'cmake', 'docs', 'src', 'systemd', 'tests', 'tools')
+INPUT_DATA = ('tests/data', 'tests/fuzz/corpus')
+SUFFIXES = {'.c': 'c', '.h': 'c', '.py': 'python', '.sh': 'shell'}
+LINTERS = ('clang-format', 'clang-tidy', 'flake8', 'mypy', 'shellcheck')
+CLANG_FORMAT, CLANG_TIDY = 'clang-format-19', 'clang-tidy-19'
+
+
+def language(path: Path) -> str | None:
+    if path.suffix in SUFFIXES:
+        return SUFFIXES[path.suffix]
+    with path.open('rb') as file:
+        script = re.match(rb'#!.*\b(?:(python3?)|(?:ba|da)?sh)\b', file.readline(200))
+    if not script:
+        return None
+    return 'python' if script[1] else 'shell'
+
+
+def project_files() -> Iterator[Path]:
+    """Asks git, so that new directories count too. A source tarball has only ROOTS."""
+    if Path('.git').exists():
+        names = subprocess.check_output(['git', '-c', f'safe.directory={Path.cwd()}', 'ls-files',
+                                         '-z', '--cached', '--others', '--exclude-standard'])
+        yield from (Path(os.fsdecode(name)) for name in names.split(b'\0'))
+    else:
+        for root in ROOTS:
+            yield from Path(root).rglob('*')
+
+
+def files_to_check() -> dict[str, list[str]]:
+    """The paths that are not exempt, by language."""
+    exempt = {Path(line) for line in EXEMPT.read_text().splitlines() if not line.startswith('#')}
+    gone = sorted(str(path) for path in exempt if not path.exists())
+    if gone:
+        sys.exit(f'lint.py: {EXEMPT} lists missing files; update their lines: {" ".join(gone)}')
+    files: dict[str, list[str]] = {name: [] for name in SUFFIXES.values()}
+    for path in sorted(set(project_files()) - exempt):
+        if path.is_file() and not any(map(path.is_relative_to, INPUT_DATA)):
+            if name := language(path):
+                files[name].append(str(path))
+    return files
+
+
+def run(command: list[str], files: list[str]) -> bool:
+    if not shutil.which(command[0]):
+        print(f'{command[0]} is not installed; run tools/install-packages.sh --tests')
+        return False
+    if not files:
+        return True
+    done = subprocess.run(command + files, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, errors='replace')
+    if done.returncode != 0:
+        print(done.stdout)
+    return done.returncode == 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--build', metavar='DIR',
+                        help='the directory with compile_commands.json (default: build)')
+    parser.add_argument('--only', action='append', choices=LINTERS)
+    parser.add_argument('--format', action='store_true', help='reformat the C files instead')
+    options = parser.parse_args()
+    build = os.path.abspath(options.build) if options.build else 'build'
+    os.chdir(Path(__file__).resolve().parents[1])
+    files = files_to_check()
+    if options.format:
+        return 0 if run([CLANG_FORMAT, '-i'], files['c']) else 1
+
+    chosen = options.only or LINTERS
+    if 'clang-tidy' in chosen and not Path(build, 'compile_commands.json').exists():
+        sys.exit(f'lint.py: {build} has no compile_commands.json; run cmake -B {build} -G Ninja')
+    linters = {
+        'clang-format': ([CLANG_FORMAT, '--dry-run', '-Werror'], files['c']),
+        # Headers are checked by themselves, so exempt headers raise nothing where included.
+        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', build], files['c']),
+        'flake8': (['flake8'], files['python']),
+        # Exempt modules have no annotations, but new code may import and call them.
+        'mypy': (['mypy', '--strict', '--allow-untyped-calls', '--follow-imports=silent',
+                  '--ignore-missing-imports', '--explicit-package-bases', '--scripts-are-modules',
+                  f'--cache-dir={os.devnull}'],
+                 [path for path in files['python'] if not path.startswith('tests/')]),
+        'shellcheck': (['shellcheck'], files['shell']),
+    }
+    failed = 0
+    for name in chosen:
+        command, paths = linters[name]
+        passed = run(command, paths)
+        failed += not passed
+        print(f'{"passed" if passed else "failed":8} {name} ({len(paths)} files)')
+    print(f'{len(chosen) - failed} passed, {failed} failed')
+    return 1 if failed else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())
