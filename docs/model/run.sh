@@ -7,7 +7,7 @@ model=$(cd "$(dirname "$0")" && pwd)/coterie.pml
 work=${1:-$(mktemp -d)}
 mkdir -p "$work"
 cd "$work"
-command -v spin > /dev/null || { echo "spin is not installed"; exit 77; }
+command -v spin > /dev/null || { echo "skipped: spin is not installed"; exit 77; }
 
 # check NAME holds|fails DEFINES...
 check() {

@@ -12,7 +12,7 @@ import termios
 
 from daemon import BIN, process_state, wait_until, waits_in
 from harness import eq, test
-from machine import Skip
+from machine import Skip, need_program
 
 
 def script(shell):
@@ -39,18 +39,14 @@ def bash_completes(t):
 
 @test(needs_fuse=False)
 def shells_read_their_scripts(t):
-    ran = 0
+    need_program('zsh', 'fish')
     for shell in ('bash', 'zsh', 'fish'):
         text = script(shell)
         eq(text.count('conflicts') > 0, True)
-        if shutil.which(shell):
-            (t.dir / shell).write_text(text)
-            done = subprocess.run([shell, '-n', str(t.dir / shell)], capture_output=True, text=True)
-            eq((shell, done.returncode, done.stderr), (shell, 0, ''))
-            ran += 1
+        (t.dir / shell).write_text(text)
+        done = subprocess.run([shell, '-n', str(t.dir / shell)], capture_output=True, text=True)
+        eq((shell, done.returncode, done.stderr), (shell, 0, ''))
     eq(subprocess.run([str(BIN / 'coterie'), 'completion', 'tcsh'], capture_output=True).returncode, 2)
-    if not ran:
-        raise Skip('no shell')
 
 
 @test(needs_fuse=False)

@@ -9,7 +9,7 @@ from pathlib import Path
 import messages
 from daemon import BIN, wait_until
 from harness import eq, test
-from machine import Skip
+from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = ('coterie.1', 'coteried.8', 'coterie.conf.5', 'mount.coterie.8')
@@ -350,9 +350,7 @@ def every_command_shown_is_run(t):
             continue
         missing = [words[0] for words in (part.split() for part in re.split(r'\| *', command)) if words and not shutil.which(words[0])
                    and not (BIN / words[0]).exists()]
-        if missing:
-            t.note('not run, no %s here: %s' % (missing[0], command))
-            continue
+        need_program(*missing)
         stage.fresh()
         if re.match(r'coteried|mount', command):
             run_daemon(stage, command, origin)

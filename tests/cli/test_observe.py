@@ -11,6 +11,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import daemon
 from daemon import BIN, wait_until
 from harness import eq, test
 from machine import Skip, need_plain_build
@@ -132,8 +133,9 @@ def probes():
         raise Skip('no readelf')
     notes = subprocess.run(['readelf', '-n', str(BIN / 'coteried')], check=True, capture_output=True, text=True).stdout
     found = re.findall(r'Provider: coterie\s+Name: (\w+)\s+.*\s+Arguments: ?(.*)', notes)
-    if not found:
+    if '-DCOTERIE_USDT' not in (BIN.parent / 'compile_commands.json').read_text():
         raise Skip('built without <sys/sdt.h> (package systemtap-sdt-dev)')
+    eq(bool(found), True, 'coteried has probes')
     return {name: len(arguments.split()) for name, arguments in found}
 
 
@@ -150,8 +152,15 @@ def probes_fire(t):
     found = probes()
     if not shutil.which('bpftrace'):
         raise Skip('no bpftrace')
+    daemon.BIN = t.dir  # probes attach to a file: a copy keeps the daemons of other tests out
+    traced = shutil.copy(BIN / 'coteried', t.dir)
+    control = subprocess.run(['bpftrace', '-e', 'uprobe:%s:main { @n++; } interval:ms:1 { exit(); }' % traced], stdin=subprocess.DEVNULL,
+                             capture_output=True, text=True)
+    if control.returncode != 0:
+        t.note(control.stderr.strip()[-200:])
+        raise Skip('bpftrace cannot attach uprobes on this kernel')
     d = t.daemon()
-    program = '\n'.join('usdt:%s:coterie:%s { @["%s"]++; if (@["%s"] == 1) { printf("%s\\n"); } }' % (BIN / 'coteried', name, name, name, name)
+    program = '\n'.join('usdt:%s:coterie:%s { @["%s"]++; if (@["%s"] == 1) { printf("%s\\n"); } }' % (traced, name, name, name, name)
                         for name in found)
     tracer = subprocess.Popen(['bpftrace', '-e', program], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     os.set_blocking(tracer.stdout.fileno(), False)
@@ -164,7 +173,7 @@ def probes_fire(t):
         """Attaching takes its time, one probe after the other."""
         nonlocal seen
         if tracer.poll() is not None:
-            raise Skip('bpftrace cannot attach here: %s' % tracer.stderr.read().decode().strip()[-200:])
+            raise AssertionError('bpftrace cannot attach to the probes: %s' % tracer.stderr.read().decode().strip()[-200:])
         (d.mnt / 'a').write_text(str(time.monotonic()))
         d.sync(checkpoint=True)
         seen += tracer.stdout.read() or b''

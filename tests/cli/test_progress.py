@@ -95,13 +95,13 @@ def nothing_in_a_file_or_beside_json(t):
     env = {**os.environ, 'LD_PRELOAD': SLOW, 'SLOWREAD_US': '100000'}
     done = subprocess.run([str(BIN / 'coterie'), 'check', str(d.db)], capture_output=True, env=env)
     eq((done.returncode, done.stderr), (0, b''))
-    for _ in range(20):  # what takes no second, where the machine lets it
+
+    def within_a_second():
         began = time.monotonic()
         done = Terminal('check', d.db)
         code = done.end()
-        if time.monotonic() - began < 1:
-            eq((code, done.seen), (0, ''))
-            break
+        return time.monotonic() - began < 1 and (code, done.seen)
+    eq(wait_until(within_a_second, 100, 'a check that is too short for a progress bar'), (0, ''))
 
 
 @test

@@ -66,7 +66,7 @@ def run_group(name, options, directory, counts):
                 why, short = run_one(function, cluster, timeout)
             except Skip as e:
                 counts['skipped'] += 1
-                print('skipped  %s.%s: %s' % (name, function.__name__, e))
+                print('skipped  %s.%s  %s' % (name, function.__name__, e))
                 continue
             result = 'failed' if why else 'passed'
             counts[result] += 1
@@ -89,6 +89,9 @@ def main():
     parser.add_argument('--only', action='append', default=[], metavar='TEST')
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args()
+    known = {f.__name__ for name in options.groups for f, _ in importlib.import_module('test_' + name).TESTS}
+    if set(options.only) - known:
+        sys.exit('no such test: %s' % ' '.join(sorted(set(options.only) - known)))
     counts = {'passed': 0, 'failed': 0, 'skipped': 0}
     try:
         need_fuse()
@@ -98,14 +101,20 @@ def main():
         work = harness.make_work()
         harness.leave_orphans_behind()
     except Skip as e:
-        print('skipped  %s: %s' % (' '.join(options.groups), e))
+        print('skipped  %s  %s' % (' '.join(options.groups), e))
         counts['skipped'] += 1
         return harness.finish(counts)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
     signal.signal(signal.SIGALRM, on_alarm)
+    harness.set_sanitizer_options(work)
     try:
         for name in options.groups:
             run_group(name, options, os.path.join(work, 'images', 'cluster'), counts)
+        reports = harness.sanitizer_reports(os.path.join(work, 'images'))
+        if reports:
+            print(reports)
+            counts['failed'] += 1
+            failures.remember('sanitizer', 'a process reported an error', reports.splitlines()[:12])
     finally:
         harness.remove_work()
     return harness.finish(counts)

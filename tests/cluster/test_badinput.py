@@ -61,7 +61,8 @@ def a_second_one(c):
 def no_rights(c):
     """A daemon that may mount and is not root: corosync refuses whoever is neither root nor named in uidgid.d."""
     c.wait_primary(ALL, 30, synced=3)
-    c.inside(2, 'sh', '-c', 'mkdir -p /run/third /run/third-tree /run/third-db && chown 65534:65534 /run/third /run/third-tree /run/third-db && chmod 666 /dev/fuse')
+    c.inside(2, 'sh', '-c', 'mkdir -p /run/third /run/third-tree /run/third-db && chown 65534:65534 /run/third /run/third-tree /run/third-db')
+    c.inside(2, 'sh', '-c', 'mknod -m 666 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse')  # for this node only
     mine = ['setpriv', '--reuid', '65534', '--regid', '65534', '--clear-groups', '--inh-caps', '+sys_admin', '--ambient-caps', '+sys_admin']
     c.inside(2, *mine, c.bin / 'coteried', '--db', '/run/third-db/tree.db', '--run-dir', '/run/third', '/run/third-tree')
     try:

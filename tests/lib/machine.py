@@ -2,13 +2,16 @@
 
 Whatever is missing raises Skip with the reason. Nothing here outlives its Image object.
 """
+import contextlib
 import ctypes
+import fcntl
 import os
 import shutil
 import subprocess
 import time
 
 libc = ctypes.CDLL(None, use_errno=True)
+FIFREEZE, FITHAW = 0xc0045877, 0xc0045878
 
 
 class Skip(Exception):
@@ -25,7 +28,8 @@ def need_plain_build(daemon, why):
     with open('/proc/%d/maps' % daemon.pid) as f:
         maps = f.read()
     if 'libasan' in maps or 'libtsan' in maps:
-        raise Skip(why)
+        print('not under a sanitizer: ' + why)
+        raise Skip('needs a build without sanitizers')
 
 
 def need_fuse():
@@ -54,6 +58,15 @@ def need_loop():
     done = subprocess.run(['losetup', '--find'], capture_output=True, text=True)
     if done.returncode != 0:
         raise Skip('needs loop devices: %s' % done.stderr.strip())
+
+
+def need_filesystem(fs):
+    need_program(MKFS[fs][0])
+    if shutil.which('modprobe'):
+        run('modprobe', fs, check=False)
+    with open('/proc/filesystems') as f:
+        if fs not in f.read().split():
+            raise Skip('needs a kernel with %s' % fs)
 
 
 def run(*argv, check=True, timeout=100, **kw):
@@ -111,7 +124,7 @@ class Image:
         need_loop()
         if fs not in MKFS:
             raise ValueError('unknown filesystem %r' % fs)
-        need_program(MKFS[fs][0])
+        need_filesystem(fs)
         self.fs, self.mounted, self.journal = fs, None, None
         self.directory = str(directory)
         os.makedirs(self.directory, exist_ok=True)
@@ -162,6 +175,17 @@ class Image:
             if (after - before).writes == 0 and after.in_flight == 0:
                 return
         raise AssertionError('%s does not become quiet' % self.device)
+
+    @contextlib.contextmanager
+    def frozen(self):
+        """Writes to the filesystem block meanwhile. No fsfreeze(8): a child process would close, and so flush, the test's open files."""
+        fd = os.open(self.directory, os.O_RDONLY)
+        fcntl.ioctl(fd, FIFREEZE)
+        try:
+            yield
+        finally:
+            fcntl.ioctl(fd, FITHAW)
+            os.close(fd)
 
     def snapshot(self, target):
         """Copies what the device has received up to now; tried again while it receives more."""

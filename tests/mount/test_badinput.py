@@ -1,12 +1,16 @@
 """Wrong calls: one line that names the cause and the remedy, the right exit status, and nothing left behind."""
 import json
 import os
+import shutil
 import subprocess
 import time
 
 from daemon import wait_until
 from harness import eq, test
+from machine import libc
 from syscalls import as_user
+
+CLONE_NEWNS = 0x20000
 
 
 def call(*argv, **kw):
@@ -176,18 +180,17 @@ def without_rights(t):
     mnt.mkdir()
     os.chown(mnt, 65534, 65534)
     os.chmod(t.dir, 0o777)
+    program = shutil.copy(daemon.BIN / 'coteried', t.dir.parent)  # the build directory may be private
+    os.chmod(program, 0o755)
+    # fusermount3 lets users mount wherever they may open /dev/fuse, so this test has its own.
+    eq(libc.unshare(CLONE_NEWNS), 0)
+    (t.dir.parent / 'fuse').touch(0o600)
+    subprocess.run(['mount', '--bind', t.dir.parent / 'fuse', '/dev/fuse'], check=True)
 
     def attempt():
-        done = call(daemon.BIN / 'coteried', '--standalone', '--db', t.dir / 'x.db', '--run-dir', t.dir / 'run', mnt)
+        done = call(program, '--standalone', '--db', t.dir / 'x.db', '--run-dir', t.dir / 'run', mnt)
         return [done.returncode, done.stderr]
-    if not os.access(daemon.BIN, os.X_OK) or as_user(65534, lambda: os.access(daemon.BIN / 'coteried', os.X_OK)) is False:
-        from machine import Skip
-        raise Skip('%s cannot be reached by another user' % daemon.BIN)
     status, said = as_user(65534, attempt)
-    if status == 0:  # fusermount3 lets users mount
-        with open(t.dir / 'run' / 'coteried.pid') as f:
-            os.kill(int(f.read()), 15)
-        return
     eq((status, said.count('\n')), (1, 1), said)
     eq(listing(t.dir), ['mnt'])
 

@@ -158,8 +158,6 @@ def filled_and_freed_by_others(t):
     t.on_coterie()
     for level, how, fs, size in (('filesystem', 'buffered', 'ext4', 64), ('filesystem', 'fallocate', 'ext4', 64), ('file', 'buffered', 'ext4', 64),
                                  ('filesystem', 'buffered', 'btrfs', 128)):
-        if fs == 'btrfs' and not shutil.which('mkfs.btrfs'):
-            continue
         image = t.image('disk-%s-%s-%s' % (level, how, fs), size=size << 20, fs=fs)
         d = t.daemon('%s-%s-%s' % (level, how, fs), db=image.directory + '/tree.db', level=level, options=['--commit-interval', '100ms'])
         filler = Filler(image.directory + '/filler', how)

@@ -134,7 +134,7 @@ def flock_and_lock_files(t):
             (for i in $(seq 25); do (flock 9; n=$(<count); echo $((n + 1)) >count) 9>lock; done) &
         done
         wait
-        (flock -n 9; ! flock -n lock true; flock -s -w 0 lock true || true) 9>lock
+        (flock -n 9; if flock -n lock true; then exit 1; fi; flock -s -w 0 lock true || true) 9>lock
         ''')
     shows(t, 'cat count; flock -n lock echo free', ['100', 'free'])
 
@@ -148,7 +148,7 @@ def dotlockfile_excludes(t):
             (for i in $(seq 5); do dotlockfile -l -r 50 -i 1 mail.lock; n=$(<count); echo $((n + 1)) >count; dotlockfile -u mail.lock; done) &
         done
         wait
-        dotlockfile -l mail.lock; ! dotlockfile -l -r 0 mail.lock
+        dotlockfile -l mail.lock; if dotlockfile -l -r 0 mail.lock; then exit 1; fi
         ''')
     shows(t, 'cat count; ls -A', ['15', 'count', 'mail.lock'])
 

@@ -60,10 +60,13 @@ def bench_on_a_mount(t):
 
 @test(needs_fuse=False)
 def bench_tells_each_interval(t):
-    for _ in range(10):  # where it is kept waiting for a second, that interval is not told by itself
-        lines = coterie('bench', 'write', t.dir, '--max-time', 3, '--max-bytes', '100G', '--size', '4K').stdout.splitlines()
-        if len(lines) >= 5:
-            break
+    with subprocess.Popen([BIN / 'coterie', 'bench', 'write', t.dir, '--max-time', '100', '--max-bytes', '100G', '--size', '4K'],
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as child:
+        lines = [child.stdout.readline() for _ in range(3)]
+        child.send_signal(signal.SIGINT)
+        lines += child.stdout.readlines()
+    eq(child.returncode, 0)
+    eq('settled' in coterie('bench', 'write', t.dir, '--max-time', 1, '--max-bytes', '100G', '--size', '4K').stdout, True, 'ended by time')
     eq(lines[0].split(), ['seconds', 'files', 'MB', 'MB/s', 'avg', 'MB/s', 'disk', 'MB', 'ampl.'])
     at_least(len(lines), 5, 'lines: header, two intervals, total, settled')
     elapsed = [float(line.split()[0]) for line in lines[1:]]
@@ -104,21 +107,18 @@ def cells(report):
     return {(r['file'], r['method'], r['direct'], r['record']): r for r in report['results']}
 
 
-def undisturbed(check):
-    """What it says of one moment, a commit of the filesystem's journal in that moment can spoil: then again."""
-    for _ in range(9):
-        try:
-            return check()
-        except AssertionError:
-            continue
-    return check()
-
-
 @test(timeout=280, needs_fuse=False)
 def probe_ext4(t):
     """All that pg_test_fsync has and more; what is known of ext4 must come out."""
-    image = t.image(size=256 * MIB)
-    undisturbed(lambda: known_of_ext4(probe(image, 18)))
+    image = t.image(size=256 * MIB, mount_options='commit=600')  # no periodic journal commit falls into a measurement
+    known_of_ext4(probe(image, 18))
+
+
+@test(timeout=280, needs_fuse=False)
+def probe_sees_the_journal_commit(t):
+    report = probe(t.image(size=256 * MIB), 18)
+    at_least(report['isolated']['bytes'], 4096, 'an isolated record, at once')
+    at_least(report['isolated']['trailing_bytes'], 8192, 'what ext4 adds within 8 s of an isolated write')
 
 
 def known_of_ext4(report):
@@ -137,8 +137,6 @@ def known_of_ext4(report):
             at_most(r['device_flushes'], 1.2, 'flushes of %s' % method)
         at_least(found[('growing', method, False, 512)]['device_bytes'], 16384, 'a file that grows')
     eq((report['filesystem'], report['logical_sector'], report['write_cache']), ('ext4', 512, 'write back'))
-    at_least(report['isolated']['bytes'], 4096, 'an isolated record, at once')
-    at_least(report['isolated']['trailing_bytes'], 8192, 'what ext4 adds within 8 s of an isolated write')
     eq(report['recommended']['sync_method'] in ('fdatasync', 'open_datasync') and report['recommended']['direct'], True, 'recommended')
     eq(any('volatile' in w for w in report['warnings']), True, 'warnings: %r' % report['warnings'])
 
@@ -151,7 +149,7 @@ def probe_warns(t):
         if fs != 'ext4':
             need_program('mkfs.' + fs)
         image = t.image(fs + words[:4], size=512 * MIB, fs=fs, mount_options=options)
-        undisturbed(lambda: warned_of(probe(image, 2), fs, options, words))
+        warned_of(probe(image, 2), fs, options, words)
         image.close()
 
 

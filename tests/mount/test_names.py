@@ -4,8 +4,8 @@ import errno
 import os
 import socket
 import stat
-import time
 
+from daemon import Meter
 from files import get, put
 from harness import at_most, eq, fails, test
 from syscalls import RENAME_EXCHANGE, RENAME_NOREPLACE, renameat2
@@ -331,19 +331,18 @@ def telldir_and_seekdir(t):
 
 @test
 def listing_is_linear(t):
-    def took(n):
+    """In requests; bench/listing.py compares the times."""
+    def requests(n):
         d = t.tree / ('n%d' % n)
         os.mkdir(d)
         fd = os.open(d, os.O_RDONLY)
         for i in range(n):
             os.close(os.open('file-with-a-name-%06d' % i, os.O_CREAT | os.O_WRONLY, dir_fd=fd))
-        best = 1e9
-        for _ in range(5):
-            began = time.perf_counter()
+        with Meter(t.daemons[0]) as m:
             eq(len(os.listdir(fd)), n)
-            best = min(best, time.perf_counter() - began)
         os.close(fd)
-        return best
-    small, large = took(2500), took(10000)
-    t.note('listing 2,500: %.1f ms, 10,000: %.1f ms' % (small * 1e3, large * 1e3))
-    at_most(large / small, 10, 'ratio of four times the entries')
+        return m['readdirs']
+    t.on_coterie()
+    small, large = requests(2500), requests(10000)
+    t.note('READDIR requests for 2,500 entries: %d, for 10,000: %d' % (small, large))
+    at_most(large / small, 4, 'ratio of four times the entries')

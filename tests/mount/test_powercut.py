@@ -80,7 +80,7 @@ class Acknowledged:
 def one_round(t, level, number):
     base = t.dir / ('%s%d' % (level, number))
     r = random.Random('%s %d' % (level, number))
-    fs = 'xfs' if number % 2 and shutil.which('mkfs.xfs') else 'ext4'
+    fs = 'xfs' if number % 2 else 'ext4'
     image = Image(base / 'image', 512 << 20, fs)
     t.images.append(image)
     d = Daemon(base / 'd', db=image.directory + '/tree.db', level=level, options=['--log-size', r.choice(['1M', '16M']), '--commit-interval', '300ms'])

@@ -19,7 +19,7 @@ def compiler_and_make(t):
         for i in 1 2 3 4; do echo "int f$i(void) { return $i; }" >f$i.c; done
         printf 'int f1(void); int f2(void); int f3(void); int f4(void);\\nint main(void) { return f1() + f2() + f3() + f4(); }\\n' >main.c
         printf 'prog: main.o libf.a\\n\\t$(CC) -o $@ $^\\nlibf.a: f1.o f2.o f3.o f4.o\\n\\t$(AR) rcs $@ $^\\ninstall: prog\\n\\tinstall -D -s prog dest/bin/prog\\n' >Makefile
-        make -s -j4 install; make -q prog; sleep 0.02; touch f3.c; ! make -q prog; make -s
+        make -s -j4 install; make -q prog; sleep 0.02; touch f3.c; if make -q prog; then exit 1; fi; make -s
         gcc -shared -fPIC -o libg.so f1.c; cp prog copy; strip copy
         ''')
     shows(t, "cd src; ./prog || echo $?; dest/bin/prog || echo $?; ./copy || echo $?; ar t libf.a | wc -l; make -q prog && echo fresh",
@@ -285,7 +285,7 @@ def mounts_on_and_over_the_tree(t):
 def who_uses_it(t):
     need_program('lsof', 'fuser', 'tail', 'xargs')
     sh(t, '''
-        echo 1 >log; exec 5>>log; fuser -s log; lsof -t log | grep -q . ; exec 5>&-; ! fuser -s log
+        echo 1 >log; exec 5>>log; fuser -s log; lsof -t log | grep -q . ; exec 5>&-; if fuser -s log; then exit 1; fi
         seen() { until grep -qsx $1 seen; do sleep 0.05; done; }
         tail -n +1 -F -s 0.05 log >seen 2>/dev/null & pid=$!; seen 1; echo 2 >>log; seen 2; mv log log.1; echo 3 >log; seen 3; echo 4 >>log; seen 4; kill $pid; wait $pid || true
         seq 200 | xargs -P 8 -I{} sh -c 'mkdir -p many/$(({} % 10)) && echo {} >many/$(({} % 10))/{}'; find many -type f -print0 | xargs -0 -P 4 -n 20 chmod 600

@@ -2,12 +2,11 @@
 import itertools
 import os
 import subprocess
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from daemon import Meter, wait_until
 from harness import at_least, at_most, eq, test
-from machine import need_plain_build
 
 METHODS = ('fdatasync', 'fsync', 'open_datasync', 'open_sync', 'syncfs')
 
@@ -109,24 +108,6 @@ def synchronous_writes_are_barriers(t):
     at_least(m['log_flushes'], 1, 'flushes of the log by fsync of a directory')
 
 
-def at_once(count, function):
-    """function(0), function(1), ... in threads of their own; the first exception is raised."""
-    wrong = []
-
-    def run(i):
-        try:
-            function(i)
-        except Exception as e:
-            wrong.append(e)
-    threads = [threading.Thread(target=run, args=(i,)) for i in range(count)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    if wrong:
-        raise wrong[0]
-
-
 @test(timeout=120)
 def each_method_at_each_level(t):
     """Set while mounted: what status shows, and what reaches the log and the device per operation."""
@@ -163,29 +144,28 @@ def each_method_at_each_level(t):
 def writers_share_flushes(t):
     """Level file: operations that wait together reach the disk with one flush, within one directory as well.
 
-    How many wait together is a matter of the moment where a flush takes less time than a writer needs to come back: the best of some rounds."""
-    d = t.daemon(db=t.image().directory + '/tree.db', level='file')
-    need_plain_build(d, 'where the daemon takes longer than a flush nobody waits together')
-    many, rounds, tries = 16, 60, 50
+    The disk is frozen until every writer waits for it."""
+    image = t.image()
+    d = t.daemon(db=image.directory + '/tree.db', level='file', options=['--gather-time', '60s'])
+    many = 16
     fds = [os.open(d.mnt / ('f%d' % i), os.O_CREAT | os.O_WRONLY | os.O_SYNC * (i % 2)) for i in range(many)]
 
-    def overwrite(i):
-        for k in range(rounds):
-            os.pwrite(fds[i], b'%02d%06d' % (again, k), 0)
-            if i % 2 == 0:
-                os.fsync(fds[i])
-    shared = []
-    for again in range(tries):
-        with Meter(d) as m:
-            at_once(many, overwrite)
-        eq(m['operations'], many * rounds)
-        shared.append(many * m['log_flushes'] / m['operations'])
-        if again >= 4 and min(shared) < 4:
-            break
+    def overwrite(i, text):
+        os.pwrite(fds[i], text, 0)
+        if i % 2 == 0:
+            os.fsync(fds[i])
+    overwrite(0, b'space')  # the first write reserves space, for which the disk must not be frozen
+    for text in (b'first', b'again', b'third'):
+        with Meter(d) as m, ThreadPoolExecutor(many) as pool:
+            with image.frozen():
+                writers = [pool.submit(overwrite, i, text) for i in range(many)]
+                wait_until(lambda: d.counters()['operations'] >= m.before['operations'] + many, 100, 'an operation of every writer')
+            for writer in writers:
+                writer.result()
+        eq(m['operations'], many)
+        at_most(m['log_flushes'], 3, 'flushes per 16 operations')
     for fd in fds:
         os.close(fd)
-    t.note('flushes per %d operations of %d writers: %s' % (many, many, ', '.join('%.2f' % s for s in shared)))
-    at_most(min(shared), 3.99, 'flushes per 16 operations')
 
 
 @test

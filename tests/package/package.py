@@ -66,7 +66,7 @@ def run(*argv, **kw):
 
 def lint(packages):
     if not shutil.which('lintian'):
-        print('no lintian: not asked')
+        print('skipped  needs the program lintian')
         return
     print(run('lintian', '--allow-root', '--fail-on', 'error', *packages) or 'lintian says nothing')
 
@@ -87,7 +87,7 @@ chroot over/root bash /packages/in-root.sh /packages
     done = subprocess.run(['unshare', '--mount', '--pid', '--fork', '--kill-child', 'bash', '-c', outer, 'bash', str(work)], capture_output=True, text=True,
                           stdin=subprocess.DEVNULL)
     if done.returncode == 77:
-        print('no overlay of the root here: not installed')
+        print('skipped  needs an overlay of the root filesystem')
     elif done.returncode != 0:
         sys.exit('installing: exit %d\n%s%s' % (done.returncode, done.stdout[-6000:], done.stderr[-6000:]))
     else:

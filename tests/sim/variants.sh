@@ -6,6 +6,7 @@ shift
 here=$(dirname "$0")
 failed=0
 listed=$("$sim" --list-variants | cut -d' ' -f1)
+[ -n "$listed" ] || { echo "$sim lists no variants"; exit 1; }
 # shellcheck disable=SC2048  # words on purpose
 for name in ${*:-$listed}; do
         options=$(sed -n "s/^$name  *//p" "$here/variants.txt")

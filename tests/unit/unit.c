@@ -1,6 +1,7 @@
 /* unit.c: see unit.h. */
 #include "unit.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define SUITES_MAX 32u
@@ -26,6 +27,14 @@ int unit_run(void) {
         int failed = srunner_ntests_failed(runner);
         srunner_free(runner);
         return failed ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+bool unit_needs(bool met, const char *what) {
+        if (!met) {
+                printf("skipped  %s  needs %s\n", tcase_name(), what);
+                (void)fflush(stdout);
+        }
+        return met;
 }
 
 Suite *suite_of(const char *name, const TTest *const *tests, size_t n) {

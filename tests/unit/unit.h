@@ -3,6 +3,7 @@
 #pragma once
 
 #include <check.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,6 +14,10 @@ void unit_add(Suite *(*make)(void));
         __attribute__((constructor)) static void make##_register(void) { unit_add(make); }
 /* Returns the exit code: 1 also when nothing is registered, so that a program without tests is noticed. */
 int unit_run(void);
+
+/* Returns `met`. If that is false, reports the running test as skipped because it needs `what`;
+ * the test must then return. */
+bool unit_needs(bool met, const char *what);
 
 /* A suite with one case of these tests. */
 Suite *suite_of(const char *name, const TTest *const *tests, size_t n);

@@ -43,7 +43,7 @@ START_TEST(memory_per_inode) {
         size_t before = heap(), worst = 0;
         char name[16];
         uint32_t n = 0;
-        if (SANITIZED)
+        if (!unit_needs(!SANITIZED, "a build without sanitizers"))
                 return; /* another allocator */
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
                 for (; n < steps[i]; n++) {

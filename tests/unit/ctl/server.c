@@ -134,7 +134,7 @@ START_TEST(usage_and_unknown) {
 END_TEST
 
 static struct ctl_call *wait_kept(void) {
-        for (int i = 0; i < 2000; i++) {
+        for (int i = 0; i < HANGS_MS; i++) {
                 pthread_mutex_lock(&kept_lock);
                 struct ctl_call *c = kept;
                 kept = NULL;

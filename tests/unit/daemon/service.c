@@ -16,6 +16,7 @@ static int manager_open(void) {
         socklen_t len = sizeof(address);
         int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0);
 
+        ck_assert_int_ge(fd, 0);
         ck_assert_int_eq(bind(fd, (struct sockaddr *)&address, sizeof(sa_family_t)), 0);
         ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&address, &len), 0);
         address.sun_path[0] = '@';

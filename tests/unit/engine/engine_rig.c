@@ -40,7 +40,7 @@ void rig_open(void) {
 }
 
 bool rig_wait_for(bool (*condition)(void)) {
-        for (int i = 0; i < 5000; i++) {
+        for (int i = 0; i < HANGS_MS; i++) {
                 if (condition())
                         return true;
                 usleep(1000);

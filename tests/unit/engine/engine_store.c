@@ -27,15 +27,23 @@ START_TEST(a_barrier_flushes) {
 }
 END_TEST
 
+static bool is_flushed(void) {
+        struct engine_status s;
+        engine_status(rig.engine, &s);
+        return s.flushed_seq == s.appended_seq;
+}
+
 START_TEST(interval_and_idleness) {
         rig.interval_ms = 100;
         rig_open();
         rig_start();
-        usleep(300000);
+        ck_assert_int_eq(do_barrier(), 0);
+        engine_set_commit_interval(rig.engine, HANGS_MS); /* both operations fall into one interval */
         uint64_t before = disk_calls(STORE_BARRIER);
         ck_assert_int_eq(do_mkdir(0, 0), 0);
         ck_assert_int_eq(do_mkdir(0, 1), 0);
-        usleep(400000);
+        engine_set_commit_interval(rig.engine, rig.interval_ms);
+        ck_assert(rig_wait_for(is_flushed));
         ck_assert_uint_eq(disk_unflushed(), 0);
         ck_assert_uint_eq(disk_calls(STORE_BARRIER), before + 1);
         uint64_t all = disk_calls(~0u);
@@ -69,7 +77,8 @@ START_TEST(bytes_between_barriers) {
                 bytes[0] = (uint8_t)i;
                 engine_submit(rig.engine, &op, answered, &a, NULL);
                 ck_assert_int_eq(wait_answer(&a), 0);
-                usleep(2000); /* the flush happens beside */
+                if (i % 4 == 3) /* the threshold is reached; another thread flushes */
+                        ck_assert(rig_wait_for(is_flushed));
         }
         uint64_t barriers = disk_calls(STORE_BARRIER) - before;
         ck_assert_msg(barriers >= 9 && barriers <= 13, "%llu barriers", (unsigned long long)barriers);

@@ -22,7 +22,7 @@ static void *hog(void *arg) {
 
 bool fixture_can_hog(void) {
         cpu_set_t may;
-        return sched_getaffinity(0, sizeof(may), &may) == 0 && CPU_ISSET(0, &may) && CPU_COUNT(&may) >= 2;
+        return unit_needs(sched_getaffinity(0, sizeof(may), &may) == 0 && CPU_ISSET(0, &may) && CPU_COUNT(&may) >= 2, "two processors");
 }
 
 void fixture_hog(struct fixture *f) {

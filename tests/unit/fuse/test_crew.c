@@ -113,7 +113,7 @@ static bool held_awake(struct bench *b) {
 
 START_TEST(processors_stay_awake_while_it_is_dense) {
         struct bench b;
-        if (access("/dev/cpu_dma_latency", W_OK) < 0)
+        if (!unit_needs(access("/dev/cpu_dma_latency", W_OK) == 0, "/dev/cpu_dma_latency"))
                 return;
         start(&b);
         ck_assert(!held_awake(&b));

@@ -254,7 +254,7 @@ START_TEST(another_history_is_taken_over) {
         fixture_expect(&f, "a", "old");
         _Atomic uint64_t done = 0;
         fuse_edge_invalidate_all(edge, mark, &done);
-        for (int i = 0; i < 2000 && !atomic_load(&done); i++)
+        for (int i = 0; i < HANGS_MS && !atomic_load(&done); i++)
                 usleep(1000);
         ck_assert_uint_eq(atomic_load(&done), 1);
         char got[16] = "";

@@ -74,7 +74,7 @@ START_TEST(large_file_is_read_in_one_call) {
         ck_assert_int_eq(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0); /* out of the page cache */
         ck_assert_int_eq(pread(fd, p, MIB, 0), (ssize_t)MIB);
         ck_assert_uint_eq(fixture_metric(&f, METRIC_READS), 1);
-        for (int i = 0; i < 1000 && fixture_metric(&f, METRIC_READ_BYTES) < MIB; i++)
+        for (int i = 0; i < HANGS_MS && fixture_metric(&f, METRIC_READ_BYTES) < MIB; i++)
                 usleep(1000); /* counted after the answer */
         ck_assert_uint_eq(fixture_metric(&f, METRIC_READ_BYTES), MIB);
         close(fd);
@@ -102,7 +102,7 @@ START_TEST(files_can_be_opened_by_handle) {
         ck_assert_str_eq(got, "by handle");
         close(fd);
         ck_assert_int_eq(unlink(fixture_path(&f, "d/file")), 0);
-        for (int i = 0; i < 1000 && (fd = open_by_handle_at(dir, &h.head, O_RDONLY)) >= 0; i++) {
+        for (int i = 0; i < HANGS_MS && (fd = open_by_handle_at(dir, &h.head, O_RDONLY)) >= 0; i++) {
                 close(fd);
                 usleep(1000); /* it is open until its RELEASE has come */
         }
@@ -319,6 +319,23 @@ START_TEST(lists_every_name_once) {
 }
 END_TEST
 
+static void stat_known_names(void) {
+        struct stat st;
+        char buf[64];
+        for (int i = 0; i < 10; i++) {
+                ck_assert_int_eq(stat(fixture_path(&f, "d/a"), &st), 0);
+                ck_assert_int_eq(stat(fixture_path(&f, "d/l"), &st), 0);
+                ck_assert_int_eq(readlink(fixture_path(&f, "d/l"), buf, sizeof(buf)), 1);
+                ck_assert_int_eq(stat(fixture_path(&f, "d/none"), &st), -1);
+        }
+}
+static void read_known_file(void) {
+        fixture_expect(&f, "d/a", "content");
+}
+static void list_known_directory(void) {
+        (void)list(fixture_path(&f, "d"), false);
+}
+
 /* The number of requests since `before`, when no more come: RELEASE comes some time after close(2). */
 static uint64_t requests_after(uint64_t before) {
         uint64_t was, now = fixture_metric(&f, METRIC_FUSE_REQUESTS);
@@ -332,38 +349,26 @@ static uint64_t requests_after(uint64_t before) {
         return now - before;
 }
 
+/* Repeats `look` until the kernel's caches are warm, when it costs `wanted` requests and neither READ nor READDIR. A fixed warm-up is not
+ * enough: the kernel may reclaim a page at any time. */
+static void wait_until_cached(void (*look)(void), uint64_t wanted) {
+        for (unsigned pass = 0;; pass++) {
+                uint64_t before = requests_after(0), reads = fixture_metric(&f, METRIC_READS) + fixture_metric(&f, METRIC_READDIRS);
+                look();
+                uint64_t got = requests_after(before);
+                if (got == wanted && fixture_metric(&f, METRIC_READS) + fixture_metric(&f, METRIC_READDIRS) == reads)
+                        return;
+                ck_assert_msg(pass < 20, "never cached: %u requests, wanted %u", (unsigned)got, (unsigned)wanted);
+        }
+}
+
 START_TEST(the_kernel_answers_what_it_knows) {
-        struct stat st;
-        char buf[64];
         ck_assert_int_eq(mkdir(fixture_path(&f, "d"), 0755), 0);
         make_file("d/a", "content");
         ck_assert_int_eq(symlink("a", fixture_path(&f, "d/l")), 0);
-        ck_assert_int_eq(stat(fixture_path(&f, "d/l"), &st), 0);
-        ck_assert_int_eq(stat(fixture_path(&f, "d/none"), &st), -1);
-        fixture_expect(&f, "d/a", "content");
-        (void)list(fixture_path(&f, "d"), true);
-        (void)list(fixture_path(&f, "d"), true);
-        ck_assert_int_eq(stat(fixture_path(&f, "d"), &st), 0);
-        (void)requests_after(0);
-
-        uint64_t n = fixture_metric(&f, METRIC_FUSE_REQUESTS);
-        for (int i = 0; i < 10; i++) {
-                ck_assert_int_eq(stat(fixture_path(&f, "d/a"), &st), 0);
-                ck_assert_int_eq(stat(fixture_path(&f, "d/l"), &st), 0);
-                ck_assert_int_eq(readlink(fixture_path(&f, "d/l"), buf, sizeof(buf)), 1);
-                ck_assert_int_eq(stat(fixture_path(&f, "d/none"), &st), -1);
-        }
-        ck_assert_uint_eq(requests_after(n), 0);
-
-        n = fixture_metric(&f, METRIC_FUSE_REQUESTS);
-        uint64_t reads = fixture_metric(&f, METRIC_READS), readdirs = fixture_metric(&f, METRIC_READDIRS);
-        fixture_expect(&f, "d/a", "content");
-        ck_assert_uint_eq(requests_after(n), 3); /* OPEN, FLUSH, RELEASE */
-        ck_assert_uint_eq(fixture_metric(&f, METRIC_READS), reads);
-        n = fixture_metric(&f, METRIC_FUSE_REQUESTS);
-        (void)list(fixture_path(&f, "d"), false);
-        ck_assert_uint_eq(requests_after(n), 2); /* OPENDIR, RELEASEDIR */
-        ck_assert_uint_eq(fixture_metric(&f, METRIC_READDIRS), readdirs);
+        wait_until_cached(stat_known_names, 0);
+        wait_until_cached(read_known_file, 3);      /* OPEN, FLUSH, RELEASE */
+        wait_until_cached(list_known_directory, 2); /* OPENDIR, RELEASEDIR */
 }
 END_TEST
 

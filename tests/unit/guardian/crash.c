@@ -164,7 +164,7 @@ static void expect_ring(const char *s) {
 
 START_TEST(a_fault_leaves_the_ring) {
         uint8_t first;
-        if (SANITIZED)
+        if (!unit_needs(!SANITIZED, "a build without sanitizers"))
                 return;
         ck_assert_int_eq(crash(touch_nothing, 1, &first), SIGSEGV);
         ck_assert_int_eq(first, SIGSEGV);
@@ -175,7 +175,7 @@ END_TEST
 
 START_TEST(so_does_a_stack_that_overflows) {
         uint8_t first;
-        if (SANITIZED)
+        if (!unit_needs(!SANITIZED, "a build without sanitizers"))
                 return;
         ck_assert_int_eq(crash(overflow, 1, &first), SIGSEGV);
         ck_assert_int_eq(first, SIGSEGV);
@@ -186,7 +186,7 @@ END_TEST
 /* That the test before would notice. */
 START_TEST(without_an_altstack_it_does_not) {
         uint8_t first;
-        if (SANITIZED)
+        if (!unit_needs(!SANITIZED, "a build without sanitizers"))
                 return;
         ck_assert_int_eq(crash(overflow_bare, 1, &first), SIGSEGV);
         ck_assert_int_eq(first, 0);
@@ -196,7 +196,7 @@ END_TEST
 
 START_TEST(a_bus_error_too) {
         uint8_t first;
-        if (SANITIZED)
+        if (!unit_needs(!SANITIZED, "a build without sanitizers"))
                 return;
         ck_assert_int_eq(crash(read_truncated, 1, &first), SIGBUS);
         expect_ring(left());
@@ -229,7 +229,7 @@ END_TEST
 
 START_TEST(threads_that_crash_together_leave_one_whole_file) {
         uint8_t first;
-        if (SANITIZED)
+        if (!unit_needs(!SANITIZED, "a build without sanitizers"))
                 return;
         for (unsigned i = 0; i < 20; i++) {
                 ck_assert_int_eq(crash(touch_nothing, 8, &first), SIGSEGV);

@@ -273,7 +273,7 @@ static void rig_get_stuck(struct rig *r) {
         expect(r, 'h');
         command(r, 'n');
         for (unsigned i = 0, in_a_row = 0; in_a_row < 20; i++, (void)usleep(1000)) { /* one that starts is in D for a moment as well */
-                ck_assert_uint_lt(i, 5000);
+                ck_assert_uint_lt(i, HANGS_MS);
                 in_a_row = has_stuck_thread(r->daemon) ? in_a_row + 1 : 0;
         }
 }
@@ -282,7 +282,7 @@ static void rig_end(struct rig *r) {
         (void)kill(r->daemon, SIGKILL);
         (void)umount2(mnt, MNT_FORCE);
         (void)umount2(mnt, MNT_DETACH);
-        (void)waited(r->daemon, 2000, NULL);
+        (void)waited(r->daemon, HANGS_MS, NULL);
         (void)rmdir(mnt);
         (void)unlink(log_path);
         (void)close(r->held);
@@ -291,10 +291,8 @@ static void rig_end(struct rig *r) {
 }
 
 static bool can_mount(void) {
-        if (unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 && access("/dev/fuse", R_OK | W_OK) == 0)
-                return true;
-        (void)printf("skipped: guardian: needs root and /dev/fuse\n");
-        return false;
+        bool apart = unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0;
+        return unit_needs(apart && access("/dev/fuse", R_OK | W_OK) == 0, "root and /dev/fuse");
 }
 
 /* --- tests */
@@ -302,11 +300,11 @@ static bool can_mount(void) {
 static void all_end(struct rig *r, int signal) {
         int status = 0;
 
-        ck_assert_msg(waited(r->daemon, 2000, &status), "the daemon has not ended");
+        ck_assert_msg(waited(r->daemon, HANGS_MS, &status), "the daemon has not ended");
         ck_assert(WIFSIGNALED(status) && WTERMSIG(status) == signal);
-        ck_assert_msg(waited(r->maker, 2000, &status), "a process still waits for the daemon");
+        ck_assert_msg(waited(r->maker, HANGS_MS, &status), "a process still waits for the daemon");
         ck_assert_int_eq(status, 0);
-        ck_assert_msg(until_gone(r->guardian, 2000), "the guardian has not ended");
+        ck_assert_msg(until_gone(r->guardian, HANGS_MS), "the guardian has not ended");
 }
 
 static void killed_while_stuck(struct made *m, int signal) {
@@ -353,9 +351,9 @@ START_TEST(killed_without_a_guardian) {
         if (!waited(r.daemon, 500, &status)) {
                 ck_assert(!waited(r.maker, 10, &status));
                 (void)umount2(mnt, MNT_FORCE);
-                ck_assert(waited(r.daemon, 2000, &status));
+                ck_assert(waited(r.daemon, HANGS_MS, &status));
         }
-        ck_assert(waited(r.maker, 2000, &status));
+        ck_assert(waited(r.maker, HANGS_MS, &status));
         rig_end(&r);
 }
 END_TEST
@@ -377,7 +375,7 @@ START_TEST(dead_mount_stays_or_goes) {
         for (int detach = 0; detach < 2; detach++) {
                 rig_start(&r, &(struct made){.guarded = true, .file = true, .config = {.detach = detach == 1}});
                 ck_assert_int_eq(kill(r.daemon, SIGKILL), 0);
-                ck_assert(until_gone(r.guardian, 2000));
+                ck_assert(until_gone(r.guardian, HANGS_MS));
                 ck_assert_int_eq(is_mounted(), !detach);
                 if (!detach)
                         ck_assert(stat(mnt, &st) < 0 && errno == ENOTCONN);
@@ -435,7 +433,7 @@ START_TEST(its_own_end_is_told) {
                 return;
         rig_start(&r, &(struct made){.guarded = true, .file = true});
         ck_assert_int_eq(kill(r.guardian, SIGKILL), 0);
-        ck_assert(until_gone(r.guardian, 2000));
+        ck_assert(until_gone(r.guardian, HANGS_MS));
         for (int i = 0; i < 3; i++) {
                 command(&r, 'b');
                 expect(&r, 'd');
@@ -447,25 +445,27 @@ START_TEST(its_own_end_is_told) {
 }
 END_TEST
 
+#define HANG_REPORT_MS 2000 /* far longer than the pause between the beats of a test */
+
 START_TEST(hanging_is_reported_once) {
         struct rig r;
 
         if (!can_mount())
                 return;
-        rig_start(&r, &(struct made){.guarded = true, .config = {.hang_report_ms = 300, .hang_kill_ms = UINT64_MAX}});
-        (void)usleep(400000);
+        rig_start(&r, &(struct made){.guarded = true, .config = {.hang_report_ms = HANG_REPORT_MS, .hang_kill_ms = UINT64_MAX}});
+        (void)usleep(HANG_REPORT_MS * 1300);
         ck_assert_uint_eq(logged("\n"), 0); /* it begins with the first beat: a start may take long */
         command(&r, 'b');
-        for (int i = 0; i < 8; i++, (void)usleep(50000))
+        for (int i = 0; i < 8 || logged("has made no step") == 0; i++, (void)usleep(50000))
                 command(&r, 'e');
         ck_assert_uint_eq(logged("its engine has made no step"), 1);
         command(&r, 'b');
-        ck_assert(until_logged("the engine goes on", 2000));
-        ck_assert(until_logged("its main loop has made no step", 2000)); /* no beat at all */
-        (void)usleep(400000);
+        ck_assert(until_logged("the engine goes on", HANGS_MS));
+        ck_assert(until_logged("its main loop has made no step", HANGS_MS)); /* no beat at all */
+        (void)usleep(HANG_REPORT_MS * 1300);
         ck_assert_uint_eq(logged("has made no step"), 2);
         command(&r, 'r');
-        (void)usleep(400000);
+        (void)usleep(HANG_REPORT_MS * 1300);
         ck_assert_uint_eq(logged("has made no step"), 2);
         ck_assert(!gone(r.daemon));
         rig_end(&r);
@@ -477,11 +477,11 @@ START_TEST(stopped_is_said_to_be_stopped) {
 
         if (!can_mount())
                 return;
-        rig_start(&r, &(struct made){.guarded = true, .config = {.hang_report_ms = 300, .hang_kill_ms = UINT64_MAX}});
+        rig_start(&r, &(struct made){.guarded = true, .config = {.hang_report_ms = HANG_REPORT_MS, .hang_kill_ms = UINT64_MAX}});
         command(&r, 'b');
         expect(&r, 'd');
         (void)kill(r.daemon, SIGSTOP);
-        ck_assert(until_logged("it received SIGSTOP", 2000));
+        ck_assert(until_logged("it received SIGSTOP", HANGS_MS));
         ck_assert_uint_eq(logged("made no step"), 0);
         (void)kill(r.daemon, SIGCONT);
         rig_end(&r);
@@ -495,9 +495,11 @@ START_TEST(hanging_may_be_ended) {
                 return;
         rig_start(&r, &(struct made){
                               .guarded = true, .file = true, .stuck = STUCK_MAIN, .config = {.hang_report_ms = 200, .hang_kill_ms = 400}});
+        ck_assert_int_eq(kill(r.guardian, SIGSTOP), 0); /* until the daemon is stuck, however long that takes */
         command(&r, 'b');
         expect(&r, 'd');
         rig_get_stuck(&r);
+        ck_assert_int_eq(kill(r.guardian, SIGCONT), 0);
         all_end(&r, SIGKILL);
         ck_assert_uint_eq(logged("is killed"), 1);
         rig_end(&r);
