@@ -1,10 +1,11 @@
+# Every entry has one tier label: quick, full or nightly. Further labels choose its build in the
+# full tier; docs/CONTRIBUTING.md lists them.
+find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
+
 # coterie_unit(NAME LAYER...): tests/unit/NAME/*.c become one libcheck program for the layer's folder, with unit/unit.c, and unit/main.c
 # unless the folder has a main.c of its own.
 function(coterie_unit name)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${name}/*.c)
-  if(NOT sources)
-    return()
-  endif()
   if(NOT EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${name}/main.c)
     list(APPEND sources ${CMAKE_CURRENT_SOURCE_DIR}/unit/main.c)
   endif()
@@ -17,7 +18,7 @@ function(coterie_unit name)
     ${CMAKE_SOURCE_DIR}/src/${name}) # private headers of the layer under test
   target_compile_definitions(unit_${name} PRIVATE TEST_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")
   add_test(NAME unit.${name} COMMAND unit_${name})
-  set_tests_properties(unit.${name} PROPERTIES LABELS quick SKIP_RETURN_CODE 77)
+  set_tests_properties(unit.${name} PROPERTIES LABELS "quick;asan" SKIP_RETURN_CODE 77)
 endfunction()
 
 coterie_unit(base base)
@@ -41,32 +42,17 @@ coterie_unit(daemon daemon)
 if(TARGET unit_daemon)
   target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c
 endif()
-# These have the kernel's scheduling in them. What the label `machine` means: tools/test.sh.
-foreach(name fuse daemon)
-  if(TARGET unit_${name})
-    set_tests_properties(unit.${name} PROPERTIES LABELS "quick;machine")
-  endif()
-endforeach()
+# These count heap bytes or install signal handlers, which a sanitizer prevents.
+set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-too")
+set_property(TEST unit.engine APPEND PROPERTY LABELS tsan)
+# Drops the kernel's caches and occupies a processor at real-time priority.
+set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON)
 
 # Every other kind of test has a folder with its own CMakeLists.txt.
-foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster amplification)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)
-    add_subdirectory(${kind})
-  endif()
+foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster amplification tools)
+  add_subdirectory(${kind})
 endforeach()
 
 # What the runners and tools/test.sh say about what failed.
-find_package(Python3 COMPONENTS Interpreter)
-if(Python3_FOUND)
-  add_test(NAME lib.failures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/check_failures.py)
-  set_tests_properties(lib.failures PROPERTIES LABELS quick SKIP_RETURN_CODE 77 TIMEOUT 60)
-endif()
-
-# Scripts in the full tier; the other compiler, layout and cppcheck at night.
-foreach(pair shell=full clang=nightly style=nightly)
-  string(REPLACE "=" ";" pair ${pair})
-  list(GET pair 0 what)
-  list(GET pair 1 label)
-  add_test(NAME lint.${what} COMMAND ${CMAKE_SOURCE_DIR}/cmake/lint.sh ${what} ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-  set_tests_properties(lint.${what} PROPERTIES LABELS ${label} SKIP_RETURN_CODE 77 TIMEOUT 1200)
-endforeach()
+add_test(NAME lib.failures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/check_failures.py)
+set_tests_properties(lib.failures PROPERTIES LABELS quick SKIP_RETURN_CODE 77 TIMEOUT 60)

@@ -1,7 +1,8 @@
 #!/bin/bash
 # Installs what is needed, builds, and runs a tier of the tests. Safe to run again. Root, for packages, FUSE and loop devices; without
 # them the tests that need them are skipped, with the reason, and counted. The last line counts tests, not programs.
-# usage: tools/test.sh [quick|full|nightly]       quick: under 2 minutes; full (what CI runs): 25 to 40 minutes; nightly: hours
+# Every test gets one try. With CI=true, a skip that tests/allowed-skips.toml does not list is a failure.
+# usage: tools/test.sh [quick|full|nightly]       full is the default, and what CI runs
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
@@ -16,7 +17,10 @@ esac
 [ $# -le 1 ] || { echo "usage: tools/test.sh [quick|full|nightly]" >&2; exit 2; }
 
 passed=0 failed=0 skipped=0
-lines=()
+lines=() reports=() ctest=(ctest)
+# Most entries wait more than they compute. The limit bounds the memory of their disk images.
+jobs=$((2 * $(nproc) + 1))
+[ $jobs -le 8 ] || jobs=8
 start=$SECONDS
 
 fail() { # TEXT: one failure that is no test's own
@@ -24,13 +28,14 @@ fail() { # TEXT: one failure that is no test's own
         lines+=("FAILED   $1")
 }
 
-# build DIR OPTION...: configures and builds; a build that fails is one failed test.
+# build DIR TARGETS OPTION...: configures and builds; a build that fails is one failed test.
 build() {
-        local dir=$1 began=$SECONDS
-        shift
+        local dir=$1 began=$SECONDS targets
+        read -r -a targets <<<"$2"
+        shift 2
         local log=$dir.log
         mkdir -p "$(dirname "$dir")"
-        if ! { cmake -S . -B "$dir" -G Ninja "$@" && ninja -C "$dir"; } >"$log" 2>&1; then
+        if ! { cmake -S . -B "$dir" -G Ninja "$@" && ninja -C "$dir" "${targets[@]}"; } >"$log" 2>&1; then
                 grep -E -A5 'error|FAILED|undefined' "$log" | head -n 60
                 tail -n 10 "$log"
                 fail "build of $dir (whole output: $log)"
@@ -39,34 +44,20 @@ build() {
         echo "built    $dir in $((SECONDS - began)) s"
 }
 
-# entries DIR REPORT CTEST_OPTION...: runs those that the options choose. Time limits only end what hangs: they are far above what a test takes,
-# on a slow machine too that others use as well.
-entries() {
-        local dir=$1 report=$2
-        shift 2
-        ctest --test-dir "$dir" --timeout 900 --output-on-failure --output-junit "$report" \
-                --test-output-size-passed 8000 --test-output-size-failed 200000 --test-output-truncation head "$@" </dev/null || true
-}
-
-# run DIR LABELS [CTEST OPTION...]: runs the CTest entries that carry one of the labels and counts their tests from CTest's reports. Entries
-# labelled `machine` lean on the kernel's scheduling, so that a machine that others use may make one fail: such a one is run once more, alone,
-# and told as UNSTABLE if it passes then; docs/decisions/0017 says why, and which are not.
+# run DIR CTEST_OPTION...: runs the entries that the options choose and counts their tests from CTest's report. Time limits only end what
+# hangs: they are far above what a test takes, on a slow machine too that others use as well.
 run() {
-        local dir=$1 labels=$2
-        shift 2
-        local reports=("$PWD/$dir/report.xml") again
-        rm -f "$PWD/$dir"/report*.xml
-        entries "$dir" "${reports[0]}" -L "^($labels)\$" -j 2 --no-tests=error "$@"
-        [ "$tier" != nightly ] && again=$(tests/lib/count_junit.py --failed "${reports[0]}" 2>/dev/null)
-        if [ -n "${again:-}" ]; then
-                entries "$dir" "$PWD/$dir/report-again.xml" -L '^machine$' -R "$again" --no-tests=ignore
-                [ -e "$PWD/$dir/report-again.xml" ] && reports+=("$PWD/$dir/report-again.xml")
-        fi
-        local counts p f s line first=yes
-        if ! counts=$(tests/lib/count_junit.py "${reports[@]}"); then
-                fail "$dir: CTest wrote no report"
+        local dir=$1 status=0 counts p f s line first=yes strict=()
+        shift
+        [ "${CI:-}" != true ] || strict=(--allowed-skips tests/allowed-skips.toml)
+        rm -f "$dir/report.xml"
+        "${ctest[@]}" --test-dir "$dir" -j $jobs --timeout 900 --no-tests=error --no-label-summary --output-on-failure --output-junit "$PWD/$dir/report.xml" \
+                --test-output-size-passed 200000 --test-output-size-failed 200000 --test-output-truncation head "$@" </dev/null || status=$?
+        if ! counts=$(tests/lib/count_junit.py "${strict[@]}" "$dir/report.xml"); then
+                fail "$dir: cannot count the results in $dir/report.xml"
                 return
         fi
+        reports+=("$dir/report.xml")
         while IFS= read -r line; do
                 if [ $first = yes ]; then
                         read -r p f s <<<"$line"
@@ -78,6 +69,7 @@ run() {
                 fi
         done <<<"$counts"
         passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
+        [ $status -eq 0 ] || [ "$f" -gt 0 ] || fail "$dir: CTest exited with status $status"
 }
 
 # What tests would leave behind if they cleaned up badly: mounts, loop devices and files below the directories of this run.
@@ -89,29 +81,37 @@ remains() {
         true
 }
 
-labels=quick
-[ "$tier" = full ] && labels="quick|full"
-[ "$tier" = nightly ] && labels="quick|full|nightly"
+case $tier in
+quick) release=(-L '^quick$') ;;
+full) release=(-L '^(quick|full)$' -LE '^asan$') asan=(-L '^asan') ;;
+nightly) release=(-L '^(quick|full|nightly)$') asan=(-L '^(quick|asan)') ;;
+esac
 
-if ! tools/install-packages.sh --tests; then
+if ! tools/install-packages.sh --tests "$tier"; then
         fail "packages could not be installed; what needs them follows"
 fi
-if build build -DCMAKE_BUILD_TYPE=Release; then
-        COTERIE_TIMEOUT_FACTOR=3 run build "$labels"
+if build build all -DCMAKE_BUILD_TYPE=Release; then
+        unlabelled=$(ctest --test-dir build -N -LE '^(quick|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
+        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, full or nightly: $unlabelled"
+        COTERIE_TIMEOUT_FACTOR=3 run build "${release[@]}"
 fi
-if [ "$tier" != quick ] && build build/asan -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=address,undefined; then
-        COTERIE_TIMEOUT_FACTOR=8 run build/asan "quick|sanitize"
+if [ "$tier" != quick ]; then
+        if build build/asan all -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=address,undefined; then
+                COTERIE_TIMEOUT_FACTOR=8 run build/asan "${asan[@]}"
+        fi
+        if build build/tsan "coteried coterie unit_engine" -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=thread; then
+                # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
+                ctest=(setarch --addr-no-randomize ctest)
+                COTERIE_TIMEOUT_FACTOR=8 run build/tsan -L '^tsan$'
+        fi
 fi
 left=$(remains)
 [ -n "$left" ] && fail "left behind: $left"
 
+[ ${#reports[@]} -eq 0 ] || tests/lib/count_junit.py --slowest "${reports[@]}"
 for line in "${lines[@]+"${lines[@]}"}"; do
         echo "$line"
 done
-echo "tier $tier took $((SECONDS - start)) s"
-if [ $skipped -gt 0 ]; then
-        echo "$passed passed, $failed failed, $skipped skipped"
-else
-        echo "$passed passed, $failed failed"
-fi
+echo "tier $tier took $((SECONDS - start)) s; $skipped skipped"
+echo "$passed passed, $failed failed"
 [ $failed -eq 0 ] && [ $passed -gt 0 ]

@@ -1,9 +1,4 @@
 # A cluster of three nodes on this machine: namespaces, corosync, one coteried each. One CTest entry per group (test_GROUP.py).
-find_package(Python3 COMPONENTS Interpreter)
-if(NOT Python3_FOUND)
-  message(WARNING "no python3: no cluster tests")
-  return()
-endif()
 
 # A member that talks nonsense, to libcpg itself.
 pkg_check_modules(COROSYNC_CPG REQUIRED IMPORTED_TARGET libcpg)
@@ -19,17 +14,18 @@ add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
-foreach(group net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix)
+foreach(group net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
+        recover cut)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
-  # Three corosyncs want their turn at the processor: a test beside them could keep a token waiting too long.
-  set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200 RUN_SERIAL ON)
+  set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 endforeach()
-
-# A second try (docs/decisions/0017); the others are about promises.
-foreach(group net begin feed inotify locks guardian admin observe badinput security messages)
-  set_tests_properties(cluster.${group} PROPERTIES LABELS "full;machine")
-endforeach()
+# The groups mostly wait, so they run side by side. COST starts the long ones first.
+set_tests_properties(cluster.faults PROPERTIES COST 140)
+set_tests_properties(cluster.matrix cluster.badinput PROPERTIES COST 60 PROCESSORS 2)
+# Overloads every processor on purpose.
+set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)
+set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
 
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis
@@ -70,14 +66,4 @@ foreach(nemesis partition_of_one partition_of_two partition_of_all asymmetric ki
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} matrix)
   set_tests_properties(cluster.pairs.${nemesis} PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 4000 RUN_SERIAL ON
     ENVIRONMENT COTERIE_PAIRS=grouped:${nemesis})
-endforeach()
-
-# What backups and conflict records are for. The second one cuts until something is lost, or gives up.
-foreach(pair recover=full cut=nightly)
-  string(REPLACE "=" ";" pair ${pair})
-  list(GET pair 0 group)
-  list(GET pair 1 label)
-  add_test(NAME cluster.${group}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
-  set_tests_properties(cluster.${group} PROPERTIES LABELS ${label} SKIP_RETURN_CODE 77 TIMEOUT 700 RUN_SERIAL ON)
 endforeach()

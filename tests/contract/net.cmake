@@ -6,4 +6,4 @@ add_executable(net_simulated ${CMAKE_CURRENT_SOURCE_DIR}/net_simulated.c ${CMAKE
 target_include_directories(net_simulated PRIVATE ${CMAKE_SOURCE_DIR}/tests/sim ${CMAKE_SOURCE_DIR}/src/repl)
 target_link_libraries(net_simulated PRIVATE coterie_net coterie_repl coterie_store coterie_fs coterie_memstore coterie_simdisk PkgConfig::GLIB)
 add_test(NAME contract.net.simulated COMMAND net_simulated 50 200)
-set_tests_properties(contract.net.loop contract.net.simulated PROPERTIES LABELS quick TIMEOUT 600)
+set_tests_properties(contract.net.loop contract.net.simulated PROPERTIES LABELS "quick;asan" TIMEOUT 600)

@@ -53,24 +53,27 @@ def report(*entries):
     return f
 
 
-def junit(*entries, second=()):
+def junit(*entries, options=()):
     """What count_junit.py says about them."""
-    with report(*entries) as f, report(*second) as g:
-        return subprocess.run([HERE / 'count_junit.py', f.name, g.name], check=True, capture_output=True, text=True).stdout.splitlines()
-
-
-def names_that_failed(*entries):
     with report(*entries) as f:
-        return subprocess.run([HERE / 'count_junit.py', '--failed', f.name], check=True, capture_output=True, text=True).stdout.strip()
+        return subprocess.run([HERE / 'count_junit.py', *options, f.name], check=True, capture_output=True, text=True).stdout.splitlines()
 
 
-def of_second_runs():
-    first = [('a.b', 'fail', 'FAILED   t: why\n         more\n1 passed, 1 failed\n'), ('crash', 'fail', 'SUMMARY: AddressSanitizer: x\n'), ('good', 'run', '')]
-    eq(names_that_failed(*first), r'^(a\.b)$')
-    eq(names_that_failed(('good', 'run', '')), '')
-    eq(junit(*first, second=[('a.b', 'run', '2 passed, 0 failed\n')]),
-       ['3 1 0', 'UNSTABLE a.b: t: why', ' ' * 18 + 'more', 'FAILED   crash: SUMMARY: AddressSanitizer: x'])
-    eq(junit(*first[:1], second=first[:1]), ['1 1 0', 'FAILED   a.b: t: why', ' ' * 18 + 'more'])
+def of_skips():
+    strict = ['--allowed-skips', HERE.parent / 'allowed-skips.toml']
+    listed, refused = 'skipped  t (0.1 s)  needs the program etckeeper\n', 'FAILED   %s: skip is not in tests/allowed-skips.toml: %s'
+    told = 'SKIPPED  mount.tools: 1 (needs the program etckeeper)'
+    eq(junit(('mount.tools', 'run', listed + '2 passed, 0 failed, 1 skipped\n'), options=strict), ['2 0 1', told])
+    eq(junit(('other', 'run', listed + '2 passed, 0 failed, 1 skipped\n'), options=strict),
+       ['2 1 0', refused % ('other', 'needs the program etckeeper')])
+    eq(junit(('mount.tools', 'run', listed + 'skipped  u  needs git\n2 passed, 0 failed, 3 skipped\n'), options=strict),
+       ['2 2 1', refused % ('mount.tools', 'needs git'), refused % ('mount.tools', 'no reason given'), told])
+    eq(junit(('mute', 'notrun', ''), options=strict), ['0 1 0', refused % ('mute', 'no reason given')])
+    unit = ('unit', 'run', 'skipped  t  needs root\n100%: Checks: 7, Failures: 0, Errors: 0\n')
+    eq(junit(unit), ['6 0 1', 'SKIPPED  unit: 1 (needs root)'])
+    eq(junit(unit, options=strict), ['6 1 0', refused % ('unit', 'needs root')])
+    for nothing in ('0 passed, 0 failed\n', '100%: Checks: 0, Failures: 0, Errors: 0\n'):
+        eq(junit(('empty', 'run', nothing)), ['0 1 0', 'FAILED   empty: it ran no test'])
 
 
 def of_reports():
@@ -112,7 +115,7 @@ def of_a_runner():
 
 
 of_reports()
-of_second_runs()
+of_skips()
 if not of_a_runner():
     print('skipped: no namespaces here')
     sys.exit(77)

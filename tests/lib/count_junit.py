@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 """Counts what a CTest run did, from its JUnit report: `PASSED FAILED SKIPPED` on the first line, then one line per failed test or skipped entry,
 with what it said. Below a failed test, indented, stands more of it where its runner told (failures.py).
-usage: count_junit.py REPORT [SECOND]    an entry that failed in REPORT and passed in SECOND, a run of what failed, is UNSTABLE and has passed
-       count_junit.py --failed REPORT    a regular expression for the names of the entries that failed, but not by a crash; nothing if none did
+usage: count_junit.py [--allowed-skips FILE] REPORT    with FILE, a skip that it does not list is a failure
+       count_junit.py --slowest REPORT...              the ten slowest entries
 
 An entry that says how many tests it had (`N passed, N failed, N skipped`, or libcheck's line) counts as that many, any other as one. An entry
 that CTest calls failed counts as one failure at least, whatever it says.
 """
+import argparse
+import os
 import re
 import sys
+import tomllib
 import xml.etree.ElementTree as ET
 
 sys.dont_write_bytecode = True
@@ -22,8 +25,7 @@ TOLD = re.compile(r'^%s(.+(?:\n%s.*)*)' % (MARK, INDENT), re.M)
 CHECKED = re.compile(r'^(?:\S*/)?([^\s/:]+):(\d+):[FE]:[^:\n]*:([^:\n]*):\d+: (.*)$', re.M)
 IN_PLACE = re.compile(r'^failed +(.+)$', re.M)
 SANITIZER = re.compile(r'^SUMMARY: .*$|^.*: runtime error: .*$', re.M)
-CRASHED = re.compile(r'Sanitizer|runtime error: |Received signal|died during the test')
-UNSTABLE = 'UNSTABLE '
+SKIP = re.compile(r'^skipped[: ] *(.*)$', re.M)  # skipped  TEST  REASON, or skipped: REASON
 FAILURES = 10  # of one entry that are named
 
 
@@ -38,18 +40,21 @@ def reasons(text, seconds):
     return found[:FAILURES] + (['... and %d more' % (len(found) - FAILURES)] if len(found) > FAILURES else [])
 
 
-def count(case):
-    """(passed, failed, skipped, lines) of one entry."""
+def count(case, allowed):
+    """(passed, failed, skipped, lines) of one entry. allowed(entry, reason): may it skip for that reason?"""
     name, status = case.get('name'), case.get('status')
     text = '\n'.join(e.text or '' for e in case.iter('system-out'))
     passed = failed = skipped = 0
     own = OWN.findall(text)
+    skips = [line.split('  ')[-1].strip() for line in SKIP.findall(text)]
     if own:
         passed, failed, skipped = (int(x or 0) for x in own[-1])
     else:
         for checks, failures, errors in LIBCHECK.findall(text):
             failed += int(failures) + int(errors)
             passed += int(checks) - int(failures) - int(errors)
+        passed = max(passed - len(skips), 0)  # libcheck counts a skipped test as passed
+    skipped = max(skipped, len(skips))
     lines = []
     if case.find('failure') is not None or status == 'fail':
         failed = max(failed, 1)
@@ -63,38 +68,51 @@ def count(case):
             skipped = max(skipped, 1)
             passed = failed = 0
     elif passed + failed + skipped == 0:
-        passed = 1
-    if skipped:
-        why = sorted({m.split('  ')[-1].strip() for m in re.findall(r'^skipped[: ].*$', text, re.M)})
-        lines.append('SKIPPED  %s: %d (%s)' % (name, skipped, '; '.join(why) or 'no reason given'))
-    return passed, failed, skipped, lines
+        if own or LIBCHECK.search(text):
+            failed, lines = 1, ['%s%s: it ran no test' % (MARK, name)]
+        else:
+            passed = 1
+    skips += ['no reason given'] * (skipped - len(skips))
+    refused = [why for why in skips if not allowed(name, why)]
+    skips = [why for why in skips if why not in refused]
+    lines += ['%s%s: skip is not in tests/allowed-skips.toml: %s' % (MARK, name, why) for why in sorted(set(refused))]
+    if skips:
+        lines.append('SKIPPED  %s: %d (%s)' % (name, len(skips), '; '.join(sorted(set(skips)))))
+    return passed, failed + len(refused), len(skips), lines
 
 
 def entries(report):
     return list(ET.parse(report).getroot().iter('testcase'))
 
 
-def has_failed(case):
-    return count(case)[1] > 0
+def allowed_by(path):
+    if not path:
+        return lambda name, why: True
+    with open(path, 'rb') as f:
+        listed = {(name, skip['message']) for skip in tomllib.load(f)['skip'] for name in skip['entries']}
+    return lambda name, why: (name, why) in listed
 
 
-def has_crashed(case):
-    return any(CRASHED.search(e.text or '') for e in case.iter('system-out'))
+def print_slowest(reports):
+    times = [(float(case.get('time') or 0), case.get('name'), os.path.dirname(report)) for report in reports for case in entries(report)]
+    print('slowest entries:')
+    for row in sorted(times, reverse=True)[:10]:
+        print('%6.0f s %s (%s)' % row)
 
 
 def main():
-    if sys.argv[1] == '--failed':
-        names = [re.escape(case.get('name')) for case in entries(sys.argv[2]) if has_failed(case) and not has_crashed(case)]
-        print('^(%s)$' % '|'.join(names) if names else '')
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument('--allowed-skips')
+    parser.add_argument('--slowest', action='store_true')
+    parser.add_argument('reports', nargs='+')
+    options = parser.parse_args()
+    if options.slowest:
+        print_slowest(options.reports)
         return
-    again = {case.get('name'): case for report in sys.argv[2:] for case in entries(report)}
+    allowed = allowed_by(options.allowed_skips)
     totals, lines = [0, 0, 0], []
-    for case in entries(sys.argv[1]):
-        *numbers, said = count(case)
-        second = again.get(case.get('name'))
-        if second is not None and not has_failed(second):
-            *numbers, _ = count(second)
-            said = [UNSTABLE + line[len(MARK):] if line.startswith(MARK) else line for line in said]
+    for case in (case for report in options.reports for case in entries(report)):
+        *numbers, said = count(case, allowed)
         totals = [a + b for a, b in zip(totals, numbers)]
         lines += said
     print(*totals)

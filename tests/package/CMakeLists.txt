@@ -1,8 +1,4 @@
 # The packages: built once, of this version and, from the source tarball, of another; then each test has roots of its own, in namespaces.
-find_package(Python3 COMPONENTS Interpreter)
-if(NOT Python3_FOUND)
-  return()
-endif()
 set(packages ${CMAKE_BINARY_DIR}/package-test)
 
 # coterie_package_test(NAME SECONDS COMMAND...)

@@ -3,17 +3,13 @@ add_executable(posix_suite posix.c open.c paths.c perm.c create.c link.c rename.
   limits.c handle.c lock.c map.c)
 add_executable(posix_fsx fsx.c)
 add_executable(posix_stress stress.c)
-find_package(Python3 COMPONENTS Interpreter)
-if(NOT Python3_FOUND)
-  message(WARNING "no python3: no POSIX tests")
-  return()
-endif()
 set(posix ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 add_test(NAME posix.suite COMMAND ${posix} suite)
 add_test(NAME posix.exercise COMMAND ${posix} exercise)
 add_test(NAME posix.concurrent COMMAND ${posix} concurrent)
-set_tests_properties(posix.suite posix.exercise posix.concurrent PROPERTIES LABELS "full;sanitize" SKIP_RETURN_CODE 77 TIMEOUT 900)
+set_tests_properties(posix.suite posix.exercise posix.concurrent PROPERTIES LABELS "full;asan" SKIP_RETURN_CODE 77 TIMEOUT 900)
+set_property(TEST posix.concurrent APPEND PROPERTY LABELS tsan)
 
 # That the exercisers ask for nothing that ext4 does not do; and longer at night.
 add_test(NAME posix.exercise_on_ext4 COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --on ext4 exercise concurrent)

@@ -16,7 +16,7 @@ set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVIS
 
 # Tests: docs/SIMULATION.md says what each tier runs.
 add_test(NAME sim.quick COMMAND coterie-sim --plan mem:24,sqlite:8,script:24 --seed 1 --jobs 2 --keep-going)
-set_tests_properties(sim.quick PROPERTIES LABELS quick TIMEOUT 600)
+set_tests_properties(sim.quick PROPERTIES LABELS "quick;asan" TIMEOUT 600)
 add_test(NAME sim.same-hash COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same-hash.sh $<TARGET_FILE:coterie-sim>)
 set_tests_properties(sim.same-hash PROPERTIES LABELS quick TIMEOUT 600)
 if(NOT COTERIE_SANITIZE)
@@ -28,7 +28,7 @@ add_test(NAME sim.full COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE
 add_test(NAME sim.seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds.sh $<TARGET_FILE:coterie-sim>)
 add_test(NAME sim.variants COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/variants.sh $<TARGET_FILE:coterie-sim>)
 set_tests_properties(sim.full sim.seeds sim.variants PROPERTIES LABELS full TIMEOUT 1800)
-set_tests_properties(sim.full PROPERTIES PROCESSORS 2)
+set_tests_properties(sim.full PROPERTIES PROCESSORS 2 COST 120)
 add_test(NAME sim.nightly COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE:coterie-sim> nightly 2)
 set_tests_properties(sim.nightly PROPERTIES LABELS nightly TIMEOUT 43200 PROCESSORS 2)
 # The protocol's model, exhaustively within its bounds: about a minute of one processor, and 2 GB.

@@ -1,0 +1,138 @@
+"""The project's scripts fail when they should. Each test runs them in a small project."""
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
+          'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
+          'tools/test.sh')
+NULL_DEREFERENCE = 'int f(void) {\n        int *p = 0;\n        return *p;\n}\n'
+UNTYPED = 'def f(x):\n    return x\n'
+FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
+          ('clang-format', 'src/a.h', 'int  x;\n'),
+          ('clang-tidy', 'tests/a.c', NULL_DEREFERENCE),
+          ('clang-tidy', 'src/a.h', NULL_DEREFERENCE),
+          ('flake8', 'tests/a b.py', 'import os\n'),
+          ('mypy', 'bench/a.py', UNTYPED),
+          ('shellcheck', '.ci/script', '#!/bin/sh\necho $1\n'))
+
+
+class Project(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in COPIED:
+            self.write(name, (ROOT / name).read_text())
+
+    def write(self, name, text):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(0o755)
+        return path
+
+    def expect(self, status, text, *command, **env):
+        done = subprocess.run(command, cwd=self.root, env={**os.environ, **env}, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, status, done.stdout)
+        self.assertIn(text, done.stdout)
+        return done.stdout
+
+    def path_with(self, *programs):
+        (self.root / 'bin').mkdir()
+        for program in programs:
+            (self.root / 'bin' / program).symlink_to(shutil.which(program))
+        return str(self.root / 'bin')
+
+
+class Lint(Project):
+    def setUp(self):
+        super().setUp()
+        self.exempt()
+        self.write('build/compile_commands.json', json.dumps(
+            [{'directory': str(self.root), 'file': 'tests/a.c', 'command': 'cc -c tests/a.c'}]))
+
+    def exempt(self, *names):
+        self.write('tools/lint-exempt.txt', '\n'.join(COPIED + names))
+
+    def test_faults_are_found_unless_exempt(self):
+        for linter, name, text in FAULTS:
+            with self.subTest(linter=linter, name=name):
+                path = self.write(name, text)
+                self.exempt()
+                self.expect(1, name, 'tools/lint.py', '--only', linter)
+                self.exempt(name)
+                self.expect(0, '5 passed, 0 failed', 'tools/lint.py')
+                path.unlink()
+
+    def test_new_directories_are_checked(self):
+        self.expect(0, '', 'git', 'init')
+        self.write('contrib/a.py', 'import os\n')
+        self.expect(1, 'contrib/a.py', 'tools/lint.py', '--only', 'flake8')
+
+    def test_tests_need_no_types(self):
+        self.write('tests/a.py', UNTYPED)
+        self.expect(0, 'flake8 (1 files)', 'tools/lint.py')
+
+    def test_stale_exemption_fails(self):
+        self.exempt('src/moved.c')
+        self.expect(1, 'src/moved.c', 'tools/lint.py')
+
+    def test_missing_tools_fail(self):
+        path = self.path_with('realpath')
+        self.expect(1, '0 passed, 5 failed', sys.executable, 'tools/lint.py', PATH=path)
+        for what in ('style', 'shell', 'clang'):
+            self.expect(1, 'is not installed', 'cmake/lint.sh', what, '.', 'build', PATH=path)
+
+
+class Tier(Project):
+    def prepare(self, script, label='quick'):
+        """Ten entries that pass, and one that runs the script."""
+        self.write('tools/install-packages.sh', '#!/bin/sh\n')
+        entry = self.write('entry', '#!/bin/sh\n' + script)
+        self.write('CMakeLists.txt', f'''cmake_minimum_required(VERSION 3.25)
+            project(small NONE)
+            enable_testing()
+            foreach(n RANGE 9)
+              add_test(NAME good${{n}} COMMAND true)
+              set_tests_properties(good${{n}} PROPERTIES LABELS quick)
+            endforeach()
+            add_test(NAME entry COMMAND {entry})
+            set_tests_properties(entry PROPERTIES LABELS {label} SKIP_RETURN_CODE 77)\n''')
+
+    def test_no_second_try(self):
+        self.prepare('test -e tried || { touch tried; exit 1; }')
+        self.expect(1, '\n10 passed, 1 failed\n', 'tools/test.sh', 'quick')
+
+    def test_unlisted_skip_fails_in_ci_only(self):
+        self.prepare('echo "skipped: no luck"; exit 77')
+        self.expect(0, 'SKIPPED  entry: 1 (no luck)', 'tools/test.sh', 'quick', CI='')
+        self.expect(1, 'allowed-skips.toml: no luck', 'tools/test.sh', 'quick', CI='true')
+
+    def test_entry_without_a_tier_fails(self):
+        self.prepare('true', label='other')
+        self.expect(1, 'no tier runs these entries', 'tools/test.sh', 'quick')
+
+    def test_summary(self):
+        self.prepare('true')
+        lines = self.expect(0, '', 'tools/test.sh', 'quick').splitlines()
+        self.assertEqual((lines[-13], lines[-1]), ('slowest entries:', '11 passed, 0 failed'))
+
+
+class Cluster(Project):
+    def test_missing_programs_are_named_first(self):
+        path = self.path_with('dirname', 'corosync', 'mount', 'umount', 'losetup', 'unshare',
+                              'nsenter', 'setsid', 'hostname', 'find', 'awk')
+        self.write('bin/id', '#!/bin/sh\necho 0\n')
+        self.expect(1, 'ip mkfs.ext4; install with: apt-get install iproute2 e2fsprogs\n',
+                    'tools/cluster.sh', '--dir', 'cluster', 'up', PATH=path)
+        self.assertFalse((self.root / 'cluster').exists())
+
+
+if __name__ == '__main__':
+    unittest.main()
