@@ -66,11 +66,15 @@ void rig_start(void) {
 
 errint_t rig_stop(void) {
         errint_t error = engine_stop(rig.engine);
+        rig_close();
+        return error;
+}
+
+void rig_close(void) {
         rig.net->ops->close(rig.net);
         engine_free(rig.engine);
         rig.store->ops->close(rig.store);
         shared_state_free(rig.state);
-        return error;
 }
 
 static void quiet(enum log_level level, const char *line, void *ctx) {

@@ -27,6 +27,7 @@ void rig_teardown(void);
 void rig_open(void);
 void rig_start(void);
 errint_t rig_stop(void); /* stops, and frees all but the backing */
+void rig_close(void); /* frees what rig_open made; the engine has stopped */
 bool rig_wait_for(bool (*condition)(void));
 bool rig_is_primary(void);
 

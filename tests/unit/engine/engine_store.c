@@ -1,4 +1,5 @@
 /* engine_store.c: when the executor writes, flushes and checkpoints, and what it does when that fails. */
+#include "engine_internal.h"
 #include "engine_rig.h"
 #include "unit.h"
 
@@ -126,11 +127,9 @@ START_TEST(a_store_that_fails_for_good) {
         ck_assert(rig_wait_for(has_failed));
         ck_assert_int_eq(engine_writable(rig.engine), -EROFS);
         ck_assert_int_lt(do_barrier(), 0);
-        struct timespec begin, end;
-        clock_gettime(CLOCK_MONOTONIC, &begin);
-        ck_assert_int_lt(rig_stop(), 0);
-        clock_gettime(CLOCK_MONOTONIC, &end);
-        ck_assert_int_lt(end.tv_sec - begin.tv_sec, 2);
+        ck_assert_int_lt(engine_stop(rig.engine), 0);
+        ck_assert_msg(rig.engine->left, "the stop waited for its time limit");
+        rig_close();
         store_backing_fail(rig.backing, NULL);
         rig_open();
         ck_assert_uint_ge(inodes(), 2); /* what was acknowledged is there */
