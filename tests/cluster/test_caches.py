@@ -66,6 +66,15 @@ def without_an_epoch(c, attempt):
         at_most(epochs, late, 'epochs, beside changes that were slow to tell of')
 
 
+class Stale(Exception):
+    """Wrong data. Unlike a count of requests, no disturbance excuses it."""
+
+
+def is_current(got, wanted):
+    if got != wanted:
+        raise Stale('got %r, wanted %r' % (got, wanted))
+
+
 def but_for(c, disturbances, attempt, attempts=ATTEMPTS):
     """What attempt(i) asserts holds where nothing disturbs: only when disturbances() has grown, at once or soon after, is there another attempt."""
     for i in range(attempts - 1):
@@ -242,17 +251,17 @@ def what_is_known_is_not_asked_for(c):
             os.lstat(there / 'known' / 'link')
             os.readlink(there / 'known' / 'link')
             os.stat(there / 'known' / 'd')
-            eq(os.path.exists(there / 'known' / 'none'), False)
+            is_current(os.path.exists(there / 'known' / 'none'), False)
 
     def read(content, n=20):
         for _ in range(n):
             fd = os.open(there / 'known' / 'file', os.O_RDONLY)
-            eq(os.pread(fd, 100, 0), content)
+            is_current(os.pread(fd, 100, 0), content)
             os.close(fd)
 
     def names():
         for _ in range(20):
-            eq(list_names(there / 'known'), ['d', 'file', 'link'])
+            is_current(list_names(there / 'known'), ['d', 'file', 'link'])
 
     def learn(content):
         """All of it, and what was opened for that is released."""

@@ -130,6 +130,7 @@ def without_it(c):
     c.wait_equal()
     nobody_is_stuck(c, 2)
     if not stuck:
+        eq(os.uname().release.startswith('6.18.'), False, 'on Linux 6.18 the daemon must hang without its guardian')
         raise Skip('this kernel ends a killed daemon that waits in a notification by itself')
 
 

@@ -330,17 +330,8 @@ def mounts_in(c, node, directory):
 
 def what_is_in_use_stays(c):
     """A process with its working directory and an open file in a directory, and a mount below it, while it is made, moved and worked in elsewhere: they see
-    where it is, and nothing else. A process that keeps a lock and gets no processor for half a second may cost that (docs/LIMITS.md): the counter says so."""
-    for _ in range(10):
-        epochs = c.status(2)['counters']['invalidation_epochs']
-        try:
-            in_use(c)
-            break
-        except AssertionError:
-            if c.status(2)['counters']['invalidation_epochs'] == epochs:
-                raise
-    else:
-        raise AssertionError('the epoch was raised every time')
+    where it is, and nothing else."""
+    in_use(c)
     c.wait_equal()
 
 

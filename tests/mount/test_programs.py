@@ -211,7 +211,8 @@ def system_in_another_root(t):
         systemctl --root="$PWD/root" enable x.service 2>/dev/null; systemctl --root="$PWD/root" mask y.service 2>/dev/null
         systemd-firstboot --root="$PWD/root" --hostname=node --timezone=UTC --locale=C.UTF-8 >/dev/null 2>&1
         cp "$(ldconfig -p | sed -n 's/.*libz.so.1 .*=> //p' | head -1)" root/usr/lib/libz.so.1; echo /usr/lib >root/etc/ld.so.conf; ldconfig -r "$PWD/root" 2>/dev/null
-        echo x >root/f; dpkg-divert --quiet --root "$PWD/root" --local --rename --divert /g --add /f; dpkg-statoverride --admindir "$PWD/root/var/lib/dpkg" --add thing root 0640 /h 2>/dev/null || true
+        echo x >root/f; dpkg-divert --quiet --root "$PWD/root" --local --rename --divert /g --add /f; dpkg-statoverride --admindir "$PWD/root/var/lib/dpkg" --add root root 0640 /h
+        grep -qx "root root 640 /h" root/var/lib/dpkg/statoverride
         ''')
     shows(t, '''
         cut -d: -f1,3 root/etc/passwd | grep thing; readlink root/etc/systemd/system/multi-user.target.wants/x.service root/etc/systemd/system/y.service; cat root/etc/hostname
