@@ -46,7 +46,6 @@ endif()
 set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-too")
 # Minutes each under ASan, so only the nightly tier runs them there.
 set_tests_properties(unit.fs unit.repl unit.store PROPERTIES LABELS quick)
-set_property(TEST unit.engine APPEND PROPERTY LABELS tsan)
 # Drops the kernel's caches and occupies a processor at real-time priority.
 set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON)
 

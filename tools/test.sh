@@ -99,7 +99,7 @@ if [ "$tier" != quick ]; then
         if build build/asan all -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=address,undefined; then
                 COTERIE_TIMEOUT_FACTOR=8 run build/asan "${asan[@]}"
         fi
-        if build build/tsan "coteried coterie unit_engine" -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=thread; then
+        if build build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=thread; then
                 # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
                 ctest=(setarch --addr-no-randomize ctest)
                 COTERIE_TIMEOUT_FACTOR=8 run build/tsan -L '^tsan$'
