@@ -12,7 +12,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(HERE))
 
 from failures import LINES  # noqa: E402
-from harness import eq  # noqa: E402
+from harness import eq, set_sanitizer_options  # noqa: E402
 
 GROUP = '''
 import os
@@ -76,6 +76,12 @@ def of_skips():
         eq(junit(('empty', 'run', nothing)), ['0 1 0', 'FAILED   empty: it ran no test'])
 
 
+def of_sanitizer_logs():
+    set_sanitizer_options('/first')
+    set_sanitizer_options('/second')
+    eq(['log_path=/%s/' % test in os.environ['ASAN_OPTIONS'] for test in ('first', 'second')], [False, True], 'whose log it is')
+
+
 def of_reports():
     check = 'Running suite(s): a\n50%: Checks: 4, Failures: 1, Errors: 1\n/x/test_a.c:12:F:a:goes_wrong:0: Assertion \'n == 2\' failed: n == 1, 2 == 2\n' \
             '/x/test_b.c:9:E:b:crashes:0: (after this point) Received signal 11 (Segmentation fault)\n'
@@ -119,3 +125,4 @@ of_skips()
 if not of_a_runner():
     print('skipped: no namespaces here')
     sys.exit(77)
+of_sanitizer_logs()

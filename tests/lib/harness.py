@@ -24,6 +24,8 @@ import failures
 from daemon import Daemon, process_state
 
 TESTS = []
+# Read once: a sanitizer obeys the last log_path, which must not be that of an earlier test.
+SANITIZER_OPTIONS = {name: os.environ.get(name) for name in ('ASAN_OPTIONS', 'UBSAN_OPTIONS', 'TSAN_OPTIONS')}
 
 
 def test(function=None, *, timeout=150, needs_fuse=True):
@@ -146,8 +148,7 @@ def sanitizer_reports(directory):
 
 def set_sanitizer_options(directory):
     log = 'log_path=%s/sanitizer:halt_on_error=1' % directory
-    for name in ('ASAN_OPTIONS', 'UBSAN_OPTIONS', 'TSAN_OPTIONS'):
-        given = os.environ.get(name)
+    for name, given in SANITIZER_OPTIONS.items():
         os.environ[name] = log + (':' + given if given else '') + (':print_stacktrace=1' if name == 'UBSAN_OPTIONS' else '')
 
 
