@@ -316,6 +316,7 @@ def ansible_modules(t):
     - file: {path: $PWD/dir/below, state: directory, mode: "2750"}
 END
         export ANSIBLE_LOCAL_TEMP="$HOME/tmp" ANSIBLE_NOCOLOR=1 ANSIBLE_LOCALHOST_WARNING=false ANSIBLE_INVENTORY_UNPARSED_WARNING=false
+        export ANSIBLE_PYTHON_INTERPRETER=/usr/bin/python3
         ansible-playbook -i localhost, play.yml >first; ansible-playbook -i localhost, play.yml >second
         ''')
     shows(t, '''
