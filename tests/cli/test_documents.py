@@ -212,6 +212,7 @@ OTHERS = (
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
     (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
     (r'bench/', 'a benchmark takes minutes of a quiet machine'),
+    (r'coterie-sim ', 'the entries sim.* run it'),
     (r'mkdir -p /var/lib/coterie /mnt/coterie$', 'the stage makes them in its own place'),
     (r'ln -s /mnt/coterie/.coterie/metrics ', 'another program looks there'),
     (r'bpftrace ', 'it wants a kernel with uprobes'),
@@ -220,13 +221,12 @@ OTHERS = (
 
 @test(needs_fuse=False)
 def every_other_command_is_known(t):
-    """A line in a block whose first word is a program; a unit's or a configuration's lines are none."""
+    """A line in a block whose first word could be a program, installed or not; a unit's or a configuration's lines are none."""
     unknown, used = [], set()
     for path in [ROOT / 'README.md', *sorted((ROOT / 'docs').glob('*.md'))]:
         for line in code(path.read_text()):
             command = re.sub(r'^sudo ', '', line)
-            word = (command.split() or [''])[0]
-            if '=' in command.split('  ')[0].split(' -')[0] or not (shutil.which(word) or re.match(r'(tools|tests|bench)/', word)):
+            if '=' in command.split('  ')[0].split(' -')[0] or not re.match(r'[a-z][\w./-]*( |$)', command):
                 continue
             if re.match(r'(build/bin/)?' + OURS, command):
                 continue
