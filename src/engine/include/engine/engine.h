@@ -14,6 +14,7 @@
 #include "base/env.h"
 #include "base/metrics.h"
 #include "base/trace.h"
+#include "core/discarded.h"
 #include "fs/fs.h"
 #include "net/net.h"
 #include "repl/repl.h"
@@ -51,6 +52,8 @@ struct engine_hooks {
         void (*conflict)(void *ctx, const struct engine_conflict *lost);
         /* On the store's thread, before the log is overwritten that has those operations. */
         void (*keep_conflicts)(void *ctx);
+        /* On the store's thread, before another history is taken over: make the list durable. After an error the takeover waits. */
+        errint_t (*save_discarded)(void *ctx, const struct discarded *list);
         /* All operations up to seq are stable, before their callers are answered; and after that, if the first one returned true. Without locks. */
         bool (*stable)(void *ctx, uint64_t seq);
         void (*stable_told)(void *ctx);
