@@ -98,61 +98,79 @@ static void on_totem(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t n_no
         l->view_pending = true;
 }
 
-/* In words, why two quorums of this cluster may have no node in common; "" where they always have. */
-static const char *weakness(uint32_t flags) {
-        if (flags & VOTEQUORUM_INFO_TWONODE)
-                return "two_node: each of the two nodes is a quorum by itself";
-        if (flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED)
-                return "quorum device: a node and the device make a quorum";
-        if (flags & VOTEQUORUM_INFO_LAST_MAN_STANDING)
-                return "last_man_standing: expected votes shrink with the members";
-        if (flags & VOTEQUORUM_INFO_AUTO_TIE_BREAKER)
-                return "auto_tie_breaker: half of the nodes can be a quorum";
-        if (flags & VOTEQUORUM_INFO_ALLOW_DOWNSCALE)
-                return "allow_downscale: expected votes shrink when nodes leave";
-        return "";
+static void read_text(cmap_handle_t cmap, const char *key, char *buf, size_t size) {
+        char *text = NULL;
+
+        if (cmap_get_string(cmap, key, &text) != CS_OK)
+                return;
+        (void)snprintf(buf, size, "%s", text);
+        free(text);
 }
 
-/* Of the ring that the notice is about: votequorum's own total is that of the newest ring, and a notice can be rings late. 0: not known. */
-static uint32_t votes_of(struct corosync_link *l, const uint32_t *nodes, uint32_t n_nodes, uint32_t device_votes) {
-        uint32_t votes = device_votes;
+/* If the key is nodelist.node.N.nodeid, reads that node. */
+static bool read_node(cmap_handle_t cmap, const char *key, struct net_node *ret) {
+        const char *dot = strrchr(key, '.');
+        struct net_node node = {.votes = 1};
+        char other[CMAP_KEYNAME_MAXLEN + 16];
 
-        for (uint32_t i = 0; i < n_nodes; i++) {
-                struct votequorum_info info = {0};
+        if (!dot || strcmp(dot, ".nodeid") != 0 || cmap_get_uint32(cmap, key, &node.id) != CS_OK)
+                return false;
+        (void)snprintf(other, sizeof other, "%.*s.name", (int)(dot - key), key);
+        read_text(cmap, other, node.name, sizeof node.name);
+        (void)snprintf(other, sizeof other, "%.*s.quorum_votes", (int)(dot - key), key);
+        (void)cmap_get_uint32(cmap, other, &node.votes); /* optional */
+        *ret = node;
+        return true;
+}
 
-                if (votequorum_getinfo(l->votequorum, nodes[i], &info) != CS_OK)
-                        return 0;
-                votes += info.node_votes;
-        }
-        return votes;
+static int node_cmp(const void *a, const void *b) {
+        const struct net_node *x = a, *y = b;
+
+        return x->id < y->id ? -1 : x->id > y->id;
+}
+
+static errint_t read_config(struct corosync_link *l) {
+        struct net_nodelist *list = &l->nodelist;
+        char key[CMAP_KEYNAME_MAXLEN + 1], model[16] = "";
+        cmap_iter_handle_t iter;
+        cs_error_t code = cmap_iter_init(l->cmap, "nodelist.node.", &iter);
+
+        if (code != CS_OK)
+                return error_of(code);
+        list->n = 0;
+        while ((code = cmap_iter_next(l->cmap, iter, key, NULL, NULL)) == CS_OK)
+                if (list->n < ARRAY_LEN(list->node) && read_node(l->cmap, key, &list->node[list->n]))
+                        list->n++;
+        (void)cmap_iter_finalize(l->cmap, iter); /* at worst it is freed with the connection */
+        if (code != CS_ERR_NO_SECTIONS)
+                return error_of(code);
+        qsort(list->node, list->n, sizeof list->node[0], node_cmp);
+        read_text(l->cmap, "quorum.device.model", model, sizeof model);
+        l->votes.device_configured = model[0] != '\0';
+        l->config_stale = false;
+        l->info_new = true;
+        return 0;
+}
+
+static void tell_verdict(struct corosync_link *l) {
+        l->info_new = true;
+        l->handler->quorum(l->handler->ctx, &l->votes.verdict);
 }
 
 static void on_quorum(quorum_handle_t handle, uint32_t quorate, struct quorum_ring_id ring, uint32_t n_nodes, const uint32_t *nodes) {
         const void *context = NULL;
         struct corosync_link *l;
-        struct votequorum_info info = {0};
-        struct net_quorum q = {.ring = {.node = ring.nodeid, .seq = ring.seq},
-                               .quorate = quorate != 0,
-                               .nodes = nodes,
-                               .n_nodes = n_nodes,
-                               .weak_reason = ""};
 
         if (quorum_context_get(handle, &context) != CS_OK || !context)
                 return;
         l = (struct corosync_link *)(uintptr_t)context;
-        if (votequorum_getinfo(l->votequorum, l->node, &info) == CS_OK) {
-                q.expected_votes = info.highest_expected;
-                q.node_votes = info.node_votes;
-                q.quorum_votes = info.quorum;
-                q.device_votes = info.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE ? info.qdevice_votes : 0;
-                q.total_votes = votes_of(l, nodes, n_nodes, q.device_votes);
-                q.weak_reason = weakness(info.flags);
-                q.weak = q.weak_reason[0] != '\0';
-        }
-        l->said = q;
-        l->said.nodes = NULL;
-        l->info_new = true; /* a member may have come that has a name */
-        l->handler->quorum(l->handler->ctx, &q);
+        votes_notice(&l->votes, (struct net_ring){.node = ring.nodeid, .seq = ring.seq}, quorate != 0, nodes, n_nodes);
+        tell_verdict(l);
+}
+
+void link_recount(struct corosync_link *l) {
+        if (votes_recount(&l->votes))
+                tell_verdict(l);
 }
 
 static errint_t open_cpg(struct corosync_link *l) {
@@ -180,6 +198,7 @@ static errint_t open_quorum(struct corosync_link *l) {
         if (e < 0)
                 return e;
         l->has_votequorum = true;
+        l->votes = (struct votes){.handle = l->votequorum, .self = l->node, .nodelist = &l->nodelist};
         e = error_of(
                 quorum_model_initialize(&l->quorum, QUORUM_MODEL_V1, (quorum_model_data_t *)(uintptr_t)&model /* only read */, &type, l));
         if (e < 0)
@@ -205,9 +224,9 @@ static bool is_taken(struct corosync_link *l, struct cpg_name *group) {
         return false;
 }
 
-/* Nodes are renamed, added and removed while corosync runs. */
-static void on_names(cmap_handle_t handle, cmap_track_handle_t track, int32_t event, const char *key, struct cmap_notify_value new_value,
-                     struct cmap_notify_value old_value, void *context) {
+/* Nodes and the quorum device are changed, added and removed while corosync runs. */
+static void on_config(cmap_handle_t handle, cmap_track_handle_t track, int32_t event, const char *key, struct cmap_notify_value new_value,
+                      struct cmap_notify_value old_value, void *context) {
         struct corosync_link *l = context;
 
         (void)handle;
@@ -216,10 +235,11 @@ static void on_names(cmap_handle_t handle, cmap_track_handle_t track, int32_t ev
         (void)key; /* whatever it was, all is read again */
         (void)new_value;
         (void)old_value;
-        l->info_new = true;
+        l->config_stale = true;
 }
 
 static errint_t open_cmap(struct corosync_link *l) {
+        const int32_t changes = CMAP_TRACK_ADD | CMAP_TRACK_DELETE | CMAP_TRACK_MODIFY | CMAP_TRACK_PREFIX;
         cmap_track_handle_t track;
         errint_t e = error_of(cmap_initialize(&l->cmap));
 
@@ -228,8 +248,10 @@ static errint_t open_cmap(struct corosync_link *l) {
         l->has_cmap = true;
         if (cmap_fd_get(l->cmap, &l->cmap_fd) != CS_OK)
                 return -ENOTCONN;
-        return error_of(cmap_track_add(l->cmap, "nodelist.", CMAP_TRACK_ADD | CMAP_TRACK_DELETE | CMAP_TRACK_MODIFY | CMAP_TRACK_PREFIX,
-                                       on_names, l, &track));
+        e = error_of(cmap_track_add(l->cmap, "nodelist.", changes, on_config, l, &track));
+        if (e == 0)
+                e = error_of(cmap_track_add(l->cmap, "quorum.", changes, on_config, l, &track));
+        return e < 0 ? e : read_config(l);
 }
 
 static errint_t join_group(struct corosync_link *l, const char *group) {
@@ -296,13 +318,14 @@ void link_close(struct corosync_link *l) {
 errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
         errint_t e;
 
+        /* The configuration comes first: verdicts depend on it. */
+        e = parts & LINK_CMAP ? error_of(cmap_dispatch(l->cmap, CS_DISPATCH_ALL)) : 0;
+        if ((e < 0 && e != -EAGAIN) || (l->config_stale && read_config(l) < 0))
+                return -ENOTCONN;
         e = parts & LINK_QUORUM ? error_of(quorum_dispatch(l->quorum, CS_DISPATCH_ALL)) : 0;
         if (e < 0 && e != -EAGAIN)
                 return -ENOTCONN;
         e = parts & LINK_CPG ? error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ALL)) : 0;
-        if (e < 0 && e != -EAGAIN)
-                return -ENOTCONN;
-        e = parts & LINK_CMAP ? error_of(cmap_dispatch(l->cmap, CS_DISPATCH_ALL)) : 0;
         if (e < 0 && e != -EAGAIN)
                 return -ENOTCONN;
         if (l->twice)
@@ -322,40 +345,8 @@ void link_leave(struct corosync_link *l, const char *group) {
         (void)cpg_leave(l->cpg, &name); /* the connection is closed next, which leaves as well */
 }
 
-static void read_text(cmap_handle_t cmap, const char *key, char *buf, size_t size) {
-        char *text = NULL;
-
-        if (cmap_get_string(cmap, key, &text) != CS_OK)
-                return;
-        (void)snprintf(buf, size, "%s", text);
-        free(text);
-}
-
-static void read_names(cmap_handle_t cmap, struct corosync_names *names) {
-        unsigned missing = 0; /* a node that was removed leaves a hole */
-
-        names->n = 0;
-        for (unsigned i = 0; i < LINK_NODES_MAX && missing < 8; i++) {
-                char key[64];
-                uint32_t node;
-
-                (void)snprintf(key, sizeof key, "nodelist.node.%u.nodeid", i);
-                if (cmap_get_uint32(cmap, key, &node) != CS_OK) {
-                        missing++;
-                        continue;
-                }
-                missing = 0;
-                (void)snprintf(key, sizeof key, "nodelist.node.%u.name", i);
-                names->node[names->n].node = node;
-                names->node[names->n].name[0] = '\0';
-                read_text(cmap, key, names->node[names->n].name, sizeof names->node[names->n].name);
-                names->n++;
-        }
-}
-
-void link_read_info(struct corosync_link *l, struct net_cluster_info *info, struct corosync_names *names) {
+void link_read_info(struct corosync_link *l, struct net_cluster_info *info) {
         read_text(l->cmap, "totem.cluster_name", info->cluster_name, sizeof info->cluster_name);
         (void)cmap_get_uint32(l->cmap, "runtime.config.totem.token", &info->token_ms); /* stays 0 where it is not there */
         (void)cmap_get_uint32(l->cmap, "runtime.config.totem.consensus", &info->consensus_ms);
-        read_names(l->cmap, names);
 }

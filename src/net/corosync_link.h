@@ -2,6 +2,7 @@
  * thread of net_corosync calls these. Codes of the libraries become errint_t here. */
 #pragma once
 
+#include "corosync_votes.h"
 #include "net/net.h"
 #include <corosync/cmap.h>
 #include <corosync/cpg.h>
@@ -9,19 +10,9 @@
 #include <corosync/votequorum.h>
 #include <poll.h>
 
-#define LINK_NODES_MAX 128u
-
 #define LINK_TWICE                                                                                                                         \
         "this node id has a coteried in this group already: stop that one, give this tree a `group` of its own, or the nodes ids of "      \
         "their own"
-
-struct corosync_names {
-        size_t n;
-        struct {
-                uint32_t node;
-                char name[256];
-        } node[LINK_NODES_MAX];
-};
 
 struct corosync_link {
         bool open;
@@ -41,8 +32,10 @@ struct corosync_link {
         bool joined; /* we are in the member list */
         bool twice;  /* and so was another process with our node id when we came */
 
-        struct net_quorum said; /* by the last quorum notice; its list of nodes is not kept */
-        bool info_new;          /* link_read_info has something to tell */
+        struct votes votes;
+        struct net_nodelist nodelist;
+        bool config_stale; /* cmap has changed since the nodelist was read */
+        bool info_new;     /* link_read_info has something to tell */
 
         const struct net_handler *handler;
 };
@@ -55,4 +48,5 @@ enum link_part { LINK_CPG = 1, LINK_QUORUM = 2, LINK_CMAP = 4, LINK_ALL = 7 };
 errint_t link_dispatch(struct corosync_link *l, unsigned parts);
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov); /* -EAGAIN: refused for now; -ENOTCONN */
 void link_leave(struct corosync_link *l, const char *group);
-void link_read_info(struct corosync_link *l, struct net_cluster_info *info, struct corosync_names *names);
+void link_read_info(struct corosync_link *l, struct net_cluster_info *info);
+void link_recount(struct corosync_link *l); /* delivers a verdict if the votes have changed */

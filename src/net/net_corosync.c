@@ -3,6 +3,7 @@
 #include "corosync_link.h"
 
 #include "base/altstack.h"
+#include "base/env.h"
 #include "base/log.h"
 #include "base/waker.h"
 
@@ -15,6 +16,7 @@
 #define QUEUE_BYTES_MAX (16u << 20) /* net_send refuses above; repl's window keeps well below */
 #define QUEUE_BYTES_LOW (QUEUE_BYTES_MAX / 2)
 #define RECONNECT_MS    200
+#define RECOUNT_MS      250 /* votes can change without a notice: see corosync_votes.h */
 #define RETRY_MS        2   /* after TRY_AGAIN: corosync gives no notice when it takes messages again */
 #define SEND_BATCH      32u /* messages between two looks at what was delivered */
 
@@ -39,7 +41,7 @@ struct net_corosync {
         bool connected, want_writable, stop, leave;
         uint32_t node;
         struct net_cluster_info info;
-        struct corosync_names names;
+        struct net_nodelist nodelist;
 };
 
 /* A default mutex used rightly does not fail. */
@@ -66,21 +68,22 @@ static void drop_queue(struct net_corosync *c) { /* lock held */
 }
 
 static void refresh_info(struct net_corosync *c) {
-        const struct net_quorum *q = &c->link.said;
+        const struct net_quorum *q = &c->link.votes.verdict;
         struct net_cluster_info info = {.connected = true,
                                         .quorate = q->quorate,
                                         .node_votes = q->node_votes,
                                         .total_votes = q->total_votes,
                                         .quorum_votes = q->quorum_votes,
                                         .expected_votes = q->expected_votes,
+                                        .weak = q->weak,
+                                        .lowered = q->lowered,
                                         .weak_reason = q->weak_reason};
-        cleanup_free struct corosync_names *names = NEW(struct corosync_names);
 
         c->link.info_new = false;
-        link_read_info(&c->link, &info, names);
+        link_read_info(&c->link, &info);
         lock(c);
         c->info = info;
-        c->names = *names;
+        c->nodelist = c->link.nodelist;
         unlock(c);
 }
 
@@ -110,6 +113,7 @@ static void disconnected(struct net_corosync *c, const char *reason) {
         lock(c);
         c->connected = false;
         c->info.connected = false;
+        c->info.total_votes = 0;
         (void)snprintf(c->info.problem, sizeof c->info.problem, "%s", reason);
         drop_queue(c);
         c->want_writable = false;
@@ -193,9 +197,10 @@ static errint_t serve(struct net_corosync *c) {
                                {.fd = c->link.cmap_fd, .events = POLLIN},
                                {.fd = c->wake_fd, .events = POLLIN}};
         bool blocked = false;
+        uint64_t recount_at_ms = 0;
 
         for (;;) {
-                int timeout_ms = blocked ? RETRY_MS : has_queued(c) ? 0 : 1000;
+                int timeout_ms = blocked ? RETRY_MS : has_queued(c) ? 0 : RECOUNT_MS;
                 int n = poll(fds, ARRAY_LEN(fds), timeout_ms);
                 errint_t e;
 
@@ -208,6 +213,11 @@ static errint_t serve(struct net_corosync *c) {
                 e = link_dispatch(&c->link, ready_parts(fds, n));
                 if (e < 0)
                         return e;
+                uint64_t now_ms = env_monotonic_ms(env_system());
+                if (now_ms >= recount_at_ms) {
+                        recount_at_ms = now_ms + RECOUNT_MS;
+                        link_recount(&c->link);
+                }
                 if (c->link.info_new)
                         refresh_info(c);
                 e = send_some(c, &blocked);
@@ -345,13 +355,24 @@ static errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size
         errint_t e = -ENOENT;
 
         lock(c);
-        for (size_t i = 0; i < c->names.n; i++)
-                if (c->names.node[i].node == node && c->names.node[i].name[0] != '\0') {
-                        (void)snprintf(buf, size, "%s", c->names.node[i].name);
+        for (size_t i = 0; i < c->nodelist.n; i++)
+                if (c->nodelist.node[i].id == node && c->nodelist.node[i].name[0] != '\0') {
+                        (void)snprintf(buf, size, "%s", c->nodelist.node[i].name);
                         e = 0;
                 }
         unlock(c);
         return e;
+}
+
+static errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        bool connected = c->connected;
+        if (connected)
+                *ret = c->nodelist;
+        unlock(c);
+        return connected ? 0 : -ENOTCONN;
 }
 
 static const struct net_ops corosync_ops = {
@@ -361,6 +382,7 @@ static const struct net_ops corosync_ops = {
         .close = corosync_close,
         .node_id = corosync_node_id,
         .node_name = corosync_node_name,
+        .nodelist = corosync_nodelist,
 };
 
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler) {

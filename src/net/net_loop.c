@@ -25,6 +25,8 @@ static errint_t loop_start(struct net *n) {
                                .n_nodes = 1,
                                .expected_votes = 1,
                                .total_votes = 1,
+                               .node_votes = 1,
+                               .quorum_votes = 1,
                                .weak_reason = ""};
 
         PRE(!l->started);
@@ -82,6 +84,17 @@ static errint_t loop_node_name(struct net *n, uint32_t node, char *buf, size_t s
         return 0;
 }
 
+static errint_t loop_nodelist(struct net *n, struct net_nodelist *ret) {
+        struct net_node self = {.id = loop_node_id(n), .votes = 1};
+        errint_t e = loop_node_name(n, self.id, self.name, sizeof self.name);
+
+        if (e < 0)
+                return e;
+        ret->n = 1;
+        ret->node[0] = self;
+        return 0;
+}
+
 static const struct net_ops loop_ops = {
         .start = loop_start,
         .send = loop_send,
@@ -89,6 +102,7 @@ static const struct net_ops loop_ops = {
         .close = loop_close,
         .node_id = loop_node_id,
         .node_name = loop_node_name,
+        .nodelist = loop_nodelist,
 };
 
 struct net *net_loop_new(uint32_t node, const struct net_handler *handler) {

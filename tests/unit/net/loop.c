@@ -36,6 +36,8 @@ static void on_quorum(void *ctx, const struct net_quorum *q) {
         ck_assert_uint_eq(q->nodes[0], 7);
         ck_assert_uint_eq(q->ring.seq, s->ring.seq);
         ck_assert(!q->weak);
+        ck_assert_uint_eq(q->node_votes, 1);
+        ck_assert_uint_eq(q->quorum_votes, 1);
 }
 
 static struct seen seen;
@@ -52,6 +54,10 @@ START_TEST(one_quorate_view) {
         ck_assert(seen.view_first && seen.quorate);
         ck_assert_uint_eq(seen.member.node, 7);
         ck_assert_uint_eq(n->ops->node_id(n), 7);
+        cleanup_free struct net_nodelist *list = NEW(struct net_nodelist);
+        ck_assert_int_eq(n->ops->nodelist(n, list), 0);
+        ck_assert_uint_eq(list->n, 1);
+        ck_assert_uint_eq(list->node[0].id, 7);
         n->ops->close(n);
 }
 END_TEST

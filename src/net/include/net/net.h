@@ -20,6 +20,7 @@ struct net_ring {
         uint32_t node;
         uint64_t seq;
 };
+/* A verdict. It is delivered again for the same ring whenever one of its fields changes. */
 struct net_quorum {
         struct net_ring ring;
         bool quorate;
@@ -28,7 +29,17 @@ struct net_quorum {
         uint32_t expected_votes, total_votes;
         bool weak; /* two_node, qdevice, tie-breaker …: quorums need not intersect */
         const char *weak_reason; /* in words, or ""; static */
-        uint32_t node_votes, quorum_votes, device_votes; /* this node's own; how many make a quorum; a quorum device's in total_votes. 0: not known, or none */
+        uint32_t node_votes, quorum_votes, device_votes; /* this node's own; how many make a quorum; a quorum device's in total_votes. 0 means 0 */
+        bool lowered; /* weak because quorum_votes has fallen to half of all votes or less; never with two_node */
+};
+#define NET_NODES_MAX 384u /* corosync's limit */
+/* The configured nodes, running or not. About 100 KB: allocate it on the heap. */
+struct net_nodelist {
+        size_t n;
+        struct net_node {
+                uint32_t id, votes;
+                char name[256]; /* "" if it has none */
+        } node[NET_NODES_MAX];
 };
 struct net_handler {
         void (*deliver)(void *ctx, struct net_member sender, const void *data, size_t len);
@@ -46,6 +57,7 @@ struct net_ops {
         void (*close)(struct net *n);
         uint32_t (*node_id)(struct net *n); /* 0 while unknown */
         errint_t (*node_name)(struct net *n, uint32_t node, char *buf, size_t size);
+        errint_t (*nodelist)(struct net *n, struct net_nodelist *ret); /* any thread; sorted by id; follows reloads; -ENOTCONN */
 };
 struct net {
         const struct net_ops *ops;
@@ -74,6 +86,7 @@ struct net_cluster_info {
         bool quorate; /* what votequorum said last, of whatever ring */
         uint32_t node_votes, total_votes, quorum_votes, expected_votes;
         const char *weak_reason; /* static; "" or NULL: quorums intersect */
+        bool weak, lowered;      /* as in struct net_quorum */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);

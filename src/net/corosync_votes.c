@@ -1,0 +1,104 @@
+/* corosync_votes.c: see corosync_votes.h. The rules are those of votequorum(5). */
+#include "corosync_votes.h"
+
+#include <string.h>
+
+/* The configured votes of the nodes outside the ring. */
+static uint64_t absent_votes(const struct votes *v) {
+        uint64_t votes = 0;
+
+        for (size_t i = 0; i < v->nodelist->n; i++) {
+                bool present = false;
+
+                for (size_t j = 0; j < v->verdict.n_nodes; j++)
+                        present |= v->ring_nodes[j] == v->nodelist->node[i].id;
+                if (!present)
+                        votes += v->nodelist->node[i].votes;
+        }
+        return votes;
+}
+
+/* Why two quorums need not share a node, or "" if they always do. */
+static const char *weakness(const struct votes *v, uint32_t flags, bool lowered) {
+        if (flags & VOTEQUORUM_INFO_TWONODE)
+                return "two_node: each of the two nodes is a quorum by itself";
+        if (flags & VOTEQUORUM_INFO_LAST_MAN_STANDING)
+                return "last_man_standing: expected votes shrink with the members";
+        if (flags & VOTEQUORUM_INFO_ALLOW_DOWNSCALE)
+                return "allow_downscale: expected votes shrink when nodes leave";
+        if (lowered)
+                return "forced quorum: the votes needed are not a majority of all votes";
+        if (v->device_configured || (flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED))
+                return "quorum device: a node and the device make a quorum";
+        if (flags & VOTEQUORUM_INFO_AUTO_TIE_BREAKER)
+                return "auto_tie_breaker: half of the nodes can be a quorum";
+        return "";
+}
+
+/* Counts the votes of the notice's ring; votequorum's own total may be that of a newer one.
+ * ret_settled is false if votequorum has moved on, in which case another notice follows. */
+static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_settled) {
+        struct net_quorum q = v->verdict;
+        struct votequorum_info info = {0};
+        uint32_t present = 0;
+
+        for (size_t i = 0; i < q.n_nodes; i++) {
+                if (votequorum_getinfo(v->handle, q.nodes[i], &info) != CS_OK)
+                        return -EAGAIN;
+                present += info.node_votes;
+        }
+        if (votequorum_getinfo(v->handle, v->self, &info) != CS_OK)
+                return -EAGAIN;
+        q.expected_votes = info.highest_expected;
+        q.node_votes = info.node_votes;
+        q.quorum_votes = info.quorum;
+        q.device_votes = info.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE ? info.qdevice_votes : 0;
+        q.total_votes = present + q.device_votes;
+
+        uint64_t all = absent_votes(v) + present + info.qdevice_votes;
+        q.lowered = !(info.flags & VOTEQUORUM_INFO_TWONODE) && 2 * (uint64_t)info.quorum <= all;
+        q.weak_reason = weakness(v, info.flags, q.lowered);
+        q.weak = q.weak_reason[0] != '\0';
+
+        /* An outdated flag must not make too few votes look sufficient. */
+        bool fewer_suffice = info.flags & (VOTEQUORUM_INFO_AUTO_TIE_BREAKER |
+                                           VOTEQUORUM_INFO_QDEVICE_MASTER_WINS);
+        bool quorate_now = info.flags & VOTEQUORUM_INFO_QUORATE;
+        q.quorate = v->notice_quorate && (q.total_votes >= q.quorum_votes || fewer_suffice);
+
+        *ret_settled = q.total_votes == info.total_votes && q.quorate == quorate_now;
+        *ret = q;
+        return 0;
+}
+
+void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
+                  size_t n_nodes) {
+        bool settled;
+
+        v->notice_quorate = quorate;
+        v->verdict = (struct net_quorum){.ring = ring,
+                                         .nodes = v->ring_nodes,
+                                         .n_nodes = MIN_OF(n_nodes, ARRAY_LEN(v->ring_nodes)),
+                                         .weak_reason = ""};
+        for (size_t i = 0; i < v->verdict.n_nodes; i++)
+                v->ring_nodes[i] = nodes[i];
+        (void)count(v, &v->verdict, &settled); /* the next recount tries again */
+}
+
+static bool same_verdict(const struct net_quorum *a, const struct net_quorum *b) {
+        return a->quorate == b->quorate && a->expected_votes == b->expected_votes &&
+               a->total_votes == b->total_votes && a->node_votes == b->node_votes &&
+               a->quorum_votes == b->quorum_votes && a->device_votes == b->device_votes &&
+               a->lowered == b->lowered && strcmp(a->weak_reason, b->weak_reason) == 0;
+}
+
+bool votes_recount(struct votes *v) {
+        struct net_quorum q;
+        bool settled;
+
+        if (v->verdict.n_nodes == 0 || count(v, &q, &settled) < 0 || !settled ||
+            same_verdict(&q, &v->verdict))
+                return false;
+        v->verdict = q;
+        return true;
+}

@@ -1,0 +1,30 @@
+/* corosync_votes.h (private to net): turns corosync's quorum notices into verdicts with figures.
+ *
+ * Corosync sends a notice only when the ring or the quorate flag changes. Votes also change without
+ * one: on a reload, through corosync-quorumtool, and when a quorum device casts or withdraws its
+ * vote. The last notice is therefore kept, and its votes are recounted periodically.
+ *
+ * Only the transport's thread calls these functions. Both make blocking calls to corosync. */
+#pragma once
+
+#include "net/net.h"
+#include <corosync/votequorum.h>
+
+struct votes {
+        /* Set and kept current by the owner. */
+        votequorum_handle_t handle;
+        uint32_t self;
+        const struct net_nodelist *nodelist;
+        bool device_configured;
+
+        struct net_quorum verdict; /* read-only for the owner */
+
+        bool notice_quorate;
+        uint32_t ring_nodes[NET_NODES_MAX];
+};
+
+/* Replaces the verdict. If the votes cannot be read, it is not quorate until a recount succeeds. */
+void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
+                  size_t n_nodes);
+/* Returns whether the verdict changed. */
+bool votes_recount(struct votes *v);
