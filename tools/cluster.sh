@@ -3,16 +3,23 @@
 # corosync and a coteried. A further network namespace is the switch, so nothing of it shows outside. Root.
 #
 # usage: tools/cluster.sh [--dir DIR] COMMAND
-#   up [N] [--no-daemon] [-- COTERIED OPTION...]   start N nodes (3), wait until the tree is writable on all
+#   up [N] [OPTION...] [-- COTERIED OPTION...]   start N nodes (3), wait until the tree is writable on all
+#       --no-daemon                    start corosync only
+#       --quorum KEY=VALUE             a line of corosync's quorum section, such as two_node=1; may be repeated
+#       --votes 1,0,2                  quorum_votes of the first nodes
+#       --device                       add a quorum device (ffsplit); its server is reachable from every partition
 #   down                               stop everything and leave nothing behind
 #   status                             what runs where
 #   exec NODE COMMAND...               run a command inside a node (as root, in its namespaces); `coterie` is the built one
 #   partition 1 2,3 [...]              nodes of a group reach only each other
-#   cut FROM TO                        FROM's packets no longer reach TO (one way only)
+#   cut FROM TO                        FROM's packets no longer reach TO (one way only); TO may be `device`
 #   heal                               all links work again
 #   kill|stop|cont NODE daemon|corosync   SIGKILL, SIGSTOP, SIGCONT
 #   pid NODE daemon|corosync           its process id, seen from outside
 #   start NODE daemon|corosync         start again what was killed
+#                                      kill, stop, cont, pid and start also take `qdevice`
+#   shutdown NODE...                   stop all of a node's programs cleanly; the next start is another boot
+#   boot NODE...                       start those that are not running, without waiting for a quorum
 #   powercut NODE...                   all at once: what was not flushed to the disk is lost, and the next start is another boot
 # COTERIE_PRELOAD: a library that the daemons load first (LD_PRELOAD); COTERIE_CLOCK_FILE is then a file of the node's.
 set -euo pipefail
@@ -46,7 +53,8 @@ is_left() { # NAMESPACE INIT: nobody runs there any more but the init, which wai
 has_ended() { ! runs "$1"; }
 inside() { local n=$1 pid; shift; pid=$(init_pid "$n"); nsenter -t "$pid" -m -n -u -p -- "$@"; }
 in_switch() { nsenter -t "$(cat "$dir/switch.pid")" -n -- "$@"; }
-address() { echo "10.77.0.$1"; }
+address() { echo "10.77.0.${1/device/254}"; }
+has_device() { grep -qs '^[[:space:]]*device {' "$dir/node$1/etc/corosync.conf"; }
 until_true() { # SECONDS COMMAND...: again and again; false when it never was. The limit only ends what hangs
         local until=$((SECONDS + $1))
         shift
@@ -56,8 +64,9 @@ until_true() { # SECONDS COMMAND...: again and again; false when it never was. T
         done
 }
 
-write_corosync_conf() {
-        local count=$1 n
+write_corosync_conf() { # COUNT VOTES QUORUM-LINES
+        local count=$1 quorum=$3 n votes
+        IFS=, read -r -a votes <<<"$2"
         {
                 echo "totem {
                         version: 2
@@ -68,7 +77,7 @@ write_corosync_conf() {
                         token: $token_ms
                 }"
                 echo "quorum {
-                        provider: corosync_votequorum
+                        provider: corosync_votequorum$quorum
                 }
                 logging {
                         to_logfile: yes
@@ -85,8 +94,9 @@ write_corosync_conf() {
                         echo "node {
                                 nodeid: $n
                                 name: node$n
-                                ring0_addr: $(address "$n")
-                        }"
+                                ring0_addr: $(address "$n")"
+                        [ -z "${votes[n - 1]:-}" ] || echo "quorum_votes: ${votes[n - 1]}"
+                        echo "}"
                 done
                 echo "}"
         } | sed 's/^ *//' >"$dir/corosync.conf"
@@ -130,6 +140,28 @@ node_init() {
 start_corosync() { # a child of the node's init: nsenter would stop with it, and not go on
         inside "$1" setsid --fork corosync -f >>"$dir/node$1/corosync.log" 2>&1 </dev/null
 }
+start_qdevice() {
+        until_true 60 inside "$1" corosync-cmapctl -g quorum.provider >/dev/null 2>&1 || die "corosync of node $1 does not answer"
+        inside "$1" mkdir -p /run/corosync-qdevice
+        inside "$1" setsid --fork corosync-qdevice -f >>"$dir/node$1/qdevice.log" 2>&1 </dev/null
+}
+# The device's server runs in the switch. Each node has a separate link to it, which partitions leave alone.
+start_qnetd() {
+        local n
+        in_switch ip address add "$(address device)/32" dev lo
+        for n in $(nodes); do
+                in_switch ip link add "q$n" type veth peer name eth1 netns "$(init_pid "$n")"
+                in_switch ip address add "10.78.$n.1/24" dev "q$n"
+                in_switch ip link set "q$n" up
+                inside "$n" ip address add "10.78.$n.2/24" dev eth1
+                inside "$n" ip link set eth1 up
+                inside "$n" ip route add "$(address device)/32" via "10.78.$n.1" metric 10 # the route of `cut` takes precedence
+        done
+        nsenter -t "$(cat "$dir/switch.pid")" -n -- unshare --mount setsid sh -c \
+                'umount -l -a -t fuse.coterie; mount -t tmpfs tmpfs /run && mkdir /run/corosync-qnetd && exec "$@"' - \
+                corosync-qnetd -f -s off -4 -l "$(address device)" >"$dir/qnetd.log" 2>&1 </dev/null &
+        echo $! >"$dir/qnetd.pid"
+}
 start_daemon() {
         local n=$1
         mapfile -t options <"$dir/daemon.options"
@@ -138,21 +170,23 @@ start_daemon() {
         inside "$n" env LD_PRELOAD="${COTERIE_PRELOAD:-}" COTERIE_CLOCK_FILE="$dir/node$n/clock" "$bin/coteried" --db /var/lib/coterie/tree.db --run-dir /run/coterie "${options[@]}" /mnt </dev/null >>"$dir/node$n/daemon.log" 2>&1
 }
 
-process_of() { # NODE daemon|corosync -> pid outside
+process_of() { # NODE daemon|corosync|qdevice -> pid outside
         local name=$2 pid
         [ "$name" = daemon ] && name=coteried
+        [ "$name" = qdevice ] && name=corosync-qdevice
         for pid in $(pids_in "$1"); do
-                [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "$name" ] && runs "$pid" && { echo "$pid"; return 0; }
+                [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = "${name:0:15}" ] && runs "$pid" && { echo "$pid"; return 0; }
         done
         die "node $1 runs no $name"
 }
+is_running() { (process_of "$@") >/dev/null 2>&1; }
 pids_in() { pids_of "$(readlink "/proc/$(init_pid "$1")/ns/pid")"; } # every process of the node, seen from outside
 pids_of() { # every process of this PID namespace
         { find /proc -maxdepth 3 -path '/proc/[0-9]*/ns/pid' -printf '%l %h\n' 2>/dev/null || true; } | # some end meanwhile
                 awk -v want="$1" '$1 == want { split($2, part, "/"); print part[3] }'
 }
 
-with_files() { "$@" "$dir"/node[0-9]* "$dir"/{switch.pid,daemon.options,authkey,corosync.conf}; } # what lies beside them is somebody's
+with_files() { "$@" "$dir"/node[0-9]* "$dir"/{switch.pid,qnetd.pid,qnetd.log,daemon.options,authkey,corosync.conf}; } # what lies beside them is somebody's
 refuse_any() { # PATH...
         local path
         for path in "$@"; do
@@ -162,10 +196,10 @@ refuse_any() { # PATH...
         done
 }
 
-need_programs() {
+need_programs() { # further PROGRAM:PACKAGE...
         local pair programs=() packages=()
         for pair in corosync:corosync ip:iproute2 mkfs.ext4:e2fsprogs {mount,umount,losetup}:mount {unshare,nsenter,setsid}:util-linux \
-                hostname:hostname find:findutils awk:mawk; do
+                hostname:hostname find:findutils awk:mawk "$@"; do
                 command -v "${pair%:*}" >/dev/null && continue
                 programs+=("${pair%:*}")
                 [[ " ${packages[*]} " = *" ${pair#*:} "* ]] || packages+=("${pair#*:}")
@@ -180,10 +214,13 @@ need_built() { # PROGRAM...
 }
 
 up() {
-        local count=3 daemon=yes
+        local count=3 daemon=yes device=no quorum='' weights='' needs=()
         while [ $# -gt 0 ]; do
                 case $1 in
                 --no-daemon) daemon=no ;;
+                --quorum) [[ ${2:-} = ?*=?* ]] || die "--quorum needs KEY=VALUE"; quorum+=$'\n'${2/=/: }; shift ;;
+                --votes) [[ ${2:-} =~ ^[0-9]+(,[0-9]+)*$ ]] || die "--votes needs numbers, such as 1,0,2"; weights=$2; shift ;;
+                --device) device=yes ;;
                 --) shift; break ;;
                 [0-9]*) count=$1 ;;
                 *) die "up does not know '$1'" ;;
@@ -191,7 +228,11 @@ up() {
                 shift
         done
         [ "$(id -u)" = 0 ] || die "namespaces need root: run it with sudo"
-        need_programs
+        if [ $device = yes ]; then
+                needs=(corosync-qdevice:corosync-qdevice corosync-qnetd:corosync-qnetd)
+                quorum+=$(printf '\n%s' 'device {' 'model: net' 'votes: 1' 'net {' "host: $(address device)" 'tls: off' 'algorithm: ffsplit' '}' '}')
+        fi
+        need_programs "${needs[@]}"
         [ -e "$marker" ] || with_files refuse_any
         [ -e "$dir/switch.pid" ] && die "a cluster is up in $dir; take it down first: tools/cluster.sh --dir $dir down"
         [ $daemon = no ] || need_built coteried coterie
@@ -202,7 +243,7 @@ up() {
         [ $# -gt 0 ] || : >"$dir/daemon.options"
         trap 'down; die "could not come up"' ERR
         corosync-keygen -l -s 128 -k "$dir/authkey" >/dev/null 2>&1 || head -c 1024 /dev/urandom >"$dir/authkey"
-        write_corosync_conf "$count"
+        write_corosync_conf "$count" "$weights" "$quorum"
 
         unshare --net setsid sleep infinity </dev/null >/dev/null 2>&1 &
         echo $! >"$dir/switch.pid"
@@ -233,6 +274,10 @@ up() {
                 inside "$n" ip link set eth0 up
                 start_corosync "$n"
         done
+        if [ $device = yes ]; then
+                start_qnetd
+                for n in $(seq "$count"); do start_qdevice "$n"; done
+        fi
         if [ $daemon = yes ]; then
                 inside 1 "$bin/coterie" cluster init --db /var/lib/coterie/tree.db # the others are empty and receive its tree
                 for n in $(seq "$count"); do start_daemon "$n"; done
@@ -268,6 +313,7 @@ down() {
                 [ -z "${spaces[n]:-}" ] || until_true 60 is_left "${spaces[n]}" "$(init_pid "$n")" || echo "cluster.sh: node $n does not end" >&2
                 for loop in $(losetup -n -O NAME -j "$dir/node$n/disk.img" 2>/dev/null); do losetup -d "$loop" 2>/dev/null || true; done
         done
+        [ -e "$dir/qnetd.pid" ] && kill -9 "$(cat "$dir/qnetd.pid")" 2>/dev/null || true
         [ -e "$dir/switch.pid" ] && kill -9 "$(cat "$dir/switch.pid")" 2>/dev/null || true
         with_files rm -rf
         rm -f "$marker"
@@ -289,7 +335,7 @@ heal() {
         local n m
         for n in $(nodes); do
                 in_switch ip link set "v$n" master br0 up
-                for m in $(nodes); do inside "$n" ip route del blackhole "$(address "$m")/32" 2>/dev/null || true; done
+                for m in $(nodes) device; do inside "$n" ip route del blackhole "$(address "$m")/32" 2>/dev/null || true; done
         done
 }
 
@@ -310,6 +356,7 @@ powercut() {
         for n in "$@"; do cp --sparse=always "$dir/node$n/disk.img" "$dir/node$n/cut.img"; done
         for n in "$@"; do
                 signal KILL "$n" daemon
+                ! is_running "$n" qdevice || signal KILL "$n" qdevice
                 signal KILL "$n" corosync
         done
         for n in "$@"; do
@@ -317,6 +364,27 @@ powercut() {
                 mv "$dir/node$n/cut.img" "$dir/node$n/disk.img"
                 inside "$n" mount -o loop "$dir/node$n/disk.img" /var/lib/coterie
                 inside "$n" "$root/tools/cluster.sh" new-boot
+        done
+}
+
+shut_down() {
+        local n program pid
+        for n in "$@"; do
+                for program in daemon qdevice corosync; do
+                        pid=$(process_of "$n" $program 2>/dev/null) || continue
+                        kill "$pid"
+                        until_true 120 has_ended "$pid" || die "$program of node $n does not end"
+                done
+                inside "$n" "$root/tools/cluster.sh" new-boot
+        done
+}
+
+boot() {
+        local n
+        for n in "$@"; do is_running "$n" corosync || start_corosync "$n"; done
+        for n in "$@"; do
+                ! has_device "$n" || is_running "$n" qdevice || start_qdevice "$n"
+                is_running "$n" daemon || start_daemon "$n"
         done
 }
 
@@ -340,7 +408,9 @@ heal) heal ;;
 kill) signal KILL "$@" ;;
 stop) signal STOP "$@" ;;
 cont) signal CONT "$@" ;;
-start) case ${2:-} in corosync) start_corosync "$1" ;; daemon) start_daemon "$1" ;; *) die "usage: start NODE daemon|corosync" ;; esac ;;
+start) case ${2:-} in corosync | daemon | qdevice) "start_$2" "$1" ;; *) die "usage: start NODE daemon|corosync|qdevice" ;; esac ;;
+shutdown) [ $# -ge 1 ] || die "usage: shutdown NODE..."; shut_down "$@" ;;
+boot) [ $# -ge 1 ] || die "usage: boot NODE..."; boot "$@" ;;
 pid) [ $# -eq 2 ] || die "usage: pid NODE daemon|corosync"; process_of "$@" ;;
 powercut) powercut "$@" ;;
 node-init) node_init "$@" ;;

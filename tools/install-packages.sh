@@ -10,7 +10,7 @@ tests="acl attr binutils bpftrace corosync e2fsprogs fuse3 git gnuplot-nox iprou
        moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
        btrfs-progs bzip2 fish xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
-full="clang clang-format-19 clang-tidy-19 flake8 mypy systemd"
+full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 mypy systemd"
 nightly="clang-format cppcheck lintian spin"
 
 wanted=$build
@@ -40,10 +40,26 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+temporary=("$log")
+trap 'rm -f "${temporary[@]}"' EXIT
+# The tests run their own quorum device in namespaces: keep the packages from starting one on the host.
+device_services=()
+for package in "${missing[@]}"; do
+        [[ $package != corosync-q* ]] || device_services+=("$package")
+done
+policy=/usr/sbin/policy-rc.d
+if [ ${#device_services[@]} -gt 0 ] && [ ! -e $policy ] && [ ! -L $policy ]; then
+        temporary+=("$policy")
+        printf '#!/bin/sh\ncase "$*" in *corosync-q*) exit 101 ;; esac\n' >$policy
+        chmod 755 $policy
+fi
 echo "installing: ${missing[*]}"
 if ! { apt-get update -qq && apt-get install -y -qq --no-install-recommends "${missing[@]}"; } >"$log" 2>&1; then
         tail -n 20 "$log" >&2
         echo "install-packages: apt-get could not install ${missing[*]}; its last lines are above" >&2
         exit 1
 fi
+for service in "${device_services[@]}"; do
+        update-rc.d "$service" disable # also disables the systemd unit
+        [ ! -d /run/systemd/system ] || systemctl stop "$service" # the host's own policy may have allowed the start
+done

@@ -7,6 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
+from machine import need_program
+
 ROOT = Path(__file__).resolve().parent.parent.parent
 SCRIPT = ROOT / 'tools' / 'cluster.sh'
 # A node's coterie, in its namespaces: exit codes as coterie(1) has them.
@@ -32,11 +34,26 @@ class Running:
             time.sleep(max(0, min(0.1, until - self.ran)))
 
 
+# quorum: 'KEY=VALUE' for corosync's quorum section; votes: quorum_votes by node; device: whether there is a quorum device.
+Layout = collections.namedtuple('Layout', 'count quorum votes device', defaults=((), (), False))
+TWO_NODE = Layout(2, quorum=('two_node=1',))
+TWO_AND_DEVICE = Layout(2, device=True)
+
+
+def on(layout):
+    """Decorates a test that needs this layout. Consecutive tests with the same one share a cluster."""
+    def decorate(test):
+        test.layout = layout
+        return test
+    return decorate
+
+
 class Cluster:
     def __init__(self, directory, binaries, count=3, options=(), token_ms=3000):
         """`options`: what its daemons are always started with."""
         self.dir, self.bin, self.count, self.options, self.token_ms = Path(directory), Path(binaries).resolve(), count, options, token_ms
         self.is_up, self.preload = False, ''
+        self.layout = Layout(count)
 
     # --- life
     def script(self, *argv, timeout=240, check=True):
@@ -51,7 +68,13 @@ class Cluster:
         """`preload`: the daemons have a wall clock that jumps (clockjump.c)."""
         began = time.monotonic()
         self.preload = str(self.bin / 'libclockjump.so') if preload else ''
-        self.script('up', self.count, '--', *self.options, *options)
+        flags = [word for line in self.layout.quorum for word in ('--quorum', line)]
+        if self.layout.votes:
+            flags += ['--votes', ','.join(map(str, self.layout.votes))]
+        if self.layout.device:
+            need_program('corosync-qdevice', 'corosync-qnetd')
+            flags.append('--device')
+        self.script('up', self.count, *flags, '--', *self.options, *options)
         self.is_up = True
         return time.monotonic() - began
 
@@ -59,6 +82,26 @@ class Cluster:
         done = self.script('down', check=False)
         print(done.stderr, end='')
         self.is_up = False
+
+    def use(self, layout):
+        """Sets the layout for up(). A running cluster with another one is taken down."""
+        if self.is_up and layout != self.layout:
+            self.down()
+        self.layout, self.count = layout, layout.count
+
+    def shutdown(self, *nodes):
+        self.script('shutdown', *nodes)
+
+    def boot(self, *nodes):
+        """After shutdown() or a power cut. Does not wait for a quorum."""
+        self.script('boot', *nodes)
+
+    def reconfigure(self, nodes, edit):
+        """Passes the text of corosync.conf through `edit` on these nodes, and reloads it."""
+        for n in nodes:
+            path = self.dir / ('node%d/etc/corosync.conf' % n)
+            path.write_text(edit(path.read_text()))
+        self.inside(nodes[0], 'corosync-cfgtool', '-R')
 
     # --- one node
     def init_pid(self, node):

@@ -2,7 +2,8 @@
 """Runs groups of tests on a real cluster on this machine: tests/cluster/run.py [--bin DIR] GROUP...
 
 A group (test_GROUP.py) shares one cluster of three nodes, whose daemons have its OPTIONS and whose corosync has its TOKEN_MS; after a failed test it
-is made anew. Everything is in namespaces of its own and ends with this process. Exit code: 0 all passed, 1 some failed, 77 none could run; each line says why.
+is made anew. A test chooses other nodes, votes or a quorum device with @cluster.on(LAYOUT).
+Everything is in namespaces of its own and ends with this process. Exit code: 0 all passed, 1 some failed, 77 none could run; each line says why.
 """
 import argparse
 import importlib
@@ -56,11 +57,13 @@ def run_one(function, cluster, timeout):
 def run_group(name, options, directory, counts):
     module = importlib.import_module('test_' + name)
     cluster = Cluster(directory, options.bin, getattr(module, 'NODES', 3), getattr(module, 'OPTIONS', ()), getattr(module, 'TOKEN_MS', 3000))
+    default = cluster.layout
     try:
         for function, timeout in module.TESTS:
             if options.only and function.__name__ not in options.only:
                 continue
             cluster.notes = []
+            cluster.use(getattr(function, 'layout', default))
             began = time.monotonic()
             try:
                 why, short = run_one(function, cluster, timeout)
