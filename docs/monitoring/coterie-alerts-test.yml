@@ -17,7 +17,11 @@ tests:
       - {series: 'coterie_cluster_quorate{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_votes{instance="a"}', values: '3x180'}
       - {series: 'coterie_cluster_votes_expected{instance="a"}', values: '3x180'}
-      - {series: 'coterie_cluster_quorum_weak{instance="a"}', values: '0x180'}
+      - {series: 'coterie_cluster_quorum_weak{instance="a"}', values: '1x180'}
+      - {series: 'coterie_cluster_quorum_lowered{instance="a"}', values: '0x180'}
+      # a node that was upgraded is not gone
+      - {series: 'coterie_build_info{instance="c",version="0"}', values: '1x8 stale'}
+      - {series: 'coterie_build_info{instance="c",version="1"}', values: '_x9 1x171'}
       - {series: 'coterie_members{instance="a"}', values: '3x180'}
       - {series: 'coterie_members_synced{instance="a"}', values: '2x10 3x170'}
       - {series: 'coterie_members_expelled{instance="a"}', values: '0x180'}
@@ -62,7 +66,7 @@ tests:
       - {series: 'coterie_cluster_quorate{instance="a"}', values: '0x180'}
       - {series: 'coterie_cluster_votes{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_votes_expected{instance="a"}', values: '3x180'}
-      - {series: 'coterie_cluster_quorum_weak{instance="a"}', values: '1x180'}
+      - {series: 'coterie_cluster_quorum_lowered{instance="a"}', values: '1x180'}
       - {series: 'coterie_members{instance="a"}', values: '3x180'}
       - {series: 'coterie_members_synced{instance="a"}', values: '1x180'}
       - {series: 'coterie_members_expelled{instance="a"}', values: '1x180'}

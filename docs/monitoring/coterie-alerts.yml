@@ -4,7 +4,7 @@ groups:
   - name: coterie
     rules:
       - alert: CoterieGone
-        expr: (coterie_build_info offset 10m) unless coterie_build_info
+        expr: (coterie_build_info offset 10m) unless ignoring (version) coterie_build_info
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -71,12 +71,13 @@ groups:
           summary: "{{ $labels.instance }} sees {{ $value }} votes only"
           remedy: "coterie members tells who is there; the next one to fail may stop all writes"
       - alert: CoterieQuorumWeak
-        expr: coterie_cluster_quorum_weak == 1
+        # Not coterie_cluster_quorum_weak, which is always 1 with two_node or a quorum device.
+        expr: coterie_cluster_quorum_lowered == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: quorums need not intersect: two halves may both be allowed to write"
-          remedy: "coterie doctor says which setting of corosync it is"
+          summary: "{{ $labels.instance }}: the quorum was lowered: the missing nodes may form another one"
+          remedy: "bring the missing nodes back, or remove them with coterie cluster remove; coterie doctor names the cause"
       - alert: CoterieMemberExpelled
         expr: coterie_members_expelled > 0
         for: 1m

@@ -166,7 +166,8 @@ static void print_cluster(const struct report_sources *src, FILE *f) {
                 {"cluster_votes", "votes here", info.total_votes},
                 {"cluster_votes_expected", "votes of all nodes", info.expected_votes},
                 {"cluster_votes_needed", "votes of a quorum", info.quorum_votes},
-                {"cluster_quorum_weak", "1: two halves may both have a quorum", info.weak_reason != NULL},
+                {"cluster_quorum_weak", "1: two quorums need not share a node", info.weak},
+                {"cluster_quorum_lowered", "1: the quorum was lowered to half of all votes or less", info.lowered},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }

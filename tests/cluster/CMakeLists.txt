@@ -15,7 +15,7 @@ target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 foreach(group net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        recover cut)
+        recover cut votes)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -26,6 +26,11 @@ set_tests_properties(cluster.matrix cluster.badinput PROPERTIES COST 60 PROCESSO
 # Overloads every processor on purpose.
 set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)
 set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
+
+# Also a quorum device under partitions, and corosync's rarer quorum modes.
+add_test(NAME cluster.votes_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} votes)
+set_tests_properties(cluster.votes_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200 ENVIRONMENT COTERIE_LONG=1)
 
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis

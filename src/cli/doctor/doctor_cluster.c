@@ -66,6 +66,19 @@ void check_corosync(struct doctor *d) {
 
 /* --- quorum */
 
+static void add_weight(void *ctx, const char *section, const char *key, const char *value) {
+        if (strcmp(section, "nodelist.node") == 0 && strcmp(key, "quorum_votes") == 0)
+                *(int64_t *)ctx += (int64_t)(uint32_t)strtoul(value, NULL, 10) - 1;
+}
+
+/* The votes of all nodes in corosync.conf: one each, unless quorum_votes says otherwise. */
+static uint64_t listed_votes(const struct doctor *d) {
+        int64_t votes = (int64_t)d->conf.n;
+
+        conf_each(&d->conf, add_weight, &votes);
+        return votes > 0 ? (uint64_t)votes : 0;
+}
+
 static void check_settings(struct doctor *d) {
         static const struct {
                 const char *key, *finding, *remedy;
@@ -92,9 +105,9 @@ static void check_settings(struct doctor *d) {
                 found(d, LEVEL_ADVICE, "quorum", "an odd number of nodes needs none",
                       "a quorum device: a node and the device make a quorum; two of these need not have a node in common");
         unsigned long expected = strtoul(key_of(d, "quorum.expected_votes"), NULL, 10);
-        if (expected > 0 && expected < d->conf.n)
+        if (expected > 0 && expected < listed_votes(d))
                 found(d, LEVEL_FAULT, "quorum", "leave expected_votes out",
-                      "expected_votes is %lu, the list has %zu nodes: two halves are both quorate", expected, d->conf.n);
+                      "expected_votes is %lu, the list has %" PRIu64 " votes: two halves may both be quorate", expected, listed_votes(d));
 }
 
 void check_quorum(struct doctor *d) {
@@ -123,9 +136,9 @@ void check_quorum(struct doctor *d) {
         else if (expected > 0 && expected % 2 == 0)
                 found(d, LEVEL_ADVICE, "quorum", "an odd number of votes", "%" PRIu64 " votes: no more nodes may fail than with one less",
                       expected);
-        if (d->text && d->conf.n > expected && expected > 0)
+        if (d->text && listed_votes(d) > expected && expected > 0)
                 found(d, LEVEL_ADVICE, "quorum", "corosync-cfgtool -R reads the file again",
-                      "%s has %zu nodes, corosync expects %" PRIu64 " votes", d->corosync, d->conf.n, expected);
+                      "%s has %" PRIu64 " votes, corosync expects %" PRIu64, d->corosync, listed_votes(d), expected);
 }
 
 /* --- time-outs */
