@@ -14,7 +14,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
-sys.path.append(str(HERE.parent / 'cluster'))
+sys.path += [str(HERE.parent / 'cluster'), str(HERE.parent / 'lib')]
 from cluster import Cluster
 from roots import Skip, Tests, enter_namespaces, exit_with, need_programs, need_root, packages_of, run
 
