@@ -1,4 +1,4 @@
 coterie_library(base LIBS PkgConfig::ZSTD PkgConfig::GLIB Threads::Threads)
-target_link_libraries(coterie_base PRIVATE PkgConfig::MOUNT)
+target_link_libraries(coterie_base PRIVATE PkgConfig::MOUNT PkgConfig::NETTLE)
 # xxhash is used header-only: its include directory, not its library.
 target_include_directories(coterie_base SYSTEM PRIVATE ${XXHASH_INCLUDE_DIRS})

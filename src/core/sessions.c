@@ -116,6 +116,27 @@ enum session_verdict sessions_find(const struct sessions *s, uint32_t node, uint
         return SESSION_KNOWN;
 }
 
+uint64_t sessions_highest(const struct sessions *s, uint64_t incarnation) {
+        for (size_t i = 0; i < s->n; i++)
+                if (s->items[i].incarnation == incarnation)
+                        return s->items[i].highest;
+        return 0;
+}
+
+bool sessions_may_follow(const struct sessions *later, const struct sessions *earlier) {
+        size_t kept = 0;
+        for (size_t i = 0; i < later->n; i++) {
+                const struct session *now = &later->items[i], *was = session_of(earlier, now->node, now->incarnation);
+                size_t at = session_index(earlier, now->node);
+                bool same = was && was->highest == now->highest && was->used == now->used;
+                bool newer = now->used > earlier->clock && (!was || now->highest > was->highest);
+                if (!same && !newer)
+                        return false;
+                kept += at < earlier->n && earlier->items[at].node == now->node;
+        }
+        return kept == earlier->n || later->n == SESSIONS_NODES_MAX;
+}
+
 static void session_drop_first(struct sessions *s, struct session *e) {
         digest_sub(s, kept_hash(e, session_at(e, 0)));
         e->first = (e->first + 1) & (e->cap - 1);

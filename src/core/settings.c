@@ -4,7 +4,7 @@
 #include <string.h>
 
 static const struct setting_info table[] = {
-#define X(field, name, def, min, max, unit, help) {name, unit, help, def, min, max, offsetof(struct settings, field)},
+#define X(field, name, level, def, min, max, unit, help) {name, unit, help, def, min, max, offsetof(struct settings, field), level},
         SETTINGS_TABLE(X)
 #undef X
 };

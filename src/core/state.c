@@ -3,13 +3,41 @@
 
 #include "base/codec.h"
 
+#include <stdio.h>
 #include <string.h>
 
 void state_init(struct state *s) {
         *s = (struct state){.tree = tree_new(), .sessions = sessions_new(), .locks = locks_new()};
 }
 
+void state_init_at_level(struct state *s, unsigned level) {
+        CLEANUP(change_set_done) struct change_set changes;
+        struct op_result result;
+        char text[16];
+        change_set_init(&changes);
+        state_init(s);
+        if (level <= FEATURE_LEVEL_FIRST)
+                return;
+        size_t len = (size_t)snprintf(text, sizeof(text), "%u", level);
+        struct op op = {.kind = OP_SETTING,
+                        .setting = {.name = {FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)}, .text = text, .len = len}};
+        errint_t r = tree_apply(s->tree, &op, 0, &changes, &result); /* at sequence 0: nobody set it */
+        POST(r == 0 && result.error == 0);
+        s->history = tree_digest(s->tree);
+}
+
+unsigned state_feature_level(const struct state *s) {
+        return (unsigned)tree_settings(s->tree)->feature_level;
+}
+
+void state_restore_lineage(struct state *s, const void *p, size_t n) {
+        lineage_done(&s->lineage);
+        if (n == 0 || lineage_decode(p, n, s->history, &s->lineage) < 0)
+                s->lineage = (struct lineage){.base_epoch = s->pos.epoch, .base_seq = s->pos.seq, .base_history = s->history};
+}
+
 void state_done(struct state *s) {
+        lineage_done(&s->lineage);
         tree_free(s->tree);
         sessions_free(s->sessions);
         locks_free(s->locks);
@@ -41,7 +69,10 @@ errint_t state_apply(struct state *s, uint64_t epoch, const struct op *op, const
                 verdict = sessions_find(s->sessions, op->origin.node, op->origin.incarnation, op->origin.number, &result);
         switch (verdict) {
         case SESSION_NEW: {
-                if (op_is_lock(op->kind)) {
+                if (feature_level_needed(op) > state_feature_level(s)) {
+                        change_set_reset(changes);
+                        result.error = -EOPNOTSUPP;
+                } else if (op_is_lock(op->kind)) {
                         change_set_reset(changes);
                         locks_apply(s->locks, op, epoch, s->pos.seq + 1, tree_settings(s->tree), changes, &result);
                 } else {
@@ -61,6 +92,9 @@ errint_t state_apply(struct state *s, uint64_t epoch, const struct op *op, const
                 break;
         }
         s->pos = (struct position){.epoch = epoch, .seq = s->pos.seq + 1};
+        struct tree_usage usage;
+        tree_usage(s->tree, &usage);
+        lineage_record(&s->lineage, epoch, s->pos.seq, op, changes, usage.next_ino);
         s->payload_crc = crc32c(0, op->payload.data, op->payload.len);
         s->crc_seq = s->pos.seq;
         s->history = history_next(s->history, epoch, head, head_len, &op->payload, s->payload_crc);

@@ -319,6 +319,8 @@ static errint_t apply_setting(struct apply *a) {
         errint_t r = settings_set(&next, op->setting.name.text, op->setting.name.len, op->setting.text, op->setting.len);
         if (r < 0)
                 return r;
+        if (next.feature_level < a->t->settings.feature_level)
+                return -EINVAL;
         const struct setting_info *info = settings_find(op->setting.name.text, op->setting.name.len);
         if (settings_get(&next, info) == settings_get(&a->t->settings, info))
                 return 0;

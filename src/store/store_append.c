@@ -128,6 +128,9 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
         (void)pthread_mutex_lock(&s->lock);
         bool direct = s->direct && s->level == LEVEL_FILE;
         (void)pthread_mutex_unlock(&s->lock);
+        unsigned raised = r->changes->n > 0 ? feature_level_raised(r->op) : 0;
+        if (error == 0 && raised > 0) /* before the log has a record that an older program would misread */
+                error = store_raise_level(s, raised);
         if (error == 0 && goes_to_extents(s, r))
                 error = write_content(s, &r->op->payload, direct, &rec);
         (void)pthread_mutex_lock(&s->lock);

@@ -20,6 +20,7 @@ void capture_done(struct capture *c) {
         free(c->settings);
         enc_done(&c->log);
         enc_done(&c->sessions);
+        enc_done(&c->lineage);
         dirty_done(&c->dirty);
         pool_done(&c->memory);
         *c = (struct capture){0};
@@ -241,6 +242,7 @@ errint_t store_prepare_locked(struct sqlite_store *s, const struct state *state,
                 kind = CHECKPOINT_RESCUE;
         *c = (struct capture){.kind = kind, .active = true, .free_half = -1, .everything = s->replacing, .tick = ++s->tick};
         enc_init(&c->sessions, STATE_REST_MAX);
+        enc_init(&c->lineage, LINEAGE_ENCODED_MAX);
         enc_init(&c->log, CLUSTERLOG_ENCODED_MAX);
         c->nothing = kind == CHECKPOINT_NORMAL && !dirty_any(&s->dirty);
         if (c->nothing)
@@ -261,6 +263,10 @@ errint_t store_prepare_locked(struct sqlite_store *s, const struct state *state,
                 c->error = clusterlog_encode(tree_log(state->tree), &c->log);
         if (c->error == 0)
                 c->error = state_rest_encode(state, &c->sessions);
+        c->feature_level = state_feature_level(state);
+        lineage_encode(&state->lineage, state->history, &c->lineage);
+        if (c->error == 0)
+                c->error = c->lineage.err;
         if (c->error == 0)
                 s->stopped = kind == CHECKPOINT_CLEAN_STOP;
         return c->error; /* -ENOMEM: store_checkpoint_run gives everything back */

@@ -244,6 +244,10 @@ static errint_t put_all(struct sqlite_store *s, const struct capture *c) {
                 r = home_put_setting(s->home, c->settings[i].name, c->settings[i].text, c->settings[i].change, c->settings[i].change_len);
         if (r == 0 && c->dirty.log)
                 r = home_put_log(s->home, c->log.data, c->log.len, c->everything ? 0 : s->meta.pos.seq);
+        if (r == 0)
+                r = home_put_lineage(s->home, c->lineage.data, c->lineage.len);
+        if (r == 0)
+                r = home_put_level(s->home, c->feature_level, c->everything);
         return r < 0 ? r : home_put_sessions(s->home, c->sessions.data, c->sessions.len);
 }
 

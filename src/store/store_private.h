@@ -125,7 +125,8 @@ struct capture {
         } *settings;
         size_t n_settings;
         struct enc log; /* if it changed */
-        struct enc sessions;
+        struct enc sessions, lineage;
+        unsigned feature_level;
         struct home_meta meta;
         int free_half; /* becomes free with the commit; -1: is free already */
 };
@@ -228,6 +229,7 @@ errint_t store_barrier(struct store *base, uint64_t *ret_seq);
 bool store_must_wait(const struct store *base);
 errint_t store_set_promised(struct store *base, uint64_t promised);
 errint_t store_set_adopted(struct store *base, uint64_t epoch);
+errint_t store_raise_level(struct sqlite_store *s, unsigned feature_level); /* in the home's header; durable at return */
 errint_t store_remembers(struct sqlite_store *s); /* not forgetful any more: durable, and nothing where it was not */
 errint_t store_mark_level(struct sqlite_store *s, bool flushes); /* before the level becomes lower than file, after it became that; durable */
 #define BOOT_FORGETFUL '?' /* before the boot id in meta, while the store is forgetful */

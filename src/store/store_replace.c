@@ -67,6 +67,23 @@ errint_t store_set_cluster_id(struct store *base, const uint8_t id[CLUSTER_ID_SI
         return write_meta(s, id, s->promised == 0);
 }
 
+errint_t store_raise_level(struct sqlite_store *s, unsigned feature_level) {
+        (void)pthread_mutex_lock(&s->home_lock);
+        errint_t r = store_fresh_home(s);
+        if (r == 0)
+                r = home_begin(s->home);
+        if (r == 0)
+                r = home_put_level(s->home, feature_level, false);
+        if (r == 0)
+                r = home_commit(s->home, &s->meta);
+        if (r < 0) {
+                home_rollback(s->home);
+                s->home_doubtful = true;
+        }
+        (void)pthread_mutex_unlock(&s->home_lock);
+        return r;
+}
+
 errint_t store_remembers(struct sqlite_store *s) {
         return s->forgetful ? write_meta(s, NULL, true) : 0;
 }

@@ -1,5 +1,5 @@
 /* store_replay.c: what the log has and the home has not, applied again. Records that the home has are passed over; the first one that is
- * not the next, or whose content is not what it says, ends it. */
+ * not the next, or whose content is not what it says, ends it. An intact record that cannot be understood is never cut off: -ENOTSUP. */
 #include "store_private.h"
 
 #include <stdio.h>
@@ -73,11 +73,11 @@ static errint_t apply_record(struct replay *x, const struct oplog_record *r, con
         const struct position before = x->state->pos;
         errint_t e = op_decode(r->head, r->head_len, payload, r->payload_len, &op, &scratch);
         if (e == -EBADMSG || (e == 0 && (op.payload.form != r->form || op.payload.raw_len != r->raw_len)))
-                return cut(x, r, "is no operation");
+                return -ENOTSUP;
         if (e == 0)
                 e = state_apply(x->state, r->pos.epoch, &op, r->head, r->head_len, &x->changes, &result);
         if (e == -EBADMSG)
-                return cut(x, r, "does not decompress");
+                return -ENOTSUP;
         if (e < 0)
                 return e;
         const struct store_record record = {

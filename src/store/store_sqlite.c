@@ -167,11 +167,16 @@ static void on_piece(void *ctx, uint64_t ino, const struct piece *p) {
 static errint_t open_home(struct opening *o, bool *ret_fresh) {
         struct sqlite_store *s = o->s;
         struct store_config config = *o->config;
-        struct tree *empty = tree_new();
+        struct state empty;
         struct tree_usage usage;
-        tree_usage(empty, &usage);
-        s->meta = (struct home_meta){.digest = tree_digest(empty), .next_ino = usage.next_ino, .clean = true, .log_size = s->log_size};
-        tree_free(empty);
+        state_init_at_level(&empty, config.feature_level);
+        tree_usage(empty.tree, &usage);
+        s->meta = (struct home_meta){.history = empty.history,
+                                     .digest = tree_digest(empty.tree),
+                                     .next_ino = usage.next_ino,
+                                     .clean = true,
+                                     .log_size = s->log_size};
+        state_done(&empty);
         for (size_t i = 0; i < sizeof(s->meta.database_id); i += 8) {
                 uint64_t v = store_random();
                 memcpy(s->meta.database_id + i, &v, 8);
@@ -308,6 +313,8 @@ static errint_t replay(struct opening *o, struct state *state, struct replayed *
                 return 0;
         }
         errint_t r = store_replay(s, o->config, state, x);
+        if (r == -ENOTSUP)
+                return refuse(o, r, s->log_path, "has an intact record that this program cannot read: use a newer one; left as it is");
         if (r < 0)
                 return refuse(o, r, s->log_path, strerror(-r));
         if (x->reason[0])
@@ -406,7 +413,7 @@ static errint_t open_all(struct opening *o, struct state *state) {
         out->forgetful = s->forgetful = out->fresh || forgetful || (out->boot_changed && !flushed);
         out->replayed = x.operations;
         memcpy(out->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
-        out->schema = HOME_SCHEMA;
+        out->schema = HOME_SCHEMA_OF(state_feature_level(state));
         out->promised = s->promised;
         out->adopted = s->adopted;
         return s->read_only ? 0 : start(o, state, &x);

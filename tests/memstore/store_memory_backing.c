@@ -74,6 +74,7 @@ void memory_state_clone(const struct state *from, struct state *to, uint64_t has
         POST(r == 0);
         enc_done(&e);
         *to = (struct state){.tree = c.to, .sessions = sessions, .locks = locks, .pos = from->pos, .history = from->history};
+        lineage_copy(&from->lineage, &to->lineage);
 }
 
 /* --- backings --- */

@@ -8,7 +8,9 @@
 #include "content/content.h"
 
 #define HOME_APPLICATION_ID 0x436f5465 /* "CoTe" */
-#define HOME_SCHEMA 2u
+#define HOME_SCHEMA_OF(feature_level) ((feature_level) + 1u)
+#define HOME_SCHEMA HOME_SCHEMA_OF(FEATURE_LEVEL_FIRST) /* what older databases are migrated to */
+#define HOME_SCHEMA_MAX HOME_SCHEMA_OF(FEATURE_LEVEL_NEWEST)
 #define HOME_PAGE_SIZE 2048u /* docs/decisions/0001-home-journal-and-page-size.md */
 
 /* A content as the home keeps it: a base piece that replaces everything, then edits in order. */
@@ -88,6 +90,9 @@ errint_t home_put_setting(struct home *h, const char *name, const char *text, co
 /* The log as clusterlog_encode gives; its entries up to `have` are in the home already, if they were not removed since. */
 errint_t home_put_log(struct home *h, const void *p, size_t n, uint64_t have);
 errint_t home_put_sessions(struct home *h, const void *p, size_t n);
+errint_t home_put_lineage(struct home *h, const void *p, size_t n);
+/* Sets the schema version, which keeps out programs that do not know the level. */
+errint_t home_put_level(struct home *h, unsigned feature_level, bool may_lower);
 errint_t home_clear(struct home *h); /* everything but meta, for store replace */
 errint_t home_commit(struct home *h, const struct home_meta *meta);
 void home_rollback(struct home *h);

@@ -299,8 +299,10 @@ static errint_t load_all(struct home_loader *l, struct state *ret_rest) {
 errint_t home_load(struct home *h, const struct home_meta *meta, struct content *content, const struct home_load_ops *ops,
                    uint64_t hash_seed, struct state *state, struct home_loaded *ret) {
         struct home_loader l = {.h = h, .meta = meta, .content = content, .ops = ops, .hash_seed = hash_seed};
-        struct state rest = {0};
+        struct state rest = {.pos = meta->pos, .history = meta->history};
         errint_t r = load_all(&l, &rest);
+        if (r == 0)
+                r = home_load_lineage(h, &rest);
         free(l.bad);
         if (r < 0) {
                 tree_free(l.tree);
@@ -315,6 +317,7 @@ errint_t home_load(struct home *h, const struct home_meta *meta, struct content 
                 .locks = rest.locks ? rest.locks : locks_new(),
                 .pos = meta->pos,
                 .history = meta->history,
+                .lineage = rest.lineage,
         };
         *ret = l.counts;
         return 0;

@@ -32,6 +32,7 @@ enum home_statement {
         ST_COUNT
 };
 struct home {
+        unsigned fresh_level; /* feature level, if the database is created now */
         char *path;
         struct disk *disk;
         struct metrics *metrics;
@@ -92,3 +93,6 @@ DEFINE_FREEP(content_reader_free, struct content_reader)
  * asked for are counted in *stray. */
 errint_t content_reader_get(struct content_reader *r, uint64_t ino, struct blob **ret, const char **ret_why, uint64_t *stray);
 errint_t content_reader_end(struct content_reader *r, uint64_t *stray);
+
+/* home_lineage.c: a row that is missing, damaged or of another history is no fault. */
+errint_t home_load_lineage(struct home *h, struct state *state);

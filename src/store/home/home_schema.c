@@ -148,9 +148,9 @@ static errint_t peek(struct home *h, bool *ret_new, char *ret_reason, size_t rea
                 (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database; left as it is", h->path);
                 return -EBADMSG;
         }
-        if (be32(head + 60) > HOME_SCHEMA) {
+        if (be32(head + 60) > HOME_SCHEMA_MAX) {
                 (void)snprintf(ret_reason, reason_size, "%s: has schema %u, this program knows up to %u: use a newer one; left as it is",
-                               h->path, be32(head + 60), HOME_SCHEMA);
+                               h->path, be32(head + 60), HOME_SCHEMA_MAX);
                 return -ENOTSUP;
         }
         return 0;
@@ -162,6 +162,25 @@ static errint_t pragma_number(struct home *h, const char *name, unsigned *ret) {
         if (r == 0)
                 *ret = (unsigned)strtoul(text, NULL, 10);
         return r;
+}
+
+errint_t home_put_level(struct home *h, unsigned feature_level, bool may_lower) {
+        unsigned version = 0, wanted = HOME_SCHEMA_OF(feature_level);
+        char sql[64];
+        errint_t r = pragma_number(h, "user_version", &version);
+        if (r < 0 || version == wanted || (version > wanted && !may_lower))
+                return r;
+        (void)snprintf(sql, sizeof(sql), "PRAGMA user_version = %u", wanted); /* fits */
+        return home_exec(h, sql);
+}
+
+static errint_t put_fresh_level(struct home *h) {
+        char text[16];
+        if (h->fresh_level <= FEATURE_LEVEL_FIRST)
+                return 0;
+        (void)snprintf(text, sizeof(text), "%u", h->fresh_level); /* fits */
+        errint_t r = home_put_setting(h, FEATURE_LEVEL_NAME, text, NULL, 0);
+        return r < 0 ? r : home_put_level(h, h->fresh_level, false);
 }
 
 /* The tree of a new database is an empty one, which has a root. */
@@ -191,6 +210,10 @@ static errint_t migrate(struct home *h, const struct home_meta *fresh_meta) {
                         r = home_write_meta(h, fresh_meta);
                 if (r == 0)
                         r = put_root(h);
+                if (r == 0)
+                        r = put_fresh_level(h);
+                if (r == 0)
+                        r = home_put_lineage(h, "", 0); /* takes its page before the disk can fill up */
         }
         if (r == 0)
                 r = home_exec(h, "COMMIT");
@@ -323,6 +346,7 @@ static struct home *home_new(const struct store_config *config) {
         struct home *h = NEW(struct home);
         h->path = xstrdup(config->path);
         h->disk = config->disk;
+        h->fresh_level = config->feature_level;
         h->metrics = config->metrics;
         h->read_only = config->read_only;
         h->vfs = vfs_new(config->disk, config->metrics, config->read_only);

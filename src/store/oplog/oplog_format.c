@@ -234,8 +234,8 @@ errint_t oplog_decode(const uint8_t *p, size_t n, struct oplog_walk *w, struct o
                 *ret_ours = err == 0;
                 return -EBADMSG;
         }
-        if (err < 0)
-                return -EBADMSG;
+        if (err < 0) /* the checksum is good, so somebody wrote it on purpose */
+                return -ENOTSUP;
         r.log_len = (uint32_t)(frame + body);
         walk_past(w, (int)r.kind, r.pos, crc);
         *ret = r;

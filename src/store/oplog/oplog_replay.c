@@ -94,6 +94,8 @@ static errint_t next_record(struct view *v, uint64_t end, struct oplog_walk *w, 
                         ret->at = at;
                         return 0;
                 }
+                if (r == -ENOTSUP)
+                        return r;
                 if (r == -EBADMSG && v->error < 0 && at + n == v->readable && goes_on(p, n))
                         return v->error; /* it may be the next record */
                 /* Right behind a record come zeros up to the end of its sector at least, unless another record was there. */

@@ -21,6 +21,7 @@ enum op_trait {
 struct op_traits {
         const char *name;   /* appears in metrics and JSON, so it never changes */
         unsigned flags;     /* enum op_trait */
+        unsigned level;     /* the feature level that it needs; 0: the first */
         unsigned head_bits; /* the bits that may be set in the second byte of the encoded head */
         unsigned n_paths;   /* how many leading targets a conflict record stores as paths */
         struct {

@@ -16,6 +16,8 @@ DEFINE_FREEP(sessions_free, struct sessions)
 enum session_verdict { SESSION_NEW, SESSION_KNOWN, SESSION_FORGOTTEN /* not above the highest, result no longer kept: -EIO to the caller */ };
 /* ret is filled for SESSION_KNOWN alone. */
 enum session_verdict sessions_find(const struct sessions *s, uint32_t node, uint64_t incarnation, uint64_t number, struct op_result *ret);
+uint64_t sessions_highest(const struct sessions *s, uint64_t incarnation); /* number applied; 0: the incarnation is not known */
+bool sessions_may_follow(const struct sessions *later, const struct sessions *earlier); /* false: no operations lead from one to the other */
 void sessions_record(struct sessions *s, const struct op_origin *origin, const struct op_result *result); /* incarnation 0 is not kept */
 struct hash128 sessions_digest(const struct sessions *s); /* rolling */
 errint_t sessions_encode(const struct sessions *s, struct enc *e); /* appends; e's own error, such as -EMSGSIZE beyond its max */

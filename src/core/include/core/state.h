@@ -4,6 +4,7 @@
  * same state, on every node. Pure; the caller locks as for tree.h. */
 #pragma once
 
+#include "core/lineage.h"
 #include "core/lock.h"
 #include "core/sessions.h"
 #include "core/tree.h"
@@ -22,12 +23,18 @@ struct state {
         struct locks *locks;
         struct position pos;
         struct hash128 history; /* chained over every applied head and the CRC-32C of its payload */
+        struct lineage lineage; /* not in the digest */
         /* That CRC, of the operation at `crc_seq`: megabytes are summed once. Not part of the state. */
         uint64_t crc_seq;
         uint32_t payload_crc;
 };
 void state_init(struct state *s); /* an empty tree at position (0, 0) */
+/* The same at a feature level. Each level begins a history of its own, so that no node replays a log from another beginning. */
+void state_init_at_level(struct state *s, unsigned level);
 void state_done(struct state *s);
+unsigned state_feature_level(const struct state *s);
+/* For a state that was loaded. If these bytes (n may be 0) are not the lineage of its history, a new one begins at its position. */
+void state_restore_lineage(struct state *s, const void *p, size_t n);
 
 /* Applies the operation that follows: position becomes (epoch, seq + 1), also when it is refused or already known. A request that the
  * sessions know gets its recorded result, changes nothing, and takes a position all the same. Errors as tree_apply: the state is

@@ -37,6 +37,7 @@ struct store_config {
         uint64_t log_size;       /* 0: 16 MiB; both halves together */
         uint64_t barrier_bytes;  /* commit_bytes: wants_barrier after so many appended bytes since the last barrier; 0: 8 MiB */
         bool read_only;          /* rescue mount, `coterie check`: opens without writing a byte */
+        unsigned feature_level;  /* of a database that is created now; 0: the first */
         const char *boot_id;     /* of this boot, to tell whether an unclean log may have forgotten */
         struct disk *disk;
         struct metrics *metrics;
@@ -109,7 +110,7 @@ struct store {
 };
 
 /* Opens or creates; fills `state` (must be fresh from state_init; is replaced by what was stored). Errors, each with one line in
- * ret->reason: -EBUSY (another daemon has it), -ENOTSUP (newer schema: untouched), -EBADMSG (not ours, or log of another database),
+ * ret->reason: -EBUSY (another daemon has it), -ENOTSUP (newer schema or log records: untouched), -EBADMSG (not ours, or log of another database),
  * -ENOSPC, -EACCES, -EROFS, -EIO. A damaged database is no error: it loads what it can, read_only is set. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret);
 

@@ -1,0 +1,25 @@
+/* feature.c: see core/feature.h. */
+#include "core/feature.h"
+
+#include "core/op_traits.h"
+#include "core/settings.h"
+
+static const struct setting_info *setting_of(const struct op *op) {
+        return op->kind == OP_SETTING ? settings_find(op->setting.name.text, op->setting.name.len)
+                                      : NULL;
+}
+
+unsigned feature_level_needed(const struct op *op) {
+        const struct setting_info *info = setting_of(op);
+        return info ? info->level : MAX_OF(op_traits(op->kind)->level, FEATURE_LEVEL_FIRST);
+}
+
+unsigned feature_level_raised(const struct op *op) {
+        const struct setting_info *info = setting_of(op);
+        struct settings s = {0};
+
+        if (info) /* a bad value leaves the level at 0 */
+                (void)settings_set(&s, info->name, strlen(info->name), op->setting.text,
+                                   op->setting.len);
+        return (unsigned)s.feature_level;
+}

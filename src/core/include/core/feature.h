@@ -1,0 +1,18 @@
+/* feature.h: feature levels. The level of a tree says which operations and settings may appear in
+ * its history. It is the replicated setting `feature_level`, and only ever rises.
+ *
+ * Level N needs protocol version N and database schema N + 1, which is how a program that does not
+ * know the level is kept away from the cluster and from the database. Pure. */
+#pragma once
+
+#include "base/base.h"
+
+#define FEATURE_LEVEL_FIRST  1u
+#define FEATURE_LEVEL_NEWEST 2u
+#define FEATURE_LEVEL_NAME   "feature_level"
+
+struct op;
+/* The level that a tree must have for this operation. */
+unsigned feature_level_needed(const struct op *op);
+/* The level that this operation raises the tree to; 0 if it does something else. */
+unsigned feature_level_raised(const struct op *op);
