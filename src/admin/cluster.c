@@ -1,7 +1,9 @@
 /* cluster.c: being one of several: who may found a cluster, and what status tells of it. */
 #include "admin/cluster.h"
 
+#include "absent.h"
 #include "base/log.h"
+#include "upgrade.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -26,14 +28,33 @@ bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret) {
         return true;
 }
 
+const char *cluster_label(const struct cluster *cluster, uint32_t node, char buf[CLUSTER_LABEL_SIZE]) {
+        char name[256];
+
+        if (cluster->net->ops->node_name(cluster->net, node, name, sizeof(name)) == 0)
+                (void)snprintf(buf, CLUSTER_LABEL_SIZE, "node %u (%s)", node, name);
+        else
+                (void)snprintf(buf, CLUSTER_LABEL_SIZE, "node %u", node);
+        return buf;
+}
+
+static void waiting_reason(const struct cluster *cluster, const struct repl_status *s, char *buf, size_t size) {
+        char nodes[256];
+
+        absent_nodes(cluster, s, nodes, sizeof(nodes));
+        (void)snprintf(buf, size, "%s" REPL_STALE_REASON, s->stale ? "" : "no quorum: ", nodes);
+}
+
 /* Without a connection the transport knows better than the machine why. */
 void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
-        struct net_cluster_info info;
+        struct net_cluster_info info = {0};
 
         if (s->store_failed)
                 (void)snprintf(buf, size, "%s", s->store_reason);
         else if (cluster_info(cluster, &info) && !info.connected && info.problem[0])
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);
+        else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate))
+                waiting_reason(cluster, &s->repl, buf, size);
         else if (!s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0)
                 (void)snprintf(
                         buf, size,
@@ -53,7 +74,8 @@ void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint
                               reason[0] ? reason : "no quorum");
                 return;
         }
-        ctl_call_fail(c, CTL_FAILED, "%s%s%s", what, what[0] ? ": " : "", strerror(-error));
+        ctl_call_fail(c, CTL_FAILED, "%s%s%s", what, what[0] ? ": " : "",
+                      error == -EOPNOTSUPP ? "needs a higher feature level; run `coterie cluster upgrade`" : strerror(-error));
 }
 
 /* --- coterie cluster init, on a running daemon */
@@ -74,8 +96,16 @@ void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
         struct net_cluster_info info;
         uint8_t id[CLUSTER_ID_SIZE];
 
+        if (!name && strcmp(ctl_call_word(c, 0), "upgrade") == 0) {
+                upgrade_command(cluster, c);
+                return;
+        }
+        if (!name && strcmp(ctl_call_word(c, 0), "force-quorum") == 0) {
+                absent_force_command(cluster, c);
+                return;
+        }
         if (strcmp(ctl_call_word(c, 0), "init") != 0) {
-                ctl_call_fail(c, CTL_USAGE, "usage: cluster init [NAME]");
+                ctl_call_fail(c, CTL_USAGE, "usage: cluster init [NAME] | upgrade | force-quorum");
                 return;
         }
         if (name && cluster_info(cluster, &info) && strcmp(name, info.cluster_name) != 0) {

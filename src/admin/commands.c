@@ -76,7 +76,9 @@ static void run_sync(struct ctl_call *c) {
 
 static void set_done(void *ctx, errint_t error) {
         struct ctl_call *c = ctx;
-        if (error < 0)
+        if (error == -EOPNOTSUPP && mount_setting_find(ctl_call_word(c, 0))) /* by the disk, not by the feature level */
+                ctl_call_fail(c, CTL_FAILED, "%s: %s", ctl_call_word(c, 0), strerror(-error));
+        else if (error < 0)
                 cluster_fail_call(targets_of(c)->cluster, c, error, ctl_call_word(c, 0));
         else
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
@@ -148,6 +150,8 @@ static void run_set(struct ctl_call *c) {
                 ctl_call_fail(c, CTL_USAGE, "usage: set NAME VALUE [check]");
         else if (!info && !mount_setting_find(name))
                 no_setting(c, name);
+        else if (strcmp(name, FEATURE_LEVEL_NAME) == 0)
+                ctl_call_fail(c, CTL_USAGE, "%s cannot be set; `coterie cluster upgrade` raises it", name);
         else if (info ? !replicated_takes(c, info, value) : !mount_takes(c, name, value))
                 return; /* answered */
         else if (ctl_call_count(c) > 2)
@@ -238,7 +242,7 @@ static void run_get(struct ctl_call *c) {
         }
         shared_state_done_read(t->state);
         for (size_t i = 0; i < settings_count(); i++)
-                if (!wanted || strcmp(wanted, settings_info(i)->name) == 0)
+                if (wanted ? strcmp(wanted, settings_info(i)->name) == 0 : strcmp(FEATURE_LEVEL_NAME, settings_info(i)->name) != 0)
                         (void)json_array_append_new(list, describe_replicated(t->cluster->net, &now, &changes[i], settings_info(i)));
         for (size_t i = 0; i < n; i++)
                 if (!wanted || strcmp(wanted, m[i].name) == 0)
@@ -315,7 +319,7 @@ const struct ctl_command daemon_commands[] = {
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL},
-        {"cluster", 1, 2, "cluster init [NAME]", run_cluster, NULL},
+        {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},
         {"image", 1, 2, "image begin | next TOKEN | end TOKEN", run_image, NULL},
 };
 const size_t daemon_commands_n = ARRAY_LEN(daemon_commands);

@@ -36,6 +36,7 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                         set(m, "name", text(name));
                 set(m, "synced", json_boolean(r->members[i].synced));
                 set(m, "expelled", json_boolean(r->members[i].expelled));
+                set(m, "feature_level_max", number(r->members[i].feature_level_max));
                 set(m, "acked_sequence", number(r->members[i].acked_seq));
                 set(m, "flushed_sequence", number(r->members[i].acked_medium));
                 int64_t behind;
@@ -182,6 +183,8 @@ char *report_status(const struct report_sources *src) {
         engine_status(src->cluster->engine, &s);
         set(root, "version", json_string(COTERIE_VERSION));
         set(root, "mode", json_string(src->options->standalone.number ? "standalone" : "cluster"));
+        set(root, "feature_level", number(s.repl.feature_level));
+        set(root, "feature_level_max", number(FEATURE_LEVEL_NEWEST));
         set(root, "pid", number((uint64_t)getpid()));
         set(root, "uptime_seconds", number((env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u));
         set(root, "mountpoint", text(src->options->mountpoint));

@@ -24,7 +24,7 @@ const struct cli_command cli_commands[] = {
          "  coterie lock deploy --ttl 10s --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'\n",
          cli_lock},
         {"cluster",
-         "init [NAME] | init --db FILE | join --db FILE | leave [--force] | conf put FILE|install|reload | remove NODE | rename NODE NAME",
+         "init [NAME] | init --db FILE | join --db FILE | leave [--force] | conf put FILE|install|reload | remove NODE | rename NODE NAME | upgrade | force-quorum",
          "found a cluster, join one, leave it; corosync.conf in the tree",
          "init makes this node the founder: its tree becomes the cluster's, and empty nodes receive it. Once per cluster, on one node. Asked\n"
          "of the running daemon (NAME, if given, must be corosync's cluster_name), or done to a database that is not in use. A database that\n"
@@ -33,7 +33,9 @@ const struct cli_command cli_commands[] = {
          "leave stops this node's daemon, unless the others would have no quorum without it.\n"
          "conf put takes a corosync.conf into the tree, as corosync.conf at its top, with a version above the old one; conf install, on every\n"
          "node, puts it from there into /etc/corosync; conf reload, on one, has corosync read it, if every member has installed it.\n"
-         "remove and rename edit the file in the tree (NODE: an id or a name); install and reload follow.\n\n"
+         "remove and rename edit the file in the tree (NODE: an id or a name); install and reload follow.\n"
+         "upgrade raises the feature level once every configured node runs a version that knows it. There is no way back.\n"
+         "force-quorum makes this node writable without the nodes that it waits for. Make sure first that they are switched off.\n\n"
          "  coterie cluster init\n  coterie cluster init --db /var/lib/coterie/tree.db\n  coterie cluster join --db /var/lib/coterie/tree.db\n",
          cli_cluster},
         {"sync", "[--checkpoint]", "wait until everything is on the medium",

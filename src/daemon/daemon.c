@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/waker.h"
+#include "engine/note.h"
 #include "guardian/crash.h"
 #include "logging.h"
 #include "mountpoint.h"
@@ -40,7 +41,7 @@ static void read_boot_id(char *buf, size_t size) {
         buf[strcspn(buf, "\n")] = '\0';
 }
 
-static const char *const database_suffixes[] = {"", "-oplog", "-content", "-ballast", "-journal", "-wal", "-shm"};
+static const char *const database_suffixes[] = {"", "-oplog", "-content", "-ballast", "-journal", "-wal", "-shm", NOTE_SUFFIX};
 
 static void database_file(const struct daemon *d, size_t i, char *path, size_t size) {
         (void)snprintf(path, size, "%s%s", d->options->db.text, database_suffixes[i]);
@@ -96,6 +97,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
                                                                           : 4096u,
                                       .log_size = o->log_size.number / LOG_SIZE_UNIT * LOG_SIZE_UNIT,
                                       .barrier_bytes = o->commit_bytes.number,
+                                      .feature_level = FEATURE_LEVEL_NEWEST,
                                       .boot_id = boot_id,
                                       .disk = disk_system(),
                                       .read_only =
@@ -196,6 +198,10 @@ static void make_engine(struct daemon *d) {
         };
 
         memcpy(config.repl.cluster_id, d->loaded.cluster_id, sizeof(config.repl.cluster_id));
+        if (!o->standalone.number && !d->loaded.read_only) {
+                config.note_db = o->db.text;
+                note_read(config.note_db, config.repl.note);
+        }
         d->engine = engine_new(&config);
         daemon_set_hooks(d);
 }

@@ -40,6 +40,10 @@ static void post_plain(struct engine *e, enum repl_event_kind kind) {
         engine_post(e, ev, false);
 }
 
+void engine_force(struct engine *e) {
+        post_plain(e, REPL_FORGIVE);
+}
+
 static void effect_send(struct engine *e, const struct repl_effect *f) {
         struct iovec iov[2] = {{.iov_base = (void *)(uintptr_t)f->send.data, .iov_len = f->send.len},
                                {.iov_base = (void *)(uintptr_t)f->send.data2, .iov_len = f->send.len2}};
@@ -214,6 +218,12 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
                 break;
         case EFFECT_CONFLICT:
                 effect_conflict(e, f);
+                break;
+        case EFFECT_SAVE:
+                engine_save(e, f);
+                break;
+        case EFFECT_NOTE:
+                engine_note(e, f);
                 break;
         case EFFECT_LEAVE:
                 effect_leave(e);

@@ -89,7 +89,10 @@ struct store_job {
         uint64_t seq;                      /* position that a checkpoint captured */
         enum store_checkpoint_kind kind;   /* checkpoint */
         struct repl_log_read read;         /* read_log */
-        uint64_t tag;                      /* replace: the serial of its invalidation */
+        uint64_t tag;                      /* replace: the serial of its invalidation; save: the machine's */
+        struct discarded *discarded;       /* save */
+        uint8_t note[REPL_NOTE_SIZE];      /* note */
+        bool flush;                        /* note */
         struct waiter *waiters;            /* checkpoint, set_level, found */
 };
 struct waiter {
@@ -221,6 +224,8 @@ errint_t engine_bring_home(struct engine *e); /* after the threads have ended: t
 /* engine_jobs.c: all as the runner */
 void engine_persist(struct engine *e, const struct repl_effect *f);
 void engine_replace(struct engine *e, const struct repl_effect *f);
+void engine_save(struct engine *e, const struct repl_effect *f);
+void engine_note(struct engine *e, const struct repl_effect *f);
 void engine_keep_conflicts(struct engine *e);
 void engine_read_log(struct engine *e, const struct repl_log_read *read);
 /* engine_latency.c: as the runner; nothing of it where latency is NULL */

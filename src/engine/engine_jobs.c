@@ -2,6 +2,7 @@
  * back. */
 #include "engine_internal.h"
 
+#include "engine/note.h"
 #include <string.h>
 
 /* A failed job is done again after the rescue: the machine waits for its answer. */
@@ -98,6 +99,45 @@ void engine_keep_conflicts(struct engine *e) {
         struct store_job *job = NEW(struct store_job);
 
         *job = (struct store_job){.run = keep_run, .done = keep_done};
+        engine_job_start(e, job);
+}
+
+static errint_t save_run(struct engine *e, struct store_job *job) {
+        return e->hooks.save_discarded ? e->hooks.save_discarded(e->hooks.ctx, job->discarded) : -ENOSYS;
+}
+
+static void save_done(struct engine *e, struct store_job *job, errint_t error) {
+        const char *text = strerror(-error);
+        struct event *ev = event_new(EVENT_REPL, strlen(text) + 1);
+
+        for (size_t i = 0; error == 0 && i < job->discarded->n; i++)
+                metric_add(e->config.metrics, METRIC_CONFLICTS, !job->discarded->items[i].precaution);
+        ev->repl.kind = REPL_SAVED;
+        ev->repl.saved.tag = job->tag;
+        ev->repl.saved.error = error < 0 ? memcpy(ev->data, text, strlen(text) + 1) : NULL;
+        engine_post(e, ev, false);
+        discarded_free(job->discarded);
+        free(job);
+}
+
+void engine_save(struct engine *e, const struct repl_effect *f) {
+        struct store_job *job = NEW(struct store_job);
+
+        *job = (struct store_job){.run = save_run, .done = save_done, .tag = f->save.tag, .discarded = f->save.list};
+        engine_job_start(e, job);
+}
+
+static errint_t note_run(struct engine *e, struct store_job *job) {
+        note_write(e->config.note_db, job->note, job->flush);
+        return 0;
+}
+
+void engine_note(struct engine *e, const struct repl_effect *f) {
+        if (!e->config.note_db)
+                return;
+        struct store_job *job = NEW(struct store_job);
+        *job = (struct store_job){.run = note_run, .done = keep_done, .flush = f->note.flush};
+        memcpy(job->note, f->note.data, sizeof(job->note));
         engine_job_start(e, job);
 }
 

@@ -1,6 +1,7 @@
 /* corosync_votes.c: see corosync_votes.h. The rules are those of votequorum(5). */
 #include "corosync_votes.h"
 
+#include "base/log.h"
 #include <string.h>
 
 /* The configured votes of the nodes outside the ring. */
@@ -101,4 +102,20 @@ bool votes_recount(struct votes *v) {
                 return false;
         v->verdict = q;
         return true;
+}
+
+void votes_force(const struct votes *v, cmap_handle_t cmap) {
+        const struct net_quorum *q = &v->verdict;
+
+        if (q->quorate)
+                return;
+        /* With enough votes, only wait_for_all can be in the way. */
+        cs_error_t e = q->total_votes < q->quorum_votes
+                               ? votequorum_setexpected(v->handle, q->total_votes)
+                               : cmap_set_uint8(cmap, "quorum.cancel_wait_for_all", 1);
+        if (e == CS_OK)
+                log_warning("forcing a quorum with %u of %u votes", q->total_votes,
+                            q->expected_votes);
+        else
+                log_error("corosync refused to force a quorum: error %d", (int)e);
 }

@@ -4,10 +4,11 @@
  * one: on a reload, through corosync-quorumtool, and when a quorum device casts or withdraws its
  * vote. The last notice is therefore kept, and its votes are recounted periodically.
  *
- * Only the transport's thread calls these functions. Both make blocking calls to corosync. */
+ * Only the transport's thread calls these functions. All make blocking calls to corosync. */
 #pragma once
 
 #include "net/net.h"
+#include <corosync/cmap.h>
 #include <corosync/votequorum.h>
 
 struct votes {
@@ -28,3 +29,5 @@ void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uin
                   size_t n_nodes);
 /* Returns whether the verdict changed. */
 bool votes_recount(struct votes *v);
+/* Makes the present votes a quorum. Logs the outcome. */
+void votes_force(const struct votes *v, cmap_handle_t cmap);

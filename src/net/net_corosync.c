@@ -9,6 +9,7 @@
 
 #include <pthread.h>
 #include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -33,6 +34,7 @@ struct net_corosync {
         pthread_t thread;
         bool started;
         int wake_fd, network;
+        _Atomic bool force_quorum;
         struct corosync_link link; /* the thread's own */
 
         pthread_mutex_t lock; /* guards what follows */
@@ -199,6 +201,7 @@ static errint_t serve(struct net_corosync *c) {
         bool blocked = false;
         uint64_t recount_at_ms = 0;
 
+        atomic_store(&c->force_quorum, false); /* meant for an earlier connection */
         for (;;) {
                 int timeout_ms = blocked ? RETRY_MS : has_queued(c) ? 0 : RECOUNT_MS;
                 int n = poll(fds, ARRAY_LEN(fds), timeout_ms);
@@ -213,6 +216,8 @@ static errint_t serve(struct net_corosync *c) {
                 e = link_dispatch(&c->link, ready_parts(fds, n));
                 if (e < 0)
                         return e;
+                if (atomic_exchange(&c->force_quorum, false))
+                        votes_force(&c->link.votes, c->link.cmap);
                 uint64_t now_ms = env_monotonic_ms(env_system());
                 if (now_ms >= recount_at_ms) {
                         recount_at_ms = now_ms + RECOUNT_MS;
@@ -398,6 +403,13 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
         c->last = &c->first;
         (void)pthread_mutex_init(&c->lock, NULL); /* default attributes: cannot fail */
         return &c->net;
+}
+
+void net_corosync_force_quorum(struct net *n) {
+        struct net_corosync *c = corosync_of(n);
+
+        atomic_store(&c->force_quorum, true);
+        waker_wake(c->wake_fd);
 }
 
 void net_corosync_info(struct net *n, struct net_cluster_info *ret) {

@@ -26,7 +26,7 @@ static bool list_entry(void *ctx, uint64_t cookie, const char *name, size_t len,
         return !l->e->err;
 }
 
-errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, struct enc *e) {
+errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, enum fingerprint_kind kind, struct enc *e) {
         const struct attr *a = &s->attr;
         enc_varint(e, a->ino);
         enc_u32(e, a->mode);
@@ -45,7 +45,7 @@ errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, s
         enc_bytes(e, x.data, x.len);
         if (mode_has_content(a->mode)) {
                 enc_varint(e, blob_size(s->content));
-                enc_hash128(e, blob_digest(s->content));
+                fingerprint_encode(kind, fingerprint_content(kind, s->content), e);
         } else if (S_ISDIR(a->mode)) {
                 struct listing l = {.e = e, .before = 2}; /* behind "." and ".." */
                 enc_varint(e, s->parent);
@@ -73,7 +73,7 @@ errint_t record_decode(const uint8_t *p, size_t n, struct record *ret) {
         if (mode_has_content(a->mode)) {
                 rec.has_content = true;
                 a->size = dec_varint(&d);
-                rec.digest = dec_hash128(&d);
+                rec.digest = fingerprint_decode(dec_left(&d) == FINGERPRINT_SHA256 ? FINGERPRINT_SHA256 : FINGERPRINT_XXH3, &d);
                 if (a->size > LIMIT_FILE_SIZE_MAX)
                         dec_fail(&d);
         } else if (S_ISDIR(a->mode)) {
@@ -104,19 +104,11 @@ static void level_push(struct capture *c, unsigned level, const struct capture_n
         c->levels[level][c->n_level[level]++] = *node;
 }
 
-static struct hash128 chain_child(struct hash128 before, uint64_t number, struct hash128 h) {
-        uint8_t bytes[24];
-        le_put(bytes, number, 8);
-        le_put(bytes + 8, h.lo, 8);
-        le_put(bytes + 16, h.hi, 8);
-        return hash128_chain(before, bytes, sizeof(bytes));
-}
-
 static void build_leaves(struct capture *c) {
         for (size_t i = 0, j; i < c->n_inodes; i = j) {
                 struct capture_node node = {.index = c->inodes[i].ino / RANGE, .first = i};
                 for (j = i; j < c->n_inodes && c->inodes[j].ino / RANGE == node.index; j++)
-                        node.hash = chain_child(node.hash, c->inodes[j].ino, c->inodes[j].hash);
+                        fingerprint_chain(c->kind, &node.hash, c->inodes[j].ino, c->inodes[j].hash);
                 node.n = j - i;
                 level_push(c, 0, &node);
         }
@@ -128,7 +120,7 @@ static void build_level(struct capture *c, unsigned level) {
         for (size_t i = 0, j; i < n; i = j) {
                 struct capture_node node = {.index = below[i].index / RANGE, .first = i};
                 for (j = i; j < n && below[j].index / RANGE == node.index; j++)
-                        node.hash = chain_child(node.hash, below[j].index, below[j].hash);
+                        fingerprint_chain(c->kind, &node.hash, below[j].index, below[j].hash);
                 node.n = j - i;
                 level_push(c, level, &node);
         }
@@ -153,6 +145,7 @@ void capture_free(struct capture *c) {
         free(c->setting_changes);
         free(c->sessions);
         free(c->clusterlog);
+        free(c->lineage);
         free(c);
 }
 
@@ -247,14 +240,14 @@ errint_t capture_object(const struct capture *c, enum object_kind kind, uint64_t
                 for (size_t i = 0; node && i < node->n; i++) {
                         const struct capture_node *child = &c->levels[level - 1][node->first + i];
                         enc_u8(e, (uint8_t)(child->index % RANGE));
-                        enc_hash128(e, child->hash);
+                        fingerprint_encode(c->kind, child->hash, e);
                 }
                 return e->err;
         case OBJECT_LEAF:
                 node = capture_node(c, 0, id);
                 for (size_t i = 0; node && i < node->n; i++) {
                         enc_varint(e, c->inodes[node->first + i].ino);
-                        enc_hash128(e, c->inodes[node->first + i].hash);
+                        fingerprint_encode(c->kind, c->inodes[node->first + i].hash, e);
                 }
                 return e->err;
         case OBJECT_INODE:
@@ -341,6 +334,7 @@ errint_t capture_build(struct capture *c, const struct transfer_begin *b, const 
                 (void)snprintf(fault, fault_size, "the digest is not the donor's");
                 return -EBADMSG;
         }
+        state_restore_lineage(&s, c->lineage, c->lineage_len);
         t = NULL;
         sessions = NULL;
         locks = NULL;

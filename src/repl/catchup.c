@@ -6,14 +6,14 @@
 
 #define PROGRESS_MS         5000u  /* between two lines about one transfer */
 #define REPLACE_PATIENCE_MS 60000u /* for the store to take a new state over, before this member counts as overdue */
-#define CONFLICT_SPAN       4096u  /* operations of our own log that are looked at after a restart */
+#define PAUSE_FIRST_MS      250u
+#define PAUSE_DOUBLINGS     6u
 
 static void built_drop(struct catchup *c) {
         if (c->has_built)
                 state_done(&c->built);
         c->has_built = false;
-        order_queue_drop(&c->conflicts);
-        c->conflict_tag = 0;
+        c->save_tag = 0;
 }
 
 void catchup_stop(struct repl *r, bool keep_staged) {
@@ -29,7 +29,6 @@ void catchup_stop(struct repl *r, bool keep_staged) {
                 return;
         staged_done(&c->staged);
         free(c->wants);
-        free(c->conflicts.items);
         free(c);
         r->catchup = NULL;
 }
@@ -89,7 +88,7 @@ void catchup_begin(struct repl *r) {
         if (!r->catchup)
                 r->catchup = NEW(struct catchup);
         r->catchup->attempt = r->catchup->faults = 0;
-        r->catchup->by_difference = false;
+        r->catchup->by_difference = !repl_is_founded(r) && r->adopted > 0; /* which replaces the epoch of another cluster too */
         if (repl_variant(VARIANT_IN_PLACE) && !r->persisting && !r->has_old)
                 begin_in_place(r);
         if (repl_variant(VARIANT_ADOPTED_FIRST)) {
@@ -98,6 +97,12 @@ void catchup_begin(struct repl *r) {
                 join_persist(r);
         }
         ask_begin(r);
+}
+
+void catchup_back_off(struct repl *r) {
+        struct catchup *c = r->catchup;
+        c->stage = CATCHUP_PAUSED;
+        c->resume_at = r->now + ((uint64_t)PAUSE_FIRST_MS << MIN_OF(c->faults - 1, PAUSE_DOUBLINGS));
 }
 
 void catchup_restart(struct repl *r, const char *why) {
@@ -109,7 +114,10 @@ void catchup_restart(struct repl *r, const char *why) {
                 difference_drop(c, true);
                 staged_done(&c->staged);
         }
-        ask_begin(r);
+        if (c->faults == 1)
+                ask_begin(r);
+        else
+                catchup_back_off(r);
 }
 
 /* --- where we are now, seen from where we have to be */
@@ -302,7 +310,12 @@ void catchup_check(struct repl *r) {
         struct catchup *c = r->catchup;
         if (!c || repl_phase(r) != PHASE_CATCHUP || r->busy)
                 return;
-        tell_progress(r);
+        if (c->stage == CATCHUP_PAUSED && r->now >= c->resume_at) {
+                c->has_built ? takeover_begin(r) : ask_begin(r);
+                return;
+        }
+        if (c->stage != CATCHUP_PAUSED)
+                tell_progress(r);
         if (c->stage > CATCHUP_DIFFERENCE) { /* nothing to ask for, but not idle: a whole state is written */
                 if (r->now - r->persist_began < REPLACE_PATIENCE_MS || !r->persisting)
                         catchup_send(r, NULL, 0);
@@ -314,100 +327,10 @@ void catchup_check(struct repl *r) {
         ask_begin(r);
 }
 
-/* --- taking over */
-static void replace(struct repl *r) {
-        struct catchup *c = r->catchup;
-        uint64_t lost_ino = conflict_first_ino(r, &c->built, &c->conflicts);
-        request_lost(r, &c->built, lost_ino);
-        conflict_replaced(r, &c->built);
-        for (size_t i = c->conflicts.at; i < c->conflicts.n; i++)
-                (void)conflict_one(r, &c->built, c->conflicts.items[i].op,
-                                   (struct position){c->conflicts.items[i].epoch, c->conflicts.items[i].seq});
-        order_queue_drop(&c->conflicts);
-        PRE(!r->has_old);
-        r->old = *r->state;
-        r->has_old = true;
-        *r->state = c->built;
-        c->has_built = false;
-        stable_rebase(r, false);
-        r->promised = MAX_OF(r->promised, c->begin.adopted);
-        struct repl_effect *e = repl_effect(r, EFFECT_REPLACE);
-        e->replace.everything = true;
-        e->replace.old = &r->old;
-        e->replace.lost_ino = lost_ino;
-        e->replace.adopted = c->begin.adopted;
-        r->replaced_adopted = c->begin.adopted;
-        r->persist_seq = r->state->pos.seq;
-        r->persisting = r->replacing = true;
-        r->persist_began = r->now;
-        c->stage = CATCHUP_REPLACING;
-}
-
-void catchup_step(struct repl *r) {
-        struct catchup *c = r->catchup;
-        if (c && repl_phase(r) == PHASE_CATCHUP && c->stage == CATCHUP_BUILT && !r->persisting)
-                replace(r);
-}
-
 void catchup_replaced(struct repl *r) {
         r->adopted = r->replaced_adopted;
         r->forgetful = false;
         stable_flushed(r, r->persist_seq);
         if (r->catchup && repl_phase(r) == PHASE_CATCHUP && r->catchup->stage == CATCHUP_REPLACING)
                 reached(r);
-}
-
-/* After a restart what we had applied and what was not stable lies in our log alone: the operations of our last adopted epoch. How far back
- * the log reaches is not known: it is asked for more and for fewer until the most that it has is found. */
-static void read_conflicts(struct repl *r) {
-        struct catchup *c = r->catchup;
-        uint64_t end = r->recent_first - 1;
-        order_queue_drop(&c->conflicts);
-        c->conflict_tag = ++r->next_tag;
-        repl_effect(r, EFFECT_READ_LOG)->read_log =
-                (struct repl_log_read){.tag = c->conflict_tag, .from_seq = end - c->conflict_span + 1, .to_seq = end, .bytes = UINT64_MAX};
-}
-
-static void conflicts_read(struct repl *r) {
-        r->catchup->conflict_tag = 0;
-        r->catchup->stage = CATCHUP_BUILT;
-        catchup_step(r);
-}
-
-bool catchup_reads(const struct repl *r, uint64_t tag) {
-        return r->catchup && r->catchup->conflict_tag == tag && tag != 0;
-}
-
-void catchup_log_part(struct repl *r, const struct repl_event *ev) {
-        struct catchup *c = r->catchup;
-        if (!ev->log_part.end) {
-                if (ev->log_part.pos.epoch >= r->adopted && c->conflicts.bytes < REPL_CONFLICT_BYTES)
-                        order_queue(&c->conflicts, ev->log_part.pos.seq, ev->log_part.pos.epoch,
-                                    opbuf_new(ev->log_part.head, ev->log_part.head_len, ev->log_part.payload, ev->log_part.payload_len));
-                return;
-        }
-        if (ev->log_part.error == 0)
-                c->conflict_good = c->conflict_span;
-        else
-                c->conflict_bad = c->conflict_span;
-        if (c->conflict_bad == 0 || (c->conflict_span == c->conflict_good && c->conflict_good + 1 >= c->conflict_bad)) {
-                conflicts_read(r); /* what came with this answer is all there is */
-        } else if (c->conflict_bad == 1) {
-                order_queue_drop(&c->conflicts);
-                conflicts_read(r);
-        } else {
-                c->conflict_span = MAX_OF((c->conflict_good + c->conflict_bad) / 2, UINT64_C(1));
-                read_conflicts(r);
-        }
-}
-
-void catchup_built(struct repl *r) {
-        struct catchup *c = r->catchup;
-        c->stage = CATCHUP_CONFLICTS;
-        c->conflict_good = c->conflict_bad = 0;
-        c->conflict_span = r->stable + 1 >= r->recent_first ? 0 : MIN_OF((uint64_t)CONFLICT_SPAN, r->recent_first - 1);
-        if (c->conflict_span == 0) /* what is stable cannot be lacking */
-                conflicts_read(r);
-        else
-                read_conflicts(r);
 }

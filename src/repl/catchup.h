@@ -1,4 +1,4 @@
-/* catchup.h (private to repl): a newcomer's side of state transfer, shared by catchup.c (whom to ask, log, taking over) and difference.c. */
+/* catchup.h (private to repl): a newcomer's side of state transfer, shared by catchup.c (whom to ask, log), difference.c and takeover.c. */
 #pragma once
 
 #include "staged.h"
@@ -8,7 +8,8 @@ enum catchup_stage {
         CATCHUP_BEGIN,     /* asked how */
         CATCHUP_LOG,       /* by log */
         CATCHUP_DIFFERENCE,
-        CATCHUP_CONFLICTS, /* reading our own log for what the new history lacks */
+        CATCHUP_PAUSED,    /* after repeated failures */
+        CATCHUP_SAVING,    /* the driver saves what the new history lacks */
         CATCHUP_BUILT,     /* the new state stands beside the old one */
         CATCHUP_REPLACING  /* taken over; the store is switching */
 };
@@ -27,6 +28,7 @@ struct catchup {
         uint64_t transfer; /* the name of this attempt */
         size_t donor;
         unsigned attempt, faults;
+        uint64_t resume_at; /* now, when a pause ends */
         bool by_difference; /* no log any more */
         uint64_t last_piece; /* on the quiet clock */
         struct transfer_begin begin;
@@ -44,14 +46,17 @@ struct catchup {
 
         struct state built;
         bool has_built;
-        uint64_t conflict_tag;
-        uint64_t conflict_span, conflict_good, conflict_bad; /* operations asked of our log; the most it had; the fewest it had not all */
-        struct op_queue conflicts;
+        uint64_t save_tag;       /* of the EFFECT_SAVE under way; 0: none */
+        uint64_t saved_from_seq; /* it covers recent operations from here on */
+        uint64_t lost_ino;       /* as in EFFECT_REPLACE */
 };
 
 void catchup_send(struct repl *r, const struct wish *wishes, size_t n);
 void catchup_restart(struct repl *r, const char *why); /* something did not fit: from the beginning, by difference */
-void catchup_built(struct repl *r);
+void catchup_back_off(struct repl *r);                /* tries again later, the more faults the later */
+
+/* takeover.c */
+void takeover_begin(struct repl *r); /* the new state is built */
 
 /* difference.c */
 void difference_begin(struct repl *r);

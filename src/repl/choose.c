@@ -43,6 +43,66 @@ static bool choose_cluster(const struct member *members, size_t n, const struct 
         return most > 0;
 }
 
+static bool has_data(const struct member *m) {
+        return m->in_round && !id_is_none(m->state.cluster_id) && (m->claim ? !m->claim->empty : m->state.seq > 0);
+}
+
+bool choose_yields(const struct member *members, size_t n, size_t i) {
+        bool yields = false;
+        if (!members[i].in_round || !members[i].claim || id_is_none(members[i].state.cluster_id))
+                return false;
+        for (size_t j = 0; j < n; j++) {
+                if (has_data(&members[j]) && memcmp(members[i].state.cluster_id, members[j].state.cluster_id, 16) == 0)
+                        return false;
+                yields |= has_data(&members[j]);
+        }
+        return yields;
+}
+
+/* Whatever a node without a cluster holds is not this cluster's. */
+static bool is_candidate(const struct member *members, size_t i, const struct choice *c) {
+        return members[i].in_round && !c->aside[i] && !id_is_none(members[i].state.cluster_id);
+}
+
+/* All members must come to the same choice, so claims count only if all of them can read claims. */
+static const struct claim *claim_of(const struct member *members, size_t i, const struct choice *c) {
+        return c->version >= 2 && is_candidate(members, i, c) ? members[i].claim : NULL;
+}
+
+static bool is_present(const struct member *members, size_t n, const struct choice *c, uint32_t node) {
+        for (size_t i = 0; i < n; i++)
+                if (members[i].id.node == node && members[i].in_round && !c->aside[i])
+                        return true;
+        return false;
+}
+
+/* For members that hold no majority by themselves. They are up to date if one of them never stopped, or if everybody is here who was in
+ * the newest epoch that they know of. */
+static bool may_be_stale(const struct member *members, size_t n, struct choice *c) {
+        uint64_t newest = 0;
+        if (c->version < 2 || c->beginning || repl_variant(VARIANT_STALE_WRITES))
+                return false;
+        for (size_t i = 0; i < n; i++) {
+                const struct claim *claim = claim_of(members, i, c);
+                if (claim && claim->survivor)
+                        return false;
+                if (claim)
+                        newest = MAX_OF(newest, members[i].state.promised);
+        }
+        for (size_t i = 0; i < n; i++) {
+                const struct claim *claim = claim_of(members, i, c);
+                if (!claim || members[i].state.promised < newest)
+                        continue;
+                c->awaited.known |= claim->peers.known;
+                for (size_t k = 0; k < claim->peers.n && c->awaited.n < REPL_MEMBERS_MAX; k++) {
+                        uint32_t node = claim->peers.nodes[k];
+                        if (!is_present(members, n, c, node) && !peers_has(&c->awaited, node))
+                                c->awaited.nodes[c->awaited.n++] = node;
+                }
+        }
+        return !c->awaited.known || c->awaited.n > 0;
+}
+
 static bool minority(struct choice *c, const char *why) {
         c->kind = CHOICE_MINORITY;
         c->why = why;
@@ -83,6 +143,11 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
         if (votes + extra < needed)
                 return minority(c, "the members of this view hold no quorum of votes");
         c->beginning = is_beginning(members, n, c);
+        c->stale = c->weak && 2 * votes <= expected && may_be_stale(members, n, c);
+        if (c->stale && !forgive) {
+                c->kind = CHOICE_HOLD;
+                return false;
+        }
         if (remember + extra >= needed || c->beginning)
                 return true;
         c->forgiven = true;
@@ -97,6 +162,35 @@ static bool better(const struct wire_state *a, const struct wire_state *b) {
         if (repl_variant(VARIANT_MAX_SEQUENCE))
                 return a->seq > b->seq;
         return a->adopted != b->adopted ? a->adopted > b->adopted : a->seq > b->seq;
+}
+
+/* Bit j: member i lacks a change that member j knows to be acknowledged. */
+static uint64_t lacked_changes(const struct member *members, size_t n, size_t i, const struct choice *c) {
+        const struct claim *own = claim_of(members, i, c);
+        uint64_t bits = 0;
+        for (size_t j = 0; own && j < n && !repl_variant(VARIANT_IDLE_WINS); j++) {
+                const struct claim *other = claim_of(members, j, c);
+                if (other && lineage_lookup(&own->lineage, &other->acked) == LINEAGE_LACKS)
+                        bits |= UINT64_C(1) << j;
+        }
+        return bits;
+}
+
+/* A state is passed over if another one has all of its acknowledged changes and more. While quorums intersect and disks remember, that
+ * never happens to the highest one. */
+static size_t choose_best(const struct member *members, size_t n, const struct choice *c) {
+        uint64_t lacks[REPL_MEMBERS_MAX];
+        size_t best = n;
+        for (size_t i = 0; i < n; i++)
+                lacks[i] = lacked_changes(members, n, i, c);
+        for (size_t i = 0; i < n; i++) { /* sorted by node id: of equal ones the lowest */
+                bool eligible = is_candidate(members, i, c);
+                for (size_t j = 0; j < n && eligible; j++)
+                        eligible = !claim_of(members, j, c) || lacks[j] == lacks[i] || (lacks[j] & ~lacks[i]) != 0;
+                if (eligible && (best == n || better(&members[i].state, &members[best].state)))
+                        best = i;
+        }
+        return best;
 }
 
 void choose(const struct member *members, size_t n, bool forgive, struct choice *ret) {
@@ -114,12 +208,10 @@ void choose(const struct member *members, size_t n, bool forgive, struct choice 
         if (!founded)
                 minority(&c, "no member belongs to a cluster yet");
         else if (choose_quorum(members, n, forgive, &c)) {
-                for (size_t i = 0; i < n; i++) { /* sorted by node id: of equal ones the lowest */
+                c.best = choose_best(members, n, &c);
+                for (size_t i = 0; i < n; i++) {
                         if (!members[i].in_round || c.aside[i])
                                 continue;
-                        bool of_cluster = !id_is_none(members[i].state.cluster_id); /* whatever else a node holds is not this cluster's */
-                        if (of_cluster && (c.best == n || better(&members[i].state, &members[c.best].state)))
-                                c.best = i;
                         uint64_t promised = repl_variant(VARIANT_NO_PROMISE) ? members[i].state.adopted : members[i].state.promised;
                         c.epoch = MAX_OF(c.epoch, promised);
                 }

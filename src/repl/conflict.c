@@ -1,22 +1,9 @@
-/* conflict.c: operations that this node had applied and that the history it takes over lacks: they are kept, never dropped silently. */
+/* conflict.c: requests of this node that the cluster's history lacks, and the inode numbers that lost operations had taken. */
 #include "machine.h"
 
 #include "core/op_traits.h"
-#include <inttypes.h>
 
-static bool still_waits(const struct repl *r, const struct op_origin *o) {
-        if (o->node != r->config.node || o->incarnation != r->config.incarnation)
-                return false;
-        for (const struct request *q = r->first; q; q = q->next)
-                if (q->number == o->number)
-                        return true; /* it is sent again: nothing is lost */
-        for (size_t i = r->given_up.at; i < r->given_up.n; i++)
-                if (r->given_up.items[i].seq == o->number)
-                        return true; /* judged when the next epoch is adopted */
-        return false;
-}
-
-/* One operation that we had applied at pos. Kept unless the other history has it. */
+/* One request that was given up. Kept unless the history has it. */
 bool conflict_one(struct repl *r, const struct state *now, struct opbuf *b, struct position pos) {
         struct op op;
         void *scratch = NULL;
@@ -27,7 +14,7 @@ bool conflict_one(struct repl *r, const struct state *now, struct opbuf *b, stru
                 return false;
         bool known = op.origin.incarnation != 0 &&
                      sessions_find(now->sessions, op.origin.node, op.origin.incarnation, op.origin.number, NULL) != SESSION_NEW;
-        if (known || still_waits(r, &op.origin))
+        if (known)
                 return false;
         struct repl_effect *e = repl_effect(r, EFFECT_CONFLICT);
         e->conflict.head = b->bytes + b->head_at;
@@ -56,8 +43,8 @@ static bool takes_number(struct repl *r, const struct state *now, const struct o
         return op_kind_has(op.kind, OP_ALLOCATES_INO);
 }
 
-uint64_t conflict_first_ino(struct repl *r, const struct state *now, const struct op_queue *logged) {
-        uint64_t first = r->base_next_ino, taken = 0;
+uint64_t conflict_first_ino(struct repl *r, const struct state *now) {
+        uint64_t first = r->base_next_ino;
         bool same;
         for (size_t i = 0; i < r->recent_n; i++) {
                 const struct recent *x = &r->recent[(r->recent_at + i) & (r->recent_cap - 1)];
@@ -65,28 +52,5 @@ uint64_t conflict_first_ino(struct repl *r, const struct state *now, const struc
                         break;
                 first = x->next_ino;
         }
-        for (size_t i = logged->n; i > logged->at; i--) { /* backwards: only the number behind all of them is known */
-                if (!takes_number(r, now, logged->items[i - 1].op, &same))
-                        continue;
-                taken++;
-                if (!same)
-                        first = MIN_OF(first, r->base_next_ino - MIN_OF(taken, r->base_next_ino));
-        }
         return first;
-}
-
-void conflict_replaced(struct repl *r, const struct state *now) {
-        size_t kept = 0, lost = 0;
-        for (size_t i = 0; i < r->recent_n; i++) {
-                const struct recent *x = &r->recent[(r->recent_at + i) & (r->recent_cap - 1)];
-                if (!x->op)
-                        lost++;
-                else
-                        kept += conflict_one(r, now, x->op, x->pos);
-        }
-        if (kept > 0)
-                repl_log(r, 4, "%zu operations that were applied here are not in the history of the cluster: kept as conflicts", kept);
-        if (lost > 0)
-                repl_log(r, 3, "%zu operations that were applied here are too many to be kept; the log of this node may still have them",
-                         lost);
 }

@@ -27,11 +27,12 @@ static void want(struct catchup *c, enum object_kind kind, uint64_t id, size_t s
 
 void difference_begin(struct repl *r) {
         struct catchup *c = r->catchup;
-        if (c->own && !hash128_equal(c->own->digest, state_digest(r->state))) {
+        enum fingerprint_kind kind = fingerprint_kind_of(r->choice.version);
+        if (c->own && (c->own->kind != kind || !hash128_equal(c->own->digest, state_digest(r->state)))) {
                 capture_free(c->own);
                 c->own = NULL;
         }
-        if (!c->own && capture_take(r->state, r->adopted, &c->own) < 0) {
+        if (!c->own && capture_take(r->state, kind, r->adopted, &c->own) < 0) {
                 repl_fail(r, "the own state cannot be read");
                 return;
         }
@@ -39,6 +40,8 @@ void difference_begin(struct repl *r) {
         repl_log(r, 6, "catching up with node %u by difference, to %" PRIu64, r->members[c->donor].id.node, c->begin.pos.seq);
         want(c, OBJECT_SESSIONS, 0, 0);
         want(c, OBJECT_CLUSTERLOG, 0, 0);
+        if (r->members[c->donor].claim)
+                want(c, OBJECT_LINEAGE, 0, 0);
         if (c->begin.height == 0)
                 want(c, OBJECT_LEAF, 0, 0);
         else
@@ -62,25 +65,19 @@ static void take_node(struct catchup *c, unsigned level, const struct capture_no
                         take_node(c, level - 1, &c->own->levels[level - 1][i]);
 }
 
-static struct hash128 dec_hash(struct dec *d) {
-        struct hash128 h = {.lo = dec_u64(d)};
-        h.hi = dec_u64(d);
-        return h;
-}
-
 static bool on_node(struct catchup *c, const struct wanted *x) {
         struct dec d;
         dec_init(&d, x->data, x->have);
         unsigned level = (unsigned)(x->w.id % 16), before = 0;
         for (bool first = true; dec_left(&d) > 0; first = false) {
                 unsigned place = dec_u8(&d);
-                struct hash128 hash = dec_hash(&d);
+                struct fingerprint hash = fingerprint_decode(c->own->kind, &d);
                 if (d.err || place >= 64 || (!first && place <= before) || level == 0)
                         return false;
                 before = place;
                 uint64_t index = x->w.id / 16 * 64 + place;
                 const struct capture_node *own = capture_node(c->own, level - 1, index);
-                if (own && hash128_equal(own->hash, hash))
+                if (own && fingerprint_equal(own->hash, hash))
                         take_node(c, level - 1, own);
                 else if (level == 1)
                         want(c, OBJECT_LEAF, index, 0);
@@ -96,12 +93,12 @@ static bool on_leaf(struct catchup *c, const struct wanted *x) {
         uint64_t before = 0;
         while (dec_left(&d) > 0) {
                 struct capture_inode inode = {.ino = dec_varint(&d)};
-                inode.hash = dec_hash(&d);
+                inode.hash = fingerprint_decode(c->own->kind, &d);
                 if (d.err || inode.ino / 64 != x->w.id || inode.ino <= before)
                         return false;
                 before = inode.ino;
                 const struct capture_inode *own = capture_inode(c->own, inode.ino);
-                if (own && hash128_equal(own->hash, inode.hash))
+                if (own && fingerprint_equal(own->hash, inode.hash))
                         take_inode(c, own);
                 else
                         want(c, OBJECT_INODE, inode.ino, capture_add(c->target, &inode));
@@ -113,7 +110,9 @@ static bool on_leaf(struct catchup *c, const struct wanted *x) {
 static struct blob *content_at_hand(const struct catchup *c, const struct record *rec) {
         struct blob *b = staged_find(&c->staged, rec->digest, rec->state.attr.size);
         const struct capture_inode *own = capture_inode(c->own, rec->state.attr.ino);
-        if (!b && own && blob_size(own->content) == rec->state.attr.size && hash128_equal(blob_digest(own->content), rec->digest))
+        struct record had;
+        if (!b && own && blob_size(own->content) == rec->state.attr.size && record_decode(own->record, own->len, &had) == 0 &&
+            fingerprint_equal(had.digest, rec->digest))
                 b = own->content;
         return blob_ref(b);
 }
@@ -121,8 +120,8 @@ static struct blob *content_at_hand(const struct catchup *c, const struct record
 static bool on_inode(struct catchup *c, struct wanted *x) {
         struct capture_inode *inode = &c->target->inodes[x->w.slot];
         struct record rec;
-        if (!hash128_equal(hash128_of(x->data, x->have), inode->hash) || record_decode(x->data, x->have, &rec) < 0 ||
-            rec.state.attr.ino != inode->ino)
+        if (!fingerprint_equal(fingerprint_bytes(c->own->kind, x->data, x->have), inode->hash) ||
+            record_decode(x->data, x->have, &rec) < 0 || rec.state.attr.ino != inode->ino)
                 return false;
         inode->record = steal_pointer(&x->data);
         inode->len = x->have;
@@ -141,9 +140,9 @@ static bool on_content(struct catchup *c, const struct wanted *x) {
         if (record_decode(inode->record, inode->len, &rec) < 0 || x->have != rec.state.attr.size ||
             blob_from_bytes(x->data, x->have, &b) < 0)
                 return false;
-        if (!hash128_equal(blob_digest(b), rec.digest))
+        if (!fingerprint_equal(fingerprint_content(c->own->kind, b), rec.digest))
                 return false;
-        staged_put(&c->staged, b);
+        staged_put(&c->staged, rec.digest, b);
         inode->content = steal_pointer(&b);
         return true;
 }
@@ -167,6 +166,11 @@ static bool on_object(struct catchup *c, struct wanted *x) {
                 free(c->target->clusterlog);
                 c->target->clusterlog = steal_pointer(&x->data);
                 c->target->clusterlog_len = x->have;
+                return true;
+        case OBJECT_LINEAGE:
+                free(c->target->lineage);
+                c->target->lineage = steal_pointer(&x->data);
+                c->target->lineage_len = x->have;
                 return true;
         default:
                 return false;
@@ -213,7 +217,7 @@ static void build(struct repl *r) {
         }
         c->has_built = true;
         difference_drop(c, true);
-        catchup_built(r);
+        takeover_begin(r);
 }
 
 void difference_pump(struct repl *r) {

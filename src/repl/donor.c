@@ -109,7 +109,7 @@ static void by_difference(struct repl *r, struct transfer *t) {
         if (!target_is_current(r, d->newest)) {
                 target_unref(d->newest);
                 d->newest = target_ref(NEW(struct target));
-                d->newest->freeze = freeze_begin(r->state);
+                d->newest->freeze = freeze_begin(r->state, fingerprint_kind_of(r->choice.version));
         }
         target_unref(t->target);
         t->target = target_ref(d->newest);
@@ -320,6 +320,8 @@ static bool give(struct repl *r, struct transfer *t, struct enc *e, struct wish 
                 return give_bytes(e, w, c->sessions, c->sessions_len);
         if (w->kind == OBJECT_CLUSTERLOG)
                 return give_bytes(e, w, c->clusterlog, c->clusterlog_len);
+        if (w->kind == OBJECT_LINEAGE)
+                return give_bytes(e, w, c->lineage, c->lineage_len);
         CLEANUP(enc_done) struct enc object;
         enc_init(&object, WIRE_PIECE_MAX);
         if (capture_object(c, w->kind, w->id, t->stage == STAGE_BY_LOG ? TRANSFER_BY_LOG : TRANSFER_BY_DIFFERENCE, &object) < 0)

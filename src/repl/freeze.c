@@ -11,11 +11,12 @@ struct freeze {
         errint_t err;
 };
 
-struct freeze *freeze_begin(const struct state *s) {
+struct freeze *freeze_begin(const struct state *s, enum fingerprint_kind kind) {
         struct freeze *f = NEW(struct freeze);
         struct tree_usage usage;
         tree_usage(s->tree, &usage);
         f->c = NEW(struct capture);
+        f->c->kind = kind;
         f->end_ino = usage.next_ino;
         enc_init(&f->e, TRANSFER_OBJECT_MAX);
         return f;
@@ -36,17 +37,18 @@ static void take_bytes(struct enc *e, uint8_t **ret, size_t *ret_len) {
         enc_reset(e);
 }
 
-/* Returns the bytes of its record. */
+/* Returns the work that it took, in bytes of records. Hashing content is about four times as fast as making those. */
 static size_t take_inode(struct freeze *f, const struct tree *tree, const struct tree_inode_state *s) {
         if (s->attr.nlink == 0 || f->err < 0) /* an orphan is this node's alone */
                 return 0;
-        f->err = record_encode(tree, s, &f->e);
+        f->err = record_encode(tree, s, f->c->kind, &f->e);
         if (f->err < 0)
                 return 0;
-        struct capture_inode x = {.ino = s->attr.ino, .hash = hash128_of(f->e.data, f->e.len), .content = blob_ref(s->content)};
+        struct capture_inode x = {
+                .ino = s->attr.ino, .hash = fingerprint_bytes(f->c->kind, f->e.data, f->e.len), .content = blob_ref(s->content)};
         take_bytes(&f->e, &x.record, &x.len);
         (void)capture_add(f->c, &x); /* its place is its number's */
-        return x.len;
+        return x.len + (f->c->kind == FINGERPRINT_SHA256 ? blob_allocated(s->content) / 4 : 0);
 }
 
 /* --- the walk, in order of inode numbers */
@@ -154,6 +156,10 @@ static errint_t take_rest(struct freeze *f, const struct state *s) {
         if (r < 0)
                 return r;
         take_bytes(&f->e, &c->clusterlog, &c->clusterlog_len);
+        lineage_encode(&s->lineage, s->history, &f->e);
+        if (f->e.err < 0)
+                return f->e.err;
+        take_bytes(&f->e, &c->lineage, &c->lineage_len);
         return 0;
 }
 
@@ -170,7 +176,7 @@ errint_t freeze_end(struct freeze *f, const struct state *s, uint64_t adopted, s
         return 0;
 }
 
-errint_t capture_take(const struct state *s, uint64_t adopted, struct capture **ret) {
-        CLEANUP(freeze_freep) struct freeze *f = freeze_begin(s);
+errint_t capture_take(const struct state *s, enum fingerprint_kind kind, uint64_t adopted, struct capture **ret) {
+        CLEANUP(freeze_freep) struct freeze *f = freeze_begin(s, kind);
         return freeze_end(f, s, adopted, ret);
 }

@@ -19,7 +19,7 @@ struct image {
 
 errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret) {
         CLEANUP(image_freep) struct image *i = NEW(struct image);
-        errint_t r = capture_take(s, adopted, &i->c);
+        errint_t r = capture_take(s, FINGERPRINT_XXH3, adopted, &i->c);
 
         enc_init(&i->object, TRANSFER_OBJECT_MAX);
         if (r == 0)
@@ -160,7 +160,7 @@ static errint_t take_content(struct image_builder *b, const uint8_t *p, size_t n
             rec.state.attr.size != n)
                 return -EBADMSG;
         errint_t r = blob_from_bytes(p, n, &x->content);
-        return r < 0 ? r : hash128_equal(blob_digest(x->content), rec.digest) ? 0 : -EBADMSG;
+        return r < 0 ? r : fingerprint_equal(fingerprint_content(FINGERPRINT_XXH3, x->content), rec.digest) ? 0 : -EBADMSG;
 }
 
 /* A whole object. Takes `bytes` over where it keeps them. */

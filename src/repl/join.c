@@ -1,8 +1,9 @@
 /* join.c: from the chosen state to an active epoch: catching up, the promise, JOINED from a quorum, the adopted record. And what is
  * persisted: one thing at a time. */
-#include "machine.h"
+#include "standing.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* --- persisting */
 void join_persist(struct repl *r) {
@@ -78,6 +79,8 @@ static void chosen_ready(struct repl *r) {
                          "epoch %" PRIu64
                          " begins although members that may have forgotten acknowledged operations were needed to choose its state",
                          r->choice.epoch);
+        if (r->choice.stale)
+                repl_log(r, 4, "epoch %" PRIu64 " was forced although an absent node may have newer changes", r->choice.epoch);
         if (holds_best(r) || repl_variant(VARIANT_ADOPT_BEFORE_CAUGHT_UP)) {
                 join_ready(r);
                 return;
@@ -86,7 +89,35 @@ static void chosen_ready(struct repl *r) {
         catchup_begin(r);
 }
 
+/* Members of an empty cluster leave it for one with data, and ask for another round. True: that round is coming. */
+static bool empty_cluster_yields(struct repl *r) {
+        if (choose_yields(r->members, r->n_members, r->self)) {
+                repl_log(r, 4, "this node's cluster is empty and another one here has data: joining that one");
+                memset(r->config.cluster_id, 0, sizeof(r->config.cluster_id));
+                r->want_id = true;
+                join_persist(r);
+        }
+        for (size_t i = 0; i < r->n_members; i++)
+                if (choose_yields(r->members, r->n_members, i)) {
+                        view_ask_round(r, ROUND_QUORUM);
+                        return true;
+                }
+        return false;
+}
+
+static void hold_stale(struct repl *r) {
+        const struct peers *awaited = &r->choice.awaited;
+        char nodes[100] = "the other nodes";
+        size_t len = 0;
+        for (size_t i = 0; i < awaited->n && len < sizeof(nodes); i++)
+                len += (size_t)snprintf(nodes + len, sizeof(nodes) - len, "%snode %u", i > 0 ? ", " : "", awaited->nodes[i]);
+        repl_move_text(r, PHASE_HOLD, REPL_STALE_REASON, nodes);
+        request_refuse_all(r, r->reason);
+}
+
 void join_chosen(struct repl *r) {
+        if (empty_cluster_yields(r))
+                return;
         choose(r->members, r->n_members, r->forgiven, &r->choice);
         const struct choice *c = &r->choice;
         for (size_t i = 0; i < r->n_members; i++) {
@@ -98,11 +129,13 @@ void join_chosen(struct repl *r) {
                 repl_move(r, PHASE_MINORITY, "this node belongs to another cluster than the others here");
         else if (repl_me(r)->aside == ASIDE_VERSION)
                 repl_move_text(r, PHASE_MINORITY, "protocol version %u is spoken here, this node speaks %u to %u", c->version,
-                               WIRE_VERSION_MIN, WIRE_VERSION_MAX);
+                               repl_version_min(r), r->config.version_max);
         else if (c->kind == CHOICE_MINORITY)
                 repl_move(r, PHASE_MINORITY, c->why);
         else if (!q || !q->quorate) /* lost since our STATE was sent */
                 repl_move(r, PHASE_MINORITY, "quorum was lost");
+        else if (c->kind == CHOICE_HOLD && c->stale)
+                hold_stale(r);
         else if (c->kind == CHOICE_HOLD) {
                 if (!r->hold_since)
                         r->hold_since = r->now;
@@ -125,6 +158,7 @@ static void promise(struct repl *r) {
                 memcpy(r->config.cluster_id, r->choice.cluster_id, sizeof(none));
                 r->want_id = true;
         }
+        standing_promise(r);
         if (!repl_variant(VARIANT_NO_PROMISE)) {
                 r->promised = MAX_OF(r->promised, r->choice.epoch);
                 if (!repl_variant(VARIANT_PROMISE_NOT_PERSISTED))
@@ -133,9 +167,16 @@ static void promise(struct repl *r) {
         join_persist(r);
 }
 
-/* At a cluster's beginning the founder promises first: see is_beginning. */
+/* At a cluster's beginning the founder promises first: see is_beginning. So does a node that would otherwise restart believing that we
+ * cannot have written after it. */
+static bool follows_best(const struct repl *r) {
+        const struct claim *best = r->members[r->choice.best].claim;
+        bool unexpected = r->choice.weak && best && best->peers.known && !peers_has(&best->peers, r->config.node);
+        return r->choice.best != r->self && (r->choice.beginning || unexpected);
+}
+
 static bool may_promise(const struct repl *r) {
-        return !r->choice.beginning || r->choice.best == r->self || r->members[r->choice.best].synced;
+        return !follows_best(r) || r->members[r->choice.best].synced;
 }
 
 void join_ready(struct repl *r) {
@@ -204,7 +245,7 @@ void join_joined(struct repl *r, size_t from, const void *body, size_t len) {
         }
         m->synced = true;
         expel_progress(r, from);
-        if (r->choice.beginning && from == r->choice.best && repl_phase(r) == PHASE_PROMISE && from != r->self)
+        if (follows_best(r) && from == r->choice.best && repl_phase(r) == PHASE_PROMISE)
                 promise(r);
         if (!r->epoch_active && join_quorum(r, is_synced)) {
                 r->epoch_active = true;

@@ -5,13 +5,15 @@
  *   send.c      messages out                    order.c    operations in their order: parts, apply, the newcomer's buffer
  *   stable.c    acknowledgements, barriers      request.c  requests that wait
  *   holders.c   locks of the gone, leases
- *   expel.c     who owes what, back-off         conflict.c operations that a losing side had applied
+ *   expel.c     who owes what, back-off         conflict.c lost requests and reused inode numbers
+ *   standing.c  what a node claims in STATE     takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
  *   nodestatus.c what members say of themselves
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
 #include "base/table.h"
+#include "claim.h"
 #include "variant.h"
 #include "wire.h"
 
@@ -90,6 +92,7 @@ struct recent {
         struct opbuf *op;      /* for conflict records; NULL when the bound was reached */
         struct position pos;
         uint64_t next_ino; /* of the tree after it */
+        struct change_id change; /* the newest one up to it */
         bool changed; /* the kernel's caches are concerned */
         bool locks;   /* a wait of ours has ended */
 };
@@ -104,6 +107,7 @@ struct member {
         uint32_t instance;
         uint32_t next_number; /* of the message expected next */
         struct wire_state state;
+        const struct claim *claim;        /* NULL: its STATE had none */
         uint64_t acked, medium;           /* confirmed: the digest was ours */
         uint64_t claimed, claimed_medium; /* what its last ACK said */
         struct hash128 claimed_digest;
@@ -133,7 +137,11 @@ struct choice {
         uint32_t needed, extra; /* votes; extra: of a quorum device */
         bool weak, forgiven;    /* forgiven: who may have forgotten was counted */
         bool beginning;         /* of the cluster: the founder has promised nothing yet, so nobody has anything to forget */
+        bool stale;             /* an absent node may have written after all of these */
+        struct peers awaited;   /* which, where that is known */
 };
+/* Whether member i belongs to a cluster that is still empty while another one here has data. */
+bool choose_yields(const struct member *members, size_t n, size_t i);
 void choose(const struct member *members, size_t n, bool forgive, struct choice *ret);
 uint32_t choice_votes(const struct choice *c, const struct member *members, size_t n, bool (*counts)(const struct member *m));
 
@@ -157,13 +165,15 @@ struct op_queue { /* ascending sequences */
 struct catchup;
 struct donor;
 struct heard;
+struct standing;
 
 struct repl {
         struct repl_config config;
         struct state *state; /* the driver's */
+        struct standing *standing;
         struct state_cell phase;
         const char *reason; /* why not primary */
-        char reason_text[160];
+        char reason_text[256];
         uint64_t now, quiet; /* quiet: ms that passed while the transport took messages and this node ran */
         bool busy, stopping, forgetful;
         uint64_t random;
@@ -305,6 +315,9 @@ static inline struct member *repl_me(struct repl *r) {
 /* repl.c */
 void repl_move(struct repl *r, enum phase to, const char *reason);
 void repl_move_text(struct repl *r, enum phase to, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void repl_set_reason(struct repl *r, const char *fmt, ...) __attribute__((format(printf, 2, 3))); /* within the phase */
+bool repl_is_founded(const struct repl *r);
+uint8_t repl_version_min(const struct repl *r);
 struct repl_effect *repl_effect(struct repl *r, enum repl_effect_kind kind);
 void *repl_scrap(struct repl *r, size_t n);      /* memory until the next step */
 void repl_hold(struct repl *r, struct opbuf *b); /* takes the reference; dropped in the next step */
@@ -390,6 +403,8 @@ void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_refuse_all(struct repl *r, const char *why);
 void request_free_all(struct repl *r);
 uint64_t request_lowest(const struct repl *r);
+bool request_waits(const struct repl *r, const struct op_origin *o); /* it is ours, and is sent again if it is lost */
+void request_saved(struct repl *r, uint64_t number);                 /* its effect was saved: if it was given up, it needs no record */
 
 /* holders.c */
 void holders_active(struct repl *r); /* the epoch is ours: whose locks have to go? */
@@ -397,10 +412,8 @@ void holders_changed(struct repl *r);
 void holders_check(struct repl *r);
 
 /* conflict.c */
-void conflict_replaced(struct repl *r, const struct state *now); /* the state becomes `now`: what it lacks of ours is kept */
-/* Numbers of our tree from here on were given out by operations that `now` may lack, or have put in another order: of what is not stable, in
- * memory or (after a restart) in our log alone. */
-uint64_t conflict_first_ino(struct repl *r, const struct state *now, const struct op_queue *logged);
+/* Numbers of our tree from here on were given out by recent operations that `now` may lack, or have put in another order. */
+uint64_t conflict_first_ino(struct repl *r, const struct state *now);
 bool conflict_one(struct repl *r, const struct state *now, struct opbuf *b, struct position pos);
 
 /* expel.c */
@@ -419,8 +432,7 @@ void catchup_check(struct repl *r);
 void catchup_step(struct repl *r);     /* a persist has ended: the new state may be taken over */
 void catchup_replaced(struct repl *r); /* and is, on the medium */
 void catchup_replayed(struct repl *r); /* all of the queue that was at work is applied */
-void catchup_log_part(struct repl *r, const struct repl_event *ev);
-bool catchup_reads(const struct repl *r, uint64_t tag);
+void catchup_saved(struct repl *r, const struct repl_event *ev);
 void catchup_progress(const struct repl *r, struct repl_progress *ret); /* untouched where nothing is under way */
 bool catchup_owes(const struct repl *r, size_t member);                 /* the donor owes us a piece */
 void donor_ask(struct repl *r, size_t from, const void *body, size_t len);

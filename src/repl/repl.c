@@ -1,5 +1,5 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
-#include "machine.h"
+#include "standing.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -69,6 +69,9 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
                 r->config.window_bytes = REPL_WINDOW_DEFAULT;
         if (!r->config.portion_bytes)
                 r->config.portion_bytes = REPL_PORTION_DEFAULT;
+        if (!r->config.version_max)
+                r->config.version_max = WIRE_VERSION_MAX;
+        r->standing = standing_new(config, state);
         change_set_init(&r->changes);
         stable_rebase(r, false);
         return r;
@@ -109,6 +112,7 @@ void repl_free(struct repl *r) {
                 order_reset_part(&r->members[i]);
         request_free_all(r);
         stable_rebase(r, false);
+        standing_free(r->standing);
         free(r->recent);
         free(r->barriers);
         free(r->heard);
@@ -193,6 +197,7 @@ static void trace_move(struct repl *r, const char *fmt, ...) {
 
 void repl_move(struct repl *r, enum phase to, const char *reason) {
         bool was_active = repl_phase(r) == PHASE_ACTIVE;
+        standing_moved(r, repl_phase(r), to);
         const char *from = state_move(&r->phase, to, phase_invariant, r);
         r->reason = reason;
         trace_move(r, "%s -> %s, ring %u.%llu round %u, epoch %llu, at %llu%s%s", from, state_text(&r->phase), r->ring.node,
@@ -214,6 +219,18 @@ void repl_move_text(struct repl *r, enum phase to, const char *fmt, ...) {
         (void)vsnprintf(r->reason_text, sizeof(r->reason_text), fmt, ap);
         va_end(ap);
         repl_move(r, to, r->reason_text);
+}
+
+void repl_set_reason(struct repl *r, const char *fmt, ...) {
+        char text[sizeof(r->reason_text)];
+        va_list ap;
+        va_start(ap, fmt);
+        (void)vsnprintf(text, sizeof(text), fmt, ap);
+        va_end(ap);
+        if (strcmp(text, r->reason) == 0)
+                return;
+        r->reason = memcpy(r->reason_text, text, strlen(text) + 1);
+        r->role_reason_told = NULL;
 }
 
 void repl_fail(struct repl *r, const char *why) {
@@ -253,7 +270,7 @@ static uint64_t next_check(const struct repl *r) {
                 at = r->lost_at + r->config.read_only_grace_ms;
         if (p == PHASE_EXPELLED && (!at || r->readmit_at < at))
                 at = r->readmit_at;
-        if (p == PHASE_HOLD && r->config.forgetful_wait_ms != UINT64_MAX && !r->forgive_told) {
+        if (p == PHASE_HOLD && !r->choice.stale && r->config.forgetful_wait_ms != UINT64_MAX && !r->forgive_told) {
                 uint64_t end = r->hold_since + r->config.forgetful_wait_ms;
                 at = !at || end < at ? end : at;
         }
@@ -309,14 +326,19 @@ static void on_stop(struct repl *r) {
                 request_refuse_all(r, "stopping");
 }
 
-static bool is_founded(const struct repl *r) {
+bool repl_is_founded(const struct repl *r) {
         static const uint8_t none[sizeof(r->config.cluster_id)];
         return memcmp(r->config.cluster_id, none, sizeof(none)) != 0;
 }
 
+/* A node without a cluster takes the level of the one that it joins. */
+uint8_t repl_version_min(const struct repl *r) {
+        return repl_is_founded(r) ? (uint8_t)state_feature_level(r->state) : WIRE_VERSION_MIN;
+}
+
 /* What we said in this round is not true any more: it is said again in the next. */
 static void on_found(struct repl *r, const uint8_t *cluster_id) {
-        if (is_founded(r) || repl_phase(r) == PHASE_LEFT)
+        if (repl_is_founded(r) || repl_phase(r) == PHASE_LEFT)
                 return;
         memcpy(r->config.cluster_id, cluster_id, sizeof(r->config.cluster_id));
         r->forgetful = false; /* the founder knows all there is */
@@ -370,10 +392,10 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 on_timer(r);
                 break;
         case REPL_LOG_PART:
-                if (catchup_reads(r, ev->log_part.tag))
-                        catchup_log_part(r, ev);
-                else
-                        donor_log_part(r, ev);
+                donor_log_part(r, ev);
+                break;
+        case REPL_SAVED:
+                catchup_saved(r, ev);
                 break;
         case REPL_CLOSED:
                 view_closed(r);
@@ -449,9 +471,14 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .ring = r->ring,
                 .n_members = r->n_members,
                 .waiting = r->n_requests + r->n_barriers,
-                .founded = is_founded(r),
+                .founded = repl_is_founded(r),
                 .weak = r->choice.weak,
+                .feature_level = state_feature_level(r->state),
+                .holding = repl_phase(r) == PHASE_HOLD,
+                .stale = repl_phase(r) == PHASE_HOLD && r->choice.stale,
+                .n_awaited = r->choice.awaited.n,
         };
+        memcpy(ret->awaited, r->choice.awaited.nodes, sizeof(ret->awaited));
         catchup_progress(r, &ret->progress);
         for (size_t i = 0; i < r->n_members; i++) {
                 const struct member *m = &r->members[i];
@@ -461,5 +488,6 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 ret->members[i].expelled = !m->in_round;
                 ret->members[i].acked_seq = m->acked;
                 ret->members[i].acked_medium = m->medium;
+                ret->members[i].feature_level_max = m->state.highest;
         }
 }

@@ -80,6 +80,41 @@ uint64_t request_lowest(const struct repl *r) {
         return r->first ? r->first->number : 0;
 }
 
+bool request_waits(const struct repl *r, const struct op_origin *o) {
+        if (o->node != r->config.node || o->incarnation != r->config.incarnation)
+                return false;
+        for (const struct request *q = r->first; q; q = q->next)
+                if (q->number == o->number)
+                        return true;
+        return false;
+}
+
+void request_saved(struct repl *r, uint64_t number) {
+        struct op_queue *q = &r->given_up;
+        for (size_t i = q->at; i < q->n; i++) {
+                if (q->items[i].seq != number)
+                        continue;
+                q->bytes -= q->items[i].op->len;
+                opbuf_unref(q->items[i].op);
+                memmove(&q->items[i], &q->items[i + 1], (--q->n - i) * sizeof(*q->items));
+                return;
+        }
+}
+
+/* An operation that a member of this round would not understand is never sent. True: it was answered and is gone. */
+static bool refuse_unsupported(struct repl *r, struct request *q) {
+        const struct opbuf *b = q->op;
+        cleanup_free void *scratch = NULL;
+        struct op op;
+        if (r->choice.version >= FEATURE_LEVEL_NEWEST ||
+            op_decode(b->bytes + b->head_at, b->head_len, b->bytes + b->payload_at, b->payload_len, &op, &scratch) < 0 ||
+            MAX_OF(feature_level_needed(&op), feature_level_raised(&op)) <= r->choice.version)
+                return false;
+        reply_error(r, q->token, q->unsure ? -EIO : -EOPNOTSUPP);
+        request_remove(r, q);
+        return true;
+}
+
 /* --- events */
 void request_submit(struct repl *r, const struct repl_event *ev) {
         bool refused = repl_phase(r) != PHASE_ACTIVE && r->refusing;
@@ -106,7 +141,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
         *(r->last ? &r->last->next : &r->first) = q;
         r->last = q;
         r->n_requests++;
-        if (repl_phase(r) != PHASE_ACTIVE)
+        if (repl_phase(r) != PHASE_ACTIVE || refuse_unsupported(r, q))
                 return;
         if (!r->next_send)
                 r->next_send = q;
@@ -254,6 +289,11 @@ void request_adopted(struct repl *r) {
                         reply_error(r, q->token, -EIO);
                         request_remove(r, q);
                 }
+        }
+        for (struct request *q = r->first, *next; q; q = next) {
+                next = q->next;
+                if (q->fate == FATE_QUEUED)
+                        (void)refuse_unsupported(r, q); /* the members may be others now */
         }
         struct request *q = r->first;
         while (q && q->fate == FATE_APPLIED)

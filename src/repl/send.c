@@ -7,9 +7,9 @@ uint32_t send_under_way(const struct repl *r) {
 
 void send_message(struct repl *r, enum wire_type type, const void *body, size_t len, const void *body2, size_t len2) {
         struct wire_header h = {
-                .version = r->chosen && r->choice.version ? r->choice.version : WIRE_VERSION_MIN,
-                .lowest = WIRE_VERSION_MIN,
-                .highest = WIRE_VERSION_MAX,
+                .version = r->chosen ? MAX_OF(r->choice.version, repl_version_min(r)) : repl_version_min(r),
+                .lowest = repl_version_min(r),
+                .highest = r->config.version_max,
                 .type = (uint8_t)type,
                 .ring = r->ring,
                 .members = r->members_hash,

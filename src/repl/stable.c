@@ -1,6 +1,6 @@
 /* stable.c: what is applied, written, on the medium and clear of the kernel's caches here; what every member of S has acknowledged, with
  * the same digest; barriers. */
-#include "machine.h"
+#include "standing.h"
 
 #include <inttypes.h>
 
@@ -24,6 +24,7 @@ static void recent_pop(struct repl *r) {
         opbuf_unref(x->op);
         r->base_digest = x->digest;
         r->base_next_ino = x->next_ino;
+        standing_set_settled(r->standing, x->change);
         r->recent_at = (r->recent_at + 1) & (r->recent_cap - 1);
         r->recent_n--;
         r->recent_first++;
@@ -46,6 +47,7 @@ void stable_rebase(struct repl *r, bool same) {
         r->recent_first = seq + 1;
         r->base_digest = r->state->tree ? state_digest(r->state) : (struct hash128){0, 0};
         r->base_next_ino = next_ino(r);
+        standing_set_settled(r->standing, lineage_head(&r->state->lineage));
         r->written = r->invalidated = seq; /* it was loaded, or replaced as a whole */
         r->medium = 0;
         r->stable = 0; /* what was stable is not known any more; adopting settles it */
@@ -68,6 +70,7 @@ void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, boo
                                                                                         .op = keep ? opbuf_ref(op) : NULL,
                                                                                         .pos = r->state->pos,
                                                                                         .next_ino = next_ino(r),
+                                                                                        .change = lineage_head(&r->state->lineage),
                                                                                         .changed = changed,
                                                                                         .locks = locks};
         r->recent_n++;
@@ -206,6 +209,7 @@ void stable_update(struct repl *r) {
                                 tell = true;
                         recent_pop(r);
                 }
+                standing_stable(r);
                 request_stable(r);
         }
         if (tell || (r->stable_due && r->stable_due <= r->stable)) {

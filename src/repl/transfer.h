@@ -18,13 +18,17 @@
  *   SESSIONS  recorded results and locks, as state_rest_encode gives
  *   LOG       id: sequence: epoch u64, then the operation as in TRAFFIC. Asked: from there on, as many as the donor likes to give
  *   LOG_END   id: the first sequence not given; total 0
- *   CLUSTERLOG  the cluster log, as clusterlog_encode gives */
+ *   CLUSTERLOG  the cluster log, as clusterlog_encode gives
+ *   LINEAGE   as lineage_encode gives; asked only of a donor whose STATE had a claim
+ *
+ * The digests in NODE, LEAF and INODE have 32 bytes from protocol version 2 on (fingerprint.h). */
 #pragma once
 
+#include "fingerprint.h"
 #include "machine.h"
 
 enum object_kind { OBJECT_BEGIN = 1, OBJECT_NODE, OBJECT_LEAF, OBJECT_INODE, OBJECT_CONTENT, OBJECT_SESSIONS, OBJECT_LOG, OBJECT_LOG_END, OBJECT_CLUSTERLOG,
-                   OBJECT_KIND_COUNT };
+                   OBJECT_LINEAGE, OBJECT_KIND_COUNT };
 #define TRANSFER_WISHES     128u           /* in one ASK, and outstanding */
 #define TRANSFER_UNDER_WAY  2u             /* messages of a donor; 1 while operations wait for acknowledgements */
 #define TRANSFER_LOG_OPS    512u           /* in a portion of the log, however small they are: flushes wait while it is read */
@@ -48,17 +52,18 @@ errint_t transfer_begin_decode(const uint8_t *p, size_t n, struct transfer_begin
 /* --- a frozen position, on both sides: what the donor gives, what the newcomer has, what it puts together */
 struct capture_inode {
         uint64_t ino;
-        struct hash128 hash;  /* of the record */
+        struct fingerprint hash; /* of the record */
         uint8_t *record;      /* NULL: not here yet */
         size_t len;
         struct blob *content; /* NULL: empty, none, or not here yet */
 };
 struct capture_node {
         uint64_t index;       /* in its level */
-        struct hash128 hash;
+        struct fingerprint hash;
         size_t first, n;      /* children: in the level below; in the lowest level: inodes */
 };
 struct capture {
+        enum fingerprint_kind kind;
         struct position pos;
         struct hash128 history, digest;
         uint64_t adopted, next_ino;
@@ -68,8 +73,8 @@ struct capture {
         struct capture_node *levels[TRANSFER_LEVELS];
         size_t n_level[TRANSFER_LEVELS];
         struct setting_change *setting_changes; /* one per setting; NULL: not to be given */
-        uint8_t *sessions, *clusterlog;
-        size_t sessions_len, clusterlog_len;
+        uint8_t *sessions, *clusterlog, *lineage;
+        size_t sessions_len, clusterlog_len, lineage_len;
 };
 void capture_free(struct capture *c);
 DEFINE_FREEP(capture_free, struct capture)
@@ -88,13 +93,13 @@ errint_t capture_build(struct capture *c, const struct transfer_begin *b, const 
 /* --- taking one (freeze.c). Everything is copied but content, which is shared. That is O(inodes), so who has writers waiting does it in
  * portions, between which operations are applied: what these change is taken once more at the end, and the position is that of the end. */
 struct freeze;
-struct freeze *freeze_begin(const struct state *s);
+struct freeze *freeze_begin(const struct state *s, enum fingerprint_kind kind);
 bool freeze_portion(struct freeze *f, const struct state *s, uint64_t bytes); /* of records, at least one. True: more is to be done */
 void freeze_note(struct freeze *f, const struct change_set *changes);         /* of each operation applied since the beginning */
 errint_t freeze_end(struct freeze *f, const struct state *s, uint64_t adopted, struct capture **ret); /* takes all that is left; once */
 void freeze_free(struct freeze *f);
 DEFINE_FREEP(freeze_free, struct freeze)
-errint_t capture_take(const struct state *s, uint64_t adopted, struct capture **ret); /* in one step */
+errint_t capture_take(const struct state *s, enum fingerprint_kind kind, uint64_t adopted, struct capture **ret); /* in one step */
 
 /* --- the record of an inode: ino varint, mode, uid, gid, nlink, rdev u32 each; atime, mtime, ctime: seconds svarint, nanoseconds u32 each; xattrs (as
  * tree_xattrs_encode) as bytes. Files and symlinks: size varint, digest 16 of the content. Directories: parent varint, next cookie varint, then entries
@@ -104,10 +109,10 @@ struct record {
         const uint8_t *xattrs;
         size_t xattrs_len;
         bool has_content;
-        struct hash128 digest;
+        struct fingerprint digest;
         struct dec entries; /* directories */
 };
-errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, struct enc *e);
+errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, enum fingerprint_kind kind, struct enc *e);
 errint_t record_decode(const uint8_t *p, size_t n, struct record *ret);
 
 /* --- messages */

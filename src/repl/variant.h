@@ -30,6 +30,9 @@
         X(JOINED_EARLY, "joined-early", "JOINED is sent before the kernel's caches are clear")                                             \
         X(ACK_AT_ACTIVATION, "ack-at-activation", "what waits and is in the chosen state is acknowledged when the epoch begins")           \
         X(APPLY_CLOCK, "apply-clock", "apply reads the clock")                                                                             \
+        X(TRUST_STABLE, "trust-stable", "a takeover saves only operations that were not yet stable")                                       \
+        X(IDLE_WINS, "idle-wins", "the highest epoch wins even if only the other side has acknowledged changes")                           \
+        X(STALE_WRITES, "stale-writes", "a node that may be stale forms an epoch alone")                                                   \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")
 
 enum repl_variant {

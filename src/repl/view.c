@@ -1,5 +1,5 @@
 /* view.c: views and their rounds, quorum notices, and the way in for messages: which of them belong to this round, in which order. */
-#include "machine.h"
+#include "standing.h"
 
 /* --- quorum notices, kept by ring: they come early, late, again with another verdict, or not at all */
 static bool ring_equal(struct repl_ring a, struct repl_ring b) {
@@ -68,6 +68,8 @@ static void send_state(struct repl *r) {
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, WIRE_BODY_MAX);
         wire_state_encode(&s, &e);
+        if (r->config.version_max >= 2)
+                standing_encode_claim(r, &e);
         PRE(!e.err);
         send_message(r, WIRE_STATE, e.data, e.len, NULL, 0);
 }
@@ -192,9 +194,14 @@ void view_begin(struct repl *r, const struct repl_event *ev) {
         round_start(r, "a view change is under way");
 }
 
+static bool same_votes(const struct quorum_notice *a, const struct quorum_notice *b) {
+        return a->votes == b->votes && a->needed == b->needed && a->extra == b->extra && a->expected == b->expected && a->weak == b->weak;
+}
+
 void view_quorum(struct repl *r, const struct repl_event *ev) {
         const struct quorum_notice *had = view_notice(r);
         bool was_known = had != NULL, was = had && had->quorate;
+        const struct quorum_notice before = had ? *had : (struct quorum_notice){0};
         struct quorum_notice *q = notice_slot(r, ev->quorum.ring);
         uint32_t needed = ev->quorum.quorum_votes ? ev->quorum.quorum_votes : ev->quorum.expected_votes / 2 + 1;
         if (ev->quorum.quorate && (repl_variant(VARIANT_OTHER_RING) || repl_variant(VARIANT_NEWEST_QUORUM)))
@@ -208,7 +215,7 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
                 .weak = ev->quorum.weak,
                 .expected = ev->quorum.expected_votes,
                 .needed = needed,
-                .votes = ev->quorum.node_votes ? ev->quorum.node_votes : 1,
+                .votes = ev->quorum.node_votes,
                 .extra = ev->quorum.device_votes,
                 .stamp = ++r->notice_stamp,
         };
@@ -223,7 +230,7 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
                 enum phase p = repl_phase(r);
                 if (p != PHASE_EXPELLED && p != PHASE_MINORITY && p != PHASE_WAITING && p != PHASE_COLLECT)
                         repl_move(r, PHASE_MINORITY, "quorum was lost");
-        } else if (!was && now->quorate) {
+        } else if (now->quorate && (!was || !same_votes(&before, now))) {
                 view_ask_round(r, ROUND_QUORUM);
         }
 }
@@ -267,7 +274,8 @@ static void round_jump(struct repl *r, const struct wire_header *h) {
         view_ask_round(r, ROUND_BEHIND);
 }
 
-static void on_state(struct repl *r, size_t from, const struct wire_header *h, const struct wire_state *s) {
+static void on_state(struct repl *r, size_t from, const struct wire_header *h, const struct wire_state *s, const void *claim,
+                     size_t claim_len) {
         struct member *m = &r->members[from];
         if (r->round_unsure && s->members != view_round_bits(r)) {
                 round_follow(r, from, h, s);
@@ -283,6 +291,7 @@ static void on_state(struct repl *r, size_t from, const struct wire_header *h, c
         m->state = *s;
         m->state.lowest = h->lowest;
         m->state.highest = h->highest;
+        m->claim = r->config.version_max >= 2 ? standing_take_claim(r->standing, from, claim, claim_len) : NULL;
         expel_progress(r, from);
         for (size_t i = 0; i < r->n_members; i++)
                 if (r->members[i].in_round && !r->members[i].has_state)
@@ -331,7 +340,7 @@ static void deliver_here(struct repl *r, size_t from, const struct wire_header *
         switch (h->type) {
         case WIRE_STATE:
                 if (wire_state_decode(body, len, &s) == 0)
-                        on_state(r, from, h, &s);
+                        on_state(r, from, h, &s, body + WIRE_STATE_FIXED, len - WIRE_STATE_FIXED);
                 break;
         case WIRE_ROUND:
                 if (len == 1 && *body == ROUND_OVERDUE) /* for everybody the STATEs of the next round are the second ones */
@@ -395,6 +404,8 @@ void view_deliver(struct repl *r, const struct repl_event *ev) {
         if (from == r->n_members)
                 return;
         errint_t err = wire_decode(ev->deliver.data, ev->deliver.len, &h, &body, &len);
+        if (err == 0 && h.version > r->config.version_max)
+                err = -EPROTONOSUPPORT;
         if (err == -EPROTONOSUPPORT && h.type == WIRE_STATE)
                 err = 0; /* its first bytes stay for ever: choosing sets it aside by name */
         if (err < 0) {

@@ -18,7 +18,7 @@
 
 #define WIRE_MAGIC       0x01525443u
 #define WIRE_VERSION_MIN 1u
-#define WIRE_VERSION_MAX 1u
+#define WIRE_VERSION_MAX FEATURE_LEVEL_NEWEST
 #define WIRE_HEADER      56u
 #define WIRE_PIECE_MAX   (64u * 1024u)       /* of a large operation, of a transfer */
 #define WIRE_BODY_MAX    (WIRE_PIECE_MAX + 1024u)
@@ -56,7 +56,8 @@ errint_t wire_decode(const void *p, size_t n, struct wire_header *ret, const uin
 uint64_t wire_members_hash(const struct repl_member *members, size_t n);
 
 /* STATE: cluster id 16, promised u64, adopted u64, sequence u64, digest 16, votes u32, needed u32, extra u32, expected u32, flags u8, round's
- * members u64 (bit i: the i-th of the view's sorted members). Later versions append; these 81 bytes stay for ever. */
+ * members u64 (bit i: the i-th of the view's sorted members). Later versions append (claim.h); these 81 bytes stay for ever. */
+#define WIRE_STATE_FIXED 81u
 enum { STATE_QUORATE = 1, STATE_FORGETFUL = 2, STATE_WEAK = 4 };
 struct wire_state {
         uint8_t cluster_id[16];

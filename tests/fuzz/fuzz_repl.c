@@ -40,6 +40,9 @@ static void run(struct world *w, const struct repl_effects *fx) {
                                 memcpy(w->own[w->n_own].data + f->send.len, f->send.data2, f->send.len2);
                         w->n_own++;
                         break;
+                case EFFECT_SAVE:
+                        discarded_free(f->save.list);
+                        break;
                 case EFFECT_COMMIT:
                         w->written = f->commit.pos.seq;
                         break;
@@ -206,8 +209,9 @@ static void command(struct world *w, uint8_t what, uint8_t arg, const uint8_t *p
                 step(w, (struct repl_event){.kind = REPL_TIMER, .timer = {1}});
                 break;
         case 8:
-                step(w, (struct repl_event){.kind = REPL_QUORUM,
-                                            .quorum = {.ring = {1, 4}, .quorate = arg & 1, .expected_votes = 3, .total_votes = 3}});
+                step(w, (struct repl_event){
+                                .kind = REPL_QUORUM,
+                                .quorum = {.ring = {1, 4}, .quorate = arg & 1, .node_votes = 1, .expected_votes = 3, .total_votes = 3}});
                 break;
         default:
                 step(w, (struct repl_event){.kind = REPL_DELIVER, .deliver = {.sender = members[arg % 3], .data = p, .len = n}});
@@ -221,8 +225,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         state_init(&w.state);
         w.r = repl_new(&config, &w.state);
         step(&w, (struct repl_event){.kind = REPL_START, .start = {5}});
-        step(&w,
-             (struct repl_event){.kind = REPL_QUORUM, .quorum = {.ring = {1, 4}, .quorate = true, .expected_votes = 3, .total_votes = 3}});
+        step(&w, (struct repl_event){.kind = REPL_QUORUM,
+                                     .quorum = {.ring = {1, 4}, .quorate = true, .node_votes = 1, .expected_votes = 3, .total_votes = 3}});
         step(&w, (struct repl_event){.kind = REPL_VIEW,
                                      .view = {.ring = {1, 4}, .members = (const struct repl_member[]){{1, 10}, {2, 20}}, .n = 2}});
         /* Each command: what, argument, length of its bytes, bytes. */

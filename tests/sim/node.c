@@ -411,6 +411,7 @@ void node_net_quorum(struct sim *s, unsigned i, struct repl_ring ring, uint32_t 
         ev->ev.quorum.nodes = (const uint32_t *)(const void *)ev->data;
         ev->ev.quorum.n_nodes = n;
         ev->ev.quorum.expected_votes = s->n + extra_votes;
+        ev->ev.quorum.node_votes = 1;
         ev->ev.quorum.total_votes = (uint32_t)n;
         ev->ev.quorum.quorate = 2 * n > s->n + extra_votes;
         driver_post(x, ev);

@@ -1,5 +1,6 @@
 /* cluster.c: `coterie cluster`: who founds a cluster and who joins one. On a database that is not in use, through the store itself. */
 #include "cluster_conf.h"
+#include "cluster_control.h"
 
 #include "base/env.h"
 #include "store/store.h"
@@ -21,8 +22,12 @@ static void offline_done(struct offline *o) {
 
 /* 0, or the exit code after the line was printed. */
 static int offline_open(const struct cli *cli, const char *path, bool read_only, struct offline *o) {
-        struct store_config config = {
-                .path = path, .level = LEVEL_FILESYSTEM, .read_only = read_only, .boot_id = "", .disk = disk_system()};
+        struct store_config config = {.path = path,
+                                      .level = LEVEL_FILESYSTEM,
+                                      .read_only = read_only,
+                                      .feature_level = FEATURE_LEVEL_NEWEST,
+                                      .boot_id = "",
+                                      .disk = disk_system()};
 
         state_init(&o->state);
         errint_t error = store_open_sqlite(&config, &o->state, &o->loaded, &o->store);
@@ -115,6 +120,10 @@ int cli_cluster(struct cli *cli, int argc, char **argv) {
                         words[n++] = argv[i];
         }
         bool init = n >= 2 && n <= 3 && strcmp(words[1], "init") == 0, join = n == 2 && strcmp(words[1], "join") == 0;
+        if (n == 2 && !db && !force && strcmp(words[1], "upgrade") == 0)
+                return cli_cluster_upgrade(cli);
+        if (n == 2 && !db && !force && strcmp(words[1], "force-quorum") == 0)
+                return cli_cluster_force_quorum(cli);
         if (!init && !join && n >= 2 && !db)
                 return cli_cluster_conf(cli, n - 1, words + 1, force);
         if (init && !force && (!db || n == 2))

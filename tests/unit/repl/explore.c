@@ -62,7 +62,7 @@ static void state_copy(struct state *to, const struct state *from) {
         struct transfer_begin b;
         char fault[160];
         enc_init(&e, WIRE_BODY_MAX);
-        ck_assert_int_eq(capture_take(from, 0, &c), 0);
+        ck_assert_int_eq(capture_take(from, FINGERPRINT_XXH3, 0, &c), 0);
         ck_assert_int_eq(capture_object(c, OBJECT_BEGIN, 0, TRANSFER_BY_DIFFERENCE, &e), 0);
         ck_assert_int_eq(transfer_begin_decode(e.data, e.len, &b), 0);
         state_done(to);
@@ -134,6 +134,10 @@ static void on_effect(struct hcluster *c, size_t i, const struct repl_effect *f)
                 if (k < x->n_ops)
                         x->ops[k].conflict = true;
                 free(scratch);
+        } else if (f->kind == EFFECT_SAVE) {
+                for (size_t j = 0, k; j < f->save.list->n; j++)
+                        if (sscanf(f->save.list->items[j].path, "/o%zu", &k) == 1 && k < x->n_ops)
+                                x->ops[k].conflict = true;
         } else if (f->kind == EFFECT_REPLACE) {
                 x->replaces++;
                 for (size_t k = 0; k < x->n_ops; k++) {

@@ -46,6 +46,7 @@ void hc_done(struct hcluster *c) {
                         free(x->later[k].data);
                 free(x->later);
                 opbuf_unref(x->conflict);
+                discarded_free(x->saved);
                 state_done(&x->state);
         }
         while (c->views) {
@@ -144,6 +145,17 @@ static void replaced(struct hnode *x, const struct repl_effect *f) {
         done->replaced = true;
 }
 
+static void save(struct hnode *x, const struct repl_effect *f) {
+        struct hevent *e = push_event(x, REPL_SAVED);
+        e->ev.saved.tag = f->save.tag;
+        e->ev.saved.error = x->save_error;
+        x->n_saves++;
+        discarded_free(x->saved);
+        x->saved = f->save.list;
+        for (size_t k = 0; k < x->saved->n && !x->save_error; k++)
+                x->n_conflicts += !x->saved->items[k].precaution;
+}
+
 static void run_effect(struct hcluster *c, size_t i, const struct repl_effect *f) {
         struct hnode *x = &c->nodes[i];
         switch (f->kind) {
@@ -199,6 +211,12 @@ static void run_effect(struct hcluster *c, size_t i, const struct repl_effect *f
                 opbuf_unref(x->conflict);
                 x->conflict = opbuf_new(f->conflict.head, f->conflict.head_len, f->conflict.payload.data, f->conflict.payload.len);
                 break;
+        case EFFECT_SAVE:
+                save(x, f);
+                break;
+        case EFFECT_NOTE:
+                memcpy(x->note, f->note.data, sizeof(x->note));
+                break;
         case EFFECT_LEAVE:
                 x->left = true;
                 break;
@@ -246,7 +264,9 @@ void hc_config(struct hcluster *c, size_t i, struct repl_config *config) {
                 .ack_timeout_ms = 400,
                 .forgetful_wait_ms = 60000,
                 .read_only_grace_ms = 2000,
+                .version_max = x->version_max,
         };
+        memcpy(config->note, x->note, sizeof(x->note));
         memcpy(config->cluster_id, x->cluster_id, 16);
 }
 
@@ -391,9 +411,14 @@ struct hview *hc_view_bare(struct hcluster *c, const size_t *members, size_t n) 
 }
 
 void hc_quorum(struct hcluster *c, size_t i, struct repl_ring ring, bool quorate, size_t votes) {
-        struct repl_event ev = {
-                .kind = REPL_QUORUM,
-                .quorum = {.ring = ring, .quorate = quorate, .expected_votes = (uint32_t)c->n, .total_votes = (uint32_t)votes}};
+        struct repl_event ev = {.kind = REPL_QUORUM,
+                                .quorum = {.ring = ring,
+                                           .quorate = quorate,
+                                           .node_votes = 1,
+                                           .expected_votes = (uint32_t)c->n,
+                                           .total_votes = (uint32_t)votes}};
+        if (c->votes)
+                c->votes(i, &ev);
         hc_step(c, i, &ev);
 }
 
@@ -408,7 +433,7 @@ struct hview *hc_view(struct hcluster *c, const size_t *members, size_t n) {
 }
 
 /* --- requests */
-static uint64_t submit(struct hcluster *c, size_t i, struct op *op, struct op_payload payload) {
+uint64_t hc_submit(struct hcluster *c, size_t i, struct op *op, struct op_payload payload) {
         struct hnode *x = &c->nodes[i];
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, OP_HEAD_MAX);
@@ -426,19 +451,19 @@ uint64_t hc_mkdir(struct hcluster *c, size_t i, const char *name) {
         struct op op = {.kind = OP_CREATE,
                         .time = {.sec = 1},
                         .create = {.parent = INO_ROOT, .name = {name, strlen(name)}, .mode = S_IFREG | 0644}};
-        return submit(c, i, &op, (struct op_payload){0});
+        return hc_submit(c, i, &op, (struct op_payload){0});
 }
 
 uint64_t hc_unlink(struct hcluster *c, size_t i, const char *name) {
         struct op op = {.kind = OP_UNLINK, .time = {.sec = 3}, .unlink = {.parent = INO_ROOT, .name = {name, strlen(name)}}};
-        return submit(c, i, &op, (struct op_payload){0});
+        return hc_submit(c, i, &op, (struct op_payload){0});
 }
 
 uint64_t hc_write(struct hcluster *c, size_t i, uint64_t ino, const void *p, size_t n) {
         struct extent extent = {.offset = 0, .length = n, .kind = EXTENT_DATA};
         struct op op = {
                 .kind = OP_WRITE, .time = {.sec = 2}, .write = {.ino = ino, .keep = 0, .size = n, .extents = &extent, .n_extents = 1}};
-        return submit(c, i, &op, (struct op_payload){.raw_len = n, .data = p, .len = n});
+        return hc_submit(c, i, &op, (struct op_payload){.raw_len = n, .data = p, .len = n});
 }
 
 uint64_t hc_barrier(struct hcluster *c, size_t i) {

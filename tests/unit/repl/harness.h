@@ -44,6 +44,10 @@ struct hnode {
         size_t n_conflicts, n_sends, n_commits, n_replaces, n_flushes, n_persists, n_lines;
         uint64_t told_stable; /* by EFFECT_STABLE */
         struct opbuf *conflict;
+        struct discarded *saved; /* the last list */
+        const char *save_error;
+        size_t n_saves;
+        uint8_t note[REPL_NOTE_SIZE], version_max;
         bool left, fatal;
         char last_line[400];
         struct hview *view;
@@ -79,6 +83,7 @@ struct hcluster {
         struct hview *views;
         uint64_t now, ring, next_token, next_incarnation;
         struct hhooks hooks;
+        void (*votes)(size_t i, struct repl_event *notice); /* other rules than a plain majority */
         bool (*drop)(struct hcluster *c, size_t from, size_t to, const struct wire_header *h); /* a message thrown away for one member */
 };
 
@@ -102,6 +107,7 @@ void hc_tick(struct hcluster *c, uint64_t ms);  /* time passes; timers fire; set
 uint64_t hc_mkdir(struct hcluster *c, size_t i, const char *name); /* a request; returns its token */
 uint64_t hc_unlink(struct hcluster *c, size_t i, const char *name);
 uint64_t hc_write(struct hcluster *c, size_t i, uint64_t ino, const void *p, size_t n);
+uint64_t hc_submit(struct hcluster *c, size_t i, struct op *op, struct op_payload payload);
 uint64_t hc_barrier(struct hcluster *c, size_t i);
 const struct hreply *hc_reply(const struct hcluster *c, size_t i, uint64_t token); /* NULL: not answered yet */
 bool hc_has(const struct hcluster *c, size_t i, const char *name);

@@ -20,12 +20,12 @@ static void operate(struct world *w) {
 static bool captures_equal(const struct capture *a, const struct capture *b) {
         bool equal = a->n_inodes == b->n_inodes && a->pos.seq == b->pos.seq && a->next_ino == b->next_ino;
         for (size_t i = 0; equal && i < a->n_inodes; i++)
-                equal = hash128_equal(a->inodes[i].hash, b->inodes[i].hash) && a->inodes[i].content == b->inodes[i].content;
-        return equal && hash128_equal(capture_node(a, capture_height(a), 0)->hash, capture_node(b, capture_height(b), 0)->hash);
+                equal = fingerprint_equal(a->inodes[i].hash, b->inodes[i].hash) && a->inodes[i].content == b->inodes[i].content;
+        return equal && fingerprint_equal(capture_node(a, capture_height(a), 0)->hash, capture_node(b, capture_height(b), 0)->hash);
 }
 
 static bool freezes_rightly(struct world *w, bool noted) {
-        CLEANUP(freeze_freep) struct freeze *f = freeze_begin(&w->state);
+        CLEANUP(freeze_freep) struct freeze *f = freeze_begin(&w->state, FINGERPRINT_SHA256);
         CLEANUP(capture_freep) struct capture *in_portions = NULL, *at_once = NULL;
         for (bool more = true; more;) {
                 more = freeze_portion(f, &w->state, 1 + opgen_random(&w->gen, 2000));
@@ -36,7 +36,7 @@ static bool freezes_rightly(struct world *w, bool noted) {
                 }
         }
         ck_assert_int_eq(freeze_end(f, &w->state, 0, &in_portions), 0);
-        ck_assert_int_eq(capture_take(&w->state, 0, &at_once), 0);
+        ck_assert_int_eq(capture_take(&w->state, FINGERPRINT_SHA256, 0, &at_once), 0);
         return captures_equal(in_portions, at_once);
 }
 

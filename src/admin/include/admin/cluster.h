@@ -17,6 +17,10 @@ bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_SIZE]);
 void cluster_id_make(uint8_t ret[CLUSTER_ID_SIZE]);
 /* Returns false on a standalone node. */
 bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret);
+/* "node 2 (two)", or "node 2" if it has no name. Returns buf. */
+#define CLUSTER_LABEL_SIZE 280u
+const char *cluster_label(const struct cluster *cluster, uint32_t node,
+                          char buf[CLUSTER_LABEL_SIZE]);
 /* Why the node is not writable, or "". */
 void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf,
                     size_t size);

@@ -89,4 +89,6 @@ struct net_cluster_info {
         bool weak, lowered;      /* as in struct net_quorum */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
+/* Asks corosync to call the present nodes quorate. Any thread; returns at once, and a failure is logged. */
+void net_corosync_force_quorum(struct net *n);
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);

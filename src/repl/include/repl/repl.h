@@ -21,10 +21,13 @@
  * - EFFECT_READ_LOG: one REPL_LOG_PART per operation from from_seq on, in order, for as long as repl_log_read_takes says, then one with end
  *   (error: -ENOENT when the log does not reach back so far; parts before it may have come). A read that was begun runs to its end; parts
  *   of a tag no longer wanted are ignored.
+ * - EFFECT_SAVE: the driver owns the list. It makes it durable, then gives one REPL_SAVED with the tag.
+ * - EFFECT_NOTE: overwrite the node's note, if possible before the next PERSIST, and pass it in repl_config at the next start. No answer.
  * - EFFECT_ARM(id, at): one timer per id; arming again moves it; 0 disarms.
  * - EFFECT_LEAVE: leave the group; then no more views come. EFFECT_FATAL: the state can not be trusted: stop the process. */
 #pragma once
 
+#include "core/discarded.h"
 #include "core/state.h"
 
 struct repl_ring {
@@ -35,6 +38,7 @@ struct repl_member {
         uint32_t node, pid;
 };
 #define REPL_MEMBERS_MAX 64u
+#define REPL_NOTE_SIZE   512u
 
 enum repl_event_kind {
         REPL_START = 1,   /* the transport is open; now_ms, random */
@@ -55,7 +59,8 @@ enum repl_event_kind {
         REPL_CLOSED,      /* the transport's connection is gone: not primary at once, no view until the next REPL_VIEW */
         REPL_STOP,        /* finish: answer or refuse what waits, leave */
         REPL_MORE,        /* go on with the event before: the effects said `more` */
-        REPL_FORGIVE,     /* an administrator: choose without those who may have forgotten, do not wait for forgetful_wait_ms */
+        REPL_FORGIVE,     /* an administrator: stop waiting for absent members, whatever they may have that we lack */
+        REPL_SAVED,       /* saved: answer to EFFECT_SAVE */
         REPL_STATUS,      /* status: what this node says of itself from now on */
         REPL_FOUND        /* an administrator: this node, which belonged to no cluster, founds one; found.cluster_id is on the medium */
 };
@@ -73,13 +78,14 @@ struct repl_event {
                 struct { struct repl_member sender; const void *data; size_t len; } deliver;
                 struct { struct repl_ring ring; const struct repl_member *members; size_t n; } view;
                 struct { struct repl_ring ring; bool quorate; const uint32_t *nodes; size_t n_nodes; uint32_t expected_votes, total_votes; bool weak;
-                         uint32_t node_votes /* this node's own; 0: 1 */, quorum_votes /* needed; 0: half of expected, rounded down, and 1 */,
+                         uint32_t node_votes /* this node's own */, quorum_votes /* needed; 0: half of expected, rounded down, and 1 */,
                                   device_votes /* of a quorum device, counted in total_votes now */; } quorum;
                 struct { enum repl_request_kind kind; uint64_t token; /* the driver's, comes back in the reply */
                          const void *head; size_t head_len; struct op_payload payload; } request; /* head: encoded by op_encode_head; its origin is filled in by repl_origin */
                 struct { uint64_t token; } withdraw;
                 struct { uint64_t seq; } seq; /* WRITTEN, FLUSHED, INVALIDATED */
                 struct { uint64_t promised, adopted; } persisted;
+                struct { uint64_t tag; const char *error; /* NULL: success */ } saved;
                 struct { unsigned id; } timer;
                 struct { uint8_t cluster_id[16]; } found;
                 struct { const void *data; size_t len; } status; /* core/nodestatus.h, checked; at most NODESTATUS_MAX */
@@ -108,7 +114,9 @@ enum repl_effect_kind {
         EFFECT_READ_LOG,   /* read_log */
         EFFECT_REPLACE,    /* another history was taken over (already in the state): store->replace, invalidate everything that `changes` names (or all), then PERSISTED */
         EFFECT_ROLE,       /* role changed: primary or read-only, with the reason in words for status */
-        EFFECT_CONFLICT,   /* conflict record to keep */
+        EFFECT_CONFLICT,   /* conflict record to keep: a request of ours that was answered EIO and is lost */
+        EFFECT_SAVE,       /* save: what taking over another history would discard */
+        EFFECT_NOTE,       /* note: REPL_NOTE_SIZE bytes for the next start */
         EFFECT_LEAVE,      /* leave the group */
         EFFECT_FATAL,      /* the node must stop: reason */
         EFFECT_LOG,        /* one line for the log: text, level */
@@ -131,6 +139,8 @@ struct repl_effect {
                 struct { bool primary; const char *reason; uint64_t epoch;
                          bool settling; /* not primary, but a view change is under way: requests wait for it, at most read_only_grace_ms */ } role;
                 struct { const void *head; size_t head_len; struct op_payload payload; struct position pos; } conflict;
+                struct { uint64_t tag; struct discarded *list; } save;
+                struct { const uint8_t *data; bool flush; } note;
                 struct { int level; const char *text; } text; /* FATAL, LOG, TRACE */
         };
 };
@@ -159,6 +169,8 @@ struct repl_config {
         uint64_t read_only_grace_ms; /* how long requests wait for a primary view during a view change before they are refused */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
+        uint8_t note[REPL_NOTE_SIZE]; /* the last EFFECT_NOTE; zeros: none */
+        uint8_t version_max;        /* newest protocol version to offer; 0: all that this program knows */
 };
 struct repl;
 struct repl *repl_new(const struct repl_config *config, struct state *state); /* state stays the driver's; repl_step changes it */
@@ -184,6 +196,7 @@ struct repl_progress { /* of catching up; donor 0: none is under way */
         uint64_t known;
         bool writing; /* all is here and being written */
 };
+#define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
 struct repl_status {
         const char *state; /* the machine's state in words */
         bool primary;
@@ -191,11 +204,17 @@ struct repl_status {
         uint64_t epoch, seq, stable_seq, promised, adopted;
         struct repl_ring ring;
         size_t n_members;
-        struct { uint32_t node, pid; bool synced, expelled; uint64_t acked_seq, acked_medium; } members[REPL_MEMBERS_MAX];
+        struct { uint32_t node, pid; bool synced, expelled; uint64_t acked_seq, acked_medium;
+                 unsigned feature_level_max; /* 0: not known yet */ } members[REPL_MEMBERS_MAX];
         size_t waiting; /* requests */
         struct repl_progress progress;
         bool founded;   /* belongs to a cluster */
         bool weak;      /* quorums of the running epoch need not intersect */
+        unsigned feature_level;
+        bool holding;   /* waits for absent members; REPL_FORGIVE ends that */
+        bool stale;     /* because one of these nodes may have newer changes; if there are none, any absent node may: */
+        size_t n_awaited;
+        uint32_t awaited[REPL_MEMBERS_MAX];
 };
 void repl_status(const struct repl *r, struct repl_status *ret);
 /* Every operation up to it is stable: no fault takes it away where quorums intersect. 0: not known, as after a start and in a history just taken over. */

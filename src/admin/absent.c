@@ -1,0 +1,73 @@
+/* absent.c: see absent.h. */
+#include "absent.h"
+
+#include <glib.h>
+#include <jansson.h>
+
+static bool is_member(const struct repl_status *s, uint32_t node) {
+        for (size_t i = 0; i < s->n_members; i++)
+                if (s->members[i].node == node)
+                        return true;
+        return false;
+}
+
+static void append_node(const struct cluster *cluster, uint32_t node, GString *list) {
+        char label[CLUSTER_LABEL_SIZE];
+
+        g_string_append_printf(list, "%s%s", list->len ? ", " : "",
+                               cluster_label(cluster, node, label));
+}
+
+void absent_nodes(const struct cluster *cluster, const struct repl_status *s, char *buf,
+                  size_t size) {
+        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        g_autoptr(GString) list = g_string_new("");
+
+        for (size_t i = 0; i < s->n_awaited; i++)
+                append_node(cluster, s->awaited[i], list);
+        if (s->n_awaited == 0 && cluster->net->ops->nodelist(cluster->net, nodes) == 0)
+                for (size_t i = 0; i < nodes->n; i++)
+                        if (!is_member(s, nodes->node[i].id))
+                                append_node(cluster, nodes->node[i].id, list);
+        (void)g_strlcpy(buf, list->len ? list->str : "the other nodes", size);
+}
+
+static json_t *text(const char *s) {
+        g_autofree char *valid = g_utf8_make_valid(s, -1);
+        return json_string(valid);
+}
+
+void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
+        struct net_cluster_info info;
+        struct engine_status s;
+        char absent[512], reason[512];
+
+        engine_status(cluster->engine, &s);
+        if (!cluster_info(cluster, &info)) {
+                ctl_call_fail(c, CTL_FAILED, "this node is standalone and needs no quorum");
+                return;
+        }
+        if (!info.connected || !s.repl.founded || s.store_failed) {
+                cluster_fail_call(cluster, c, -EROFS, "forcing a quorum would not help");
+                return;
+        }
+        if (!info.quorate && info.total_votes == 0 && s.repl.n_members > 0) {
+                ctl_call_fail(c, CTL_NO_QUORUM,
+                              "the remaining nodes have no votes; set quorum_votes in "
+                              "corosync.conf and restart corosync");
+                return;
+        }
+        if (!info.quorate)
+                net_corosync_force_quorum(cluster->net);
+        else if (s.repl.holding)
+                engine_force(cluster->engine);
+        absent_nodes(cluster, &s.repl, absent, sizeof(absent));
+        cluster_reason(cluster, &s, reason, sizeof(reason));
+        json_t *o = json_pack("{s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
+                              !info.quorate || s.repl.holding, "quorate", info.quorate, "absent",
+                              text(absent), "reason", text(reason));
+        cleanup_free char *body = json_dumps(o, 0);
+        json_decref(o);
+        POST(body != NULL);
+        ctl_call_reply(c, CTL_OK, "", body, strlen(body));
+}

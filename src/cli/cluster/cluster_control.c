@@ -1,0 +1,81 @@
+/* cluster_control.c: see cluster_control.h. */
+#include "cluster_control.h"
+
+#include "base/env.h"
+#include <inttypes.h>
+#include <unistd.h>
+
+#define FORCE_POLL_US 100000u
+
+int cli_cluster_upgrade(const struct cli *cli) {
+        json_auto_t *answer = NULL;
+        int status = cli_ask_json(cli, 2, (const char *[]){"cluster", "upgrade"}, &answer);
+
+        if (status != 0)
+                return status;
+        uint64_t from = cli_number(answer, "previous"), to = cli_number(answer, "feature_level");
+        if (cli->json)
+                cli_print_json(answer);
+        else if (from == to)
+                (void)printf("already at feature level %" PRIu64 "\n", to);
+        else
+                (void)printf("raised the feature level from %" PRIu64 " to %" PRIu64
+                             "; older versions can no longer join or open the database\n",
+                             from, to);
+        return 0;
+}
+
+static bool is_set(const json_t *o, const char *key) {
+        return json_is_true(json_object_get(o, key));
+}
+
+static void print_risks(const json_t *answer) {
+        cleanup_free char *absent = cli_shown(cli_text(answer, "absent"));
+
+        (void)printf("forcing a quorum without %s\n"
+                     "At risk: changes made there that this node has not seen are missing here, "
+                     "and locks no longer\n"
+                     "exclude programs that still run there. If both sides have changes when they "
+                     "meet again, one\n"
+                     "side's are moved from the tree to `coterie conflicts`.\n",
+                     absent);
+        if (!is_set(answer, "quorate"))
+                (void)printf("Other users of corosync on these nodes become quorate too.\n");
+        (void)fflush(stdout);
+}
+
+static int report_writable(const struct cli *cli, const json_t *forced) {
+        json_auto_t *o = json_pack("{s:b, s:s}", "forced", forced != NULL, "without",
+                                   cli_text(forced, "absent"));
+
+        if (cli->json)
+                cli_print_json(o);
+        else
+                (void)puts(forced ? "this node is writable" : "this node already has a quorum");
+        return 0;
+}
+
+int cli_cluster_force_quorum(const struct cli *cli) {
+        uint64_t began = env_monotonic_ms(env_system());
+        json_auto_t *forced = NULL;
+
+        for (;; (void)usleep(FORCE_POLL_US)) {
+                json_auto_t *answer = NULL;
+                int status =
+                        cli_ask_json(cli, 2, (const char *[]){"cluster", "force-quorum"}, &answer);
+                if (status != 0)
+                        return status;
+                if (!forced && is_set(answer, "forced")) {
+                        forced = json_incref(answer);
+                        if (!cli->json)
+                                print_risks(answer);
+                }
+                if (is_set(answer, "primary"))
+                        return report_writable(cli, forced);
+                if (env_monotonic_ms(env_system()) - began >= cli->timeout_ms)
+                        return cli_fail(cli, CTL_NO_QUORUM,
+                                        "the node is still read-only: %s; if corosync is running "
+                                        "on %s, start coteried or stop corosync there",
+                                        cli_text(answer, "reason"), cli_text(answer, "absent"));
+        }
+}

@@ -1,0 +1,12 @@
+/* note.h: the file PATH-note, in which the replication machine keeps what it knows about the last
+ * epoch for the next start. The machine validates the bytes and works without them. */
+#pragma once
+
+#include "repl/repl.h"
+
+#define NOTE_SUFFIX "-note"
+
+/* Gives zeros if the file cannot be read. */
+void note_read(const char *db, uint8_t ret[REPL_NOTE_SIZE]);
+/* Overwrites the file in place, which needs no free space on most filesystems. Logs a failure. */
+void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush);

@@ -1,0 +1,85 @@
+/* claim.c: see claim.h. */
+#include "claim.h"
+
+#define NOTE_MAGIC   "CoterieN"
+#define NOTE_VERSION 1u
+#define NOTE_BODY    (REPL_NOTE_SIZE - 4u)
+
+enum { CLAIM_SURVIVOR = 1, CLAIM_EMPTY = 2 };
+
+bool peers_has(const struct peers *p, uint32_t node) {
+        for (size_t i = 0; i < p->n; i++)
+                if (p->nodes[i] == node)
+                        return true;
+        return false;
+}
+
+static void peers_encode(const struct peers *p, struct enc *e) {
+        enc_u8(e, p->known ? (uint8_t)(p->n + 1) : 0);
+        for (size_t i = 0; p->known && i < p->n; i++)
+                enc_u32(e, p->nodes[i]);
+}
+
+static struct peers peers_decode(struct dec *d) {
+        size_t count = dec_u8(d);
+        struct peers p = {.known = count > 0};
+
+        if (count > REPL_MEMBERS_MAX)
+                dec_fail(d);
+        while (p.n + 1 < count && !d->err)
+                p.nodes[p.n++] = dec_u32(d);
+        return p;
+}
+
+void claim_encode(const struct claim *c, struct enc *e) {
+        enc_u8(e, (uint8_t)((c->survivor ? CLAIM_SURVIVOR : 0) | (c->empty ? CLAIM_EMPTY : 0)));
+        peers_encode(&c->peers, e);
+        change_id_encode(&c->acked, e);
+        lineage_encode_brief(&c->lineage, e);
+}
+
+errint_t claim_decode(const void *p, size_t n, struct claim *ret) {
+        struct dec d;
+
+        dec_init(&d, p, n);
+        unsigned flags = dec_u8(&d);
+        struct claim c = {.survivor = flags & CLAIM_SURVIVOR, .empty = flags & CLAIM_EMPTY};
+        c.peers = peers_decode(&d);
+        c.acked = change_id_decode(&d);
+        errint_t r = lineage_decode_brief(&d, &c.lineage);
+        if (r == 0)
+                *ret = c;
+        return r;
+}
+
+void claim_note_encode(const struct claim_note *note, uint8_t ret[REPL_NOTE_SIZE]) {
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, NOTE_BODY);
+        enc_raw(&e, NOTE_MAGIC, strlen(NOTE_MAGIC));
+        enc_u32(&e, NOTE_VERSION);
+        enc_u64(&e, note->promised);
+        peers_encode(&note->peers, &e);
+        change_id_encode(&note->acked, &e);
+        POST(!e.err);
+        memset(ret, 0, REPL_NOTE_SIZE);
+        memcpy(ret, e.data, e.len);
+        le_put(ret + NOTE_BODY, crc32c(0, ret, NOTE_BODY), 4);
+}
+
+errint_t claim_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct claim_note *ret) {
+        const size_t magic = strlen(NOTE_MAGIC);
+        struct dec d, crc;
+
+        dec_init(&d, p + magic, NOTE_BODY - magic);
+        dec_init(&crc, p + NOTE_BODY, 4);
+        if (memcmp(p, NOTE_MAGIC, magic) != 0 || dec_u32(&d) != NOTE_VERSION ||
+            dec_u32(&crc) != crc32c(0, p, NOTE_BODY))
+                return -EBADMSG;
+        struct claim_note note = {.promised = dec_u64(&d)};
+        note.peers = peers_decode(&d);
+        note.acked = change_id_decode(&d);
+        if (d.err == 0)
+                *ret = note;
+        return d.err;
+}

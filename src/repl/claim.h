@@ -1,0 +1,33 @@
+/* claim.h (private to repl): what protocol version 2 appends to STATE, so that a round can choose
+ * well where two quorums need not share a node; and the part of it that a node keeps over a
+ * restart. docs/PROTOCOL.md and docs/FORMAT.md have the bytes. Pure. */
+#pragma once
+
+#include "repl/repl.h"
+
+/* The other nodes of the round in which a node made its last promise. */
+struct peers {
+        bool known;
+        size_t n;
+        uint32_t nodes[REPL_MEMBERS_MAX];
+};
+bool peers_has(const struct peers *p, uint32_t node);
+
+struct claim {
+        bool survivor; /* was primary, and has not been cut off since */
+        bool empty;    /* no file was ever created in its tree */
+        struct peers peers;
+        struct change_id acked; /* the newest change that it knows to be acknowledged */
+        struct lineage lineage; /* brief */
+};
+void claim_encode(const struct claim *c, struct enc *e);
+/* Ignores what later versions append. The caller owns ret->lineage. */
+errint_t claim_decode(const void *p, size_t n, struct claim *ret);
+
+struct claim_note {
+        uint64_t promised; /* the peers are valid only while this is the node's promise */
+        struct peers peers;
+        struct change_id acked;
+};
+void claim_note_encode(const struct claim_note *note, uint8_t ret[REPL_NOTE_SIZE]);
+errint_t claim_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct claim_note *ret);

@@ -1,0 +1,28 @@
+/* fingerprint.h (private to repl): the hashes by which a state transfer decides that the newcomer
+ * already has a content, an inode or a range of inodes.
+ *
+ * Protocol version 1 and backup images use XXH3-128, for which collisions can be constructed.
+ * Later protocol versions use SHA-256. */
+#pragma once
+
+#include "base/codec.h"
+#include "base/sha256.h"
+#include "core/blob.h"
+
+/* The value is the encoded size. */
+enum fingerprint_kind { FINGERPRINT_XXH3 = 16, FINGERPRINT_SHA256 = SHA256_SIZE };
+
+struct fingerprint {
+        uint8_t bytes[SHA256_SIZE]; /* padded with zeros */
+};
+
+enum fingerprint_kind fingerprint_kind_of(unsigned protocol_version);
+struct fingerprint fingerprint_bytes(enum fingerprint_kind kind, const void *p, size_t n);
+/* Holes cost nothing. */
+struct fingerprint fingerprint_content(enum fingerprint_kind kind, const struct blob *b);
+/* Extends the fingerprint of a list, which begins as zeros, by one numbered element. */
+void fingerprint_chain(enum fingerprint_kind kind, struct fingerprint *list, uint64_t number,
+                       struct fingerprint element);
+bool fingerprint_equal(struct fingerprint a, struct fingerprint b);
+void fingerprint_encode(enum fingerprint_kind kind, struct fingerprint f, struct enc *e);
+struct fingerprint fingerprint_decode(enum fingerprint_kind kind, struct dec *d);

@@ -1,0 +1,197 @@
+/* fork.c: see fork.h. */
+#include "fork.h"
+
+#include <sys/stat.h>
+
+static uint64_t next_ino(const struct state *s) {
+        struct tree_usage usage;
+        tree_usage(s->tree, &usage);
+        return usage.next_ino;
+}
+
+/* An entry that both logs have proves a shared history up to its position. An entry of theirs from
+ * before our position that we lack proves a fork, because entries never come back. */
+static void compare_logs(struct fork *f) {
+        const struct clusterlog *ours = tree_log(f->ours.state->tree);
+        const struct clusterlog *theirs = tree_log(f->theirs.state->tree);
+        size_t n = clusterlog_after(theirs, f->ours.state->pos.seq);
+
+        for (size_t i = 0; i < n; i++) {
+                const struct clusterlog_entry *e = clusterlog_at(theirs, i);
+                size_t after = clusterlog_after(ours, e->seq);
+                const struct clusterlog_entry *own = after ? clusterlog_at(ours, after - 1) : NULL;
+                if (!own || own->seq != e->seq || own->node != e->node ||
+                    lineage_time_ns(own->last) != lineage_time_ns(e->last)) {
+                        f->diverged = true;
+                        return;
+                }
+                f->shared_seq = e->seq;
+        }
+}
+
+static void compare_marks(struct fork *f, const struct lineage *own, const struct lineage *other) {
+        for (size_t i = 0; i < own->n; i++) {
+                const struct lineage_mark *m = &own->marks[i];
+                enum lineage_answer answer = lineage_lookup(other, &m->last);
+                if (answer == LINEAGE_LACKS)
+                        return;
+                if (answer == LINEAGE_HAS || m->last.seq <= f->shared_seq) {
+                        f->shared_seq = MAX_OF(f->shared_seq, m->last.seq);
+                        f->shared_ino = MAX_OF(f->shared_ino, m->next_ino);
+                }
+        }
+}
+
+static enum lineage_answer lookup(const struct fork *f, const struct state *other,
+                                  const struct change_id *id) {
+        enum lineage_answer answer = lineage_lookup(&other->lineage, id);
+
+        if (answer != LINEAGE_UNKNOWN)
+                return answer;
+        if (id->seq <= f->shared_seq)
+                return LINEAGE_HAS;
+        uint64_t highest = sessions_highest(other->sessions, id->incarnation);
+        if (highest == 0)
+                return LINEAGE_UNKNOWN;
+        return highest >= id->number ? LINEAGE_HAS : LINEAGE_LACKS;
+}
+
+enum lineage_answer fork_lookup(const struct fork *f, const struct change_id *id) {
+        return lookup(f, f->theirs.state, id);
+}
+
+void fork_add_span(struct fork_side *side, const struct fork_span *span) {
+        size_t n = side->n_spans++;
+
+        if ((n & (n - 1)) == 0)
+                side->spans = xrealloc(side->spans, (n ? 2 * n : 1) * sizeof(*side->spans));
+        side->spans[n] = *span;
+}
+
+static void add_mark(struct fork_side *side, const struct lineage_mark *m,
+                     const struct lineage *other) {
+        const struct lineage_mark *shared = lineage_find(other, &m->last);
+        struct fork_span span = {.from_ns = m->earliest_ns,
+                                 .to_ns = m->latest_ns,
+                                 .unstamped = m->unstamped,
+                                 .pos = {m->last.epoch, m->last.seq},
+                                 .node = m->node};
+
+        if (shared) { /* the other side has the first of these changes */
+                uint64_t after = MIN_OF(shared->latest_ns + 1, m->latest_ns);
+                span.from_ns = MAX_OF(span.from_ns, after - MIN_OF(after, m->setback_ns));
+        }
+        fork_add_span(side, &span);
+}
+
+struct newest_shared {
+        const struct tree *other;
+        uint64_t time_ns, ino;
+};
+
+static bool note_if_shared(void *ctx, const struct tree_inode_state *inode) {
+        struct newest_shared *x = ctx;
+        uint64_t time = lineage_time_ns(inode->attr.ctime);
+        struct attr other;
+
+        if (tree_getattr(x->other, inode->attr.ino, &other) == 0 &&
+            lineage_time_ns(other.ctime) == time) {
+                x->time_ns = MAX_OF(x->time_ns, time);
+                x->ino = inode->attr.ino;
+        }
+        return true;
+}
+
+/* Changes without marks: all that is newer than the newest inode that both sides have. */
+static void add_unmarked(struct fork *f, struct fork_side *side, const struct state *other) {
+        const struct lineage *l = &side->state->lineage;
+        struct newest_shared x = {.other = other->tree};
+
+        tree_each_inode(side->state->tree, 0, note_if_shared, &x);
+        f->shared_ino = MAX_OF(f->shared_ino, x.ino + 1);
+        fork_add_span(side, &(struct fork_span){.from_ns = x.time_ns + 1,
+                                                .to_ns = UINT64_MAX,
+                                                .pos = {l->base_epoch, l->base_seq}});
+}
+
+static void find_spans(struct fork *f, struct fork_side *side, const struct state *other) {
+        const struct lineage *l = &side->state->lineage;
+        bool lacking = false;
+
+        side->estimated = l->base_seq > f->shared_seq;
+        if (side->estimated && f->diverged)
+                add_unmarked(f, side, other);
+        for (size_t i = 0; i < l->n; i++) {
+                enum lineage_answer answer = lookup(f, other, &l->marks[i].last);
+                side->estimated |= answer == LINEAGE_UNKNOWN;
+                /* Later changes count too: they may have stamped the same inodes again. */
+                lacking |= answer == LINEAGE_LACKS || (answer == LINEAGE_UNKNOWN && f->diverged);
+                if (lacking)
+                        add_mark(side, &l->marks[i], &other->lineage);
+        }
+}
+
+void fork_find(const struct state *ours, const struct state *theirs, struct fork *ret) {
+        struct fork f = {.ours.state = ours, .theirs.state = theirs, .shared_ino = INO_ROOT + 1};
+        const struct lineage *a = &ours->lineage, *b = &theirs->lineage;
+        struct change_id head = lineage_head(a);
+
+        compare_logs(&f);
+        if (hash128_equal(ours->history, theirs->history))
+                f.shared_seq = ours->pos.seq;
+        else if (theirs->pos.seq <= ours->pos.seq)
+                f.diverged = true;
+        if (!hash128_equal(a->base_history, (struct hash128){0}) &&
+            hash128_equal(a->base_history, b->base_history))
+                f.shared_seq = MAX_OF(f.shared_seq, a->base_seq);
+        compare_marks(&f, a, b);
+        compare_marks(&f, b, a);
+        f.diverged = f.diverged || theirs->pos.epoch < ours->pos.epoch ||
+                     next_ino(theirs) < next_ino(ours) ||
+                     !sessions_may_follow(theirs->sessions, ours->sessions) ||
+                     fork_lookup(&f, &head) == LINEAGE_LACKS;
+        find_spans(&f, &f.ours, theirs);
+        find_spans(&f, &f.theirs, ours);
+        *ret = f;
+}
+
+void fork_done(struct fork *f) {
+        free(f->ours.spans);
+        free(f->theirs.spans);
+        *f = (struct fork){0};
+}
+
+const struct fork_span *fork_changed(const struct fork_side *side, const struct attr *attr) {
+        uint64_t time = lineage_time_ns(attr->ctime);
+        uint64_t bit = S_ISREG(attr->mode) ? UINT64_C(1) << (attr->ino % 64) : 0;
+
+        for (size_t i = side->n_spans; i > 0; i--) {
+                const struct fork_span *span = &side->spans[i - 1];
+                if ((span->from_ns <= time && time <= span->to_ns) || (span->unstamped & bit))
+                        return span;
+        }
+        return NULL;
+}
+
+struct reuse {
+        const struct fork *fork;
+        uint64_t first;
+};
+
+/* An inode that we have not changed since the fork is older than it, and so are lower numbers. */
+static bool skip_if_older(void *ctx, const struct tree_inode_state *inode) {
+        struct reuse *x = ctx;
+
+        if (!fork_changed(&x->fork->ours, &inode->attr))
+                x->first = inode->attr.ino + 1;
+        return true;
+}
+
+uint64_t fork_first_reused_ino(const struct fork *f) {
+        struct reuse x = {.fork = f, .first = f->shared_ino};
+
+        if (f->ours.n_spans == 0)
+                return MIN_OF(next_ino(f->ours.state), next_ino(f->theirs.state));
+        tree_each_inode(f->ours.state->tree, x.first, skip_if_older, &x);
+        return x.first;
+}

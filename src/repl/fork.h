@@ -1,0 +1,47 @@
+/* fork.h (private to repl): where two histories part, and which inodes each has changed since.
+ *
+ * Nobody keeps the tree as it was at the fork. Instead, the lineage tells between which times each
+ * writer made the changes that the other side lacks, and an inode's ctime is the time of its last
+ * change. Both come from the writer's clock, so wrong clocks can add an inode but never hide one.
+ *
+ * Where a lineage is missing, the cluster log and the recorded results serve as evidence, and the
+ * result is an estimate. A fork borrows both states. Pure. */
+#pragma once
+
+#include "core/state.h"
+
+/* Changes of one writer that the other side lacks. */
+struct fork_span {
+        uint64_t from_ns, to_ns;
+        uint64_t unstamped; /* as in struct lineage_mark */
+        struct position pos;
+        uint32_t node;
+        bool single; /* one known operation, described below */
+        enum op_kind operation;
+        struct op_caller caller;
+};
+
+struct fork_side {
+        const struct state *state;
+        struct fork_span *spans; /* oldest first */
+        size_t n_spans;
+        bool estimated; /* the spans may be incomplete */
+};
+
+struct fork {
+        struct fork_side ours, theirs;
+        uint64_t shared_seq; /* the histories are the same at least up to here */
+        uint64_t shared_ino; /* lower inode numbers mean the same file on both sides */
+        bool diverged;       /* their history provably does not continue ours */
+};
+
+void fork_find(const struct state *ours, const struct state *theirs, struct fork *ret);
+void fork_done(struct fork *f);
+
+/* Whether their history has a change of ours. */
+enum lineage_answer fork_lookup(const struct fork *f, const struct change_id *id);
+void fork_add_span(struct fork_side *side, const struct fork_span *span);
+/* The span in which this side last changed the inode, or NULL. */
+const struct fork_span *fork_changed(const struct fork_side *side, const struct attr *attr);
+/* The lowest of our inode numbers that may mean another file on their side. */
+uint64_t fork_first_reused_ino(const struct fork *f);

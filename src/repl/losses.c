@@ -1,0 +1,264 @@
+/* losses.c: see losses.h. The walk is breadth first, because a tree may be of any depth. */
+#include "losses.h"
+
+#include <sys/stat.h>
+
+#define FIRST_COOKIE 2u /* behind "." and ".." */
+
+/* A path, with what each side has there. */
+struct place {
+        size_t parent;    /* index into the walk's directories */
+        const char *name; /* borrowed from a tree */
+        size_t name_len;
+        struct attr ours, theirs; /* ino 0: nothing */
+        /* Our change that moved this directory, or one above it, here or away. */
+        const struct fork_span *moved;
+        size_t item; /* 1 + its index in the list; 0: not listed */
+};
+
+struct walk {
+        const struct fork *fork;
+        const struct tree *ours, *theirs;
+        struct place *dirs; /* the root comes first */
+        size_t n_dirs, current;
+        struct discarded *list;
+};
+
+static void push_dir(struct walk *w, const struct place *p) {
+        size_t n = w->n_dirs++;
+
+        if ((n & (n - 1)) == 0)
+                w->dirs = xrealloc(w->dirs, (n ? 2 * n : 1) * sizeof(*w->dirs));
+        w->dirs[n] = *p;
+}
+
+static char *path_of(const struct walk *w, const struct place *p) {
+        size_t len = 0;
+
+        for (const struct place *q = p; q->name; q = &w->dirs[q->parent])
+                len += 1 + q->name_len;
+        char *path = xcalloc(len + 2, 1);
+        path[0] = '/';
+        for (const struct place *q = p; q->name; q = &w->dirs[q->parent]) {
+                len -= q->name_len;
+                memcpy(path + len, q->name, q->name_len);
+                path[--len] = '/';
+        }
+        return path;
+}
+
+static struct attr attr_of(const struct tree *t, uint64_t ino) {
+        struct attr attr;
+        return tree_getattr(t, ino, &attr) == 0 && attr.nlink > 0 ? attr : (struct attr){0};
+}
+
+static struct attr child_of(const struct tree *t, const struct attr *dir, const char *name,
+                            size_t len) {
+        uint64_t ino;
+        return tree_lookup(t, dir->ino, name, len, &ino) == 0 ? attr_of(t, ino) : (struct attr){0};
+}
+
+static struct blob *content_of(const struct tree *t, const struct attr *attr) {
+        struct tree_inode_state inode;
+        return tree_inode_state(t, attr->ino, &inode) == 0 ? inode.content : NULL;
+}
+
+static struct enc xattrs_of(const struct tree *t, const struct attr *attr) {
+        struct enc e;
+
+        enc_init(&e, 2 * LIMIT_XATTR_INODE + LIMIT_XATTR_VALUE);
+        errint_t r = tree_xattrs_encode(t, attr->ino, &e);
+        POST(r == 0);
+        return e;
+}
+
+static bool is_contested(const struct walk *w, const struct place *p) {
+        return p->theirs.ino != 0 && fork_changed(&w->fork->theirs, &p->theirs);
+}
+
+/* The kind of operation that would make their version ours; OP_NOTHING if they are equal. */
+static enum op_kind difference(const struct walk *w, const struct place *p) {
+        const struct attr *a = &p->ours, *b = &p->theirs;
+
+        if ((a->mode & S_IFMT) != (b->mode & S_IFMT) || a->rdev != b->rdev)
+                return OP_CREATE;
+        if (!blob_equal(content_of(w->ours, a), content_of(w->theirs, b)))
+                return OP_WRITE;
+        if (a->mode != b->mode || a->uid != b->uid || a->gid != b->gid)
+                return OP_SETATTR;
+        CLEANUP(enc_done) struct enc x = xattrs_of(w->ours, a);
+        CLEANUP(enc_done) struct enc y = xattrs_of(w->theirs, b);
+        if (x.len != y.len || (x.len > 0 && memcmp(x.data, y.data, x.len) != 0))
+                return OP_SETXATTR;
+        /* If both sides wrote the same bytes, the times are not worth a conflict. */
+        bool touched = a->mtime.sec != b->mtime.sec || a->mtime.nsec != b->mtime.nsec;
+        return touched && !S_ISDIR(a->mode) && !is_contested(w, p) ? OP_SETATTR : OP_NOTHING;
+}
+
+/* Without a span, the item is a precaution. */
+static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind, char *path,
+                                       enum op_kind operation, const struct fork_span *span) {
+        struct discarded_item *item = discarded_add(w->list);
+
+        item->kind = kind;
+        item->path = path;
+        item->precaution = !span;
+        item->operation = span && span->single ? span->operation : operation;
+        item->pos = span ? span->pos : w->list->pos;
+        if (span) {
+                item->node = span->node;
+                item->has_caller = span->single;
+                item->caller = span->caller;
+        }
+        return item;
+}
+
+static void add_entry(struct walk *w, struct place *p, enum op_kind operation,
+                      const struct fork_span *span) {
+        struct discarded_item *item = add_item(w, DISCARDED_ENTRY, path_of(w, p), operation, span);
+        struct enc xattrs = xattrs_of(w->ours, &p->ours);
+        char other[LIMIT_PATH + 1];
+
+        p->item = w->list->n;
+        item->contested = is_contested(w, p) || (p->ours.ino < w->fork->shared_ino &&
+                                                 !attr_of(w->theirs, p->ours.ino).ino);
+        item->attr = p->ours;
+        item->content = blob_ref(content_of(w->ours, &p->ours));
+        item->xattrs = xattrs.data;
+        item->xattrs_len = xattrs.len;
+        if (!S_ISDIR(p->ours.mode) && p->ours.nlink > 1 &&
+            tree_path(w->ours, p->ours.ino, other, sizeof(other)) == 0 &&
+            strcmp(other, item->path) != 0)
+                item->hard_link = xstrdup(other);
+}
+
+/* Restoring a path needs the directories above it that their side lacks. */
+static void add_parents(struct walk *w, const struct fork_span *span) {
+        cleanup_free size_t *missing = NULL;
+        size_t n = 0;
+
+        for (size_t i = w->current; !S_ISDIR(w->dirs[i].theirs.mode); i = w->dirs[i].parent) {
+                size_t item = w->dirs[i].item;
+                if (item == 0) {
+                        missing = xrealloc(missing, (n + 1) * sizeof(*missing));
+                        missing[n++] = i;
+                } else if (span && w->list->items[item - 1].precaution) {
+                        w->list->items[item - 1].precaution = false;
+                } else {
+                        break;
+                }
+        }
+        while (n > 0)
+                add_entry(w, &w->dirs[missing[--n]], OP_CREATE, span);
+}
+
+static void compare(struct walk *w, struct place *p, const struct fork_span *span) {
+        enum op_kind operation = span || w->fork->ours.estimated ? difference(w, p) : OP_NOTHING;
+
+        if (operation == OP_NOTHING)
+                return;
+        add_parents(w, span);
+        add_entry(w, p, operation, span);
+}
+
+static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
+                       uint32_t mode) {
+        struct walk *w = ctx;
+        const struct place *dir = &w->dirs[w->current];
+        struct place p = {.parent = w->current,
+                          .name = name,
+                          .name_len = len,
+                          .ours = attr_of(w->ours, ino),
+                          .theirs = child_of(w->theirs, &dir->theirs, name, len),
+                          .moved = dir->moved};
+        const struct fork_span *span = fork_changed(&w->fork->ours, &p.ours);
+
+        (void)cookie;
+        /* A rename stamps the inode and its new directory, but nothing below the inode. */
+        if (span && p.ours.ino != p.theirs.ino && fork_changed(&w->fork->ours, &dir->ours))
+                p.moved = span;
+        compare(w, &p, span ? span : p.moved);
+        if (S_ISDIR(mode) || (S_ISDIR(p.theirs.mode) && p.moved))
+                push_dir(w, &p);
+        return true;
+}
+
+/* A path that only they have: did we remove it, or did they add it? */
+static const struct fork_span *removed_by(const struct walk *w, const struct place *p) {
+        const struct place *dir = &w->dirs[p->parent];
+        struct attr elsewhere = attr_of(w->ours, p->theirs.ino);
+
+        if (p->theirs.ino >= w->fork->shared_ino && is_contested(w, p))
+                return NULL;
+        if (dir->moved)
+                return dir->moved;
+        if (elsewhere.ino != 0 && !fork_changed(&w->fork->ours, &elsewhere))
+                return NULL;
+        return fork_changed(&w->fork->ours, &dir->ours);
+}
+
+static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
+                         uint32_t mode) {
+        struct walk *w = ctx;
+        struct place p = {.parent = w->current,
+                          .name = name,
+                          .name_len = len,
+                          .ours = child_of(w->ours, &w->dirs[w->current].ours, name, len),
+                          .theirs = attr_of(w->theirs, ino)};
+
+        (void)cookie;
+        p.moved = p.ours.ino == 0 ? removed_by(w, &p) : NULL;
+        if (!p.moved)
+                return true;
+        struct discarded_item *item = add_item(w, DISCARDED_REMOVAL, path_of(w, &p),
+                                               S_ISDIR(mode) ? OP_RMDIR : OP_UNLINK, p.moved);
+        item->attr = p.theirs;
+        item->contested = is_contested(w, &p);
+        if (S_ISDIR(mode))
+                push_dir(w, &p);
+        return true;
+}
+
+static const struct fork_span *setting_changed(const struct fork_side *side,
+                                               const struct setting_info *info) {
+        const struct setting_change *change = tree_setting_change(side->state->tree, info);
+        return change ? fork_changed(side, &(struct attr){.ctime = change->time}) : NULL;
+}
+
+static void compare_setting(struct walk *w, const struct setting_info *info) {
+        const struct fork_span *span = setting_changed(&w->fork->ours, info);
+        uint64_t value = settings_get(tree_settings(w->ours), info);
+        bool precaution = w->fork->ours.estimated && tree_setting_change(w->ours, info);
+
+        if ((!span && !precaution) || value == settings_get(tree_settings(w->theirs), info))
+                return;
+        struct discarded_item *item =
+                add_item(w, DISCARDED_SETTING, xstrdup(info->name), OP_SETTING, span);
+        item->value = value;
+        item->contested = setting_changed(&w->fork->theirs, info) != NULL;
+}
+
+struct discarded *losses_find(const struct fork *f) {
+        struct walk w = {.fork = f,
+                         .ours = f->ours.state->tree,
+                         .theirs = f->theirs.state->tree,
+                         .list = NEW(struct discarded)};
+
+        w.list->pos = f->ours.state->pos;
+        if (f->ours.n_spans == 0 && !f->ours.estimated)
+                return w.list;
+        for (size_t i = 0; i < settings_count(); i++)
+                compare_setting(&w, settings_info(i));
+        push_dir(&w, &(struct place){.ours = attr_of(w.ours, INO_ROOT),
+                                     .theirs = attr_of(w.theirs, INO_ROOT)});
+        compare(&w, &w.dirs[0], fork_changed(&f->ours, &w.dirs[0].ours));
+        for (; w.current < w.n_dirs; w.current++) {
+                /* One side may have no directory here, and then has nothing to visit. */
+                (void)tree_readdir(w.ours, w.dirs[w.current].ours.ino, FIRST_COOKIE, visit_ours,
+                                   &w);
+                (void)tree_readdir(w.theirs, w.dirs[w.current].theirs.ino, FIRST_COOKIE,
+                                   visit_theirs, &w);
+        }
+        free(w.dirs);
+        return w.list;
+}

@@ -1,0 +1,120 @@
+/* standing.c: see standing.h. */
+#include "standing.h"
+
+struct standing {
+        struct claim_note note;
+        struct change_id noted; /* note.acked as it was last written */
+        struct change_id settled;
+        bool survivor;
+        uint64_t inquorate_since; /* 0: has not lost quorum since it was primary */
+        struct claim claims[REPL_MEMBERS_MAX];
+};
+
+/* The note may be ahead of a log that lost its tail, or belong to a discarded history. */
+static struct change_id acked_and_held(const struct change_id *acked, const struct lineage *l) {
+        const struct lineage_mark *m = lineage_find(l, acked);
+
+        if (lineage_lookup(l, acked) == LINEAGE_HAS)
+                return *acked;
+        return m && m->last.number < acked->number ? m->last : (struct change_id){0};
+}
+
+struct standing *standing_new(const struct repl_config *config, const struct state *state) {
+        struct standing *s = NEW(struct standing);
+
+        if (claim_note_decode(config->note, &s->note) < 0)
+                return s;
+        /* A node that is alone in its epoch acknowledges whatever it has written. */
+        if (s->note.peers.known && s->note.peers.n == 0 && s->note.promised == config->adopted)
+                s->note.acked = lineage_head(&state->lineage);
+        s->noted = s->note.acked;
+        return s;
+}
+
+void standing_free(struct standing *s) {
+        for (size_t i = 0; s && i < ARRAY_LEN(s->claims); i++)
+                lineage_done(&s->claims[i].lineage);
+        free(s);
+}
+
+static void write_note(struct repl *r, bool flush) {
+        struct standing *s = r->standing;
+        uint8_t *data = repl_scrap(r, REPL_NOTE_SIZE);
+
+        claim_note_encode(&s->note, data);
+        s->noted = s->note.acked;
+        struct repl_effect *e = repl_effect(r, EFFECT_NOTE);
+        e->note.data = data;
+        e->note.flush = flush;
+}
+
+void standing_moved(struct repl *r, enum phase from, enum phase to) {
+        struct standing *s = r->standing;
+        bool missed_epoch = to == PHASE_CATCHUP && r->best.adopted > r->adopted;
+
+        if (to == PHASE_ACTIVE) {
+                s->survivor = true;
+                s->inquorate_since = 0;
+        } else if (to == PHASE_OFFLINE || to == PHASE_EXPELLED || missed_epoch) {
+                s->survivor = false;
+        } else if (to == PHASE_MINORITY && s->inquorate_since == 0) {
+                s->inquorate_since = MAX_OF(r->now, (uint64_t)1);
+        }
+        if (from == PHASE_ACTIVE && s->noted.seq != s->note.acked.seq)
+                write_note(r, false);
+}
+
+void standing_promise(struct repl *r) {
+        struct claim_note *note = &r->standing->note;
+
+        note->promised = r->choice.epoch;
+        note->peers = (struct peers){.known = true};
+        for (size_t i = 0; i < r->n_members; i++)
+                if (i != r->self && r->members[i].in_round && r->members[i].aside == ASIDE_NO)
+                        note->peers.nodes[note->peers.n++] = r->members[i].id.node;
+        write_note(r, r->choice.weak);
+}
+
+void standing_set_settled(struct standing *s, struct change_id id) {
+        s->settled = id;
+}
+
+struct change_id standing_settled(const struct standing *s) {
+        return s->settled;
+}
+
+void standing_stable(struct repl *r) {
+        struct standing *s = r->standing;
+
+        if (s->settled.seq > r->stable)
+                return;
+        s->note.acked = s->settled;
+        /* One acknowledged change shows that an epoch was not idle; more would cost a write each.
+         */
+        if (s->noted.epoch != s->settled.epoch)
+                write_note(r, r->choice.weak);
+}
+
+void standing_encode_claim(const struct repl *r, struct enc *e) {
+        const struct standing *s = r->standing;
+        /* A quorum device may take a moment to vote. After that, another node may be writing. */
+        bool cut_off = s->inquorate_since && r->now - s->inquorate_since > repl_ack_timeout(r);
+        struct tree_usage usage;
+
+        tree_usage(r->state->tree, &usage);
+        struct claim c = {.survivor = s->survivor && !cut_off,
+                          .empty = usage.next_ino == INO_ROOT + 1,
+                          .acked = acked_and_held(&s->note.acked, &r->state->lineage),
+                          .lineage = r->state->lineage};
+        if (s->note.promised == r->promised)
+                c.peers = s->note.peers;
+        claim_encode(&c, e);
+}
+
+const struct claim *standing_take_claim(struct standing *s, size_t member, const void *p,
+                                        size_t n) {
+        struct claim *c = &s->claims[member];
+
+        lineage_done(&c->lineage);
+        return claim_decode(p, n, c) == 0 ? c : NULL;
+}
