@@ -436,6 +436,10 @@ errint_t store_open_memory(const struct store_config *config, struct store_backi
         struct memory_store *s = memory_new(config, backing);
         struct store_backing *b = s->backing;
         b->open = true;
+        if (!b->exists) {
+                state_done(&b->base);
+                state_init_at_level(&b->base, config->feature_level);
+        }
         uint64_t hash_seed = tree_hash_seed_of(state->tree);
         state_done(state);
         memory_state_clone(&b->base, state, hash_seed);

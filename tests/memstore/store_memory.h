@@ -9,6 +9,7 @@
 
 struct store_backing;
 struct store_backing *store_backing_new(void);
+struct store_backing *store_backing_copy(const struct store_backing *b); /* a snapshot of all that was written out */
 void store_backing_free(struct store_backing *b); /* after the store on it is closed; NULL is fine */
 DEFINE_FREEP(store_backing_free, struct store_backing)
 

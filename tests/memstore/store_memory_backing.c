@@ -88,6 +88,26 @@ struct store_backing *store_backing_new(void) {
         b->clean = true;
         return b;
 }
+struct store_backing *store_backing_copy(const struct store_backing *b) {
+        struct store_backing *c = store_backing_new();
+        state_done(&c->base);
+        memory_state_clone(&b->base, &c->base, tree_hash_seed_of(b->base.tree));
+        for (guint i = 0; i < b->records->len; i++) {
+                const struct kept_record *k = b->records->pdata[i];
+                g_ptr_array_add(c->records,
+                                memory_record((int)k->kind, k->pos, k->data, k->head_len, k->data + k->head_len, k->payload_len));
+        }
+        c->durable = c->records->len;
+        c->promised = b->promised;
+        c->adopted = b->adopted;
+        memcpy(c->cluster_id, b->cluster_id, sizeof(c->cluster_id));
+        memcpy(c->boot_id, b->boot_id, sizeof(c->boot_id));
+        c->exists = b->exists;
+        c->clean = b->clean;
+        c->forgetful = b->forgetful;
+        c->flushes = b->flushes;
+        return c;
+}
 void store_backing_free(struct store_backing *b) {
         if (!b)
                 return;

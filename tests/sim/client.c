@@ -1,6 +1,7 @@
 /* client.c: see client.h. */
 #include "client_private.h"
 
+#include "cluster.h"
 #include "history.h"
 
 #include <fcntl.h>
@@ -218,7 +219,7 @@ static void rename_written(struct client *c, int error) {
 }
 static void rename_created(struct client *c, int error) {
         struct sim *s = c->x->sim;
-        size_t n = sim_chance(s, 5) ? sim_between(s, 60 * KIB, 300 * KIB) : sim_between(s, 1, 6000);
+        size_t n = cluster_is_plain(s) && sim_chance(s, 5) ? sim_between(s, 60 * KIB, 300 * KIB) : sim_between(s, 1, 6000);
         cleanup_free uint8_t *text = NULL;
 
         if (error < 0) {
@@ -397,7 +398,7 @@ static void wake(struct sim *s, void *object, uint64_t value) {
         (void)value;
         if (c->busy || s->clients->stopped)
                 return;
-        if (c->x->up && !c->x->paused && c->x->repl)
+        if (c->x->up && !c->x->paused && c->x->repl && !cluster_node_idles(c->x))
                 c->id < CLIENTS_PER_NODE ? begin(c) : locker_begin(c);
         else
                 think(c);
@@ -411,6 +412,8 @@ static void think(struct client *c) {
 
         if (c->id >= CLIENTS_PER_NODE)
                 us += sim_between(s, 20 * SIM_MS, 400 * SIM_MS);
+        if (!cluster_is_plain(s)) /* there the editors do most of the work */
+                us *= 2 * s->n;
         sim_after(s, us, wake, c, 0);
 }
 

@@ -1,4 +1,5 @@
 /* disk.c: a node's disk work, as coteried's store thread does it: one job at a time, each after the time that its disk takes. */
+#include "cluster.h"
 #include "history.h"
 #include "node.h"
 
@@ -25,6 +26,7 @@ errint_t disk_open_store(struct node *x, struct store_loaded *ret) {
                                       .level = x->sim->level,
                                       .method = SYNC_FDATASYNC,
                                       .log_size = 256 * KIB,
+                                      .feature_level = cluster_new_database_level(x),
                                       .boot_id = boot,
                                       .disk = x->sim->config.store ? simdisk_disk(x->disk) : NULL,
                                       .metrics = &x->metrics};
@@ -206,6 +208,8 @@ static errint_t persist(struct node *x, const struct job *job) {
                 e = ops->set_promised(x->store, job->promised);
         if (e == 0 && job->has_cluster_id)
                 e = ops->set_cluster_id(x->store, job->cluster_id);
+        if (e == 0 && memcmp(job->cluster_id, SIM_CLUSTER_ID, CLUSTER_ID_SIZE) == 0)
+                x->sim->cluster->founders &= ~(1u << x->i);
         if (e == 0 && job->adopted)
                 e = ops->set_adopted(x->store, job->adopted);
         if (e == 0 && job->adopted) {

@@ -3,6 +3,7 @@
 #include "history.h"
 #include "node.h"
 #include "simnet.h"
+#include "takeovers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -245,6 +246,12 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
         case EFFECT_CONFLICT:
                 history_conflict(x, f);
                 break;
+        case EFFECT_SAVE:
+                side_files_save(x, f);
+                break;
+        case EFFECT_NOTE:
+                side_files_write_note(x, f);
+                break;
         case EFFECT_STABLE:
                 fs_locks_stable(x->fs, f->stable.seq);
                 lease_desk_stable(x, f->stable.seq);
@@ -259,6 +266,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 sim_trace(x->sim, "node %u log: %s", x->i + 1, f->text.text);
                 break;
         case EFFECT_TRACE:
+                takeovers_moved(x);
                 sim_trace(x->sim, "node %u move: %s", x->i + 1, f->text.text);
                 break;
         }
@@ -292,8 +300,10 @@ static void step(struct node *x, const struct repl_event *ev) {
                 fx = repl_step(x->repl, &e);
                 under_lock(x, &fx);
                 shared_state_done_write(x->shared);
-                for (size_t k = 0; k < fx.n && !x->sim->ended; k++)
-                        effect_run(x, &fx.items[k]);
+                for (size_t k = 0; k < fx.n; k++)
+                        if (!x->sim->ended || fx.items[k].kind == EFFECT_SAVE) /* its list is ours to free */
+                                effect_run(x, &fx.items[k]);
+                takeovers_stepped(x);
                 sim_mix(x->sim, x->state->history.lo);
                 e = (struct repl_event){.kind = REPL_MORE};
         } while (fx.more && !x->sim->ended);

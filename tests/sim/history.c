@@ -1,8 +1,10 @@
 /* history.c: see history.h. */
 #include "history_private.h"
 
+#include "cluster.h"
 #include "holds.h"
 #include "simnet.h"
+#include "takeovers.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -25,7 +27,6 @@ struct history *history_new(struct sim *s) {
         h->conflicts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         h->submitted = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         h->refused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        h->dropped = g_ptr_array_new();
         return h;
 }
 
@@ -46,7 +47,6 @@ void history_free(struct history *h) {
         g_hash_table_destroy(h->conflicts);
         g_hash_table_destroy(h->refused);
         g_hash_table_destroy(h->submitted);
-        g_ptr_array_free(h->dropped, TRUE);
         free(h);
 }
 
@@ -164,6 +164,12 @@ static void trace_lock(const struct node *x, const struct repl_effect *f) {
                           f->commit.changes->locks[k].node, f->commit.changes->locks[k].ino);
 }
 
+static void check_level(const struct node *x, unsigned level) {
+        if (x->repl_config.version_max != 0 && level > x->repl_config.version_max)
+                sim_violation(x->sim, VERDICT_SAFETY, "level", "node %u, of version %u, follows a history of feature level %u", x->i + 1,
+                              x->repl_config.version_max, level);
+}
+
 void history_commit(struct node *x, const struct repl_effect *f) {
         struct sim *s = x->sim;
         struct history *h = s->history;
@@ -175,7 +181,11 @@ void history_commit(struct node *x, const struct repl_effect *f) {
                               f->commit.pos.seq, x->record ? x->record->seq : 0);
         if (!r) {
                 r = record_new(h, now, x->record, f->commit.pos.seq);
+                r->applied_at = s->now;
                 fill(h, r, f);
+                if (r->changed)
+                        sim_trace(s, "node %u is first to apply %" G_GUINT64_FORMAT ": %s by node %u, inode %" G_GUINT64_FORMAT, x->i + 1,
+                                  r->seq, op_kind_text(r->kind), r->origin.node, r->result.ino);
                 check_bytes(x, r);
         } else if (r->parent != x->record) {
                 sim_violation(s, VERDICT_SAFETY, "history", "node %u reaches a known state at %" G_GUINT64_FORMAT " from another one",
@@ -190,6 +200,9 @@ void history_commit(struct node *x, const struct repl_effect *f) {
                               "node %u at (%" G_GUINT64_FORMAT ", %" G_GUINT64_FORMAT ") differs from others with the same history",
                               x->i + 1, r->epoch, r->seq);
         x->record = r;
+        check_level(x, MAX_OF(state_feature_level(x->state), feature_level_raised(f->commit.op)));
+        if (r->kind == OP_SETTING && r->changed)
+                sim_probe(s, PROBE_LEVEL_RAISED);
         if (r->value)
                 sim_trace(s, "node %u applies %" G_GUINT64_FORMAT ": %" G_GUINT64_FORMAT " = %" G_GUINT64_FORMAT "%s", x->i + 1, r->seq,
                           r->ino, r->value, f->commit.local ? ", its own" : "");
@@ -268,8 +281,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
         for (r = x->record; r && !(r->origin.node == q->origin.node && r->origin.incarnation == q->origin.incarnation &&
                                    r->origin.number == q->origin.number && r->seq <= f->reply.pos.seq);)
                 r = r->parent;
-        if (!r && error == -ESTALE) { /* rule 14; of a lease it may also be a result */
-                sim_probe(s, PROBE_REPLY_ESTALE);
+        if (!r && (error == -ESTALE || (error == -EOPNOTSUPP && s->cluster->mixed))) { /* rule 14; of a lease ESTALE may also be a result */
+                sim_probe(s, error == -ESTALE ? PROBE_REPLY_ESTALE : PROBE_LEVEL_REFUSED);
                 g_hash_table_add(s->history->refused, history_request_key(&q->origin));
                 return;
         }
@@ -325,25 +338,9 @@ void history_conflict(struct node *x, const struct repl_effect *f) {
         g_hash_table_add(x->sim->history->conflicts, history_request_key(&op.origin));
 }
 
-static bool found_in_log(void *ctx, struct position pos, const void *head, size_t head_len, const void *payload, size_t payload_len) {
-        *(bool *)ctx = true;
-        (void)pos;
-        (void)head;
-        (void)head_len;
-        (void)payload;
-        (void)payload_len;
-        return false;
-}
-
-static bool in_log(const struct node *x, uint64_t seq) {
-        bool found = false;
-
-        return !x->failed && x->store->ops->read_log(x->store, seq, found_in_log, &found) == 0 && found;
-}
-
 void history_replace(struct node *x) {
         struct sim *s = x->sim;
-        struct record *r = record_get(s->history, x->state->history), *old = x->record, *a = r, *b = old;
+        struct record *r = record_get(s->history, x->state->history);
 
         sim_probe(s, PROBE_REPLACED);
         if (!r && x->state->pos.seq > 0) {
@@ -356,22 +353,13 @@ void history_replace(struct node *x) {
                 sim_violation(s, VERDICT_SAFETY, "transfer",
                               "node %u takes over (%" G_GUINT64_FORMAT ", %" G_GUINT64_FORMAT ") with another digest", x->i + 1, r->epoch,
                               r->seq);
+        check_level(x, state_feature_level(x->state));
+        takeovers_check(x, x->record, r);
         x->record = r;
-        while (a != b) { /* down to where the two histories part */
-                if (b && (!a || b->seq >= a->seq)) {
-                        /* What is of an earlier life, and was taken out of the log by a checkpoint, is known to nobody. */
-                        if (b->changed && (b->seq > x->loaded || in_log(x, b->seq)))
-                                g_ptr_array_add(s->history->dropped, b);
-                        b = b->parent;
-                } else {
-                        a = a->parent;
-                }
-        }
 }
 
 void history_replaced(struct node *x) {
         x->kept_written = x->kept_flushed = x->record;
-        x->loaded = MIN_OF(x->loaded, x->record ? x->record->seq : 0);
 }
 
 /* --- restarts */
@@ -414,7 +402,6 @@ void history_start(struct node *x, const struct store_loaded *loaded, bool power
                               ")%s",
                               x->i + 1, r ? r->seq : 0, must->epoch, must->seq, power_cut ? " after a power cut" : "");
         x->record = r;
-        x->loaded = r ? r->seq : 0;
         x->kept_written = r;
         x->kept_flushed = power_cut || !r ? r : history_ancestor(r, x->kept_flushed ? x->kept_flushed->seq : 0);
 }
@@ -422,17 +409,18 @@ void history_start(struct node *x, const struct store_loaded *loaded, bool power
 /* fsync and `coterie sync`: what was applied here when it was called is on the medium of every member of S, so of a quorum. */
 static void history_barrier(struct sim *s, const struct node *x, uint64_t seq) {
         struct record *r = history_ancestor(x->record, seq);
-        unsigned have = 0;
+        uint32_t have = 0;
 
         if (!r || s->level == LEVEL_NONE) /* there a barrier promises nothing */
                 return;
         for (unsigned i = 0; i < s->n; i++) {
                 const struct node *y = &s->nodes[i];
 
-                have += history_ancestor(y->kept_flushed, r->seq) == r || history_ancestor(y->lost_flushed, r->seq) == r;
+                if (history_ancestor(y->kept_flushed, r->seq) == r || history_ancestor(y->lost_flushed, r->seq) == r)
+                        have |= 1u << i;
         }
-        if (2 * have <= s->n)
+        if (!cluster_is_quorum(s, have))
                 sim_violation(s, VERDICT_SAFETY, "barrier",
-                              "a barrier of node %u at %" G_GUINT64_FORMAT " returned with %u of %u media holding it", x->i + 1, seq, have,
-                              s->n);
+                              "a barrier of node %u at %" G_GUINT64_FORMAT " returned with %d of %u media holding it", x->i + 1, seq,
+                              __builtin_popcount(have), s->n);
 }

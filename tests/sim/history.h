@@ -10,6 +10,7 @@ struct record {
         struct hash128 hash; /* state.history */
         struct record *parent;
         uint64_t seq, epoch;
+        uint64_t applied_at; /* us, on the first node */
         struct op_origin origin;
         enum op_kind kind;
         bool changed, acked, digested;

@@ -2,11 +2,13 @@
 #include "history_private.h"
 
 #include "holds.h"
+#include "paths.h"
 #include "reflocks.h"
 #include "reftree.h"
+#include "takeovers.h"
 
 static void check_reference(struct sim *s, const struct node *x) {
-        struct reftree *ref = reftree_new();
+        struct reftree *ref = paths_empty_tree(s);
         struct reflocks *locks = reflocks_new();
         GPtrArray *chain = g_ptr_array_new();
         GHashTable *applied = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
@@ -46,19 +48,7 @@ static void check_reference(struct sim *s, const struct node *x) {
                                       "%s at %" G_GUINT64_FORMAT " was answered %d, the reference tree says %d", op_kind_text(op.kind),
                                       r->seq, r->result.error, result.error);
         }
-        for (guint k = 0; k < s->history->dropped->len && s->verdict == VERDICT_OK; k++) {
-                const struct record *r = s->history->dropped->pdata[k];
-                cleanup_free char *key = history_request_key(&r->origin);
-
-                if (g_hash_table_contains(applied, key))
-                        sim_probe(s, PROBE_SENT_AGAIN);
-
-                if (!g_hash_table_contains(applied, key) && !g_hash_table_contains(s->history->conflicts, key))
-                        sim_violation(s, VERDICT_SAFETY, "conflicts",
-                                      "request %s was applied at (%" G_GUINT64_FORMAT ", %" G_GUINT64_FORMAT
-                                      "), is not in the surviving history, and nobody kept a conflict record",
-                                      key, r->epoch, r->seq);
-        }
+        takeovers_final(s, applied);
         if (s->verdict == VERDICT_OK && !reftree_equal(ref, x->state->tree, what, sizeof what))
                 sim_violation(s, VERDICT_SAFETY, "reference", "the tree is not what its history makes: %s", what);
         if (s->verdict == VERDICT_OK && !reflocks_equal(locks, x->state->locks, what, sizeof what))

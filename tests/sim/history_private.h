@@ -10,7 +10,6 @@ struct history {
         GHashTable *acked;       /* ino -> highest acknowledged seq of its writes */
         struct record *frontier; /* the highest acknowledged */
         GHashTable *conflicts;   /* request "node/incarnation/number" kept as a conflict record on some node */
-        GPtrArray *dropped;      /* records that a node gave up for another history */
         GHashTable *submitted;   /* request -> hash of its bytes, as its node gave them */
         GHashTable *refused;     /* requests that were answered with "it did not happen" */
         uint64_t epoch;          /* the highest that has begun anywhere */

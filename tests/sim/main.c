@@ -1,4 +1,5 @@
 /* main.c: coterie-sim: options, many seeds on several processors, the report. */
+#include "cluster.h"
 #include "nemesis.h"
 #include "sim.h"
 
@@ -7,6 +8,7 @@
 #include "variant.h"
 
 #include <getopt.h>
+#include <inttypes.h>
 #include <locale.h>
 #include <malloc.h>
 #include <signal.h>
@@ -56,7 +58,8 @@ static void usage(FILE *to) {
                     "  --faults LIST     all, none, or names with commas (all)\n"
                     "  --store KIND      mem or sqlite (drawn)\n"
                     "  --script NAME     a scripted fault schedule instead of drawn faults; `all`: each in turn; --list-scripts\n"
-                    "  --plan LIST       mem:N,sqlite:N,script:N: so many seeds of each, one after the other\n"
+                    "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed; `all`: the last six\n"
+                    "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N]: so many seeds of each, one after the other\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
                     "  --keep-going      do not end at the first seed that fails\n"
@@ -76,12 +79,15 @@ static void on_crash(int signal_number) {
 
 static void run_one(const struct sim_config *config, struct totals *t) {
         struct sim s;
+        char name[100];
 
-        (void)snprintf(running, sizeof running, "seed %" G_GUINT64_FORMAT "%s%s%s: crash\n", config->seed,
-                       config->script >= 0 ? " script " : "", config->script >= 0 ? script_name((unsigned)config->script) : "",
+        (void)snprintf(name, sizeof name, "seed %" G_GUINT64_FORMAT "%s%s%s%s%s", config->seed, config->script >= 0 ? " script " : "",
+                       config->script >= 0 ? script_name((unsigned)config->script) : "", config->cluster ? " cluster " : "",
+                       config->cluster ? cluster_kind_name(config->cluster) : "",
                        config->store < 0 ? ""
                        : config->store   ? " store sqlite"
                                          : " store mem");
+        (void)snprintf(running, sizeof running, "%s: crash\n", name);
         sim_run(&s, config);
         t->runs++;
         t->operations += s.operations;
@@ -91,12 +97,7 @@ static void run_one(const struct sim_config *config, struct totals *t) {
         for (unsigned k = 0; k < PROBE_COUNT; k++)
                 t->probes[k] += s.probes[k];
         if (s.verdict != VERDICT_OK) {
-                printf("seed %" G_GUINT64_FORMAT "%s%s%s: %s: %s\n", config->seed, config->script >= 0 ? " script " : "",
-                       config->script >= 0 ? script_name((unsigned)config->script) : "",
-                       config->store < 0 ? ""
-                       : config->store   ? " store sqlite"
-                                         : " store mem",
-                       s.checker, s.what);
+                printf("%s: %s: %s\n", name, s.checker, s.what);
                 fflush(stdout);
                 t->failed++;
                 if (t->status == 0 || s.verdict == VERDICT_SAFETY)
@@ -111,6 +112,7 @@ struct plan {
         unsigned jobs;
         int script;                    /* -1 none, -2 all in turn */
         uint64_t mem, sqlite, scripts; /* --plan: how many of each, one after the other */
+        uint64_t clusters;
         bool keep_going, probes;
         uint64_t min_probe;
 };
@@ -121,12 +123,16 @@ static struct sim_config plan_config(const struct plan *p, uint64_t k) {
 
         config.seed = p->seed + k;
         config.script = p->script == -2 ? (int)(k % script_count()) : p->script;
-        if (p->mem + p->sqlite + p->scripts > 0) {
+        if (p->mem + p->sqlite + p->scripts + p->clusters > 0) {
                 if (k < p->mem + p->sqlite)
                         config.store = k >= p->mem;
-                else
+                else if (k < p->mem + p->sqlite + p->scripts)
                         config.script = (int)(k % script_count());
+                else
+                        config.cluster = CLUSTER_KINDS;
         }
+        if (config.cluster == CLUSTER_KINDS) /* all */
+                config.cluster = 1 + (unsigned)(config.seed % (CLUSTER_KINDS - 1));
         if (config.script >= 0)
                 config.nodes = config.nodes ? config.nodes : 3;
         return config;
@@ -250,6 +256,13 @@ static bool choose_script(const char *name, int *ret) {
         return *ret != -1;
 }
 
+static bool choose_cluster(const char *name, unsigned *ret) {
+        for (*ret = 0; *ret < CLUSTER_KINDS; ++*ret)
+                if (strcmp(name, cluster_kind_name(*ret)) == 0)
+                        return true;
+        return strcmp(name, "all") == 0;
+}
+
 static bool number(const char *text, uint64_t low, uint64_t high, uint64_t *ret) {
         char *end;
 
@@ -286,6 +299,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'p':
                 ok = choose_script(arg, &p->script);
                 break;
+        case 'C':
+                ok = choose_cluster(arg, &p->config.cluster);
+                break;
         case 'v':
                 ok = choose_variant(arg);
                 break;
@@ -303,9 +319,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
                 p->probes = true;
                 break;
         case 'N':
-                ok = sscanf(arg, "mem:%" G_GUINT64_FORMAT ",sqlite:%" G_GUINT64_FORMAT ",script:%" G_GUINT64_FORMAT, &p->mem, &p->sqlite,
-                            &p->scripts) == 3;
-                p->count = p->mem + p->sqlite + p->scripts;
+                ok = sscanf(arg, "mem:%" SCNu64 ",sqlite:%" SCNu64 ",script:%" SCNu64 ",cluster:%" SCNu64, &p->mem, &p->sqlite, &p->scripts,
+                            &p->clusters) >= 3;
+                p->count = p->mem + p->sqlite + p->scripts + p->clusters;
                 ok = ok && p->count > 0;
                 break;
         case 'H':
@@ -337,6 +353,7 @@ int main(int argc, char **argv) {
                                                 {"faults", 1, 0, 'f'},
                                                 {"store", 1, 0, 'S'},
                                                 {"script", 1, 0, 'p'},
+                                                {"cluster", 1, 0, 'C'},
                                                 {"variant", 1, 0, 'v'},
                                                 {"jobs", 1, 0, 'j'},
                                                 {"keep-going", 0, 0, 'k'},
@@ -372,6 +389,10 @@ int main(int argc, char **argv) {
         }
         if (optind != argc) {
                 usage(stderr);
+                return EXIT_USAGE;
+        }
+        if (p.config.cluster != CLUSTER_PLAIN && (p.config.nodes || p.script != -1 || p.scripts)) {
+                fprintf(stderr, "coterie-sim: --nodes and scripted schedules are for plain clusters; leave them or --cluster out\n");
                 return EXIT_USAGE;
         }
         for (size_t k = 0; k < ARRAY_LEN(fatal_signals); k++)

@@ -90,6 +90,7 @@ static void repair_partition(struct sim *s, void *object, uint64_t value) {
 }
 static void repair_disk(struct node *x) {
         x->slow_disk_us = x->stuck_until = x->slow_until = 0;
+        x->files.failing = false;
         if (x->disk) {
                 simdisk_fail(x->disk, NULL);
                 simdisk_set_capacity(x->disk, 0);
@@ -176,6 +177,7 @@ static void disk_fault(struct sim *s, struct node *x, bool full) {
         bool sticky = sim_chance(s, 40);
         uint64_t nth = sim_between(s, 1, 30);
 
+        x->files.failing = true;
         if (x->disk && full)
                 simdisk_set_capacity(x->disk, simdisk_used(x->disk) + sim_below(s, 64 * KIB));
         else if (x->disk)
@@ -347,23 +349,25 @@ static bool strike(struct sim *s, enum fault f) {
         }
 }
 
+bool nemesis_strike(struct sim *s, enum fault f) {
+        if (!(s->config.faults & (1u << f)))
+                return false;
+        sim_trace(s, "fault %s", names[f]);
+        if (!strike(s, f))
+                return false;
+        s->faults[f]++;
+        sim_mix(s, f);
+        return true;
+}
+
 static void next_fault(struct sim *s, void *object, uint64_t value) {
         (void)object;
         (void)value;
         if (s->quiet_phase)
                 return;
-        for (unsigned tries = 0; tries < 8; tries++) {
-                enum fault f = (enum fault)sim_below(s, FAULT_COUNT);
-
-                if (!(s->config.faults & (1u << f)))
-                        continue;
-                sim_trace(s, "fault %s", names[f]);
-                if (strike(s, f)) {
-                        s->faults[f]++;
-                        sim_mix(s, f);
+        for (unsigned tries = 0; tries < 8; tries++)
+                if (nemesis_strike(s, (enum fault)sim_below(s, FAULT_COUNT)))
                         break;
-                }
-        }
         sim_after(s, sim_chance(s, 30) ? sim_between(s, 10 * SIM_MS, 300 * SIM_MS) : sim_between(s, 300 * SIM_MS, 4 * SIM_S), next_fault,
                   NULL, 0);
 }

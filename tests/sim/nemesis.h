@@ -6,6 +6,7 @@
 
 void nemesis_start(struct sim *s);
 void nemesis_end(struct sim *s); /* everything is repaired and started */
+bool nemesis_strike(struct sim *s, enum fault f); /* on a drawn node; false: excluded by --faults, or not possible now */
 /* Unless that is more than is covered (above): then false. */
 bool nemesis_cut_power(struct sim *s, struct node *x);
 

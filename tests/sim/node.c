@@ -2,6 +2,7 @@
 #include "node.h"
 
 #include "client.h"
+#include "cluster.h"
 #include "history.h"
 #include "simnet.h"
 
@@ -89,9 +90,14 @@ void node_clock_rate(struct node *x, int64_t ppm) {
 static void open_cluster(struct node *x, struct store_loaded *loaded) {
         static const uint8_t none[CLUSTER_ID_SIZE];
 
+        if (x->sim->cluster->founders >> x->i & 1 && loaded->fresh) { /* with an id that would win a tie */
+                memcpy(loaded->cluster_id, "another cluster", CLUSTER_ID_SIZE);
+                POST(x->store->ops->set_cluster_id(x->store, loaded->cluster_id) == 0);
+                loaded->forgetful = false;
+        }
         if (x->i != 0 || memcmp(loaded->cluster_id, none, sizeof none) != 0 || history_frontier(x->sim) > 0 || x->life > 1)
                 return;
-        memcpy(loaded->cluster_id, "simulated group", CLUSTER_ID_SIZE); /* `coterie cluster init` on the first node */
+        memcpy(loaded->cluster_id, SIM_CLUSTER_ID, CLUSTER_ID_SIZE); /* `coterie cluster init` on the first node */
         POST(x->store->ops->set_cluster_id(x->store, loaded->cluster_id) == 0);
 }
 
@@ -104,16 +110,20 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
                 forgetful = false; /* the founder */
         if (forgetful)
                 sim_probe(s, PROBE_RESTART_FORGETFUL);
+        if (x->repl_config.version_max == 1) /* of its last life: the old release stores no lineage */
+                state_restore_lineage(x->state, NULL, 0);
         x->repl_config = (struct repl_config){.node = x->i + 1,
                                               .incarnation = sim_draw(s) | 1,
                                               .promised = loaded->promised,
                                               .adopted = loaded->adopted,
                                               .forgetful = forgetful,
+                                              .version_max = s->cluster->old_release >> x->i & 1 ? 1 : 0,
                                               .ack_timeout_ms = 3000,
                                               .forgetful_wait_ms = UINT64_MAX};
         if (x->repl_config.incarnation & 2) /* trees and logs are small here: so that they take several portions too */
                 x->repl_config.portion_bytes = 512u << (x->repl_config.incarnation >> 2) % 8;
         memcpy(x->repl_config.cluster_id, loaded->cluster_id, sizeof x->repl_config.cluster_id);
+        side_files_read_note(x, x->repl_config.note);
         x->repl = repl_new(&x->repl_config, x->state);
         ev = driver_event(REPL_START, 0);
         ev->ev.start.random = sim_draw(s);
@@ -290,14 +300,17 @@ void node_power_cut(struct node *x) {
         else
                 store_backing_power_cut(x->backing, sim_draw(s));
         simnet_corosync(s, x->i, false);
+        side_files_power_cut(&x->files);
         x->powered = false;
         x->boot = (x->boot + 2) | 1;
         if (x->kept_written && (!x->lost_written || x->kept_written->seq >= x->lost_written->seq)) { /* an empty disk loses nothing more */
                 x->lost_written = x->kept_written;
                 x->lost_flushed = x->kept_flushed;
         }
-        if (s->level != LEVEL_FILE)
+        if (s->level != LEVEL_FILE) {
                 x->amnesia = true;
+                cluster_node_forgets(x);
+        }
 }
 
 void node_wipe(struct node *x) {
@@ -309,7 +322,9 @@ void node_wipe(struct node *x) {
                 store_backing_wipe(x->backing);
         }
         x->kept_written = x->kept_flushed = NULL;
+        x->files = (struct side_files){.note_damaged = true};
         x->amnesia = true;
+        cluster_node_forgets(x);
 }
 
 void node_damage(struct node *x) {
@@ -410,10 +425,7 @@ void node_net_quorum(struct sim *s, unsigned i, struct repl_ring ring, uint32_t 
         ev->ev.quorum.ring = ring;
         ev->ev.quorum.nodes = (const uint32_t *)(const void *)ev->data;
         ev->ev.quorum.n_nodes = n;
-        ev->ev.quorum.expected_votes = s->n + extra_votes;
-        ev->ev.quorum.node_votes = 1;
-        ev->ev.quorum.total_votes = (uint32_t)n;
-        ev->ev.quorum.quorate = 2 * n > s->n + extra_votes;
+        cluster_count_votes(s, i, nodes, extra_votes, &ev->ev);
         driver_post(x, ev);
         driver_run(x);
 }

@@ -1,8 +1,11 @@
 /* node.h: one simulated node: a disk, a daemon (store, machine, request layer) with the driver that coteried has, and the cache of its kernel. */
 #pragma once
 
+#include "side_files.h"
 #include "sim.h"
 #include "simdisk.h"
+
+#define SIM_CLUSTER_ID "simulated group"
 
 struct record; /* history.h */
 
@@ -50,6 +53,7 @@ struct node {
         uint64_t boot, pids;
         struct simdisk *disk;          /* sqlite */
         struct store_backing *backing; /* memory */
+        struct side_files files;
         bool amnesia; /* may have forgotten since it last was in S: power cut below level file, or a wiped disk */
         uint64_t slow_disk_us, stuck_until, slow_until, slow_kernel_until;
         bool damaged; /* its state was changed behind its back, and is not yet replaced */
@@ -91,7 +95,6 @@ struct node {
         /* what a restart must find again */
         struct record *kept_written, *kept_flushed;
         struct record *lost_written, *lost_flushed; /* what its disk held before the last power cut took some of it */
-        uint64_t loaded;                            /* the position that this life began with */
 
         /* the kernel: what it may answer by itself */
         GHashTable *cache; /* ino -> struct cached */

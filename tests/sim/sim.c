@@ -2,11 +2,15 @@
 #include "sim.h"
 
 #include "client.h"
+#include "cluster.h"
+#include "cluster_faults.h"
+#include "editor.h"
 #include "history.h"
 #include "holds.h"
 #include "nemesis.h"
 #include "node.h"
 #include "simnet.h"
+#include "takeovers.h"
 
 #include <endian.h>
 #include <stdarg.h>
@@ -135,7 +139,7 @@ void sim_trace(struct sim *s, const char *fmt, ...) {
 void sim_violation(struct sim *s, enum verdict verdict, const char *checker, const char *fmt, ...) {
         va_list ap;
 
-        if (s->verdict != VERDICT_OK)
+        if (s->verdict != VERDICT_OK || (verdict == VERDICT_SAFETY && cluster_waives(s, checker)))
                 return;
         s->verdict = verdict;
         (void)snprintf(s->checker, sizeof s->checker, "%s", checker);
@@ -185,7 +189,9 @@ void sim_run(struct sim *s, const struct sim_config *config) {
         s->random[0] = splitmix(&x);
         s->random[1] = splitmix(&x);
         s->queue = NEW(struct sim_queue);
+        s->cluster = cluster_new(s);
         draw(s);
+        s->takeovers = takeovers_new();
         s->history = history_new(s);
         s->holds = holds_new();
         s->net = simnet_new(s);
@@ -194,18 +200,24 @@ void sim_run(struct sim *s, const struct sim_config *config) {
                   s->config.store ? "sqlite" : "memory");
         nodes_found_cluster(s);
         s->clients = clients_new(s);
-        nemesis_start(s);
+        if (cluster_is_plain(s)) {
+                nemesis_start(s);
+        } else {
+                editors_start(s);
+                s->cluster_faults = cluster_faults_start(s);
+        }
         run_until(s, s->config.ticks * SIM_MS);
         if (!s->ended) {
                 sim_trace(s, "faults end");
                 s->quiet_phase = true;
                 s->quiet_since = s->now;
                 nemesis_end(s);
-                run_until(s, s->now + 10 * SIM_S);
+                cluster_faults_end(s);
+                run_until(s, s->now + (cluster_is_plain(s) ? 10 : 2) * SIM_S);
         }
         if (!s->ended) {
                 clients_stop(s);
-                run_until(s, s->now + 70 * SIM_S); /* a member that was expelled again and again waits up to a minute */
+                run_until(s, s->quiet_since + 80 * SIM_S); /* a member that was expelled again and again waits up to a minute */
         }
         if (!s->ended)
                 history_final(s);
@@ -218,6 +230,9 @@ void sim_done(struct sim *s) {
         simnet_free(s->net);
         history_free(s->history);
         holds_free(s->holds);
+        takeovers_free(s->takeovers);
+        cluster_faults_free(s->cluster_faults);
+        free(s->cluster);
         for (size_t k = 0; k < s->queue->n; k++)
                 if (s->queue->heap[k].free_fn)
                         s->queue->heap[k].free_fn(s->queue->heap[k].object);

@@ -95,6 +95,20 @@ enum fault {
         X(LOCK_WITHDRAWN, "wait for a lock withdrawn")                                                                                     \
         X(LOCK_TAKEN_AWAY, "lock held when an epoch began without its node")                                                               \
         X(LOCKED_READ, "read inside a lock")                                                                                               \
+        X(SAVED_ENTRY, "discarded path saved")                                                                                             \
+        X(SAVED_REMOVAL, "discarded removal saved")                                                                                        \
+        X(SAVE_FAILED, "save failed")                                                                                                      \
+        X(NOTE_DAMAGED, "note lost, torn or outdated")                                                                                     \
+        X(DEVICE_LATE, "quorum device votes late")                                                                                         \
+        X(FORCED_VOTES, "expected votes lowered")                                                                                          \
+        X(FORCED_HOLD, "wait for absent nodes overridden")                                                                                 \
+        X(ROLLED_BACK, "disk rolled back")                                                                                                 \
+        X(FOUNDED_AGAIN, "second cluster founded")                                                                                         \
+        X(UPGRADED, "node upgraded")                                                                                                       \
+        X(LEVEL_RAISED, "feature level raised")                                                                                            \
+        X(LEVEL_REFUSED, "feature level refused")                                                                                          \
+        X(RUN_FORKED, "runs that discarded acknowledged changes")                                                                          \
+        X(RUN_SAVED, "runs that saved records of them")                                                                                    \
         X(CLOCKS_APART, "two nodes' clocks have drifted apart by half a second")
 enum probe {
 #define X(id, name) PROBE_##id,
@@ -109,6 +123,7 @@ struct sim_config {
         uint64_t ticks;      /* virtual ms with faults; 0: drawn */
         uint32_t faults;     /* bits of enum fault that may happen */
         int store;           /* 0: memory, 1: sqlite on a simulated disk, -1: drawn */
+        unsigned cluster;    /* enum cluster_kind; any but the plain one decides the nodes */
         uint64_t hash_seed;
         int script;          /* a scripted schedule instead of drawn faults; -1: none */
         bool trace;
@@ -133,6 +148,9 @@ struct sim {
         unsigned n;
         struct history *history;
         struct holds *holds;
+        struct takeovers *takeovers;
+        struct cluster *cluster;
+        struct cluster_faults *cluster_faults; /* NULL in a plain cluster */
         struct clients *clients;
         enum sync_level level;
         uint64_t quiet_since;

@@ -1,6 +1,7 @@
 /* simnet.c: see simnet.h. */
 #include "simnet.h"
 
+#include "cluster.h"
 #include "node.h"
 #include "wire.h"
 
@@ -396,6 +397,7 @@ static void form_ring(struct sim *s, uint32_t nodes) {
                         net->host[i].held = false;
                 }
         n = group_of(s, r, members);
+        cluster_ring_formed(s, nodes);
         plan_notices(s, r, early);
         sim_trace(s, "ring %u.%" G_GUINT64_FORMAT " of nodes %x", r->id.node, r->id.seq, nodes);
         for (unsigned i = 0; i < s->n; i++)
@@ -474,6 +476,7 @@ void simnet_corosync(struct sim *s, unsigned i, bool up) {
                 if (h->ring)
                         break_ring(s, h->ring);
                 h->ring = NULL;
+                s->cluster->expected[i] = 0;
                 h->held = false;
                 h->held_type = 0;
                 h->paused = false;
@@ -505,7 +508,7 @@ void simnet_partition(struct sim *s, const unsigned component[SIM_NODES_MAX]) {
         topology_changed(s);
 }
 
-static void tell_votes(struct sim *s) {
+void simnet_tell_votes(struct sim *s) {
         for (unsigned i = 0; i < s->n; i++) {
                 struct host *h = &s->net->host[i];
 
@@ -518,12 +521,12 @@ static void flap_over(struct sim *s, void *object, uint64_t value) {
         (void)object;
         (void)value;
         s->net->extra_votes = 0;
-        tell_votes(s);
+        simnet_tell_votes(s);
 }
 
 void simnet_quorum_flap(struct sim *s) {
         s->net->extra_votes = s->n + 1;
-        tell_votes(s);
+        simnet_tell_votes(s);
         sim_after(s, sim_between(s, 50 * SIM_MS, 3 * SIM_S), flap_over, NULL, 0);
 }
 
@@ -541,6 +544,12 @@ bool simnet_held(const struct sim *s, unsigned i) {
 
 void simnet_short_tails(struct sim *s, bool yes) {
         s->net->short_tails = yes;
+}
+
+uint32_t simnet_ring_nodes(const struct sim *s, unsigned i) {
+        const struct ring *r = s->net->host[i].ring;
+
+        return r && !r->broken ? r->nodes : 0;
 }
 
 bool simnet_is_up(const struct sim *s, unsigned i) {

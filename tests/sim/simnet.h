@@ -25,6 +25,8 @@ void simnet_hold(struct sim *s, unsigned i, bool all, unsigned type);
 bool simnet_held(const struct sim *s, unsigned i);
 /* When a ring breaks, a component keeps no more of it than what one of its members has received, and what its members sent. */
 void simnet_short_tails(struct sim *s, bool yes);
+uint32_t simnet_ring_nodes(const struct sim *s, unsigned i); /* as bits; 0: it has no working ring */
+void simnet_tell_votes(struct sim *s);                       /* the figures changed within the rings */
 bool simnet_is_up(const struct sim *s, unsigned i);
 bool simnet_whole(const struct sim *s); /* one ring of all */
 

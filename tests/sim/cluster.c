@@ -1,0 +1,199 @@
+/* cluster.c: see cluster.h. */
+#include "cluster.h"
+
+#include "simnet.h"
+
+struct layout {
+        unsigned nodes;
+        uint32_t votes[SIM_NODES_MAX], device_votes;
+        bool two_node;
+};
+
+static const struct layout pair = {2, {1, 1}, 0, true};
+static const struct layout majorities[] = {
+        {3, {1, 1, 1}}, {3, {1, 1, 1}}, {3, {1, 1, 1}}, {2, {1, 1}}, {5, {1, 1, 1, 1, 1}}};
+/* The algorithm ffsplit gives the device one vote, lms one less than there are nodes. */
+static const struct layout devices[] = {
+        {2, {1, 1}, 1}, {2, {1, 1}, 1}, {4, {1, 1, 1, 1}, 1}, {3, {1, 1, 1}, 2}};
+static const struct layout weights[] = {
+        {4, {2, 1, 1, 0}}, {4, {0, 1, 1, 1}}, {3, {1, 2, 0}}, {3, {2, 1, 2}}, {3, {1, 0, 1}}};
+
+const char *cluster_kind_name(unsigned kind) {
+        static const char *const names[CLUSTER_KINDS] = {
+                "plain", "two-node", "device", "forced", "weighted", "rollback", "mixed"};
+        return names[kind];
+}
+
+static const struct layout *draw_layout(struct sim *s) {
+        unsigned kind = s->config.cluster;
+
+        if (kind == CLUSTER_DEVICE)
+                return &devices[sim_below(s, ARRAY_LEN(devices))];
+        if (kind == CLUSTER_WEIGHTED)
+                return &weights[sim_below(s, ARRAY_LEN(weights))];
+        if (kind == CLUSTER_TWO_NODE || (kind != CLUSTER_FORCED && sim_chance(s, 30)))
+                return &pair;
+        return &majorities[sim_below(s, ARRAY_LEN(majorities))];
+}
+
+static void draw(struct sim *s, struct cluster *c) {
+        const struct layout *l = draw_layout(s);
+        unsigned kind = s->config.cluster;
+        uint64_t ticks = sim_between(s, 10, 20) * 1000;
+        bool sqlite = sim_chance(s, 4);
+
+        s->config.nodes = l->nodes;
+        s->config.ticks = s->config.ticks ? s->config.ticks : ticks;
+        s->config.store = s->config.store < 0 ? sqlite : s->config.store;
+        memcpy(c->votes, l->votes, sizeof(c->votes));
+        c->device_votes = l->device_votes;
+        c->two_node = l->two_node;
+        c->partitions = (kind != CLUSTER_TWO_NODE && kind != CLUSTER_DEVICE) || sim_chance(s, 50);
+        c->forces = kind == CLUSTER_FORCED || (c->partitions && sim_chance(s, 30));
+        c->rollbacks = kind == CLUSTER_ROLLBACK;
+        c->mixed = kind == CLUSTER_MIXED;
+        if (c->mixed)
+                c->old_release = (uint32_t)sim_between(s, 1, (1u << l->nodes) - 1);
+        else if (sim_chance(s, 70))
+                c->first_level = FEATURE_LEVEL_NEWEST;
+        if (c->mixed && c->two_node) /* the old release writes alone even if it is stale */
+                c->promise = PROMISE_RECOVERABLE;
+}
+
+struct cluster *cluster_new(struct sim *s) {
+        struct cluster *c = NEW(struct cluster);
+
+        c->first_level = FEATURE_LEVEL_FIRST;
+        for (unsigned i = 0; i < SIM_NODES_MAX; i++)
+                c->votes[i] = 1;
+        if (!cluster_is_plain(s))
+                draw(s, c);
+        return c;
+}
+
+static uint32_t votes_of(const struct sim *s, uint32_t nodes) {
+        uint32_t votes = 0;
+
+        for (unsigned i = 0; i < s->n; i++)
+                votes += nodes >> i & 1 ? s->cluster->votes[i] : 0;
+        return votes;
+}
+
+static uint32_t all_votes(const struct sim *s) {
+        return votes_of(s, UINT32_MAX) + s->cluster->device_votes;
+}
+
+static uint32_t expected_by(const struct sim *s, unsigned i) {
+        return s->cluster->expected[i] ? s->cluster->expected[i] : all_votes(s);
+}
+
+void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsigned extra_votes,
+                         struct repl_event *ev) {
+        const struct cluster *c = s->cluster;
+        uint32_t expected = expected_by(s, i) + extra_votes;
+        uint32_t needed = c->two_node && expected <= 2 ? 1 : expected / 2 + 1;
+
+        ev->quorum.expected_votes = expected;
+        ev->quorum.quorum_votes = needed;
+        ev->quorum.node_votes = c->votes[i];
+        ev->quorum.device_votes = c->device_ring == nodes ? c->device_votes : 0;
+        ev->quorum.total_votes = votes_of(s, nodes) + ev->quorum.device_votes;
+        ev->quorum.quorate = ev->quorum.total_votes >= needed;
+        ev->quorum.weak = c->two_node || c->device_votes > 0 || 2 * needed <= all_votes(s);
+}
+
+bool cluster_is_quorum(const struct sim *s, uint32_t nodes) {
+        uint32_t votes = votes_of(s, nodes) + s->cluster->device_votes;
+        return votes >= (s->cluster->two_node ? 1 : all_votes(s) / 2 + 1);
+}
+
+/* The device stays with its ring while that lasts, and then votes for one of the largest. */
+static void arbitrate(struct sim *s) {
+        struct cluster *c = s->cluster;
+        unsigned first = (unsigned)sim_below(s, s->n);
+        uint32_t best = 0;
+
+        for (unsigned k = 0; k < s->n && !c->device_down; k++) {
+                uint32_t ring = simnet_ring_nodes(s, (first + k) % s->n);
+                if (ring != 0 && ring == c->device_ring)
+                        return;
+                if (votes_of(s, ring) > votes_of(s, best))
+                        best = ring;
+        }
+        c->device_ring = best;
+        sim_trace(s, "the device votes for nodes %x", best);
+}
+
+static void arbitrate_late(struct sim *s, void *object, uint64_t value) {
+        (void)object;
+        (void)value;
+        sim_probe(s, PROBE_DEVICE_LATE);
+        arbitrate(s);
+        simnet_tell_votes(s);
+}
+
+void cluster_set_device(struct sim *s, bool up) {
+        s->cluster->device_down = !up;
+        arbitrate(s);
+        simnet_tell_votes(s);
+}
+
+static void set_expected(struct sim *s, uint32_t nodes, uint32_t expected) {
+        for (unsigned i = 0; i < s->n; i++)
+                if (nodes >> i & 1)
+                        s->cluster->expected[i] = expected;
+}
+
+void cluster_ring_formed(struct sim *s, uint32_t nodes) {
+        uint32_t highest = votes_of(s, nodes);
+
+        for (unsigned i = 0; i < s->n; i++)
+                if (nodes >> i & 1)
+                        highest = MAX_OF(highest, expected_by(s, i));
+        set_expected(s, nodes, highest);
+        if (s->cluster->device_votes == 0)
+                return;
+        if (sim_chance(s, 60))
+                arbitrate(s);
+        else
+                sim_after(s, sim_between(s, SIM_MS, SIM_S), arbitrate_late, NULL, 0);
+}
+
+void cluster_lower_expected(struct sim *s, uint32_t nodes) {
+        set_expected(s, nodes, votes_of(s, nodes));
+        simnet_tell_votes(s);
+}
+
+void cluster_weaken(struct sim *s, enum cluster_promise promise) {
+        PRE(!cluster_is_plain(s));
+        s->cluster->promise = MAX_OF(s->cluster->promise, promise);
+}
+
+/* A node that is a quorum by itself may have had the only copy of a change. If it has a majority,
+ * nobody waits for a node without a vote, which may have another copy. */
+void cluster_node_forgets(const struct node *x) {
+        struct sim *s = x->sim;
+
+        if (!cluster_is_plain(s) && cluster_is_quorum(s, 1u << x->i))
+                cluster_weaken(s, s->config.cluster == CLUSTER_WEIGHTED ? PROMISE_RECOVERABLE
+                                                                        : PROMISE_NO_FORK);
+}
+
+bool cluster_waives(const struct sim *s, const char *checker) {
+        static const char *const one_history[] = {"acknowledged", "real-time", "close",
+                                                  "reads", "held", "barrier",
+                                                  "locks", "locked-reads", NULL};
+        return s->cluster->promise != PROMISE_ONE_HISTORY && g_strv_contains(one_history, checker);
+}
+
+bool cluster_node_idles(const struct node *x) {
+        return (x->sim->cluster->idle | x->sim->cluster->founders) >> x->i & 1;
+}
+
+/* A replaced disk in a mixed cluster gets the newest level that its node knows. */
+unsigned cluster_new_database_level(const struct node *x) {
+        const struct cluster *c = x->sim->cluster;
+        bool newest = c->mixed && x->life > 1 && !(c->old_release >> x->i & 1);
+
+        return newest ? FEATURE_LEVEL_NEWEST : c->first_level;
+}

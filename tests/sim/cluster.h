@@ -1,0 +1,60 @@
+/* cluster.h: the kinds of cluster: their votes as votequorum counts them, the versions of their
+ * nodes, and what the product still promises after the faults of a run so far. */
+#pragma once
+
+#include "node.h"
+
+enum cluster_kind {
+        CLUSTER_PLAIN,
+        CLUSTER_TWO_NODE,
+        CLUSTER_DEVICE,
+        CLUSTER_FORCED,
+        CLUSTER_WEIGHTED,
+        CLUSTER_ROLLBACK,
+        CLUSTER_MIXED,
+        CLUSTER_KINDS
+};
+
+enum cluster_promise {
+        PROMISE_ONE_HISTORY, /* nothing that was acknowledged is lost */
+        PROMISE_NO_FORK,     /* the only disk that had a change may have lost it */
+        PROMISE_RECOVERABLE, /* histories may fork; the loser saves its changes */
+};
+
+struct cluster {
+        uint32_t votes[SIM_NODES_MAX], device_votes;
+        bool two_node;
+        bool partitions, forces, rollbacks; /* the faults that this run may have */
+        bool mixed;                         /* some nodes began with the old release */
+        unsigned first_level;
+        enum cluster_promise promise;
+
+        uint32_t expected[SIM_NODES_MAX]; /* as an administrator lowered them; 0: as configured */
+        bool device_down;
+        /* Sets of nodes, as bits. */
+        uint32_t device_ring; /* has the device's vote */
+        uint32_t old_release; /* will start with protocol version 1 */
+        uint32_t idle;        /* their programs do nothing */
+        uint32_t founders;    /* found a cluster of their own, and have not left it yet */
+};
+
+const char *cluster_kind_name(unsigned kind);
+static inline bool cluster_is_plain(const struct sim *s) {
+        return s->config.cluster == CLUSTER_PLAIN;
+}
+/* Draws what the kind leaves open, also in s->config. The caller frees the result. */
+struct cluster *cluster_new(struct sim *s);
+
+/* Fills in the figures of a quorum notice for node i in a ring of `nodes`. */
+void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsigned extra_votes,
+                         struct repl_event *ev);
+bool cluster_is_quorum(const struct sim *s, uint32_t nodes); /* as configured, with the device */
+void cluster_ring_formed(struct sim *s, uint32_t nodes);
+void cluster_set_device(struct sim *s, bool up);
+void cluster_lower_expected(struct sim *s, uint32_t nodes); /* to the votes that they have */
+
+void cluster_weaken(struct sim *s, enum cluster_promise promise);
+void cluster_node_forgets(const struct node *x);
+bool cluster_waives(const struct sim *s, const char *checker);
+bool cluster_node_idles(const struct node *x);
+unsigned cluster_new_database_level(const struct node *x);

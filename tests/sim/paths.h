@@ -1,0 +1,29 @@
+/* paths.h: what one side of a fork did to each path, found by replaying the recorded operations on
+ * the reference tree. Uses none of the product's code for lineages and forks. */
+#pragma once
+
+#include "history.h"
+
+struct path_state {
+        uint64_t ino;       /* 0: the path does not exist */
+        uint64_t signature; /* of type, mode, owner and content; 0: the path does not exist */
+        struct timestamp ctime;
+};
+
+struct path_fate {
+        struct path_state at_fork, now;
+        GPtrArray *changes; /* the records after the fork that changed it, oldest first */
+        uint64_t scan;      /* private: the last scan that saw the path */
+};
+
+/* Both map each path that has existed on that side since the fork to its struct path_fate. */
+struct path_sides {
+        GHashTable *loser, *winner; /* `changes` is filled for the loser only */
+};
+struct path_sides paths_compare(const struct sim *s, struct record *fork, struct record *loser,
+                                struct record *winner);
+void paths_done(struct path_sides *p);
+
+struct path_state paths_state(GHashTable *side, const char *path);
+uint64_t paths_item_signature(const struct discarded_item *item);
+struct reftree *paths_empty_tree(const struct sim *s); /* what this cluster began with */

@@ -1,0 +1,273 @@
+/* takeovers.c: see takeovers.h. */
+#include "takeovers.h"
+
+#include "cluster.h"
+#include "history_private.h"
+#include "paths.h"
+
+#include <inttypes.h>
+
+struct watched {
+        struct discarded *list; /* of the takeover under way, or NULL */
+        uint64_t tag;
+        bool saved;
+        uint64_t moved_at;
+        uint64_t stable_seq;
+        struct record *known; /* the newest change that the node has seen acknowledged */
+};
+
+/* An unacknowledged change that was discarded unsaved. Its node may still send it again. */
+struct debt {
+        const struct record *change;
+        char *path;
+        unsigned node;
+};
+
+struct takeovers {
+        struct watched nodes[SIM_NODES_MAX];
+        GArray *debts;
+        bool forked, saved;
+};
+
+struct takeover {
+        const struct node *x;
+        const struct discarded *list;
+        struct record *fork, *loser, *winner;
+};
+
+struct takeovers *takeovers_new(void) {
+        struct takeovers *t = NEW(struct takeovers);
+
+        t->debts = g_array_new(FALSE, FALSE, sizeof(struct debt));
+        return t;
+}
+
+void takeovers_free(struct takeovers *t) {
+        for (unsigned i = 0; i < SIM_NODES_MAX; i++)
+                discarded_free(t->nodes[i].list);
+        for (guint k = 0; k < t->debts->len; k++)
+                free(g_array_index(t->debts, struct debt, k).path);
+        g_array_unref(t->debts);
+        free(t);
+}
+
+static struct watched *watched(const struct node *x) {
+        return &x->sim->takeovers->nodes[x->i];
+}
+
+static bool is_change(const struct record *r) {
+        return r->changed && r->kind != OP_LOG;
+}
+
+void takeovers_stepped(const struct node *x) {
+        struct watched *w = watched(x);
+        uint64_t seq = repl_stable_seq(x->repl);
+
+        if (seq > w->stable_seq) {
+                w->known = history_ancestor(x->record, seq);
+                while (w->known && !is_change(w->known))
+                        w->known = w->known->parent;
+        }
+        w->stable_seq = seq;
+}
+
+/* The note is only promised to have the first acknowledged change of an epoch. */
+void takeovers_restarted(const struct node *x, bool note_intact) {
+        struct watched *w = watched(x);
+
+        if (!note_intact || (w->known && history_ancestor(x->record, w->known->seq) != w->known))
+                w->known = NULL;
+        for (struct record *r = w->known; r && r->epoch == w->known->epoch; r = r->parent)
+                if (is_change(r))
+                        w->known = r;
+}
+
+void takeovers_moved(const struct node *x) {
+        discarded_free(steal_pointer(&watched(x)->list));
+        watched(x)->moved_at = x->sim->now;
+}
+
+void takeovers_saving(const struct node *x, uint64_t tag, struct discarded *list) {
+        struct watched *w = watched(x);
+
+        discarded_free(w->list);
+        w->list = list;
+        w->tag = tag;
+        w->saved = false;
+        for (size_t k = 0; k < list->n; k++)
+                sim_trace(x->sim, "node %u saves %s%s%s", x->i + 1,
+                          list->items[k].kind == DISCARDED_REMOVAL ? "the removal of " : "",
+                          list->items[k].path, list->items[k].precaution ? " as a precaution" : "");
+}
+
+void takeovers_saved(const struct node *x, uint64_t tag) {
+        watched(x)->saved |= watched(x)->tag == tag;
+}
+
+static bool same_request(const struct record *a, const struct record *b) {
+        return a->origin.incarnation == b->origin.incarnation &&
+               a->origin.number == b->origin.number;
+}
+
+/* An acknowledged request must also have succeeded there. */
+static bool winner_has(const struct takeover *t, const struct record *change) {
+        for (const struct record *r = t->winner; r != t->fork; r = r->parent)
+                if (same_request(r, change))
+                        return r->changed || !change->acked;
+        return false;
+}
+
+static bool is_saved(const struct takeover *t, const char *path, uint64_t signature) {
+        for (size_t k = 0; t->list && k < t->list->n; k++) {
+                const struct discarded_item *item = &t->list->items[k];
+                if (strcmp(item->path, path) == 0)
+                        return paths_item_signature(item) == signature &&
+                               (!item->precaution || t->x->sim->cluster->mixed);
+        }
+        return false;
+}
+
+static bool needs_record(const struct path_fate *fate, struct path_state theirs) {
+        const struct path_state *was = &fate->at_fork, *now = &fate->now;
+
+        if (now->signature == theirs.signature)
+                return false;
+        if (now->ino == 0) /* the removed file is gone anyway if the winner has another one there */
+                return was->ino == theirs.ino;
+        /* A directory above it may have been renamed and renamed back. */
+        return now->ino != was->ino || now->signature != was->signature ||
+               now->ctime.sec != was->ctime.sec || now->ctime.nsec != was->ctime.nsec;
+}
+
+static void check_unsaved(const struct takeover *t, const char *path,
+                          const struct path_fate *fate) {
+        struct sim *s = t->x->sim;
+
+        for (guint k = 0; k < fate->changes->len; k++) {
+                const struct record *r = fate->changes->pdata[k];
+                if (winner_has(t, r))
+                        continue;
+                if (r->acked)
+                        sim_violation(s, VERDICT_SAFETY, "recoverable",
+                                      "node %u discards the acknowledged %s at %" PRIu64
+                                      " without a record of %s%s",
+                                      t->x->i + 1, op_kind_text(r->kind), r->seq,
+                                      fate->now.ino ? "" : "the removal of ", path);
+                sim_trace(s, "node %u has no record of %s, changed at %" PRIu64, t->x->i + 1, path,
+                          r->seq);
+                struct debt debt = {r, xstrdup(path), t->x->i + 1};
+                g_array_append_val(s->takeovers->debts, debt);
+        }
+}
+
+static void check_paths(const struct takeover *t) {
+        struct sim *s = t->x->sim;
+        CLEANUP(paths_done)
+        struct path_sides sides = paths_compare(s, t->fork, t->loser, t->winner);
+        GHashTableIter iter;
+        void *path, *value;
+
+        g_hash_table_iter_init(&iter, sides.loser);
+        while (g_hash_table_iter_next(&iter, &path, &value)) {
+                const struct path_fate *fate = value;
+                if (fate->changes->len == 0 || !needs_record(fate, paths_state(sides.winner, path)))
+                        continue;
+                if (is_saved(t, path, fate->now.signature))
+                        sim_probe(s, fate->now.ino ? PROBE_SAVED_ENTRY : PROBE_SAVED_REMOVAL);
+                else
+                        check_unsaved(t, path, fate);
+        }
+}
+
+static void check_no_alarm(const struct takeover *t) {
+        for (size_t k = 0; t->list && k < t->list->n; k++)
+                if (!t->list->items[k].precaution)
+                        sim_violation(t->x->sim, VERDICT_SAFETY, "behind",
+                                      "node %u is merely behind, but reports %s as a conflict",
+                                      t->x->i + 1, t->list->items[k].path);
+}
+
+static void check_winner_worked(const struct takeover *t) {
+        const struct watched *w = watched(t->x);
+        struct record *known = w->known;
+
+        if (!known || history_ancestor(t->loser, known->seq) != known ||
+            history_ancestor(t->winner, known->seq) == known || t->x->sim->cluster->mixed)
+                return;
+        for (const struct record *r = t->winner; r != t->fork; r = r->parent)
+                if (is_change(r) && r->applied_at <= w->moved_at)
+                        return;
+        sim_violation(t->x->sim, VERDICT_SAFETY, "idle",
+                      "node %u gives up the acknowledged %" PRIu64
+                      " for a side that had changed nothing",
+                      t->x->i + 1, known->seq);
+}
+
+static struct record *common_ancestor(struct record *a, struct record *b) {
+        while (a && b && a != b)
+                if (a->seq >= b->seq)
+                        a = a->parent;
+                else
+                        b = b->parent;
+        return a == b ? a : NULL;
+}
+
+void takeovers_check(const struct node *x, struct record *loser, struct record *winner) {
+        struct sim *s = x->sim;
+        CLEANUP(discarded_freep) struct discarded *list = steal_pointer(&watched(x)->list);
+        struct takeover t = {x, list, common_ancestor(loser, winner), loser, winner};
+        bool changed = false, acked = false;
+
+        sim_trace(s, "node %u takes over %" PRIu64 " for %" PRIu64 ", shared up to %" PRIu64,
+                  x->i + 1, winner ? winner->seq : 0, loser ? loser->seq : 0,
+                  t.fork ? t.fork->seq : 0);
+        if (list && !watched(x)->saved)
+                sim_violation(s, VERDICT_SAFETY, "saved-first",
+                              "node %u takes over before its save has succeeded", x->i + 1);
+        for (const struct record *r = loser; r != t.fork; r = r->parent) {
+                changed |= is_change(r);
+                acked |= is_change(r) && r->acked;
+        }
+        if (!changed) {
+                check_no_alarm(&t);
+                return;
+        }
+        if (acked && s->cluster->promise < PROMISE_RECOVERABLE)
+                sim_violation(s, VERDICT_SAFETY, "fork",
+                              "node %u discards acknowledged changes, and no fault explains it",
+                              x->i + 1);
+        s->takeovers->forked |= acked;
+        s->takeovers->saved |= acked && list;
+        check_winner_worked(&t);
+        check_paths(&t);
+}
+
+/* If that history was discarded too, its takeover was checked in turn. */
+static bool was_sent_again(const struct history *h, const struct record *change) {
+        for (guint k = h->all->len; k-- > 0 && h->all->pdata[k] != change;)
+                if (same_request(h->all->pdata[k], change))
+                        return true;
+        return false;
+}
+
+void takeovers_final(struct sim *s, GHashTable *surviving) {
+        const struct takeovers *t = s->takeovers;
+
+        if (t->forked)
+                sim_probe(s, PROBE_RUN_FORKED);
+        if (t->saved)
+                sim_probe(s, PROBE_RUN_SAVED);
+        for (guint k = 0; k < t->debts->len; k++) {
+                const struct debt *d = &g_array_index(t->debts, struct debt, k);
+                g_autofree char *key = history_request_key(&d->change->origin);
+
+                if (g_hash_table_contains(surviving, key) || was_sent_again(s->history, d->change))
+                        sim_probe(s, PROBE_SENT_AGAIN);
+                else if (!g_hash_table_contains(s->history->conflicts, key))
+                        sim_violation(s, VERDICT_SAFETY, "conflicts",
+                                      "node %u discarded request %s, %s of %s at %" PRIu64
+                                      ", and it has no conflict record",
+                                      d->node, key, op_kind_text(d->change->kind), d->path,
+                                      d->change->seq);
+        }
+}
