@@ -37,7 +37,7 @@ static void take_bytes(struct enc *e, uint8_t **ret, size_t *ret_len) {
         enc_reset(e);
 }
 
-/* Returns the work that it took, in bytes of records. Hashing content is about four times as fast as making those. */
+/* Returns the work that it took, in bytes of records. Hashing content is about eight times as fast as making those. */
 static size_t take_inode(struct freeze *f, const struct tree *tree, const struct tree_inode_state *s) {
         if (s->attr.nlink == 0 || f->err < 0) /* an orphan is this node's alone */
                 return 0;
@@ -48,7 +48,7 @@ static size_t take_inode(struct freeze *f, const struct tree *tree, const struct
                 .ino = s->attr.ino, .hash = fingerprint_bytes(f->c->kind, f->e.data, f->e.len), .content = blob_ref(s->content)};
         take_bytes(&f->e, &x.record, &x.len);
         (void)capture_add(f->c, &x); /* its place is its number's */
-        return x.len + (f->c->kind == FINGERPRINT_SHA256 ? blob_allocated(s->content) / 4 : 0);
+        return x.len + (f->c->kind == FINGERPRINT_SHA256 ? blob_allocated(s->content) / 8 : 0);
 }
 
 /* --- the walk, in order of inode numbers */

@@ -14,14 +14,15 @@ add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
-foreach(group net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
+foreach(group stale_nodes upgrade
+        net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
         recover cut votes)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 endforeach()
 # The groups mostly wait, so they run side by side. COST starts the long ones first.
-set_tests_properties(cluster.faults PROPERTIES COST 140)
+set_tests_properties(cluster.faults cluster.stale_nodes cluster.upgrade PROPERTIES COST 140)
 set_tests_properties(cluster.matrix cluster.badinput PROPERTIES COST 60 PROCESSORS 2)
 # Overloads every processor on purpose.
 set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)

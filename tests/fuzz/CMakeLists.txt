@@ -6,6 +6,7 @@ coterie_fuzz(op fuzz_op.c core)
 coterie_fuzz(rest fuzz_rest.c core)
 coterie_fuzz(wire fuzz_wire.c repl)
 coterie_fuzz(repl fuzz_repl.c repl)
+coterie_fuzz(claim fuzz_claim.c repl)
 coterie_fuzz(image fuzz_image.c repl)
 coterie_fuzz(ctl fuzz_ctl.c ctl)
 coterie_fuzz(config fuzz_config.c config)
@@ -16,7 +17,7 @@ foreach(target replay_oplog replay_edit fuzz_oplog fuzz_edit) # private headers 
     target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR}/src/store)
   endif()
 endforeach()
-foreach(target replay_wire replay_repl fuzz_wire fuzz_repl) # private headers of the machine
+foreach(target replay_wire replay_repl replay_claim fuzz_wire fuzz_repl fuzz_claim) # private headers of the machine
   if(TARGET ${target})
     target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR}/src/repl)
   endif()

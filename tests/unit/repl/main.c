@@ -7,6 +7,8 @@ int main(void) {
         srunner_add_suite(r, suite_image());
         srunner_add_suite(r, suite_cluster());
         srunner_add_suite(r, suite_merge());
+        srunner_add_suite(r, suite_split());
+        srunner_add_suite(r, suite_losses());
         srunner_add_suite(r, suite_donor());
         srunner_add_suite(r, suite_freeze());
         srunner_add_suite(r, suite_nodestatus_messages());

@@ -10,6 +10,8 @@ Suite *suite_explore(void);
 Suite *suite_founding(void);
 Suite *suite_freeze(void);
 Suite *suite_image(void);
+Suite *suite_losses(void);
 Suite *suite_merge(void);
 Suite *suite_nodestatus_messages(void);
+Suite *suite_split(void);
 Suite *suite_wire(void);

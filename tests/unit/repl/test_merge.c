@@ -174,7 +174,7 @@ START_TEST(unacknowledged_operation_of_the_losing_side) {
 }
 END_TEST
 
-/* Another member alone applied a request that its node gave up and passed by: that node keeps it. */
+/* Another member alone applied a request that its node gave up and passed by: both keep it. */
 START_TEST(a_request_that_was_given_up) {
         struct hcluster c;
         hc_three(&c);
@@ -196,12 +196,13 @@ START_TEST(a_request_that_was_given_up) {
         hc_settle(&c);
         hc_alike(&c, ALL3);
         ck_assert(!hc_has(&c, 2, "x"));
-        ck_assert_uint_eq(c.nodes[0].n_conflicts + c.nodes[2].n_conflicts, 1);
+        ck_assert_uint_eq(c.nodes[0].n_conflicts, 1);
+        ck_assert_uint_eq(c.nodes[2].n_conflicts, 1);
         hc_done(&c);
 }
 END_TEST
 
-START_TEST(conflicts_after_a_restart_come_from_the_log) {
+START_TEST(conflicts_after_a_restart) {
         for (unsigned n = 1; n <= 12; n++) { /* however far the log reaches back */
                 struct hcluster c;
                 hc_three(&c);
@@ -274,7 +275,7 @@ Suite *suite_merge(void) {
         tcase_add_test(t, late_newcomer_under_load);
         tcase_add_test(t, unacknowledged_operation_of_the_losing_side);
         tcase_add_test(t, a_request_that_was_given_up);
-        tcase_add_test(t, conflicts_after_a_restart_come_from_the_log);
+        tcase_add_test(t, conflicts_after_a_restart);
         tcase_add_test(t, sent_again_when_absent_and_looked_up_when_present);
         suite_add_tcase(s, t);
         return s;

@@ -1,4 +1,4 @@
-/* test_wire.c: the bytes of version 1, pinned by tests/data/wire/v1 (one hex line per file; COTERIE_GOLDEN_WRITE=1 writes those that are
+/* test_wire.c: the bytes of each version, pinned by tests/data/wire (one hex line per file; COTERIE_GOLDEN_WRITE=1 writes those that are
  * missing), and what is no message. */
 #include "core/nodestatus.h"
 #include "suites.h"
@@ -31,12 +31,12 @@ static struct enc message(enum wire_type type, const struct enc *body) {
         return e;
 }
 
-static void golden(const char *name, const struct enc *e) {
+static void golden(unsigned version, const char *name, const struct enc *e) {
         char path[400], *line = malloc(2 * e->len + 2), *want = malloc(2 * e->len + 3);
         for (size_t i = 0; i < e->len; i++)
                 snprintf(line + 2 * i, 3, "%02x", e->data[i]);
         strcpy(line + 2 * e->len, "\n");
-        snprintf(path, sizeof(path), "%s/wire/v1/%s.hex", TEST_DATA_DIR, name);
+        snprintf(path, sizeof(path), "%s/wire/v%u/%s.hex", TEST_DATA_DIR, version, name);
         FILE *f = fopen(path, "r");
         if (!f && getenv("COTERIE_GOLDEN_WRITE")) {
                 f = fopen(path, "w");
@@ -136,7 +136,7 @@ START_TEST(golden_bytes) {
                 enc_init(&body, WIRE_BODY_MAX);
                 sample_body((enum wire_type)type, &body);
                 CLEANUP(enc_done) struct enc e = message((enum wire_type)type, &body);
-                golden(names[type], &e);
+                golden(1, names[type], &e);
                 struct wire_header h;
                 const uint8_t *p;
                 size_t n;
@@ -210,17 +210,40 @@ START_TEST(damaged_messages_are_none) {
 }
 END_TEST
 
+START_TEST(version_2_is_pinned) {
+        struct lineage_mark mark = {{11, 345, 0xabcdef, 17}, 2, 99, 1000, 2000, 5, 8};
+        struct claim claim = {.survivor = true, .peers = {true, 2, {1, 3}}, .acked = mark.last, .lineage = {4, 20, digest, &mark, 1}};
+        CLEANUP(blob_unrefp) struct blob *sparse = NULL;
+        CLEANUP(enc_done) struct enc e;
+        struct fingerprint list = {0};
+        enc_init(&e, WIRE_BODY_MAX);
+        claim_encode(&claim, &e);
+        golden(2, "claim", &e);
+        enc_reset(&e);
+        lineage_encode(&claim.lineage, digest, &e);
+        golden(2, "lineage", &e);
+        enc_reset(&e);
+        claim_note_encode(&(struct claim_note){12, claim.peers, claim.acked}, enc_space(&e, REPL_NOTE_SIZE));
+        golden(2, "note", &e);
+        enc_reset(&e);
+        ck_assert_int_eq(blob_edit(NULL, 0, &(struct extent){.offset = 20000, .length = 3}, 1, "abc", 3, 50000, &sparse), 0);
+        fingerprint_chain(FINGERPRINT_SHA256, &list, 7, fingerprint_content(FINGERPRINT_SHA256, sparse));
+        fingerprint_encode(FINGERPRINT_SHA256, list, &e);
+        golden(2, "fingerprint", &e);
+}
+END_TEST
+
 START_TEST(other_versions_are_told_apart) {
         struct wire_header h = header, back;
         uint8_t bytes[WIRE_HEADER];
         const uint8_t *p;
         size_t n;
         h.type = WIRE_STATE;
-        h.version = h.lowest = 2;
+        h.version = h.lowest = 3;
         h.highest = 4;
         wire_header_encode(&h, NULL, 0, NULL, 0, bytes);
         ck_assert_int_eq(wire_decode(bytes, sizeof(bytes), &back, &p, &n), -EPROTONOSUPPORT);
-        ck_assert_uint_eq(back.lowest, 2);
+        ck_assert_uint_eq(back.lowest, 3);
         ck_assert_uint_eq(back.highest, 4);
         h = header;
         h.type = WIRE_TYPE_COUNT; /* a message that a later version has added */
@@ -264,6 +287,7 @@ Suite *suite_wire(void) {
         tcase_add_test(t, golden_bytes);
         tcase_add_test(t, bodies_come_back);
         tcase_add_test(t, damaged_messages_are_none);
+        tcase_add_test(t, version_2_is_pinned);
         tcase_add_test(t, other_versions_are_told_apart);
         tcase_add_test(t, bodies_cut_or_too_long_are_refused);
         suite_add_tcase(s, t);

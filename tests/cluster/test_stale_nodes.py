@@ -1,0 +1,150 @@
+"""Which node may write alone, and whose tree survives when the sides meet again."""
+import json
+import time
+
+from cluster import TWO_AND_DEVICE, TWO_NODE, on
+
+TOKEN_MS = 1000
+DATA = '/var/lib/coterie'
+
+
+def work(c, node, name):
+    c.write(node, name, name)
+    c.coterie(node, 'sync')
+
+
+def wait_held(c, node, awaited):
+    text = 'waiting for node %d (node%d)' % (awaited, awaited)
+    c.wait(lambda: text in c.reason(node), 60, lambda: c.reason(node))
+    assert 'coterie cluster force-quorum' in c.reason(node)
+    assert c.is_refused(node)
+
+
+def force(c, node, absent):
+    out = c.coterie(node, '--timeout', 60, 'cluster', 'force-quorum').stdout
+    assert 'without ' + absent in out and 'At risk' in out, out
+    assert c.is_primary(node)
+
+
+def all_have(c, name):
+    nodes = range(1, c.count + 1)
+    c.wait_primary(nodes, 90, c.count)
+    for n in nodes:
+        assert c.read(n, name) == name
+        assert c.status(n)['conflicts']['records'] == 0
+
+
+def restart_daemon(c, node):
+    c.coterie(node, 'stop')
+    c.boot(node)
+
+
+@on(TWO_AND_DEVICE)
+def with_a_device_only_the_last_writer_starts_alone(c):
+    c.shutdown(2)
+    c.wait_primary([1], 60, 1)
+    c.shutdown(1)
+    c.boot(1)
+    c.wait_primary([1], 60, 1)
+    work(c, 1, 'newest')
+    c.shutdown(1)
+    c.boot(2)
+    c.wait(lambda: c.status(2)['state'] == 'holding', 60, lambda: c.reason(2))
+    c.coterie(2, 'set', 'forgetful_wait=1s')
+    time.sleep(1.5)
+    wait_held(c, 2, 1)
+    force(c, 2, 'node 1 (node1)')
+    for _ in range(3):
+        restart_daemon(c, 2)
+        c.wait_primary([2], 60)
+    c.boot(1)
+    all_have(c, 'newest')
+
+
+@on(TWO_AND_DEVICE)
+def with_a_device_the_survivor_of_a_crash_goes_on(c):
+    c.script('powercut', 1)
+    c.wait_primary([2], 90, 1)
+    work(c, 2, 'survivor')
+    c.boot(1)
+    all_have(c, 'survivor')
+
+
+@on(TWO_NODE)
+def a_stale_daemon_waits_although_corosync_is_quorate(c):
+    c.coterie(2, 'stop')
+    work(c, 1, 'newest')
+    c.script('kill', 1, 'daemon')
+    c.boot(2)
+    wait_held(c, 2, 1)
+    c.boot(1)
+    all_have(c, 'newest')
+
+
+@on(TWO_NODE)
+def both_commands_override_wait_for_all(c):
+    for name in 'force-quorum', 'quorumtool':
+        c.shutdown(2, 1)
+        c.boot(2)
+        wait_held(c, 2, 1)
+        if name == 'force-quorum':
+            force(c, 2, 'node 1 (node1)')
+        else:
+            c.inside(2, 'corosync-quorumtool', '-e', 1)
+            c.wait_primary([2], 60)
+        work(c, 2, name)
+        c.boot(1)
+        all_have(c, name)
+
+
+def rejoin_after_idling(c):
+    """Nodes 1 and 2 reach a higher epoch than node 3 before they meet it."""
+    c.script('partition', '1,2', 3)
+    c.boot(1, 2)
+    c.wait_primary([1, 2], 90, 2)
+    while c.status(1)['adopted'] <= c.status(3)['adopted']:
+        restart_daemon(c, 2)
+        c.wait_primary([1, 2], 60, 2)
+    c.script('heal')
+
+
+def an_empty_cluster_joins_the_one_with_data(c):
+    work(c, 3, 'data')
+    c.shutdown(1, 2)
+    for n in 1, 2:
+        c.inside(n, 'sh', '-c', 'rm %s/tree.db*' % DATA)
+    c.coterie(1, 'cluster', 'init', '--db', DATA + '/tree.db')
+    rejoin_after_idling(c)
+    all_have(c, 'data')
+
+
+def work_under_a_forced_quorum_survives(c):
+    assert not json.loads(c.coterie(3, 'cluster', 'force-quorum', '--json').stdout)['forced']
+    c.shutdown(1, 2)
+    c.wait(lambda: c.status(3)['cluster']['votes'] == 1, 60, 'node 3 is alone')
+    force(c, 3, 'node 1 (node1), node 2 (node2)')
+    work(c, 3, 'forced')
+    rejoin_after_idling(c)
+    all_have(c, 'forced')
+
+
+def a_majority_restored_from_old_copies_loses(c):
+    for n in 1, 2:
+        c.coterie(n, 'stop')
+        c.inside(n, 'sh', '-c', 'cd %s && mkdir copy && cp -a tree.db* copy' % DATA)
+        c.boot(n)
+    c.wait_primary([1, 2, 3], 60, 3)
+    work(c, 1, 'after-the-copy')
+    c.shutdown(1, 2)
+    restart_daemon(c, 3)
+    for n in 1, 2:
+        c.inside(n, 'sh', '-c', 'cd %s && mv copy/* .' % DATA)
+    rejoin_after_idling(c)
+    all_have(c, 'after-the-copy')
+
+
+TESTS = [(test, 240) for test in (
+    with_a_device_only_the_last_writer_starts_alone, with_a_device_the_survivor_of_a_crash_goes_on,
+    a_stale_daemon_waits_although_corosync_is_quorate, both_commands_override_wait_for_all,
+    an_empty_cluster_joins_the_one_with_data, work_under_a_forced_quorum_survives,
+    a_majority_restored_from_old_copies_loses)]

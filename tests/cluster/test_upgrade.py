@@ -1,0 +1,187 @@
+"""Rolling upgrades and feature levels, beside the real programs of the first release."""
+import contextlib
+import json
+import subprocess
+import threading
+
+from cluster import ROOT, TWO_NODE, on
+from machine import Skip
+
+TOKEN_MS = 1000
+DB = '/var/lib/coterie/tree.db'
+ALL = 1, 2, 3
+
+
+@contextlib.contextmanager
+def released(c):
+    """Whatever is started inside is the first release."""
+    new, directory = c.bin, c.bin.parent / 'first-release'
+    done = subprocess.run([ROOT / 'tests/cluster/build-release.sh', directory], text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if done.returncode == 77:
+        raise Skip('needs a clone with the full git history')
+    assert done.returncode == 0, done.stdout[-3000:]
+    c.bin = directory / 'build/bin'
+    try:
+        yield
+    finally:
+        c.bin = new
+
+
+def restart(c, node, wipe=False):
+    c.coterie(node, 'stop')
+    if wipe:
+        c.inside(node, 'sh', '-c', 'rm -r %s*' % DB)
+    c.boot(node)
+
+
+def start_released(c):
+    with released(c):
+        c.down()
+        c.up()
+    c.write(1, 'conf', 'old')
+
+
+def settle(c):
+    nodes = range(1, c.count + 1)
+    c.wait_primary(nodes, 60, c.count)
+    c.wait_equal()
+    assert [c.status(n)['conflicts']['records'] for n in nodes] == [0] * c.count
+
+
+def daemon_log(c, node):
+    return (c.mnt(node).parent / 'run/coterie/coteried.log').read_text()
+
+
+def fall_behind(c, node, writer):
+    c.coterie(node, 'stop')
+    for _ in range(3):  # until the logs no longer reach back
+        c.write(writer, 'conf', '%d %d' % (node, c.status(writer)['sequence']))
+        for n in set(ALL) - {node}:
+            c.coterie(n, 'sync', '--checkpoint')
+    before = daemon_log(c, node).count('by difference')
+    c.boot(node)
+    settle(c)
+    assert daemon_log(c, node).count('by difference') == before + 1
+
+
+@contextlib.contextmanager
+def writing(c, node):
+    stop, written, errors = threading.Event(), [], []
+
+    def run():
+        try:
+            while not stop.wait(0.005):
+                name = 'w%d-%d' % (node, len(written))
+                c.write(node, name, name)
+                written.append(name)
+        except OSError as e:
+            errors.append(e)
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+    settle(c)
+    assert written and not errors, errors
+    assert all(c.read(n, name) == name for n in ALL for name in written)
+
+
+def upgrade_is_refused(c, text):
+    done = c.coterie(1, 'cluster', 'upgrade', check=False)
+    assert done.returncode == 1 and text in done.stderr, done
+    assert c.status(1)['feature_level'] == 1
+
+
+def release_refuses(c, node, db):
+    checksums = ('sh', '-c', 'sha256sum %s* 2>/dev/null; true' % db)
+    before = c.inside(node, *checksums).stdout
+    c.inside(node, 'mkdir', '-p', '/run/old/mnt')
+    with released(c):
+        done = c.inside(node, c.bin / 'coteried', '--standalone', '--db', db, '--run-dir',
+                        '/run/old', '/run/old/mnt', check=False)
+    assert done.returncode == 1 and 'use a newer one' in done.stderr, done
+    assert before and c.inside(node, *checksums).stdout == before
+
+
+def a_new_cluster_has_the_newest_level(c):
+    assert [c.status(n)['feature_level'] for n in ALL] == [2, 2, 2]
+    assert 'already' in c.coterie(1, 'cluster', 'upgrade').stdout
+    assert 'coterie cluster upgrade' in c.coterie(1, 'set', 'feature_level=1', check=False).stderr
+    with released(c):
+        restart(c, 3, wipe=True)
+    c.wait(lambda: 'protocol version 2' in c.reason(3), 60, lambda: c.reason(3))
+    c.write(1, 'a', 'a')
+    assert c.read(2, 'a') == 'a' and 'node 3 speaks protocol versions 1 to 1' in daemon_log(c, 1)
+
+
+def a_standalone_database_is_raised_on_request(c):
+    db, run = '/var/lib/coterie/alone.db', ('--run-dir', '/run/alone')
+    start = ('--standalone', '--db', db, *run, '/run/alone/mnt')
+    c.inside(1, 'mkdir', '-p', '/run/alone/mnt')
+    for version in released(c), contextlib.nullcontext(), released(c):
+        with version:
+            c.inside(1, c.bin / 'coteried', *start)
+            c.inside(1, 'sh', '-c', 'printf x >>/run/alone/mnt/file')
+            c.coterie(1, *run, 'stop')
+    c.inside(1, c.bin / 'coteried', *start)
+    answer = json.loads(c.coterie(1, *run, 'cluster', 'upgrade', '--json').stdout)
+    assert answer == {'previous': 1, 'feature_level': 2}
+    assert c.inside(1, 'cat', '/run/alone/mnt/file').stdout == 'xxx'
+    c.coterie(1, *run, 'stop')
+    release_refuses(c, 1, db)
+
+
+def a_cluster_is_upgraded_node_by_node(c):
+    start_released(c)
+    fall_behind(c, 1, 2)  # the new version catches up from the old
+    upgrade_is_refused(c, 'node 2 (node2) runs an older version, node 3 (node3) runs an older')
+    with writing(c, 3):
+        restart(c, 2, wipe=True)  # a new database takes the level of its cluster
+        c.wait_primary(ALL, 60, 3)
+    with released(c):
+        fall_behind(c, 3, 1)  # the old from the new
+        fall_behind(c, 2, 1)  # a downgrade
+    with writing(c, 1):
+        restart(c, 2)
+        c.wait_primary(ALL, 60, 3)
+        c.coterie(3, 'stop')
+        c.wait_primary([1], 60, 2)
+        upgrade_is_refused(c, 'node 3 (node3) is offline')
+        c.boot(3)
+        c.wait_primary(ALL, 60, 3)
+    assert 'from 1 to 2' in c.coterie(2, 'cluster', 'upgrade').stdout
+    c.script('powercut', 3)
+    release_refuses(c, 3, DB)
+    c.boot(3)
+    settle(c)
+    fall_behind(c, 3, 1)
+    assert [c.status(n)['feature_level'] for n in ALL] == [2, 2, 2]
+
+
+@on(TWO_NODE)
+def changes_that_lose_against_an_old_node_are_saved(c):
+    start_released(c)
+    restart(c, 2)
+    settle(c)
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 60, 1)
+    c.write(2, 'mine', 'mine')
+    for _ in range(2):
+        with released(c):
+            restart(c, 1)
+        c.wait_primary([1], 60)
+    c.write(1, 'conf', 'theirs')
+    c.script('heal')
+    c.wait_primary([1, 2], 60, 2)
+    assert not (c.mnt(2) / 'mine').exists()
+    c.coterie(2, 'conflicts', 'apply', '--all')
+    assert (c.read(1, 'mine'), c.read(1, 'conf')) == ('mine', 'theirs')
+
+
+TESTS = [(a_new_cluster_has_the_newest_level, 600),
+         (a_standalone_database_is_raised_on_request, 120),
+         (a_cluster_is_upgraded_node_by_node, 240),
+         (changes_that_lose_against_an_old_node_are_saved, 240)]

@@ -1,0 +1,191 @@
+/* test_losses.c: random forks. The list of losses, which is made without the tree at the fork, is
+ * compared with a three-way comparison that has that tree. */
+#include "claim.h"
+#include "losses.h"
+#include "opgen.h"
+#include "suites.h"
+
+#include <glib.h>
+#include <sys/stat.h>
+
+#define SEEDS 150
+
+struct side {
+        struct opgen gen;
+        struct reftree *ref;
+        struct state state;
+        int64_t clock;
+};
+
+/* One writer in one epoch. A wild clock jumps back and forth. */
+static void work(struct side *s, uint64_t writer, unsigned n, bool wild) {
+        CLEANUP(change_set_done) struct change_set changes;
+        uint64_t epoch = s->state.pos.epoch + 1;
+
+        change_set_init(&changes);
+        for (uint64_t k = 1; k <= n; k++) {
+                struct op op = *opgen_next(&s->gen, s->ref);
+                struct op_result result;
+                s->clock += wild ? (int64_t)opgen_random(&s->gen, 201) - 100 : 1;
+                op.time = (struct timestamp){.sec = s->clock, .nsec = (uint32_t)writer};
+                op.origin = (struct op_origin){
+                        .node = (uint32_t)writer, .incarnation = writer, .number = k};
+                reftree_apply(s->ref, &op, &result);
+                ck_assert_int_eq(state_apply(&s->state, epoch, &op, &writer, sizeof(writer),
+                                             &changes, &result),
+                                 0);
+        }
+}
+
+static void side_begin(struct side *s, uint64_t seed, bool wild) {
+        *s = (struct side){.ref = reftree_new(), .clock = 1000000};
+        opgen_init(&s->gen, seed);
+        state_init(&s->state);
+        work(s, 1, 200, wild);
+}
+
+static void side_done(struct side *s) {
+        state_done(&s->state);
+        opgen_done(&s->gen);
+        reftree_free(s->ref);
+}
+
+static char *describe(const struct attr *a, const struct blob *content, const void *xattrs,
+                      size_t n) {
+        return g_strdup_printf("%o %u %u %u %jx %x", a->mode, a->uid, a->gid, a->rdev,
+                               (uintmax_t)blob_digest(content).lo, crc32c(0, xattrs, n));
+}
+
+struct listing {
+        const struct tree *tree;
+        GHashTable *paths;
+        const char *dir;
+};
+
+static bool list_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
+                       uint32_t mode) {
+        struct listing l = *(struct listing *)ctx;
+        char *path = g_strdup_printf("%s/%.*s", l.dir, (int)len, name);
+        struct tree_inode_state inode;
+        CLEANUP(enc_done) struct enc x;
+
+        (void)cookie;
+        enc_init(&x, OP_HEAD_MAX);
+        POST(tree_inode_state(l.tree, ino, &inode) == 0 &&
+             tree_xattrs_encode(l.tree, ino, &x) == 0);
+        g_hash_table_insert(l.paths, path, describe(&inode.attr, inode.content, x.data, x.len));
+        l.dir = ino == INO_ROOT ? "" : path;
+        return !S_ISDIR(mode) || tree_readdir(l.tree, ino, 2, list_entry, &l) == 0;
+}
+
+static GHashTable *paths_of(const struct side *s) {
+        struct listing l = {s->state.tree,
+                            g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free), ""};
+        ck_assert(list_entry(&l, 0, "", 0, INO_ROOT, S_IFDIR));
+        return l.paths;
+}
+
+/* Their paths after applying our losses to them. */
+static GHashTable *recovered(const struct side *ours, const struct side *theirs, bool precautions,
+                             size_t *ret_alarms) {
+        CLEANUP(fork_done) struct fork f;
+        GHashTable *paths = paths_of(theirs);
+
+        fork_find(&ours->state, &theirs->state, &f);
+        CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
+        *ret_alarms = 0;
+        for (size_t i = 0; i < list->n; i++) {
+                const struct discarded_item *x = &list->items[i];
+                *ret_alarms += !x->precaution;
+                if (x->kind == DISCARDED_REMOVAL)
+                        g_hash_table_remove(paths, x->path);
+                else if (x->kind == DISCARDED_ENTRY && (precautions || !x->precaution))
+                        g_hash_table_insert(
+                                paths, g_strdup(x->path),
+                                describe(&x->attr, x->content, x->xattrs, x->xattrs_len));
+        }
+        return paths;
+}
+
+enum { WILD = 1, WE_HAVE_NO_LINEAGE = 2, THEY_HAVE_NO_LINEAGE = 4, MODES = 8 };
+
+static void try_fork(uint64_t seed, int mode, unsigned our_ops, unsigned their_ops) {
+        CLEANUP(side_done) struct side ours, theirs;
+        bool wild = mode & WILD;
+        size_t alarms;
+        GHashTableIter it;
+        void *path, *value;
+
+        side_begin(&ours, seed, wild);
+        side_begin(&theirs, seed, wild);
+        g_autoptr(GHashTable) base = paths_of(&ours);
+        theirs.gen.state += 12345;
+        work(&ours, 2, our_ops, wild);
+        work(&theirs, 3, their_ops, wild);
+        if (mode & WE_HAVE_NO_LINEAGE)
+                state_restore_lineage(&ours.state, NULL, 0);
+        if (mode & THEY_HAVE_NO_LINEAGE)
+                state_restore_lineage(&theirs.state, NULL, 0);
+        g_autoptr(GHashTable) wanted = paths_of(&ours);
+        g_autoptr(GHashTable) got = recovered(&ours, &theirs, mode & WE_HAVE_NO_LINEAGE, &alarms);
+
+        g_hash_table_iter_init(&it, wanted);
+        while (g_hash_table_iter_next(&it, &path, &value))
+                if (g_strcmp0(value, g_hash_table_lookup(base, path)) != 0 &&
+                    g_strcmp0(value, g_hash_table_lookup(got, path)) != 0)
+                        ck_abort_msg("seed %ju: %s is lost", (uintmax_t)seed, (char *)path);
+        if (our_ops == 0)
+                ck_assert_uint_eq(alarms, 0);
+        if (their_ops == 0 && !(mode & WE_HAVE_NO_LINEAGE))
+                ck_assert_msg(g_hash_table_size(got) == g_hash_table_size(wanted),
+                              "seed %ju: a removal is lost", (uintmax_t)seed);
+}
+
+START_TEST(every_change_is_recoverable) {
+        for (unsigned seed = 0; seed < SEEDS; seed++)
+                try_fork(seed + SEEDS * (unsigned)_i, _i, seed % 5 * 15, seed % 3 * 30);
+}
+END_TEST
+
+START_TEST(lineages_and_claims_survive_encoding) {
+        CLEANUP(side_done) struct side s;
+        CLEANUP(lineage_done) struct lineage back = {0};
+        CLEANUP(enc_done) struct enc e;
+        struct claim claim;
+
+        side_begin(&s, (uint64_t)_i, true);
+        for (unsigned writer = 2; writer < 30u * (unsigned)_i; writer++)
+                work(&s, writer, 4, true);
+        const struct lineage *l = &s.state.lineage;
+        enc_init(&e, LINEAGE_ENCODED_MAX);
+        lineage_encode(l, s.state.history, &e);
+        for (size_t n = 0; n < e.len; n++)
+                POST(lineage_decode(e.data, n, s.state.history, &back) == -EBADMSG);
+        ck_assert_int_eq(lineage_decode(e.data, e.len, (struct hash128){0}, &back), -ESTALE);
+        ck_assert_int_eq(lineage_decode(e.data, e.len, s.state.history, &back), 0);
+        enc_reset(&e);
+        claim_encode(&(struct claim){.lineage = *l, .acked = lineage_head(l)}, &e);
+        for (size_t n = 0; n < e.len; n++)
+                POST(claim_decode(e.data, n, &claim) == -EBADMSG);
+        ck_assert_int_eq(claim_decode(e.data, e.len, &claim), 0);
+        ck_assert_uint_eq(claim.acked.seq, lineage_head(l).seq);
+        ck_assert_uint_eq(back.n, l->n);
+        for (size_t i = 0; i < l->n; i++) {
+                ck_assert_uint_eq(back.marks[i].setback_ns, l->marks[i].setback_ns);
+                ck_assert_int_eq(lineage_lookup(&back, &l->marks[i].last), LINEAGE_HAS);
+                ck_assert_int_eq(lineage_lookup(&claim.lineage, &l->marks[i].last),
+                                 i + LINEAGE_BRIEF_MARKS < l->n ? LINEAGE_UNKNOWN : LINEAGE_HAS);
+        }
+        lineage_done(&claim.lineage);
+}
+END_TEST
+
+Suite *suite_losses(void) {
+        Suite *s = suite_create("losses");
+        TCase *t = tcase_create("losses");
+        tcase_set_timeout(t, 120);
+        tcase_add_loop_test(t, every_change_is_recoverable, 0, MODES);
+        tcase_add_loop_test(t, lineages_and_claims_survive_encoding, 0, 6);
+        suite_add_tcase(s, t);
+        return s;
+}
