@@ -122,8 +122,8 @@ static void freeze(void *ctx) {
 }
 
 static void begin(struct ctl_call *c, struct images *i) {
-        if (i->config.read_only_reason) {
-                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read", i->config.read_only_reason);
+        if (i->config.damage) {
+                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read", i->config.damage);
                 return;
         }
         (void)pthread_mutex_lock(&i->lock);

@@ -360,7 +360,7 @@ static void make_admin(struct daemon *d) {
         struct images_config images = {.engine = d->engine,
                                        .state = d->state,
                                        .fs = d->fs,
-                                       .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                                       .damage = d->loaded.read_only && !d->looks ? d->loaded.reason : NULL,
                                        .wake = d->wake};
 
         d->cluster = (struct cluster){.engine = d->engine, .net = d->net, .standalone = d->options->standalone.number != 0};

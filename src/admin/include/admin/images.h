@@ -12,8 +12,8 @@ struct images_config {
         struct engine *engine;
         struct shared_state *state;
         struct fs *fs;
-        const char *read_only_reason; /* if set, snapshots are refused with this reason */
-        int wake;                     /* waker of the loop that calls images_expire */
+        const char *damage; /* what is wrong with the database; if set, snapshots are refused */
+        int wake;           /* waker of the loop that calls images_expire */
 };
 
 struct images *images_new(const struct images_config *config);
