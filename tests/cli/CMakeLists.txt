@@ -8,6 +8,7 @@ function(coterie_cli_group group seconds)
 endfunction()
 
 coterie_cli_group(archive 900 full asan)
+coterie_cli_group(load 900 quick asan)
 coterie_cli_group(documents 900 full)
 coterie_cli_group(conflicts 900 quick asan)
 coterie_cli_group(wrong 900 quick asan)

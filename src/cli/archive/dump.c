@@ -130,12 +130,15 @@ static int mount_point(const struct cli *cli, char *buf, size_t size) {
         return 0;
 }
 
-static void problem(void *ctx, const char *path, const char *why) {
+static void problem(void *ctx, const char *path, const char *why, int error) {
         char quoted[1024];
         (void)cli_fail(ctx, CTL_FAILED, "%s: %s", log_quote(path, strlen(path), quoted, sizeof(quoted)), why);
+        if (error == EFBIG)
+                (void)cli_fail(ctx, CTL_FAILED,
+                               "that file was not loaded; a tree takes larger ones after `coterie set file_size_max=SIZE`");
 }
 static int load(struct cli *cli, int fd, const char *file, const char *into) {
-        struct tar_counts counts;
+        struct tar_counts counts = {0};
         uint64_t problems;
         char fault[256];
         struct stat st;

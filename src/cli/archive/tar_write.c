@@ -1,5 +1,6 @@
 /* tar_write.c: a tree as a tar stream (pax): hard links, holes, extended attributes, POSIX ACLs, nanoseconds. Sockets are left out, as tar
  * has none; so are the inode numbers and times of change, which only a backup keeps. */
+#include "pax.h"
 #include "progress.h"
 #include "tar.h"
 
@@ -11,8 +12,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define ACL_ACCESS  "system.posix_acl_access"
-#define ACL_DEFAULT "system.posix_acl_default"
 #define ACL_VERSION 2u /* of the xattr: u32 version; per entry u16 tag, u16 permissions, u32 id (linux/posix_acl_xattr.h) */
 #define PIECE       (1u << 20)
 
@@ -36,7 +35,9 @@ struct name {
 };
 struct writer {
         const struct tree *tree;
-        struct archive *a;
+        int fd;
+        struct archive *a;             /* the one in use, of: */
+        struct archive *text, *binary; /* both write to fd, unbuffered; see choose_writer */
         struct tar_counts counts;
         uint64_t inodes; /* so far; those with further names again */
         char *path;      /* of what is written now, "./a/b" */
@@ -86,8 +87,10 @@ static void add_acl(struct archive_entry *entry, int type, const uint8_t *value,
                 int bits = dec_u16(&d) & 7; /* read, write, execute, as libarchive numbers them */
                 uint32_t id = dec_u32(&d);
                 bool named = tag == ARCHIVE_ENTRY_ACL_USER || tag == ARCHIVE_ENTRY_ACL_GROUP;
+                char number[16]; /* passed as a name, because libarchive's ids end at INT_MAX */
+                (void)snprintf(number, sizeof(number), "%u", id);
                 if (tag != 0)
-                        (void)archive_entry_acl_add_entry(entry, type, bits, tag, named ? (int)id : -1, NULL);
+                        (void)archive_entry_acl_add_entry(entry, type, bits, tag, -1, named ? number : NULL);
         }
 }
 
@@ -131,6 +134,13 @@ static void set_target(struct archive_entry *entry, struct blob *content) {
         archive_entry_set_symlink(entry, target);
 }
 
+/* Older versions of libarchive cut the name of a sparse member to fit ustar's name and prefix fields. */
+static bool may_be_sparse(const struct writer *w) {
+        const char *name = strrchr(w->path, '/') + 1;
+
+        return archive_version_number() >= 3007004 || (strlen(name) <= 95 && name - w->path <= 150);
+}
+
 static void fill(struct writer *w, struct archive_entry *entry, const struct tree_inode_state *s) {
         const struct attr *a = &s->attr;
 
@@ -145,7 +155,7 @@ static void fill(struct writer *w, struct archive_entry *entry, const struct tre
                 set_target(entry, s->content);
         if (S_ISCHR(a->mode) || S_ISBLK(a->mode))
                 archive_entry_set_rdev(entry, a->rdev);
-        if (S_ISREG(a->mode))
+        if (S_ISREG(a->mode) && may_be_sparse(w))
                 add_holes(entry, s->content);
         (void)tree_xattr_each(w->tree, a->ino, add_xattr, entry); /* the inode is there */
 }
@@ -174,6 +184,36 @@ static void write_content(struct writer *w, const struct blob *content) {
                 }
 }
 
+static struct archive *open_archive(int fd, bool binary) {
+        struct archive *a = archive_write_new();
+
+        if (a && archive_write_set_format_pax(a) == ARCHIVE_OK &&
+            archive_write_set_format_option(a, "pax", "xattrheader", "SCHILY") == ARCHIVE_OK && /* as GNU tar reads them */
+            (!binary || archive_write_set_format_option(a, "pax", "hdrcharset", "BINARY") == ARCHIVE_OK) &&
+            archive_write_set_bytes_per_block(a, 0) == ARCHIVE_OK && archive_write_open_fd(a, fd) == ARCHIVE_OK)
+                return a;
+        (void)archive_write_free(a); /* nothing was written */
+        return NULL;
+}
+
+static bool is_text(const char *name) {
+        return !name || g_utf8_validate(name, -1, NULL);
+}
+
+/* libarchive rewrites some invalid UTF-8 (surrogate pairs) unless hdrcharset is BINARY. That option holds for a whole writer and makes
+ * GNU tar warn, so a second writer takes only the members that need it. */
+static bool choose_writer(struct writer *w, struct archive_entry *entry) {
+        bool text = is_text(w->path) && is_text(archive_entry_symlink(entry)) && is_text(archive_entry_hardlink(entry));
+        struct archive **a = text ? &w->text : &w->binary;
+
+        if (!*a)
+                *a = open_archive(w->fd, !text);
+        w->a = *a;
+        if (!w->a)
+                w->err = -ENOMEM;
+        return w->a != NULL;
+}
+
 static void write_inode(struct writer *w, uint64_t ino) {
         struct tree_inode_state s;
         struct archive_entry *entry;
@@ -197,8 +237,10 @@ static void write_inode(struct writer *w, uint64_t ino) {
         } else {
                 count(w, &s);
         }
-        if (!failed(w, archive_write_header(w->a, entry)) && S_ISREG(s.attr.mode) && !first)
+        if (choose_writer(w, entry) && !failed(w, archive_write_header(w->a, entry)) && S_ISREG(s.attr.mode) && !first)
                 write_content(w, s.content);
+        if (w->err == 0)
+                (void)failed(w, archive_write_finish_entry(w->a));
         if (!first && !S_ISDIR(s.attr.mode) && s.attr.nlink > 1)
                 (void)g_hash_table_insert(w->first, g_memdup2(&ino, sizeof(ino)), g_strdup(w->path));
         archive_entry_free(entry);
@@ -260,30 +302,20 @@ static void walk(struct writer *w) {
         free(stack);
 }
 
-static errint_t open_archive(struct writer *w, int fd) {
-        w->a = archive_write_new();
-        bool good = w->a && archive_write_set_format_pax(w->a) == ARCHIVE_OK &&
-                    archive_write_set_format_option(w->a, "pax", "xattrheader", "SCHILY") == ARCHIVE_OK && /* as GNU tar reads them */
-                    archive_write_set_bytes_in_last_block(w->a, 1) == ARCHIVE_OK && archive_write_open_fd(w->a, fd) == ARCHIVE_OK;
-        return good ? 0 : -ENOMEM;
-}
-
 errint_t tar_write(const struct tree *t, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
-        struct writer w = {.tree = t, .fault = fault, .fault_size = fault_size};
+        struct writer w = {.tree = t, .fd = fd, .fault = fault, .fault_size = fault_size};
 
         w.first = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
         (void)snprintf(fault, fault_size, "the tree cannot be read");
-        w.err = open_archive(&w, fd);
-        if (w.err == 0) {
-                w.path = xstrdup(".");
-                w.path_len = 1;
-                w.path_cap = 2;
-                write_inode(&w, 1);
-                walk(&w);
+        w.path = xstrdup(".");
+        w.path_len = 1;
+        w.path_cap = 2;
+        write_inode(&w, 1);
+        walk(&w);
+        if (w.err == 0)
                 (void)failed(&w, archive_write_close(w.a));
-        }
-        if (w.a)
-                (void)archive_write_free(w.a); /* closed, or given up */
+        (void)archive_write_free(w.text); /* the one that is still open adds a second end mark, which readers ignore */
+        (void)archive_write_free(w.binary);
         g_hash_table_destroy(w.first);
         free(w.path);
         *ret = w.counts;

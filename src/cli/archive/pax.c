@@ -1,0 +1,148 @@
+/* pax.c: see pax.h. The formats are described in tar(5). */
+#include "pax.h"
+
+#include <glib.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+#include <string.h>
+
+enum { BLOCK = 512, SIZE_AT = 124, SIZE_LEN = 12, TYPEFLAG_AT = 156 };
+
+/* Each record is "LENGTH KEY=VALUE\n", where LENGTH counts all of it. */
+static errint_t split_records(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx) {
+        cleanup_free char *copy = xcalloc(len + 1, 1);
+
+        memcpy(copy, data, len);
+        for (size_t at = 0; at < len;) {
+                char *record = copy + at, *space;
+                uint64_t n = g_ascii_strtoull(record, &space, 10);
+
+                if (!g_ascii_isdigit(*record) || *space != ' ' || n == 0 || n > len - at ||
+                    record[n - 1] != '\n')
+                        return -EBADMSG;
+                record[n - 1] = '\0';
+                char *value = strchr(space, '=');
+                if (!value)
+                        return -EBADMSG;
+                *value++ = '\0';
+                fn(ctx, space + 1, value, (size_t)(record + n - 1 - value));
+                at += n;
+        }
+        return 0;
+}
+
+int pax_each_record(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx) {
+        struct dec d;
+
+        dec_init(&d, data, len);
+        for (const uint8_t *header; (header = dec_raw(&d, BLOCK));) {
+                char field[SIZE_LEN + 1] = "";
+                int type = header[TYPEFLAG_AT];
+
+                if (type == 0 || !strchr("xXgAKLV", type)) /* these precede the member's header */
+                        return type;
+                memcpy(field, header + SIZE_AT, SIZE_LEN);
+                uint64_t size = g_ascii_strtoull(field, NULL, 8);
+                if (size > len)
+                        return -EBADMSG;
+                const uint8_t *body = dec_raw(&d, (size + BLOCK - 1) / BLOCK * BLOCK);
+                if (!body || (strchr("xX", type) && split_records(body, size, fn, ctx) < 0))
+                        return -EBADMSG;
+        }
+        return -EBADMSG;
+}
+
+void pax_decode_name(char *name) {
+        for (const char *from = name; (*name = *from) != '\0'; name++, from++) {
+                if (*from != '%' || !g_ascii_isxdigit(from[1]) || !g_ascii_isxdigit(from[2]))
+                        continue;
+                int c = 16 * g_ascii_xdigit_value(from[1]) + g_ascii_xdigit_value(from[2]);
+                if (c == '%' || c == '=' || (c != 0 && !g_ascii_isgraph(c))) {
+                        *name = (char)c;
+                        from += 2;
+                }
+        }
+}
+
+struct acl_entry {
+        int tag, permissions;
+        int64_t id;
+};
+
+static int64_t parse_id(const char *text) {
+        guint64 id;
+
+        if (!text || !g_ascii_string_to_unsigned(text, 10, 0, UINT32_MAX - 1, &id, NULL))
+                return -1;
+        return (int64_t)id;
+}
+
+static int parse_tag(const char *word, bool named) {
+        static const struct {
+                const char *word;
+                int plain, named;
+        } tags[] = {{"user", ACL_USER_OBJ, ACL_USER},
+                    {"group", ACL_GROUP_OBJ, ACL_GROUP},
+                    {"mask", ACL_MASK, 0},
+                    {"other", ACL_OTHER, 0}};
+
+        for (size_t i = 0; i < ARRAY_LEN(tags); i++)
+                if (word[0] && g_str_has_prefix(tags[i].word, word))
+                        return named ? tags[i].named : tags[i].plain;
+        return 0;
+}
+
+/* [default:]TAG[:QUALIFIER]:PERMISSIONS[:ID] */
+static errint_t parse_entry(const char *text, pax_lookup_fn lookup, void *ctx,
+                            struct acl_entry *ret) {
+        g_auto(GStrv) all = g_strsplit(text, ":", 5);
+        char **fields = all + (strcmp(all[0], "default") == 0 || strcmp(all[0], "d") == 0);
+
+        if (!fields[0] || !fields[1])
+                return -EBADMSG;
+        const char *who = fields[2] ? fields[1] : "", *bits = fields[2] ? fields[2] : fields[1];
+        struct acl_entry e = {.tag = parse_tag(fields[0], who[0] != '\0'),
+                              .id = who[0] ? parse_id(who) : UINT32_MAX};
+
+        if (e.tag == 0 || bits[strspn(bits, "rwx-")] != '\0' || g_str_has_suffix(who, "\\"))
+                return -EBADMSG;
+        e.permissions = (strchr(bits, 'r') ? ACL_READ : 0) | (strchr(bits, 'w') ? ACL_WRITE : 0) |
+                        (strchr(bits, 'x') ? ACL_EXECUTE : 0);
+        if (e.id < 0) {
+                g_autofree char *name = g_strcompress(who); /* libacl writes a space as \040 */
+                e.id = lookup(ctx, e.tag == ACL_GROUP, name, parse_id(fields[3]));
+        }
+        *ret = e;
+        return 0;
+}
+
+static int by_tag(const void *a, const void *b) {
+        return ((const struct acl_entry *)a)->tag - ((const struct acl_entry *)b)->tag;
+}
+
+errint_t pax_encode_acl(const char *text, pax_lookup_fn lookup, void *ctx, struct enc *out) {
+        g_autoptr(GArray) entries = g_array_new(false, false, sizeof(struct acl_entry));
+        g_auto(GStrv) lines = g_strsplit_set(text, ",\n", -1);
+
+        for (char **line = lines; *line; line++) {
+                struct acl_entry e;
+
+                *strchrnul(*line, '#') = '\0';
+                if (*g_strstrip(*line) == '\0')
+                        continue;
+                if (parse_entry(*line, lookup, ctx, &e) < 0)
+                        return -EBADMSG;
+                if (e.id >= 0)
+                        g_array_append_val(entries, e);
+        }
+        g_array_sort(entries, by_tag); /* the kernel requires it; the sort is stable */
+        enc_u32(out, POSIX_ACL_XATTR_VERSION);
+        for (guint i = 0; i < entries->len; i++) {
+                struct acl_entry e = g_array_index(entries, struct acl_entry, i);
+
+                enc_u16(out, (uint16_t)e.tag);
+                enc_u16(out, (uint16_t)e.permissions);
+                enc_u32(out, (uint32_t)e.id);
+        }
+        return out->err ? -EBADMSG : 0;
+}

@@ -1,0 +1,265 @@
+/* tar_reader.c: see tar_reader.h. One libarchive reader decompresses and feeds a second one, which
+ * parses tar. The header bytes that pass between them are kept for pax.c. */
+#include "tar_reader.h"
+
+#include "pax.h"
+#include "progress.h"
+#include "tar.h"
+#include <archive.h>
+#include <glib.h>
+#include <grp.h>
+#include <pwd.h>
+#include <string.h>
+
+#define READ_BYTES  ((size_t)256 << 10)
+#define HEADERS_MAX ((size_t)64 << 20) /* of one member */
+#define XATTR_KEY   "SCHILY.xattr."
+
+struct tar_reader {
+        struct archive *stream, *tar;
+        GByteArray *window; /* the decompressed bytes from window_at on */
+        int64_t window_at;
+        bool in_data;
+        struct tar_member member;
+        char fault[256];
+};
+
+/* Keeps the first reason: later ones follow from it. */
+static errint_t fail(struct tar_reader *r, struct archive *a, const char *why) {
+        if (!r->fault[0] && a)
+                tar_fault(a, why, r->fault, sizeof(r->fault));
+        else if (!r->fault[0])
+                (void)snprintf(r->fault, sizeof(r->fault), "%s", why);
+        return -EBADMSG;
+}
+
+static la_ssize_t feed(struct archive *tar, void *ctx, const void **ret) {
+        struct tar_reader *r = ctx;
+        la_int64_t offset;
+        size_t len = 0;
+        int code = archive_read_data_block(r->stream, ret, &len, &offset);
+
+        if (code == ARCHIVE_EOF)
+                return 0;
+        if (code != ARCHIVE_OK)
+                return fail(r, r->stream, "it cannot be read");
+        if (r->window->len > 0) {
+                int64_t keep = r->in_data ? archive_filter_bytes(tar, 0)
+                                          : archive_read_header_position(tar);
+                g_byte_array_remove_range(r->window, 0, (guint)(keep - r->window_at));
+                r->window_at = keep;
+        }
+        if (r->window->len + len > HEADERS_MAX)
+                return fail(r, NULL, "a member has more than 64 MiB of headers");
+        g_byte_array_append(r->window, *ret, (guint)len);
+        progress_done((uint64_t)archive_filter_bytes(r->stream, -1));
+        return (la_ssize_t)len;
+}
+
+struct tar_reader *tar_reader_new(int fd) {
+        struct tar_reader *r = NEW(struct tar_reader);
+        struct archive_entry *whole;
+
+        r->stream = archive_read_new();
+        r->tar = archive_read_new();
+        r->window = g_byte_array_new();
+        POST(r->stream && r->tar);
+        /* Only filters that start no other program. A missing one shows as an unknown format. */
+        (void)archive_read_support_filter_gzip(r->stream);
+        (void)archive_read_support_filter_zstd(r->stream);
+        (void)archive_read_support_filter_xz(r->stream);
+        (void)archive_read_support_filter_bzip2(r->stream);
+        (void)archive_read_support_format_raw(r->stream);
+        (void)archive_read_support_format_tar(r->tar);
+        /* The first tar_reader_next returns these errors. */
+        if (archive_read_open_fd(r->stream, fd, READ_BYTES) != ARCHIVE_OK ||
+            archive_read_next_header(r->stream, &whole) != ARCHIVE_OK)
+                (void)fail(r, r->stream, "it cannot be read");
+        else if (archive_read_open(r->tar, r, NULL, feed, NULL) != ARCHIVE_OK)
+                (void)fail(r, r->tar, "it cannot be read");
+        return r;
+}
+
+void tar_reader_free(struct tar_reader *r) {
+        if (!r)
+                return;
+        (void)archive_read_free(r->tar); /* nothing was written */
+        (void)archive_read_free(r->stream);
+        g_byte_array_unref(r->window);
+        free(r);
+}
+
+const char *tar_reader_fault(const struct tar_reader *r) {
+        return r->fault;
+}
+
+static void reject(struct tar_member *m, const char *why) {
+        (void)snprintf(m->problem, sizeof(m->problem), "%s", why);
+        m->unusable = true;
+}
+
+static int64_t id_of(bool group, const char *name, int64_t fallback) {
+        if (!name || !name[0])
+                return fallback;
+        if (group) {
+                const struct group *g = getgrnam(name);
+                return g ? g->gr_gid : fallback;
+        }
+        const struct passwd *p = getpwnam(name);
+        return p ? p->pw_uid : fallback;
+}
+
+static int64_t acl_id_of(void *ctx, bool group, const char *name, int64_t fallback) {
+        struct tar_member *m = ctx;
+        int64_t id = id_of(group, name, fallback);
+        char quoted[256];
+
+        if (id < 0 && !m->problem[0])
+                (void)snprintf(m->problem, sizeof(m->problem),
+                               "unknown %s %s left out of the ACL; create it and load again",
+                               group ? "group" : "user",
+                               log_quote(name, strlen(name), quoted, sizeof(quoted)));
+        return id;
+}
+
+/* Without a pax record, libarchive may still have an ACL from a Solaris header. */
+static void add_acl(struct tar_member *m, int type, const char *name, const char *record) {
+        cleanup_free char *other = NULL;
+        CLEANUP(enc_done) struct enc value = {0};
+
+        if (!record && archive_entry_acl_count(m->entry, type) > 0)
+                other = archive_entry_acl_to_text(m->entry, NULL,
+                                                  type | ARCHIVE_ENTRY_ACL_STYLE_EXTRA_ID);
+        const char *text = record ? record : other;
+        if (!text || !text[0])
+                return;
+        enc_init(&value, LIMIT_XATTR_VALUE);
+        if (pax_encode_acl(text, acl_id_of, m, &value) < 0)
+                reject(m, "its ACL is malformed");
+        else
+                archive_entry_xattr_add_entry(m->entry, name, value.data, value.len);
+}
+
+struct records {
+        struct tar_member *member;
+        bool has_xattrs;
+        bool path_first;   /* path precedes GNU.sparse.name */
+        GHashTable *texts; /* all other records, by key */
+};
+
+static void take_record(void *ctx, const char *key, const char *value, size_t len) {
+        struct records *records = ctx;
+        struct archive_entry *entry = records->member->entry;
+
+        if (strcmp(key, "GNU.sparse.name") == 0)
+                records->path_first = g_hash_table_contains(records->texts, "path");
+        if (!g_str_has_prefix(key, XATTR_KEY)) {
+                if (strlen(value) < len &&
+                    (g_str_has_suffix(key, "path") || g_str_has_suffix(key, ".name")))
+                        reject(records->member, "its name or link target contains a NUL byte");
+                if (len > 0)
+                        g_hash_table_insert(records->texts, g_strdup(key), g_strdup(value));
+                return;
+        }
+        cleanup_free char *name = xstrdup(key + strlen(XATTR_KEY));
+        if (!records->has_xattrs)
+                archive_entry_xattr_clear(entry);
+        records->has_xattrs = true;
+        pax_decode_name(name);
+        archive_entry_xattr_add_entry(entry, name, value, len);
+}
+
+/* Replaces what libarchive made of the pax records with what they say. */
+static void apply_records(struct tar_member *m, const uint8_t *headers, size_t len) {
+        g_autoptr(GHashTable) texts =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        struct records records = {.member = m, .texts = texts};
+        int type = pax_each_record(headers, len, take_record, &records);
+        const char *path = g_hash_table_lookup(texts, "path");
+        const char *sparse_name = g_hash_table_lookup(texts, "GNU.sparse.name");
+        const char *target = g_hash_table_lookup(texts, "linkpath");
+        const char *label = g_hash_table_lookup(texts, "RHT.security.selinux");
+
+        /* The path of a sparse member is usually a placeholder. libarchive writes the real one,
+         * ahead of a sparse name that its version 3.6 truncates. */
+        if (sparse_name && (!path || !records.path_first || strstr(path, "GNUSparseFile.")))
+                path = sparse_name;
+        if (path)
+                archive_entry_copy_pathname(m->entry, path);
+        if (target && type == '1')
+                archive_entry_copy_hardlink(m->entry, target);
+        if (target && type == '2')
+                archive_entry_copy_symlink(m->entry, target);
+        if (label && records.has_xattrs)
+                archive_entry_xattr_add_entry(m->entry, "security.selinux", label, strlen(label));
+        add_acl(m, ARCHIVE_ENTRY_ACL_TYPE_ACCESS, ACL_ACCESS,
+                g_hash_table_lookup(texts, "SCHILY.acl.access"));
+        add_acl(m, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT, ACL_DEFAULT,
+                g_hash_table_lookup(texts, "SCHILY.acl.default"));
+        if (type < 0)
+                reject(m, "its pax header is malformed");
+        if (type == 'M')
+                reject(m, "it continues a file from another volume; extract it with tar -M");
+}
+
+static void resolve_owner(struct tar_member *m) {
+        int64_t uid = id_of(false, archive_entry_uname(m->entry), archive_entry_uid(m->entry));
+        int64_t gid = id_of(true, archive_entry_gname(m->entry), archive_entry_gid(m->entry));
+
+        if ((uint64_t)uid >= UINT32_MAX || (uint64_t)gid >= UINT32_MAX)
+                reject(m, "its user or group id is out of range");
+        archive_entry_set_uid(m->entry, uid);
+        archive_entry_set_gid(m->entry, gid);
+}
+
+/* Whether the warning is about something that apply_records replaces. */
+static bool is_harmless(const char *warning) {
+        return warning &&
+               (strstr(warning, "can't be converted from") ||
+                strstr(warning, "SCHILY.acl.access") || strstr(warning, "SCHILY.acl.default"));
+}
+
+int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
+        struct tar_member *m = &r->member;
+
+        if (r->fault[0] || (r->in_data && archive_read_data_skip(r->tar) != ARCHIVE_OK))
+                return fail(r, r->tar, "it cannot be read");
+        *m = (struct tar_member){0};
+        r->in_data = false;
+        int code = archive_read_next_header(r->tar, &m->entry);
+        int64_t start = archive_read_header_position(r->tar);
+
+        if (code == ARCHIVE_EOF && archive_filter_bytes(r->tar, 0) > start)
+                return 0;
+        if (code == ARCHIVE_EOF)
+                return fail(r, NULL, "it was cut short: it has no end mark");
+        if (code != ARCHIVE_OK && code != ARCHIVE_WARN)
+                return fail(r, r->tar, "it cannot be read");
+        r->in_data = true;
+        if (code == ARCHIVE_WARN && !is_harmless(archive_error_string(r->tar))) {
+                tar_fault(r->tar, "its header is damaged", m->problem, sizeof(m->problem));
+                m->unusable = true; /* its name or size may be wrong */
+        }
+        size_t at = (size_t)(start - r->window_at);
+        POST(at <= r->window->len);
+        apply_records(m, r->window->data + at, r->window->len - at);
+        resolve_owner(m);
+        if (!archive_entry_pathname(m->entry))
+                archive_entry_copy_pathname(m->entry, "");
+        if (!archive_entry_pathname(m->entry)[0])
+                reject(m, "it has no name");
+        *ret = m;
+        return 1;
+}
+
+int tar_reader_data(struct tar_reader *r, struct tar_block *ret) {
+        struct tar_block block;
+        int code = archive_read_data_block(r->tar, &block.data, &block.len, &block.offset);
+
+        if (code == ARCHIVE_EOF)
+                return 0;
+        if (code != ARCHIVE_OK)
+                return fail(r, r->tar, "it cannot be read");
+        *ret = block;
+        return 1;
+}

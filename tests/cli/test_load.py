@@ -1,0 +1,249 @@
+"""dump and load keep every byte of names and ACLs, and a load that fails destroys nothing."""
+import gzip
+import io
+import os
+import random
+import signal
+import stat
+import struct
+import subprocess
+import tarfile
+
+from daemon import BIN, wait_until
+from harness import eq, test
+
+ACCESS, DEFAULT = 'system.posix_acl_access', 'system.posix_acl_default'
+IDS = (0, 1, 70000, 2**31 - 1, 2**31, 3000000000, 2**32 - 2)
+# What a conversion could change: composed and decomposed letters, Hangul, the Kelvin sign, a tag
+# character, a byte order mark, a surrogate pair, overlong and invalid UTF-8, pax's own syntax.
+PIECES = [s.encode() for s in ('\xe9', 'e\u0301', '\u1112\u1161', '\u212a', '\U000e0041', '\ufeff')]
+PIECES += [b'\xed\xa0\xbd\xed\xb8\x80', b'\xc0\xaf', b'\xe9', b'\\', b'\n', b' ', b'=', b'%3D',
+           b'x' * 55]
+
+
+def member(name, content=b'', **fields):
+    info = tarfile.TarInfo(name)
+    info.size = len(content)
+    for key, value in fields.items():
+        setattr(info, key, value)
+    return info.tobuf() + content + bytes(-len(content) % 512)
+
+
+def archive(*members):
+    return b''.join(members) + bytes(1024)
+
+
+def load(d, data, status):
+    (d.base / 'in.tar').write_bytes(data)
+    done = d.coterie('load', '--merge', d.base / 'in.tar', check=False)
+    eq(done.returncode, status, done.stderr)
+    return done.stderr
+
+
+def acl(users=(), groups=()):
+    none = 2**32 - 1
+    entries = [(1, 7, none), *((2, 6, i) for i in users), (4, 4, none),
+               *((8, 5, i) for i in groups), (16, 7, none), (32, 0, none)]
+    return struct.pack('<I', 2) + b''.join(struct.pack('<HHI', *e) for e in entries)
+
+
+def snapshot(root):
+    found = {}
+    for path in root.rglob('*'):
+        s = path.lstat()
+        content = (os.readlink(path) if path.is_symlink()
+                   else hash(path.read_bytes()) if path.is_file() else None)
+        xattrs = {key: os.getxattr(path, key, follow_symlinks=False)
+                  for key in os.listxattr(path, follow_symlinks=False)}
+        found[bytes(path.relative_to(root))] = (s.st_mode, s.st_uid, s.st_gid, s.st_nlink,
+                                                s.st_mtime_ns, content, xattrs)
+    return found
+
+
+def same(got, wanted):
+    eq(got.keys() ^ wanted.keys(), set())
+    for path in wanted:
+        eq(got[path], wanted[path], ascii(path))
+
+
+def random_tree(root, rng):
+    def name():
+        return os.fsdecode(b''.join(rng.choices(PIECES, k=rng.randint(1, 4))))
+
+    def random_acl():
+        return acl(sorted(rng.sample(IDS, 3)), sorted(rng.sample(IDS, 2)))
+
+    directories, files = [root], [root / os.fsdecode(piece) for piece in PIECES]
+    for path in files:
+        path.write_bytes(rng.randbytes(rng.randrange(100000)))
+    for _ in range(150):
+        path, kind = rng.choice(directories) / name(), rng.randrange(4)
+        if os.path.lexists(path):
+            continue
+        if kind == 0:
+            path.mkdir()
+            directories.append(path)
+        elif kind == 1:
+            path.symlink_to(name() + rng.choice(('', '/', '//./' + name())))
+        elif kind == 2:
+            os.link(rng.choice(files), path)
+        else:
+            path.write_bytes(rng.randbytes(10))
+            os.truncate(path, rng.choice((0, 10, 100000)))
+            files.append(path)
+    for path in rng.sample(files + directories[1:], 40):
+        os.chown(path, rng.choice(IDS), rng.choice(IDS))
+        os.setxattr(path, 'user.' + name(), rng.randbytes(rng.randrange(20)))
+        os.setxattr(path, ACCESS, random_acl())
+        if path.is_dir():
+            os.setxattr(path, DEFAULT, random_acl())
+
+
+@test
+def random_trees_survive(t):
+    """Through dump and through GNU tar; the second load replaces everything."""
+    for seed in range(int(os.environ.get('COTERIE_ROUNDS', 2))):
+        one, two = t.daemon(f'from{seed}'), t.daemon(f'to{seed}')
+        random_tree(one.mnt, random.Random(seed))
+        one.coterie('dump', one.base / 'dump.tar')
+        with tarfile.open(one.base / 'dump.tar') as tar:
+            names = {os.fsencode(m.pax_headers.get('GNU.sparse.name', m.name))[2:] for m in tar}
+        eq(names ^ snapshot(one.mnt).keys(), {b''}, 'names as another reader sees them')
+        gnu = subprocess.check_output(['tar', '-cSz', '--format=pax', '--acls', '--xattrs',
+                                       '--xattrs-include=user.*', '-C', one.mnt, '.'])
+        for data in ((one.base / 'dump.tar').read_bytes(), gnu):
+            load(two, data, 0)
+            same(snapshot(two.mnt), snapshot(one.mnt))
+        one.stop()
+        two.stop()
+
+
+@test
+def long_names_of_sparse_files_in_old_dumps(t):
+    d = t.daemon()
+    records = {'path': 'n' * 200, 'GNU.sparse.major': '1', 'GNU.sparse.minor': '0',
+               'GNU.sparse.name': 'n' * 98, 'GNU.sparse.realsize': '1000'}
+    content = b'1\n0\n4\n'.ljust(512, b'\0') + b'text'
+    load(d, archive(member('x', content, pax_headers=records)), 0)
+    eq((d.mnt / ('n' * 200)).read_bytes(), b'text' + bytes(996))
+
+
+@test
+def acl_text_of_other_programs(t):
+    def with_acl(entry):
+        text = f'u::rwx,g::r--,o::---,m::rwx\n{entry}'
+        return archive(member('f', pax_headers={'SCHILY.acl.access': text}))
+
+    d = t.daemon()
+    for entry, uid in (('user:3000000000:rw-\t#effective:r', 3000000000), ('user:root:rw-:5', 0),
+                       ('user:no-such-user:rw-:4000000000', 4000000000)):
+        load(d, with_acl(entry), 0)
+        eq(os.getxattr(d.mnt / 'f', ACCESS), acl([uid]))
+    for name in ('no-such-user', str(2**32)):
+        eq(f'unknown user "{name}"' in load(d, with_acl(f'user:{name}:rw-'), 1), True)
+        eq(os.getxattr(d.mnt / 'f', ACCESS), acl())
+
+
+@test
+def truncated_archives_leave_no_fragment(t):
+    d = t.daemon()
+    content = random.Random(1).randbytes(600 * 512)
+    (d.mnt / 'old').write_text('precious')
+    before = snapshot(d.mnt)
+    for name in ('old', 'new'):
+        whole = member(name, content)
+        for data in (*(whole[:n] for n in (512, 513, 2048, 256 << 10, -1)),
+                     gzip.compress(whole)[:200000]):
+            eq(f'"{name}": not loaded' in load(d, data, 1), True)
+            same(snapshot(d.mnt), before)
+
+
+@test
+def members_that_fail_replace_nothing(t):
+    d = t.daemon()
+    (d.mnt / 'dir').mkdir()
+    for name in ('old', 'other', 'dir/file'):
+        (d.mnt / name).write_text(name)
+    before = snapshot(d.mnt)
+    d.coterie('set', 'file_size_max=1M')
+    large = member('old', b'x' * (2 << 20))
+    for data, says in (
+            (large, 'file_size_max'),
+            (large + member('other', type=tarfile.LNKTYPE, linkname='old'), 'hard link'),
+            (member('old', type=tarfile.LNKTYPE, linkname='missing'), 'link target'),
+            (member('old', type=tarfile.SYMTYPE, linkname='x' * 5000), 'too long'),
+            (member('old', b'the rest', type=b'M'), 'another volume'),
+            (member('old', uid=2**32), 'out of range'),
+            (member('x', pax_headers={'path': 'old\0er'}), 'NUL'),
+            (member('old', pax_headers={'SCHILY.acl.access': 'junk'}), 'ACL'),
+            (member('old/below'), 'leads through'),
+            (member('dir'), 'not empty')):
+        errors = load(d, archive(data), 1)
+        eq(says in errors, True, errors)
+        same(snapshot(d.mnt), before)
+    d.coterie('set', 'file_size_max=16M', 'tree_size_max=1M')
+    eq('No space' in load(d, archive(large), 1), True)
+    same(snapshot(d.mnt), before)
+
+
+@test
+def an_interrupted_load_keeps_the_old_file(t):
+    d = t.daemon()
+    (d.mnt / 'old').write_text('precious')
+    for number, names in ((signal.SIGTERM, 1), (signal.SIGKILL, 2)):
+        with subprocess.Popen([BIN / 'coterie', 'load', '--merge', '--into', d.mnt],
+                              stdin=subprocess.PIPE) as process:
+            process.stdin.write(member('old', bytes(1 << 20))[:500000])
+            process.stdin.flush()
+            wait_until(lambda: any(p.stat().st_size > 100 for p in d.mnt.iterdir()), 100, 'a write')
+            process.send_signal(number)
+            process.wait()
+        eq(((d.mnt / 'old').read_text()[:20], len(os.listdir(d.mnt))), ('precious', names))
+
+
+@test
+def every_type_replaces_every_other(t):
+    d = t.daemon()
+    types = {tarfile.REGTYPE: stat.S_IFREG, tarfile.DIRTYPE: stat.S_IFDIR,
+             tarfile.SYMTYPE: stat.S_IFLNK, tarfile.FIFOTYPE: stat.S_IFIFO,
+             tarfile.LNKTYPE: stat.S_IFREG}
+    pairs = {(a + b).decode(): (a, b) for a in types for b in types}
+    load(d, archive(member('target', b'stays'),
+                    *(member(name, type=kind, linkname='target')
+                      for name, pair in pairs.items() for kind in pair)), 0)
+    eq({p.name: stat.S_IFMT(p.lstat().st_mode) for p in d.mnt.iterdir()},
+       {'target': stat.S_IFREG, **{name: types[pair[1]] for name, pair in pairs.items()}})
+    eq((d.mnt / 'target').read_text(), 'stays')
+
+
+@test
+def absolute_names_and_incremental_archives(t):
+    d = t.daemon()
+    source = t.dir / 'source'
+    source.mkdir()
+    (source / ('n' * 200)).write_text('text')
+    os.link(source / ('n' * 200), source / 'link')
+    load(d, subprocess.check_output(['tar', '-cP', '-V', 'label', '-g', t.dir / 'list', source]), 0)
+    eq([p.read_text() for p in (d.mnt / source.relative_to('/')).iterdir()], ['text'] * 2)
+
+
+@test
+def dump_and_backup_of_a_read_only_mount(t):
+    d = t.daemon()
+    for end in (d.stop, d.kill):
+        name = end.__name__
+        (d.mnt / name).write_text(name * 5000)
+        digest = d.status()['digest']
+        end()
+        d.detach()
+        files = snapshot(d.db.parent)
+        d.start('--read-only')
+        dump = subprocess.check_output([BIN / 'coterie', '--run-dir', d.run_dir, 'dump'],
+                                       stderr=subprocess.DEVNULL)
+        with tarfile.open(fileobj=io.BytesIO(dump)) as tar:
+            eq(tar.extractfile('./' + name).read().decode(), name * 5000)
+        d.coterie('backup', t.dir / name)
+        eq(digest in d.coterie('restore', t.dir / name, '--db', t.dir / f'{name}.db').stdout, True)
+        d.stop()
+        same(snapshot(d.db.parent), files)
+        d.start()
