@@ -278,6 +278,10 @@ static void run_log(struct ctl_call *c) {
         messages_command(targets_of(c)->messages, c);
 }
 
+static void run_conflicts(struct ctl_call *c) {
+        conflict_alarm_command(targets_of(c)->alarm, c);
+}
+
 static void run_node(struct ctl_call *c) {
         nodekeys_command(targets_of(c)->nodekeys, c);
 }
@@ -311,6 +315,7 @@ const struct ctl_command daemon_commands[] = {
         {"get", 0, 1, "get [NAME]", run_get, ""},
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
+        {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},

@@ -29,7 +29,6 @@
 struct messages {
         const struct cluster *cluster;
         struct shared_state *state;
-        const struct metrics *metrics;
         pthread_mutex_t lock;
         /* protected by lock: */
         uint64_t tokens, filled_ms, refused;
@@ -38,16 +37,14 @@ struct messages {
         uint64_t away_since_ms;               /* 0: primary, or never was */
         uint64_t reason_since_ms, longest_ms; /* of the reasons since then: when the last one came, how long the longest one was it */
         char reason[256], longest[256];
-        uint64_t conflicts_told;
         uint32_t members[REPL_MEMBERS_MAX]; /* of the last primary view */
         size_t n_members;
 };
 
-struct messages *messages_new(const struct cluster *cluster, struct shared_state *state, const struct metrics *metrics) {
+struct messages *messages_new(const struct cluster *cluster, struct shared_state *state) {
         struct messages *m = NEW(struct messages);
         m->cluster = cluster;
         m->state = state;
-        m->metrics = metrics;
         (void)pthread_mutex_init(&m->lock, NULL);
         m->tokens = RATE_BURST * RATE_UNIT;
         m->filled_ms = env_monotonic_ms(env_system());
@@ -220,11 +217,6 @@ void messages_role(struct messages *m, bool primary, const char *reason) {
         if (m->away_since_ms && now - m->away_since_ms >= AWAY_MIN_MS)
                 say(m, SEVERITY_NOTE, "primary again after %" PRIu64 " s%s%s", (now - m->away_since_ms) / 1000u, m->longest[0] ? ": " : "",
                     m->longest);
-        uint64_t conflicts = metric_get(m->metrics, METRIC_CONFLICTS);
-        if (conflicts > m->conflicts_told)
-                say(m, SEVERITY_WARN, "%" PRIu64 " operations of a history that was left are kept here: coterie conflicts",
-                    conflicts - m->conflicts_told);
-        m->conflicts_told = conflicts;
         m->away_since_ms = 0;
         m->was_primary = true;
 }

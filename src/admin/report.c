@@ -109,6 +109,25 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         return o;
 }
 
+static json_t *other_holders(const struct report_sources *src) {
+        struct net *net = src->cluster->net;
+        struct conflict_holders holders;
+        json_t *list = json_array();
+
+        conflict_alarm_holders(src->alarm, &holders);
+        for (size_t i = 0; i < holders.n; i++) {
+                char name[256];
+                if (holders.items[i].node == net->ops->node_id(net))
+                        continue;
+                json_t *o = json_object();
+                set(o, "node", number(holders.items[i].node));
+                set(o, "name", text(net->ops->node_name(net, holders.items[i].node, name, sizeof(name)) == 0 ? name : "-"));
+                set(o, "records", number(holders.items[i].records));
+                (void)json_array_append_new(list, o); /* a new array and a new object */
+        }
+        return list;
+}
+
 static json_t *conflicts_object(const struct report_sources *src) {
         struct conflicts_count count;
         json_t *o = json_object();
@@ -207,6 +226,7 @@ char *report_status(const struct report_sources *src) {
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
         set(root, "conflicts", conflicts_object(src));
+        set(root, "conflicts_elsewhere", other_holders(src));
         set(root, "notify", notify_object(src));
         set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));
         set(root, "counters", counters(src->metrics));

@@ -79,12 +79,26 @@ static void print_notify(const struct report_sources *src, FILE *f) {
 
 static void print_conflicts(const struct report_sources *src, FILE *f) {
         struct conflicts_count count;
+        struct conflict_holders holders;
+        uint64_t everywhere = 0;
 
         conflicts_count(src->conflicts, &count);
+        conflict_alarm_holders(src->alarm, &holders);
+        (void)fputs("# HELP coterie_conflict_holder_records open conflict records, by the node that holds them\n"
+                    "# TYPE coterie_conflict_holder_records gauge\n",
+                    f);
+        for (size_t i = 0; i < holders.n; i++) {
+                (void)fprintf(f, "coterie_conflict_holder_records{node=\"%u\"} %llu\n", holders.items[i].node,
+                              (unsigned long long)holders.items[i].records);
+                everywhere += holders.items[i].records;
+        }
         const struct gauge gauges[] = {
                 {"conflict_records", "conflict records that nobody has applied or dropped", count.records},
                 {"conflict_bytes", "size of these", count.bytes},
                 {"conflict_records_in_memory", "conflict records that could not be written", count.waiting},
+                {"conflict_records_in_cluster", "open conflict records on all nodes", everywhere},
+                {"kept_versions", "saved versions that raise no alarm", count.kept},
+                {"kept_version_bytes", "size of these", count.kept_bytes},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }

@@ -95,15 +95,19 @@ const struct cli_command cli_commands[] = {
          "what the archive has replaces what is there, and the rest stays. Not one step: others see the files come.\n\n"
          "  coterie load /var/backups/tree.tar\n  coterie load tree.tar.zst --into /mnt/coterie/old\n",
          cli_load},
-        {"conflicts", "[list | show | diff | apply | drop] [ID… | --all] [--db DATABASE] [--json]", "operations that a lost history had",
-         "What this node had applied and what the history that it took over does not have: never a write that had returned, but for what GUARANTEES names.\n"
-         "Each is kept as a file in DATABASE-conflicts. An ID is EPOCH-SEQUENCE, with what is behind it if that is needed.\n\n"
-         "  list                 all of them (as without a word)\n"
-         "  show ID [--content]  who, when, what; or the bytes that it carried\n"
-         "  diff ID              what doing it again would change\n"
-         "  apply ID [--keep]    do it again, through the mount and by path; then the record is dropped\n"
-         "  drop ID              forget it\n\n"
-         "  coterie conflicts\n  coterie conflicts diff 7-1043\n  coterie conflicts apply 7-1043 7-1044\n  coterie conflicts drop --all\n",
+        {"conflicts", "[list | show | diff | apply | drop | forget] [ID… | PATH… | --all] [--kept] [--db DATABASE] [--json]",
+         "list and restore changes discarded after a partition",
+         "Before a node takes over another history, it saves the final state of each path that it would lose in DATABASE-conflicts.\n"
+         "Name a record by its ID (EPOCH-SEQUENCE is enough if it is unique) or its PATH. For diff and apply, a PATH includes what is below it.\n\n"
+         "  list                 the open records of this node, and other nodes that hold some (the default)\n"
+         "  show ID [--content]  details of the saved version, or its content\n"
+         "  diff ID              what apply would change\n"
+         "  apply ID [--keep]    restore the saved version and keep the replaced one; drop the record unless --keep is given\n"
+         "  drop ID              delete the record\n"
+         "  forget NODE          end the alarm about a node that is gone for good; NODE is its id\n"
+         "  --kept               use the versions that raise no alarm: replaced, superseded, or saved as a precaution\n\n"
+         "  coterie conflicts\n  coterie conflicts diff /app/config\n  coterie conflicts apply --all\n  coterie conflicts --kept\n"
+         "  coterie conflicts drop --all --kept\n",
          cli_conflicts},
         {"doctor", "[--config FILE] [--corosync-conf FILE] [--json]", "what is wrong here, or about to be, and the remedy",
          "Looks at the daemon, its mount, database and disk with its mount options, at what a crash left, at corosync's quorum settings, time-outs and MTU, at\n"

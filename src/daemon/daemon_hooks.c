@@ -4,6 +4,7 @@
 #include "wiring.h"
 
 #include "admin/caller.h"
+#include "base/waker.h"
 #include "service.h"
 #include <string.h>
 
@@ -29,6 +30,9 @@ static void hook_conflict(void *ctx, const struct engine_conflict *lost) {
 }
 static void hook_keep_conflicts(void *ctx) {
         conflicts_write(((struct daemon *)ctx)->conflicts);
+}
+static errint_t hook_save_discarded(void *ctx, const struct discarded *list) {
+        return conflict_dir_save(((struct daemon *)ctx)->options->db.text, list);
 }
 static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
@@ -85,6 +89,8 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
         (void)pthread_mutex_unlock(&d->lock);
         service_notify("STATUS=%s%s", primary ? "primary" : "read-only: ", primary ? "" : reason);
         messages_role(d->admin.messages, primary, reason);
+        if (primary)
+                waker_wake(d->wake); /* the main loop announces conflict records */
 }
 static void hook_locks_stable(void *ctx, uint64_t seq) {
         fs_locks_stable(((struct daemon *)ctx)->fs, seq);
@@ -103,6 +109,7 @@ void daemon_set_hooks(struct daemon *d) {
                                                            .stable_told = hook_stable_told,
                                                            .conflict = hook_conflict,
                                                            .keep_conflicts = hook_keep_conflicts,
+                                                           .save_discarded = hook_save_discarded,
                                                            .changed = hook_changed,
                                                            .invalidate = hook_invalidate,
                                                            .invalidate_all = hook_invalidate_all,

@@ -42,7 +42,8 @@ static void run(struct daemon *d, int signals) {
                                                                .hang_kill_ms = d->options->hang_kill.number});
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
-                int n = poll(fds, ARRAY_LEN(fds), sooner(images_expire(d->admin.images), liveness_beat(&d->liveness)));
+                int due_ms = sooner(images_expire(d->admin.images), conflict_alarm_tick(d->admin.alarm));
+                int n = poll(fds, ARRAY_LEN(fds), sooner(due_ms, liveness_beat(&d->liveness)));
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);
                 if (n > 0 && fds[1].revents)
@@ -86,6 +87,7 @@ static void done(struct daemon *d) {
         free(d->reason);
         images_free(d->admin.images);
         feed_free(d->feed);
+        conflict_alarm_free(d->admin.alarm);
         messages_free(d->admin.messages);
         nodekeys_free(d->admin.nodekeys);
         mount_settings_free(d->admin.settings);

@@ -1,16 +1,12 @@
-/* conflicts.c: conflict records (core/conflict.h) kept as files, PATH-conflicts/EPOCH-SEQUENCE-HASH, mode 0600, for `coterie conflicts`,
- * which reads and removes them itself. They are put together under the state's lock, from the history that is left, and written on the
- * store's thread before the new history overwrites the log that could tell of them again. The name follows from the operation: kept twice,
- * it is one file. */
+/* conflicts.c: see engine/conflicts.h. A failed request becomes a version 1 record (core/conflict.h). It is encoded under the state's lock
+ * and written on the store's thread. Its file name follows from the operation, so saving it twice gives one file. */
 #include "engine/conflicts.h"
 
 #include "base/log.h"
 #include "core/conflict.h"
 #include "core/op_traits.h"
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -18,9 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define RECORDS_MAX 4096u       /* on the disk, and as many more in memory */
+#define RECORDS_MAX 4096u       /* failed requests that wait in memory */
 #define BYTES_MAX   (256 * MIB) /* likewise */
 #define NAME_SIZE   64u
+#define SETTLE_S    2 /* a directory changed this recently may change again under the same timestamp */
 #define WRITING     "writing"
 
 struct record {
@@ -30,17 +27,21 @@ struct record {
         uint8_t *data;
 };
 struct conflicts {
-        char *directory;
+        char *db, *directory;
         pthread_mutex_t lock;
         struct record *first, **tail; /* protected by lock: not written yet */
         size_t waiting;               /* protected by lock, as what follows */
         uint64_t waiting_bytes;
         size_t given_up; /* since the last writing: for these there is no room in memory either */
+        struct conflicts_count counted;
+        struct timespec counted_ctime; /* of the directory */
+        bool counted_settled;
 };
 
 struct conflicts *conflicts_new(const char *db) {
         struct conflicts *c = NEW(struct conflicts);
 
+        c->db = xstrdup(db);
         c->directory = xmalloc(strlen(db) + sizeof(CONFLICTS_SUFFIX));
         (void)sprintf(c->directory, "%s" CONFLICTS_SUFFIX, db);
         c->tail = &c->first;
@@ -62,6 +63,7 @@ void conflicts_free(struct conflicts *c) {
                 record_free(r);
         }
         (void)pthread_mutex_destroy(&c->lock);
+        free(c->db);
         free(c->directory);
         free(c);
 }
@@ -116,18 +118,62 @@ void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
 }
 
 /* --- on the disk */
-void conflicts_count(struct conflicts *c, struct conflicts_count *ret) {
-        DIR *d = opendir(c->directory);
+static struct conflicts_count count_directory(const char *db) {
+        CLEANUP(conflict_dir_freep) struct conflict_dir *dir = NULL;
+        struct conflicts_count count = {0};
+        GHashTableIter names;
         struct stat st;
 
-        *ret = (struct conflicts_count){0};
-        for (const struct dirent *entry; d && (entry = readdir(d));)
-                if (strchr(entry->d_name, '-') && fstatat(dirfd(d), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode)) {
-                        ret->records++;
-                        ret->bytes += (uint64_t)st.st_size;
+        if (conflict_dir_open(db, false, &dir) < 0 || conflict_dir_load(dir) < 0)
+                return (struct conflicts_count){.unknown = true};
+        for (size_t i = 0; i < dir->records->len; i++) {
+                const struct stored_conflict *s = dir->records->pdata[i];
+                uint64_t bytes = s->record.content_len + s->record.item.xattrs_len + strlen(s->record.item.path);
+                if (s->record.status == CONFLICT_OPEN) {
+                        count.records++;
+                        count.bytes += bytes;
+                } else {
+                        count.kept++;
+                        count.kept_bytes += bytes;
                 }
-        if (d)
-                (void)closedir(d);
+        }
+        for (size_t i = 0; i < dir->files->len; i++) /* a damaged file needs an administrator too */
+                count.records += ((const struct conflict_file *)dir->files->pdata[i])->error < 0;
+        g_hash_table_iter_init(&names, dir->legacy);
+        for (void *name; g_hash_table_iter_next(&names, &name, NULL);)
+                if (fstatat(dir->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode)) {
+                        count.records++;
+                        count.bytes += (uint64_t)st.st_size;
+                }
+        return count;
+}
+
+/* Reading the indexes is too slow for every status request, so the count is reused while the directory is unchanged. */
+static struct conflicts_count count_cached(struct conflicts *c, struct timespec ctime) {
+        bool settled = llabs(time(NULL) - ctime.tv_sec) >= SETTLE_S;
+
+        (void)pthread_mutex_lock(&c->lock);
+        struct conflicts_count count = c->counted;
+        bool valid = c->counted_settled && c->counted_ctime.tv_sec == ctime.tv_sec && c->counted_ctime.tv_nsec == ctime.tv_nsec;
+        (void)pthread_mutex_unlock(&c->lock);
+        if (valid)
+                return count;
+        count = count_directory(c->db);
+        (void)pthread_mutex_lock(&c->lock);
+        c->counted = count;
+        c->counted_ctime = ctime;
+        c->counted_settled = settled && !count.unknown;
+        (void)pthread_mutex_unlock(&c->lock);
+        return count;
+}
+
+void conflicts_count(struct conflicts *c, struct conflicts_count *ret) {
+        struct stat st;
+
+        if (stat(c->directory, &st) == 0)
+                *ret = count_cached(c, st.st_ctim);
+        else
+                *ret = (struct conflicts_count){.unknown = errno != ENOENT};
         (void)pthread_mutex_lock(&c->lock);
         ret->waiting = c->waiting;
         (void)pthread_mutex_unlock(&c->lock);
@@ -149,44 +195,25 @@ static errint_t write_record(int dir, const struct record *r) {
         return 0;
 }
 
-/* On the medium, too, as what will be in it. */
-static errint_t make_directory(const char *path) {
-        cleanup_free char *copy = xstrdup(path);
+static errint_t write_all(struct conflicts *c, struct record **list) {
+        CLEANUP(conflict_dir_freep) struct conflict_dir *dir = NULL;
+        errint_t error = conflict_dir_open(c->db, true, &dir);
 
-        if (mkdir(path, 0700) < 0)
-                return errno == EEXIST ? 0 : -errno;
-        cleanup_fd int parent = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        return parent < 0 || fsync(parent) < 0 ? -errno : 0;
-}
-
-static errint_t write_all(struct conflicts *c, struct record **list, struct conflicts_count *count) {
-        cleanup_fd int dir = -1;
-        errint_t error = 0;
-
-        if ((error = make_directory(c->directory)) < 0)
+        if (error < 0)
                 return error;
-        dir = open(c->directory, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        if (dir < 0)
-                return -errno;
-        while (*list && error == 0) {
+        while (*list && (error = write_record(dir->fd, *list)) == 0) {
                 struct record *r = *list;
-                if (count->records >= RECORDS_MAX || count->bytes + r->len > BYTES_MAX)
-                        return -EDQUOT;
-                error = write_record(dir, r);
-                if (error == 0) {
-                        count->records++;
-                        count->bytes += r->len;
-                        *list = r->next;
-                        record_free(r);
-                }
+                *list = r->next;
+                record_free(r);
         }
-        if (fsync(dir) < 0 && error == 0)
+        if (error < 0)
+                (void)unlinkat(dir->fd, WRITING, 0); /* it may not exist */
+        if (fsync(dir->fd) < 0 && error == 0)
                 error = -errno;
         return error;
 }
 
 void conflicts_write(struct conflicts *c) {
-        struct conflicts_count count;
         size_t left = 0;
         uint64_t bytes = 0;
 
@@ -202,16 +229,14 @@ void conflicts_write(struct conflicts *c) {
                 log_error("%zu conflict records are lost: there are too many that could not be written", given_up);
         if (!list)
                 return;
-        conflicts_count(c, &count);
-        errint_t error = write_all(c, &list, &count);
+        errint_t error = write_all(c, &list);
         for (end = &list; *end; end = &(*end)->next) {
                 left++;
                 bytes += (*end)->len;
         }
         if (left == 0)
                 return;
-        log_error("%zu conflict records are in memory only: %s: %s", left, c->directory,
-                  error == -EDQUOT ? "full; look at `coterie conflicts` and drop some" : strerror(-error));
+        log_error("%zu conflict records are in memory only: %s: %s", left, c->directory, strerror(-error));
         (void)pthread_mutex_lock(&c->lock); /* tried again with the next ones, and at the end */
         *end = c->first;
         c->tail = c->first ? c->tail : end;

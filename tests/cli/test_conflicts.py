@@ -1,4 +1,4 @@
-"""conflicts: records as docs/FORMAT.md has them, listed, shown, compared, done again, dropped."""
+"""conflicts: version 1 records as docs/FORMAT.md has them, listed, shown, compared, done again, dropped."""
 import json
 import os
 import stat
@@ -79,7 +79,7 @@ def listed_shown_dropped(t):
     one = r.add(write([(0, 5, 0)], keep=0), '/some/file', payload=b'hello')
     two = r.add(head(5, varint(1) + bytes_('a') + svarint(0) + bytes_('b') + varint(0)), '/a', '/b\n\xff'.encode('latin-1'))
     eq(d.status()['conflicts']['records'], 2)
-    eq('2: operations of a history that was left' in d.coterie('status').stdout, True)
+    eq('2: discarded changes are saved on this node' in d.coterie('status').stdout, True)
     listed = json.loads(d.coterie('conflicts', 'list', '--json').stdout)
     eq([(x['id'], x['epoch'], x['sequence'], x['operation'], x['path'], x['node'], x['uid'], x['bytes'], x['kept']) for x in listed],
        [(one, 7, 101, 'write', '/some/file', 3, 1000, 5, '2023-11-14T22:15:00Z'),

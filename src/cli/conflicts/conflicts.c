@@ -1,354 +1,303 @@
-/* conflicts.c: `coterie conflicts`: operations that this node had applied and that the surviving history does not have. The daemon keeps
- * one file for each beside the database (src/engine/conflicts.c); they are read and removed here. */
-#include "conflicts.h"
+/* conflicts.c: `coterie conflicts`: the command line and its subcommands. */
+#include "apply.h"
+#include "interrupt.h"
+#include "legacy.h"
 #include "progress.h"
+#include "select.h"
 
-#include "base/utc.h"
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
-#include <string.h>
-#include <sys/stat.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
-#define RECORD_MAX (OP_HEAD_MAX + OP_PAYLOAD_MAX + 2 * CONFLICT_PATH_MAX + 4096u)
+enum verb { LIST, SHOW, DIFF, APPLY, DROP, FORGET, VERBS };
 
-struct records {
-        struct conflict_file *items;
-        size_t n;
-        int dir;              /* -1: there is none */
-        char mount[PATH_MAX]; /* "" if no daemon was asked */
-};
-
-static void records_done(struct records *r) {
-        for (size_t i = 0; i < r->n; i++) {
-                free(r->items[i].bytes);
-                free(r->items[i].scratch);
-                free(r->items[i].path);
-                free(r->items[i].new_path);
-        }
-        free(r->items);
-        cleanup_fdp_(&r->dir);
-}
-
-/* --- reading */
-static char *text_of(const char *p, size_t n) {
-        char *s = xmalloc(n + 1);
-        memcpy(s, p, n);
-        s[n] = '\0';
-        return s;
-}
-
-static errint_t read_file(int dir, const char *name, uint8_t **ret, size_t *ret_len) {
-        cleanup_fd int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-        struct stat st;
-
-        if (fd < 0 || fstat(fd, &st) < 0)
-                return -errno;
-        if (!S_ISREG(st.st_mode) || st.st_size < 0 || (uint64_t)st.st_size > RECORD_MAX)
-                return -EBADMSG;
-        cleanup_free uint8_t *p = try_malloc((size_t)st.st_size + 1);
-        if (!p)
-                return -ENOMEM;
-        for (size_t at = 0; at < (size_t)st.st_size;) {
-                ssize_t n = read(fd, p + at, (size_t)st.st_size - at);
-                if (n < 0 && errno == EINTR)
-                        continue;
-                if (n <= 0)
-                        return n < 0 ? -errno : -EBADMSG;
-                at += (size_t)n;
-        }
-        *ret = steal_pointer(&p);
-        *ret_len = (size_t)st.st_size;
-        return 0;
-}
-
-static errint_t load(int dir, const char *name, struct conflict_file *f) {
-        size_t len = 0;
-        errint_t r = read_file(dir, name, &f->bytes, &len);
-
-        if (r == 0)
-                r = conflict_decode(f->bytes, len, &f->c);
-        if (r == 0)
-                r = op_decode(f->c.head, f->c.head_len, f->c.payload, f->c.payload_len, &f->op, &f->scratch);
-        if (r < 0) {
-                free(f->bytes);
-                f->bytes = NULL;
-                return r;
-        }
-        (void)snprintf(f->name, sizeof(f->name), "%s", name);
-        f->path = text_of(f->c.path, f->c.path_len);
-        f->new_path = text_of(f->c.new_path, f->c.new_path_len);
-        return 0;
-}
-
-static int by_position(const void *a, const void *b) {
-        const struct conflict_file *x = a, *y = b;
-        int c = position_cmp(x->c.pos, y->c.pos);
-        return c != 0 ? c : strcmp(x->name, y->name);
-}
-
-static int read_records(const struct cli *cli, const char *db, struct records *r) {
-        char path[PATH_MAX + 16];
-        DIR *d;
-
-        (void)snprintf(path, sizeof(path), "%s-conflicts", db);
-        r->dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (r->dir < 0 && errno == ENOENT) /* none were kept; but not where nobody could keep any */
-                return access(db, F_OK) == 0 ? 0 : cli_fail(cli, CTL_FAILED, "%s: no such database", db);
-        if (r->dir < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno));
-        if (!(d = fdopendir(dup(r->dir))))
-                return cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno));
-        for (const struct dirent *e; (e = readdir(d));) {
-                struct conflict_file f = {0};
-                if (!strchr(e->d_name, '-') || strlen(e->d_name) >= sizeof(f.name))
-                        continue;
-                errint_t error = load(r->dir, e->d_name, &f);
-                if (error < 0) {
-                        (void)cli_fail(cli, CTL_FAILED, "%s/%s: %s", path, e->d_name, error == -EBADMSG ? "damaged" : strerror(-error));
-                        continue;
-                }
-                r->items = xrealloc(r->items, (r->n + 1) * sizeof(*r->items));
-                r->items[r->n++] = f;
-        }
-        (void)closedir(d);
-        if (r->n > 0)
-                qsort(r->items, r->n, sizeof(*r->items), by_position);
-        return 0;
-}
-
-/* The database's, or that of the running daemon. */
-static int open_records(const struct cli *cli, const char *db, struct records *r) {
-        json_t *s = NULL;
-        int exit = 0;
-
-        if (db)
-                return read_records(cli, db, r);
-        exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
-        if (exit != 0)
-                return exit;
-        const char *mount = json_string_value(json_object_get(s, "mountpoint"));
-        (void)snprintf(r->mount, sizeof(r->mount), "%s", mount ? mount : "");
-        exit = read_records(cli, json_string_value(json_object_get(s, "database")), r);
-        json_decref(s);
-        return exit;
-}
-
-/* --- list, show */
-static char *quoted(const char *text) {
-        size_t n = strlen(text);
-        char *buf = xmalloc(4 * n + 8);
-        (void)log_quote(text, n, buf, 4 * n + 8); /* returns buf */
-        return buf;
-}
-
-static char *paths_text(const struct conflict_file *f) {
-        cleanup_free char *a = quoted(f->path), *b = quoted(f->new_path);
-        size_t n = strlen(a) + strlen(b) + 8;
-        char *both = xmalloc(n);
-
-        if (f->op.kind == OP_SETTING)
-                (void)snprintf(both, n, "-");
-        else if (!f->path[0])
-                (void)snprintf(both, n, "(without a name)");
-        else if (f->new_path[0])
-                (void)snprintf(both, n, "%s -> %s", a, b);
-        else
-                (void)snprintf(both, n, "%s", a);
-        return both;
-}
-
-static json_t *json_text(const char *text) {
-        cleanup_free char *q = quoted(text);
-        json_t *j = json_string(text);
-        return j ? j : json_string(q); /* no UTF-8 */
-}
-
-static json_t *describe_json(const struct conflict_file *f) {
-        char kept[UTC_TEXT], what[512];
-        json_t *o = json_object();
-
-        conflict_describe(&f->op, what, sizeof(what));
-        (void)json_object_set_new(o, "id", json_string(f->name)); /* a new object, our own keys */
-        (void)json_object_set_new(o, "epoch", json_integer((json_int_t)f->c.pos.epoch));
-        (void)json_object_set_new(o, "sequence", json_integer((json_int_t)f->c.pos.seq));
-        (void)json_object_set_new(o, "kept", json_string(utc_text(f->c.when.sec, kept)));
-        (void)json_object_set_new(o, "operation", json_string(op_kind_text(f->op.kind)));
-        (void)json_object_set_new(o, "path", json_text(f->path));
-        (void)json_object_set_new(o, "new_path", json_text(f->new_path));
-        (void)json_object_set_new(o, "what", json_text(what));
-        (void)json_object_set_new(o, "node", json_integer(f->op.origin.node));
-        (void)json_object_set_new(o, "uid", json_integer(f->op.caller.uid));
-        (void)json_object_set_new(o, "pid", json_integer(f->op.caller.pid));
-        (void)json_object_set_new(o, "bytes", json_integer((json_int_t)f->op.payload.raw_len));
-        return o;
-}
-
-static int list(const struct cli *cli, const struct records *r) {
-        if (cli->json) {
-                json_t *all = json_array();
-                for (size_t i = 0; i < r->n; i++)
-                        (void)json_array_append_new(all, describe_json(&r->items[i])); /* a new array and a new object */
-                cli_print_json(all);
-                json_decref(all);
-                return 0;
-        }
-        if (r->n == 0) {
-                (void)puts("no conflicts");
-                return 0;
-        }
-        struct table *t = table_new(5);
-        table_row(t, (const char *const[]){"ID", "KEPT", "NODE", "PATH", "OPERATION"});
-        for (size_t i = 0; i < r->n; i++) {
-                char kept[UTC_TEXT], node[16], what[512];
-                cleanup_free char *paths = paths_text(&r->items[i]);
-                conflict_describe(&r->items[i].op, what, sizeof(what));
-                (void)snprintf(node, sizeof(node), "%u", r->items[i].op.origin.node);
-                table_row(t, (const char *const[]){r->items[i].name, utc_text(r->items[i].c.when.sec, kept), node, paths, what});
-        }
-        table_print(t, stdout);
-        table_free(t);
-        return 0;
-}
-
-static int show(const struct cli *cli, const struct conflict_file *f, bool content) {
-        cleanup_free char *paths = paths_text(f);
-        cleanup_free uint8_t *bytes = NULL;
-        char kept[UTC_TEXT], what[512];
-        size_t n = 0;
-
-        if (content) {
-                if (conflict_content(&f->op, &bytes, &n) < 0)
-                        return cli_fail(cli, CTL_FAILED, "%s: its content cannot be decompressed", f->name);
-                (void)fwrite(bytes, 1, n, stdout);
-                return 0;
-        }
-        if (cli->json) {
-                json_t *o = describe_json(f);
-                cli_print_json(o);
-                json_decref(o);
-                return 0;
-        }
-        conflict_describe(&f->op, what, sizeof(what));
-        (void)printf("id         %s\nposition   epoch %" PRIu64 ", sequence %" PRIu64 " of the history that was left\nkept       %s\n",
-                     f->name, f->c.pos.epoch, f->c.pos.seq, utc_text(f->c.when.sec, kept));
-        (void)printf("path       %s\noperation  %s\nby         uid %u, gid %u, pid %d on node %u\n", paths, what, f->op.caller.uid,
-                     f->op.caller.gid, f->op.caller.pid, f->op.origin.node);
-        return 0;
-}
-
-/* --- choosing, dropping */
-static int find(const struct cli *cli, const struct records *r, const char *id, const struct conflict_file **ret) {
-        const struct conflict_file *found = NULL;
-        size_t n = strlen(id);
-
-        for (size_t i = 0; i < r->n; i++) {
-                const char *name = r->items[i].name;
-                if (strncmp(name, id, n) != 0 || (name[n] != '\0' && name[n] != '-'))
-                        continue;
-                if (found)
-                        return cli_fail(cli, CTL_FAILED, "%s: several records begin like that; give the whole name", id);
-                found = &r->items[i];
-        }
-        if (!found)
-                return cli_fail(cli, CTL_FAILED, "%s: no such record; `coterie conflicts list` shows them", id);
-        *ret = found;
-        return 0;
-}
-
-static int drop(const struct cli *cli, const struct records *r, const struct conflict_file *f) {
-        return unlinkat(r->dir, f->name, 0) < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", f->name, strerror(errno)) : 0;
-}
-
-struct request {
-        const char *verb, *db;
+struct command {
+        const struct cli *cli;
+        enum verb verb;
         bool all, keep, content;
-        const char **ids;
-        int n_ids;
+        struct selection selection;
+        struct apply_target target;
+
+        json_t *status; /* NULL with --db */
+        struct conflict_dir *dir;
+        size_t unreadable;
+        GPtrArray *legacy, *rows, *selected;
 };
 
-static int act(const struct cli *cli, const struct request *q, const struct records *r, const struct conflict_file *f) {
-        cleanup_fd int root = -1;
-        int exit;
-
-        if (strcmp(q->verb, "show") == 0)
-                return show(cli, f, q->content);
-        if (strcmp(q->verb, "drop") == 0)
-                return drop(cli, r, f);
-        if (!r->mount[0])
-                return cli_fail(cli, CTL_USAGE, "%s needs the running daemon", q->verb);
-        root = open(r->mount, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (root < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", r->mount, strerror(errno));
-        if (strcmp(q->verb, "diff") == 0)
-                return conflict_diff(cli, root, f);
-        exit = conflict_apply(cli, root, f);
-        return exit == 0 && !q->keep ? drop(cli, r, f) : exit;
+static void command_done(struct command *c) {
+        g_clear_pointer(&c->selected, g_ptr_array_unref);
+        g_clear_pointer(&c->rows, g_ptr_array_unref);
+        g_clear_pointer(&c->legacy, g_ptr_array_unref);
+        conflict_dir_free(c->dir);
+        cleanup_fdp_(&c->target.root);
+        json_decref(c->status);
+        free(c->selection.words);
 }
 
-static int act_on_all(const struct cli *cli, const struct request *q, const struct records *r) {
-        bool silent = strcmp(q->verb, "apply") == 0 || strcmp(q->verb, "drop") == 0; /* the others print */
-        int exit = 0;
+static bool parse(struct command *c, int argc, char **argv) {
+        static const char *const verbs[VERBS] = {"list", "show", "diff", "apply", "drop", "forget"};
+        struct selection *s = &c->selection;
+        bool has_verb = argc > 0 && argv[0][0] != '-';
 
-        if (silent)
-                progress_step(cli, strcmp(q->verb, "apply") == 0 ? "doing it again" : "dropping", q->all ? r->n : (size_t)q->n_ids,
-                              PROGRESS_SHARE);
-        if (q->all) {
-                for (size_t i = 0; i < r->n && exit == 0; i++) {
-                        progress_done(i);
-                        exit = act(cli, q, r, &r->items[i]);
-                }
-                return exit;
-        }
-        for (int i = 0; i < q->n_ids && exit == 0; i++) {
-                const struct conflict_file *f = NULL;
-                progress_done((uint64_t)i);
-                exit = find(cli, r, q->ids[i], &f);
-                if (exit == 0)
-                        exit = act(cli, q, r, f);
-        }
-        return exit;
-}
-
-static bool parse(struct request *q, int argc, char **argv) {
-        static const char *const verbs[] = {"list", "show", "diff", "apply", "drop"};
-        bool known = false;
-
-        q->verb = argc > 0 && argv[0][0] != '-' ? argv[0] : "list";
-        for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
-                known = known || strcmp(q->verb, verbs[i]) == 0;
-        for (int i = argc > 0 && argv[0][0] != '-' ? 1 : 0; i < argc; i++) {
-                const char *value = cli_value("--db", argc, argv, &i);
-                if (value)
-                        q->db = value;
+        while (has_verb && c->verb < VERBS && strcmp(argv[0], verbs[c->verb]) != 0)
+                c->verb++;
+        *s = (struct selection){.words = xcalloc((size_t)argc + 1, sizeof(*s->words)),
+                                .mount = "",
+                                .subtrees = c->verb == DIFF || c->verb == APPLY,
+                                .implied = c->verb != SHOW,
+                                .newest = c->verb != LIST && c->verb != DROP};
+        for (int i = has_verb; i < argc; i++) {
+                const char *db = cli_value("--db", argc, argv, &i);
+                if (db)
+                        c->target.db = db;
                 else if (strcmp(argv[i], "--all") == 0)
-                        q->all = true;
-                else if (strcmp(argv[i], "--keep") == 0 && strcmp(q->verb, "apply") == 0)
-                        q->keep = true;
-                else if (strcmp(argv[i], "--content") == 0 && strcmp(q->verb, "show") == 0)
-                        q->content = true;
+                        c->all = true;
+                else if (strcmp(argv[i], "--kept") == 0)
+                        s->kept = true;
+                else if (strcmp(argv[i], "--keep") == 0 && c->verb == APPLY)
+                        c->keep = true;
+                else if (strcmp(argv[i], "--content") == 0 && c->verb == SHOW)
+                        c->content = true;
                 else if (argv[i][0] == '-')
                         return false;
                 else
-                        q->ids[q->n_ids++] = argv[i];
+                        s->words[s->n++] = argv[i];
         }
-        bool wants = strcmp(q->verb, "list") != 0;
-        return known && (wants ? q->all != (q->n_ids > 0) : !q->all && q->n_ids == 0);
+        if (c->verb == LIST)
+                return !c->all && s->n == 0;
+        if (c->verb == FORGET)
+                return argc == 2 && s->n == 1;
+        return c->verb != VERBS && c->all != (s->n > 0);
+}
+
+/* --- opening */
+
+static int ask_daemon(struct command *c) {
+        int exit = cli_ask_json(c->cli, 1, (const char *const[]){"status"}, &c->status);
+
+        c->selection.mount = cli_text(c->status, "mountpoint");
+        c->target.db = cli_text(c->status, "database");
+        c->target.pos.epoch = cli_number(c->status, "epoch");
+        c->target.pos.seq = cli_number(c->status, "sequence");
+        c->target.node = (uint32_t)cli_number(json_object_get(c->status, "cluster"), "node");
+        c->target.feature_level = cli_number(c->status, "feature_level");
+        return exit;
+}
+
+static int open_mount(struct command *c) {
+        cleanup_fd int fd = open(c->selection.mount, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        struct statfs fs;
+
+        if (fd >= 0 && fstatfs(fd, &fs) == 0 && fs.f_type == FUSE_SUPER_MAGIC)
+                c->target.root = steal_fd(&fd);
+        if (c->verb == SHOW)
+                return 0;
+        if (!c->status)
+                return cli_fail(c->cli, CTL_USAGE, "%s needs the running daemon", c->verb == DIFF ? "diff" : "apply");
+        if (c->target.root < 0)
+                return cli_fail(c->cli, CTL_FAILED, "%s: the tree is not mounted there", c->selection.mount);
+        if (c->verb == APPLY && !json_is_true(json_object_get(c->status, "writable")))
+                return cli_fail(c->cli, CTL_FAILED, "this node is read-only; see `coterie status`");
+        return 0;
+}
+
+static int directory_failed(const struct command *c, errint_t r) {
+        return cli_fail(c->cli, CTL_FAILED, "%s" CONFLICTS_SUFFIX ": %s", c->target.db,
+                        r == -EWOULDBLOCK ? "another process is changing the records; try again" : strerror(-r));
+}
+
+static int select_rows(struct command *c, const GPtrArray *legacy, const struct selection *s) {
+        g_clear_pointer(&c->selected, g_ptr_array_unref);
+        g_clear_pointer(&c->rows, g_ptr_array_unref);
+        c->rows = rows_new(c->dir, legacy);
+        c->selected = g_ptr_array_new();
+        return rows_select(c->cli, c->rows, s, c->selected);
+}
+
+static int load(struct command *c) {
+        errint_t r = conflict_dir_open(c->target.db, false, &c->dir);
+
+        if (r == 0 && (c->verb == APPLY || c->verb == DROP))
+                r = conflict_dir_lock(c->dir);
+        if (r < 0 || (r = conflict_dir_load(c->dir)) < 0)
+                return directory_failed(c, r);
+        if (c->dir->fd < 0 && access(c->target.db, F_OK) < 0)
+                return cli_fail(c->cli, CTL_FAILED, "%s: no such database", c->target.db);
+        for (size_t i = 0; i < c->dir->files->len; i++) {
+                const struct conflict_file *f = c->dir->files->pdata[i];
+                if (f->error < 0) {
+                        print_unreadable(c->cli, c->dir, f->name, f->error);
+                        c->unreadable++;
+                }
+        }
+        c->legacy = legacy_load(c->cli, c->dir, &c->unreadable);
+        return select_rows(c, c->legacy, &c->selection);
+}
+
+/* --- list, show, diff */
+
+/* Returns whether there are any. */
+static bool print_other_holders(const struct command *c, FILE *out) {
+        const json_t *holders = json_object_get(c->status, "conflicts_elsewhere");
+
+        for (size_t i = 0; i < json_array_size(holders); i++) {
+                const json_t *h = json_array_get(holders, i);
+                cleanup_free char *name = cli_shown(cli_text(h, "name"));
+                uint64_t n = cli_number(h, "records");
+                (void)fprintf(out, "node %" PRIu64 " (%s) holds %" PRIu64
+                              " conflict record%s; run `coterie conflicts` there\n",
+                              cli_number(h, "node"), name, n, n == 1 ? "" : "s");
+        }
+        return json_array_size(holders) > 0;
+}
+
+static int list(const struct command *c) {
+        bool printed = c->cli->json || c->selected->len > 0;
+
+        if (printed)
+                print_list(c->cli, c->selected);
+        if (!c->selection.kept && print_other_holders(c, c->cli->json ? stderr : stdout))
+                return 0;
+        if (!printed && c->unreadable == 0)
+                (void)puts(c->selection.kept ? "no kept versions" : "no conflicts");
+        return 0;
+}
+
+static errint_t read_states(const struct command *c, const struct row *row, GArray *states) {
+        struct conflict_record state = *row->record;
+
+        if (row->legacy)
+                return legacy_states(row->legacy, c->dir, c->target.root, states);
+        state.sources = NULL;
+        errint_t r = conflict_dir_read(c->dir, row->stored, &state.item);
+        if (r == 0)
+                g_array_append_val(states, state);
+        return r;
+}
+
+static int inspect(const struct command *c, const struct row *row) {
+        g_autoptr(GArray) states = conflict_records_new();
+        int exit = 0;
+
+        if (c->verb == SHOW && !c->content) {
+                print_row(c->cli, row);
+                return 0;
+        }
+        errint_t r = read_states(c, row, states);
+        for (size_t i = 0; i < states->len && r == 0 && exit == 0; i++) {
+                const struct conflict_record *state = &g_array_index(states, struct conflict_record, i);
+                CLEANUP(conflict_item_done) struct discarded_item now = {0};
+                if (c->content) {
+                        print_content(&state->item);
+                        if (state->incomplete)
+                                (void)print_failure(c->cli, state, "warning: this may be only part of the file");
+                        break;
+                }
+                r = apply_read_current(&c->target, &state->item, &now);
+                if (r == 0)
+                        exit = print_diff(c->cli, &now, state);
+        }
+        if (r < 0)
+                return print_failure(c->cli, row->record, row->record->incomplete ? INCOMPLETE_TEXT : error_text(r));
+        return exit;
+}
+
+/* --- apply, drop */
+
+/* Replaces the selected version 1 rows with version 2 rows. */
+static int convert(struct command *c) {
+        g_autoptr(GHashTable) chosen = g_hash_table_new(NULL, NULL);
+        g_autoptr(GPtrArray) ids = g_ptr_array_new_with_free_func(free);
+        int exit = 0;
+
+        for (size_t i = 0; i < c->selected->len; i++) {
+                const struct row *row = c->selected->pdata[i];
+                g_ptr_array_add(ids, xstrdup(row->id));
+                if (row->legacy)
+                        g_hash_table_add(chosen, row->legacy);
+        }
+        if (g_hash_table_size(chosen) == 0)
+                return 0;
+        g_ptr_array_set_size(c->selected, 0);
+        for (size_t i = 0; i < c->legacy->len; i++) {
+                if (legacy_convert(c->cli, c->dir, c->target.root, c->legacy->pdata[i], chosen) != 0)
+                        exit = CTL_FAILED;
+                errint_t r = conflict_dir_load(c->dir);
+                if (r < 0)
+                        return directory_failed(c, r);
+        }
+        const struct selection again = {.words = (const char **)(void *)ids->pdata, .n = c->all ? 0 : ids->len,
+                                        .mount = "", .implied = true, .optional = true};
+        return select_rows(c, NULL, &again) != 0 ? CTL_FAILED : exit;
+}
+
+static int apply(struct command *c) {
+        g_autoptr(GHashTable) chosen = g_hash_table_new(NULL, NULL);
+        int converted = convert(c);
+
+        for (size_t i = 0; i < c->selected->len; i++)
+                g_hash_table_add(chosen, ((const struct row *)c->selected->pdata[i])->stored);
+        int exit = apply_records(&c->target, c->dir, chosen, c->keep);
+        return exit != 0 ? exit : converted;
+}
+
+static int drop(const struct command *c) {
+        int exit = 0;
+
+        progress_step(c->cli, "dropping", 0, PROGRESS_SHARE);
+        for (size_t i = 0; i < c->selected->len && exit == 0; i++) {
+                const struct row *row = c->selected->pdata[i];
+                if (row->legacy)
+                        exit = legacy_drop(c->cli, c->dir, row->legacy);
+                else
+                        row->stored->record.status = CONFLICT_DROPPED;
+        }
+        return exit;
+}
+
+static int change(struct command *c) {
+        int exit = c->verb == APPLY ? apply(c) : drop(c);
+        errint_t r = conflict_dir_commit(c->dir);
+
+        if (c->status) /* ends the alarm now; after an error the daemon notices by itself */
+                json_decref(cli_ask_quietly(c->cli, c->cli->timeout_ms, 2, (const char *const[]){"conflicts", "recount"}));
+        progress_end();
+        if (r < 0)
+                return directory_failed(c, r);
+        if (c->all)
+                (void)print_other_holders(c, stderr); /* only a reminder */
+        return exit == 0 && c->verb == APPLY && c->all && c->unreadable > 0 ? CTL_FAILED : exit;
 }
 
 int cli_conflicts(struct cli *cli, int argc, char **argv) {
-        CLEANUP(records_done) struct records r = {.dir = -1};
-        cleanup_free const char **ids = xcalloc((size_t)argc + 1, sizeof(*ids));
-        struct request q = {.ids = ids};
+        CLEANUP(command_done) struct command c = {.cli = cli, .target = {.cli = cli, .root = -1}};
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
 
-        if (!parse(&q, argc, argv))
+        if (!parse(&c, argc, argv))
                 return cli_usage(cli);
+        if (c.verb == FORGET)
+                return cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", argv[1]}, &result);
+        if (c.verb == APPLY && c.all && c.selection.kept)
+                return cli_fail(cli, CTL_USAGE, "kept versions are applied by id or path, not with --all");
+        if (c.verb == APPLY)
+                interrupt_catch();
         progress_step(cli, "reading the records", 0, PROGRESS_SHARE);
-        int exit = open_records(cli, q.db, &r);
+        int exit = c.target.db ? 0 : ask_daemon(&c);
+        if (exit == 0)
+                exit = load(&c);
         progress_end();
         if (exit != 0)
                 return exit;
-        return strcmp(q.verb, "list") == 0 ? list(cli, &r) : act_on_all(cli, &q, &r);
+        if (c.verb == LIST)
+                return list(&c);
+        if (c.verb != DROP && c.selected->len > 0 && (exit = open_mount(&c)) != 0)
+                return exit;
+        if (c.verb == APPLY || c.verb == DROP)
+                return change(&c);
+        for (size_t i = 0; i < c.selected->len; i++)
+                if (inspect(&c, c.selected->pdata[i]) != 0)
+                        exit = CTL_FAILED;
+        return exit;
 }

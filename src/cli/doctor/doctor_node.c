@@ -131,7 +131,12 @@ void check_conflicts(struct doctor *d) {
                       "%" PRIu64 " records could not be written and are in memory only", cli_number(c, "waiting"));
         if (cli_number(c, "records") > 0)
                 found(d, LEVEL_ADVICE, "conflicts", "coterie conflicts: apply or drop them",
-                      "%" PRIu64 " operations of a history that was left", cli_number(c, "records"));
+                      "discarded changes saved on this node: %" PRIu64, cli_number(c, "records"));
+        const json_t *holder;
+        for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
+                found(d, LEVEL_ADVICE, "conflicts", "run `coterie conflicts` there; if it is gone for good, `coterie conflicts forget NODE`",
+                      "discarded changes saved on node %" PRIu64 " (%s): %" PRIu64, cli_number(holder, "node"), cli_text(holder, "name"),
+                      cli_number(holder, "records"));
 }
 
 void check_clock(struct doctor *d) {

@@ -25,7 +25,7 @@ START_TEST(message_reaches_the_log) {
 
         begin();
         struct cluster cluster = {.engine = rig.engine, .net = rig.net, .standalone = true};
-        struct messages *m = messages_new(&cluster, rig.state, &rig.metrics);
+        struct messages *m = messages_new(&cluster, rig.state);
         ck_assert_int_eq(messages_say(m, &caller, 5, NULL, "", 0, answered, &answer), -EINVAL);
         ck_assert_int_eq(messages_say(m, &caller, 5, NULL, "hello", 5, answered, &answer), 0);
         ck_assert_int_eq(wait_answer(&answer), 0);

@@ -20,6 +20,7 @@ struct command_targets {
         const struct report_sources *report;
         struct mount_settings *settings;
         struct messages *messages;
+        struct conflict_alarm *alarm;
         struct nodekeys *nodekeys;
         struct feed_server *feed;
         struct lease_server *leases;

@@ -7,8 +7,7 @@
 
 struct messages;
 
-struct messages *messages_new(const struct cluster *cluster, struct shared_state *state,
-                              const struct metrics *metrics);
+struct messages *messages_new(const struct cluster *cluster, struct shared_state *state);
 void messages_free(struct messages *m);
 /* Appends the n bytes at p, sanitized. A NULL tag stands for the caller's program name.
  * On success, done is called later from any thread. Errors: -EINVAL (empty), -E2BIG,

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "admin/cluster.h"
+#include "admin/conflict_alarm.h"
 #include "admin/settings.h"
 #include "engine/conflicts.h"
 #include "inotify/herald.h"
@@ -16,6 +17,7 @@ struct report_sources {
         struct shared_state *state;
         const struct metrics *metrics;
         struct conflicts *conflicts;
+        struct conflict_alarm *alarm;
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;

@@ -1,18 +1,18 @@
-/* conflicts.h: saves operations that were discarded after a partition as files beside the
- * database.
+/* conflicts.h: saves failed requests beside the database, and counts all conflict records.
  *
  * The engine's hooks add and write records; any thread may count them. The object owns a copy of
  * each record until it is on disk. */
 #pragma once
 
 #include "engine/engine.h"
-
-#define CONFLICTS_SUFFIX "-conflicts"
+#include "store/conflict_dir.h"
 
 struct conflicts;
 struct conflicts_count {
-        uint64_t records, bytes; /* on disk */
+        uint64_t records, bytes; /* open records on disk */
+        uint64_t kept, kept_bytes; /* records that raise no alarm */
         uint64_t waiting;        /* records that are only in memory */
+        bool unknown; /* the directory could not be read */
 };
 
 struct conflicts *conflicts_new(const char *db);

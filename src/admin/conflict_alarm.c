@@ -1,0 +1,216 @@
+/* conflict_alarm.c: see admin/conflict_alarm.h. */
+#include "admin/conflict_alarm.h"
+
+#include "base/log.h"
+#include "core/clusterlog.h"
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define TAG     "coteried-conflicts"
+#define TICK_MS 1000
+/* Also of the entry that ends an alarm: within one severity the log drops older entries first. */
+#define SEVERITY LOG_LEVEL_WARNING
+
+static_assert(sizeof(TAG) - 1 > LIMIT_PROGRAM, "users of .coterie/log cannot get this tag");
+
+struct conflict_alarm {
+        const struct cluster *cluster;
+        struct shared_state *state;
+        struct conflicts *conflicts;
+        _Atomic unsigned in_flight;    /* entries that a tick has submitted */
+        pthread_mutex_t lock;          /* taken after the state's lock */
+        struct conflict_holders known; /* protected by lock */
+};
+
+struct conflict_alarm *conflict_alarm_new(const struct cluster *cluster, struct shared_state *state,
+                                          struct conflicts *conflicts) {
+        struct conflict_alarm *a = NEW(struct conflict_alarm);
+
+        a->cluster = cluster;
+        a->state = state;
+        a->conflicts = conflicts;
+        (void)pthread_mutex_init(&a->lock, NULL);
+        return a;
+}
+
+void conflict_alarm_free(struct conflict_alarm *a) {
+        if (!a)
+                return;
+        (void)pthread_mutex_destroy(&a->lock);
+        free(a);
+}
+
+static uint64_t records_of(const struct conflict_holders *list, uint32_t node) {
+        for (size_t i = 0; i < list->n; i++)
+                if (list->items[i].node == node)
+                        return list->items[i].records;
+        return 0;
+}
+
+static void update(struct conflict_holders *list, struct conflict_holder h) {
+        size_t i = 0;
+
+        while (i < list->n && list->items[i].node != h.node)
+                i++;
+        if (h.records == 0 && i < list->n) {
+                list->items[i] = list->items[--list->n];
+        } else if (h.records > 0 && i < CONFLICT_HOLDERS_MAX) {
+                list->items[i] = h;
+                list->n = MAX_OF(list->n, i + 1);
+        }
+}
+
+/* The text begins "node NODE holds RECORDS ". */
+static bool parse(const struct clusterlog_entry *e, struct conflict_holder *ret) {
+        guint64 node, records;
+
+        if (e->uid != 0 || e->tag_len != strlen(TAG) || memcmp(e->tag, TAG, e->tag_len) != 0)
+                return false;
+        g_autofree char *text = g_strndup(e->text, e->text_len);
+        g_auto(GStrv) words = g_strsplit(text, " ", 5);
+        if (g_strv_length(words) < 5 ||
+            !g_ascii_string_to_unsigned(words[1], 10, 1, UINT32_MAX, &node, NULL) ||
+            !g_ascii_string_to_unsigned(words[3], 10, 0, UINT32_MAX, &records, NULL))
+                return false;
+        *ret = (struct conflict_holder){.node = (uint32_t)node, .records = records};
+        return true;
+}
+
+static void read_log(struct conflict_alarm *a, struct conflict_holders *ret_logged,
+                     struct conflict_holders *ret_known) {
+        struct conflict_holder h;
+
+        ret_logged->n = ret_known->n = 0;
+        if (a->cluster->standalone)
+                return;
+        const struct clusterlog *log = tree_log(shared_state_read(a->state)->tree);
+        (void)pthread_mutex_lock(&a->lock);
+        for (size_t i = 0; i < clusterlog_count(log); i++)
+                if (parse(clusterlog_at(log, i), &h)) {
+                        update(ret_logged, h);
+                        update(&a->known, h);
+                }
+        *ret_known = a->known;
+        (void)pthread_mutex_unlock(&a->lock);
+        shared_state_done_read(a->state);
+}
+
+static uint32_t own_node(const struct conflict_alarm *a) {
+        return a->cluster->net->ops->node_id(a->cluster->net);
+}
+
+/* What the log says, and what it should say. */
+static void survey(struct conflict_alarm *a, struct conflict_holders *ret_logged,
+                   struct conflict_holders *ret_actual) {
+        struct conflicts_count count;
+
+        conflicts_count(a->conflicts, &count);
+        read_log(a, ret_logged, ret_actual);
+        if (!count.unknown && own_node(a) != 0)
+                update(ret_actual, (struct conflict_holder){own_node(a), count.records + count.waiting});
+}
+
+void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *ret) {
+        struct conflict_holders logged;
+
+        survey(a, &logged, ret);
+}
+
+static void announce(struct conflict_alarm *a, struct conflict_holder h,
+                     void (*done)(void *ctx, const struct op_result *result), void *ctx) {
+        char name[200], line[400], text[LIMIT_LOG_TEXT];
+        struct op op = {.kind = OP_LOG,
+                        .caller = {.pid = (int32_t)getpid(), .program = "coteried"},
+                        .log = {.severity = SEVERITY, .tag = TAG, .tag_len = strlen(TAG), .text = text}};
+
+        if (a->cluster->net->ops->node_name(a->cluster->net, h.node, name, sizeof(name)) < 0)
+                (void)snprintf(name, sizeof(name), "that node");
+        const char *why = h.node == own_node(a) ? "all were applied or dropped"
+                                                : "an administrator declared the node gone";
+        (void)snprintf(line, sizeof(line), "node %u holds %" PRIu64 " conflict record%s: %s%s",
+                       h.node, h.records, h.records == 1 ? "" : "s",
+                       h.records > 0 ? "changes were discarded; run `coterie conflicts` on " : why,
+                       h.records > 0 ? name : "");
+        (void)clusterlog_make_text(line, strlen(line), text, &op.log.text_len); /* fits */
+        env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
+        engine_submit(a->cluster->engine, &op, done, ctx, NULL);
+}
+
+static void tick_done(void *ctx, const struct op_result *result) {
+        (void)result; /* the next tick sees whether the entry is there */
+        atomic_fetch_sub(&((struct conflict_alarm *)ctx)->in_flight, 1);
+}
+
+static void correct(struct conflict_alarm *a, const struct conflict_holders *logged,
+                    struct conflict_holder h) {
+        if (records_of(logged, h.node) == h.records)
+                return;
+        atomic_fetch_add(&a->in_flight, 1);
+        announce(a, h, tick_done, a);
+}
+
+int conflict_alarm_tick(struct conflict_alarm *a) {
+        struct conflict_holders logged, actual;
+        bool idle = atomic_load(&a->in_flight) == 0;
+
+        if (a->cluster->standalone)
+                return -1;
+        survey(a, &logged, &actual);
+        if (!idle || engine_writable(a->cluster->engine) < 0)
+                return TICK_MS;
+        for (size_t i = 0; i < actual.n; i++)
+                correct(a, &logged, actual.items[i]);
+        if (records_of(&actual, own_node(a)) == 0)
+                correct(a, &logged, (struct conflict_holder){.node = own_node(a)});
+        return TICK_MS;
+}
+
+/* --- the command */
+
+static void command_done(void *ctx, const struct op_result *result) {
+        if (result->error < 0)
+                ctl_call_fail(ctx, result->error == -EROFS ? CTL_NO_QUORUM : CTL_FAILED,
+                              "cannot write to the cluster log: %s; see `coterie status`",
+                              strerror(-result->error));
+        else
+                ctl_call_reply(ctx, CTL_OK, "", NULL, 0);
+}
+
+static void recount(struct conflict_alarm *a, struct ctl_call *c) {
+        struct conflict_holders logged, actual;
+
+        survey(a, &logged, &actual);
+        struct conflict_holder own = {own_node(a), records_of(&actual, own_node(a))};
+        if (a->cluster->standalone || records_of(&logged, own.node) == own.records)
+                ctl_call_reply(c, CTL_OK, "", NULL, 0);
+        else
+                announce(a, own, command_done, c);
+}
+
+static void forget(struct conflict_alarm *a, struct ctl_call *c, uint32_t node) {
+        struct conflict_holders holders;
+
+        conflict_alarm_holders(a, &holders);
+        if (records_of(&holders, node) == 0)
+                ctl_call_fail(c, CTL_FAILED,
+                              "node %u holds no conflict records; see `coterie status`", node);
+        else if (node == own_node(a))
+                ctl_call_fail(c, CTL_FAILED, "node %u is this node; apply or drop its records", node);
+        else
+                announce(a, (struct conflict_holder){.node = node}, command_done, c);
+}
+
+void conflict_alarm_command(struct conflict_alarm *a, struct ctl_call *c) {
+        guint64 node;
+
+        if (ctl_call_count(c) == 1 && strcmp(ctl_call_word(c, 0), "recount") == 0)
+                recount(a, c);
+        else if (ctl_call_count(c) == 2 && strcmp(ctl_call_word(c, 0), "forget") == 0 &&
+                 g_ascii_string_to_unsigned(ctl_call_word(c, 1), 10, 1, UINT32_MAX, &node, NULL))
+                forget(a, c, (uint32_t)node);
+        else
+                ctl_call_fail(c, CTL_USAGE, "usage: conflicts forget NODE, where NODE is a node id");
+}

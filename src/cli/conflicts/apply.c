@@ -1,0 +1,332 @@
+/* apply.c: see apply.h. Decides the order of the changes and keeps what they replace. */
+#include "apply.h"
+
+#include "interrupt.h"
+#include "mounted.h"
+#include "print.h"
+#include "progress.h"
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define KEEP_BATCH_BYTES (64 * MIB) /* of replaced versions in memory at a time */
+
+struct run {
+        const struct apply_target *target;
+        const struct conflict_dir *dir;
+        struct conflict_dir *kept; /* a later snapshot, with the versions kept in advance */
+        GPtrArray *records;        /* chosen, in path order */
+        GHashTable *tried, *done;  /* sets of records */
+        GHashTable *entries;       /* inode key -> an open entry of that inode */
+        GHashTable *links;         /* inode key -> the path where this run restored it */
+        bool keep_failed;
+        int exit;
+};
+
+/* Inode numbers compare only within one save. */
+static char *inode_key(const struct stored_conflict *s) {
+        return g_strdup_printf("%s/%" PRIu64, s->file->name, s->record.item.attr.ino);
+}
+
+errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
+                            struct discarded_item *ret) {
+        if (item->kind != DISCARDED_SETTING)
+                return mounted_read(target->root, item->path, ret);
+        json_auto_t *list = cli_ask_quietly(target->cli, target->cli->timeout_ms, 2,
+                                            (const char *const[]){"get", item->path});
+        const json_t *setting = json_array_get(list, 0);
+        if (strcmp(cli_text(setting, "scope"), "cluster") != 0)
+                return -ENOKEY;
+        *ret = (struct discarded_item){.kind = DISCARDED_SETTING,
+                                       .path = xstrdup(item->path),
+                                       .value = cli_number(setting, "value")};
+        return 0;
+}
+
+/* --- replaced versions */
+
+static struct conflict_record replaced_record(const struct run *run, const struct discarded_item *old) {
+        struct conflict_record r = {.item = *old, .status = CONFLICT_REPLACED};
+
+        r.item.operation = old->kind == DISCARDED_SETTING ? OP_SETTING : OP_WRITE;
+        r.item.pos = run->target->pos;
+        r.item.node = run->target->node;
+        return r;
+}
+
+static errint_t keep_one(void *ctx, const struct discarded_item *old) {
+        struct run *run = ctx;
+        struct conflict_record record = replaced_record(run, old);
+
+        if (conflict_dir_holds(run->kept, old, CONFLICT_REPLACED))
+                return 0;
+        errint_t r = conflict_dir_add(run->dir, &record, 1);
+        run->keep_failed = r < 0;
+        return r;
+}
+
+/* Keeps all versions in a few files, which spares keep_one two flushes per path. Errors are left
+ * for keep_one to meet again and report. */
+static void keep_in_advance(const struct run *run) {
+        g_autoptr(GArray) batch = conflict_records_new();
+        uint64_t bytes = 0;
+
+        for (size_t i = 0; i < run->records->len && !interrupted(); i++) {
+                CLEANUP(conflict_item_done) struct discarded_item wanted = {0}, old = {0};
+                const struct stored_conflict *s = run->records->pdata[i];
+
+                progress_done(i);
+                if (!s->record.incomplete && apply_read_current(run->target, &s->record.item, &old) == 0 &&
+                    old.kind != DISCARDED_REMOVAL && conflict_dir_read(run->dir, s, &wanted) == 0 &&
+                    !conflict_item_same(&old, &wanted) &&
+                    !conflict_dir_holds(run->dir, &old, CONFLICT_REPLACED)) {
+                        struct conflict_record record = replaced_record(run, &old);
+                        bytes += blob_allocated(old.content) + old.xattrs_len;
+                        g_array_append_val(batch, record);
+                        old = (struct discarded_item){0};
+                }
+                if (bytes >= KEEP_BATCH_BYTES || i + 1 == run->records->len) {
+                        (void)conflict_dir_add(run->dir, (void *)batch->data, batch->len);
+                        g_array_set_size(batch, 0);
+                        bytes = 0;
+                }
+        }
+}
+
+/* --- one record */
+
+static void fail(struct run *run, const struct stored_conflict *s, const char *why) {
+        run->exit = print_failure(run->target->cli, &s->record, why);
+}
+
+static void finish(struct run *run, struct stored_conflict *s, errint_t r) {
+        if (r == 0) {
+                g_hash_table_add(run->done, s);
+        } else if (run->keep_failed) {
+                g_autofree char *why = g_strdup_printf("cannot save the current version in %s: %s",
+                                                       run->dir->path, strerror(-r));
+                fail(run, s, why);
+        } else {
+                fail(run, s, error_text(r));
+        }
+        run->keep_failed = false;
+}
+
+static void apply_setting(struct run *run, struct stored_conflict *s) {
+        const struct discarded_item *x = &s->record.item;
+        CLEANUP(conflict_item_done) struct discarded_item old = {0};
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        g_autofree char *value = g_strdup_printf("%" PRIu64, x->value);
+
+        if (strcmp(x->path, "feature_level") == 0) {
+                if (x->value > run->target->feature_level)
+                        fail(run, s, "run `coterie cluster upgrade` to raise the feature level");
+                else
+                        finish(run, s, 0);
+                return;
+        }
+        errint_t r = apply_read_current(run->target, x, &old);
+        if (r == 0 && old.value != x->value && (r = keep_one(run, &old)) == 0) {
+                int exit = cli_ask(run->target->cli, 3, (const char *const[]){"set", x->path, value}, &result);
+                if (exit != 0) {
+                        run->exit = exit;
+                        return;
+                }
+        }
+        finish(run, s, r);
+}
+
+static errint_t put(struct run *run, const struct stored_conflict *s) {
+        CLEANUP(conflict_item_done) struct discarded_item x = {0};
+        g_autofree char *temporary = g_strdup_printf(".coterie-apply-%08" PRIx32, s->record.tag);
+        g_autofree char *key = inode_key(s);
+        errint_t r = conflict_dir_read(run->dir, s, &x);
+
+        if (r < 0)
+                return r;
+        bool linked = x.kind == DISCARDED_ENTRY && x.attr.nlink > 1;
+        const char *restored = linked ? g_hash_table_lookup(run->links, key) : NULL;
+        r = mounted_put(run->target->root, &(struct mounted_change){.item = &x,
+                                                                    .link_to = restored ? restored : x.hard_link,
+                                                                    .temporary = temporary,
+                                                                    .keep = keep_one,
+                                                                    .ctx = run});
+        if (r == 0 && linked)
+                g_hash_table_insert(run->links, steal_pointer(&key), s->record.item.path);
+        return r;
+}
+
+/* Restores a missing directory from its own record. Without one its permissions are unknown. */
+static errint_t restore_directory(struct run *run, const char *path) {
+        static const enum conflict_status order[] = {CONFLICT_OPEN, CONFLICT_PRECAUTION,
+                                                     CONFLICT_SUPERSEDED, CONFLICT_REPLACED};
+
+        for (size_t i = 0; i < ARRAY_LEN(order); i++) {
+                struct stored_conflict *s = conflict_dir_latest(run->dir, path, order[i]);
+                if (!s || s->record.item.kind != DISCARDED_ENTRY || s->record.incomplete ||
+                    !S_ISDIR(s->record.item.attr.mode))
+                        continue;
+                errint_t r = put(run, s);
+                if (r == 0 && order[i] == CONFLICT_OPEN)
+                        g_hash_table_add(run->done, s);
+                return r;
+        }
+        cleanup_free char *shown = quoted(path);
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        errint_t r = mounted_parent(run->target->root, path, &parent, &name);
+        if (r < 0 || mkdirat(parent, name, 0700) < 0)
+                return r < 0 ? r : -errno;
+        return cli_fail(run->target->cli, 0,
+                        "created the missing directory %s with mode 0700; set its owner and mode", shown);
+}
+
+static errint_t restore_parents(struct run *run, const char *path) {
+        errint_t r = 0;
+
+        for (const char *end = path; r == 0 && (end = strchr(end + 1, '/'));) {
+                g_autofree char *parent = g_strndup(path, (size_t)(end - path));
+                if (mounted_type(run->target->root, parent) == 0)
+                        r = restore_directory(run, parent);
+        }
+        return r;
+}
+
+/* If the path, or a directory above it, was renamed: the record of the new name, as long as that
+ * has not been applied. */
+static const struct stored_conflict *pending_new_name(const struct run *run, const char *path) {
+        cleanup_free char *old = xstrdup(path);
+
+        for (char *slash; (slash = strrchr(old, '/')); *slash = '\0') {
+                const struct stored_conflict *removed = g_hash_table_lookup(run->dir->open, old);
+                if (!removed || removed->record.item.kind != DISCARDED_REMOVAL)
+                        continue;
+                g_autofree char *key = inode_key(removed);
+                const struct stored_conflict *moved = g_hash_table_lookup(run->entries, key);
+                if (!moved)
+                        continue;
+                g_autofree char *name = g_strconcat(moved->record.item.path, path + strlen(old), NULL);
+                const struct stored_conflict *s = conflict_dir_latest(run->dir, name, CONFLICT_OPEN);
+                /* A file that takes the place of its own directory cannot go first. */
+                if (s && s->record.item.kind == DISCARDED_ENTRY &&
+                    !g_hash_table_contains(run->done, s) && !path_is_below(path, name))
+                        return s;
+        }
+        return NULL;
+}
+
+static void apply_one(struct run *run, struct stored_conflict *s) {
+        const struct discarded_item *x = &s->record.item;
+        const struct stored_conflict *pending;
+
+        if (interrupted() || !g_hash_table_add(run->tried, s))
+                return;
+        progress_done(g_hash_table_size(run->tried));
+        if (s->record.incomplete) {
+                fail(run, s, INCOMPLETE_TEXT);
+        } else if (x->kind == DISCARDED_SETTING) {
+                apply_setting(run, s);
+        } else if (x->kind == DISCARDED_REMOVAL && (pending = pending_new_name(run, x->path))) {
+                cleanup_free char *name = quoted(pending->record.item.path);
+                g_autofree char *why = g_strdup_printf("it was renamed; apply or drop %s first", name);
+                fail(run, s, why);
+        } else {
+                errint_t r = put(run, s);
+                if (r == -ENOENT && x->kind == DISCARDED_ENTRY && (r = restore_parents(run, x->path)) == 0)
+                        r = put(run, s);
+                finish(run, s, r);
+        }
+}
+
+/* --- the order */
+
+static const struct discarded_item *item_at(const struct run *run, size_t i) {
+        return &((const struct stored_conflict *)run->records->pdata[i])->record.item;
+}
+
+static bool raises_limit(const struct run *run, const struct discarded_item *x) {
+        const struct setting_info *info = settings_find(x->path, strlen(x->path));
+        CLEANUP(conflict_item_done) struct discarded_item old = {0};
+
+        if (!info || apply_read_current(run->target, x, &old) < 0)
+                return false;
+        if (info->def == 0 && (x->value == 0 || old.value == 0)) /* 0 means no limit */
+                return x->value == 0;
+        return x->value > old.value;
+}
+
+static void remove_below(struct run *run, const char *directory) {
+        for (size_t i = run->records->len; i-- > 0;)
+                if (item_at(run, i)->kind == DISCARDED_REMOVAL &&
+                    path_is_below(item_at(run, i)->path, directory))
+                        apply_one(run, run->records->pdata[i]);
+}
+
+/* Raised limits, entries from the top down, files that replace directories, removals from the
+ * bottom up, lowered limits. */
+static void apply_in_order(struct run *run) {
+        void **all = run->records->pdata;
+        size_t n = run->records->len;
+
+        for (size_t i = 0; i < n; i++)
+                if (item_at(run, i)->kind == DISCARDED_SETTING && raises_limit(run, item_at(run, i)))
+                        apply_one(run, all[i]);
+        for (size_t i = 0; i < n && !interrupted(); i++) {
+                const struct discarded_item *x = item_at(run, i);
+                if (x->kind == DISCARDED_ENTRY &&
+                    (S_ISDIR(x->attr.mode) || mounted_type(run->target->root, x->path) != S_IFDIR))
+                        apply_one(run, all[i]);
+        }
+        for (size_t i = 0; i < n && !interrupted(); i++)
+                if (item_at(run, i)->kind == DISCARDED_ENTRY && !g_hash_table_contains(run->tried, all[i])) {
+                        remove_below(run, item_at(run, i)->path);
+                        apply_one(run, all[i]);
+                }
+        remove_below(run, "/");
+        for (size_t i = 0; i < n; i++)
+                apply_one(run, all[i]);
+}
+
+static void drop(void *record, void *value, void *ctx) {
+        (void)value;
+        (void)ctx;
+        ((struct stored_conflict *)record)->record.status = CONFLICT_DROPPED;
+}
+
+int apply_records(const struct apply_target *target, const struct conflict_dir *dir,
+                  GHashTable *chosen, bool keep) {
+        g_autoptr(GPtrArray) records = g_ptr_array_new();
+        g_autoptr(GHashTable) tried = g_hash_table_new(NULL, NULL);
+        g_autoptr(GHashTable) done = g_hash_table_new(NULL, NULL);
+        g_autoptr(GHashTable) entries = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        g_autoptr(GHashTable) links = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        CLEANUP(conflict_dir_freep) struct conflict_dir *kept = NULL;
+        CLEANUP(ctl_result_done) struct ctl_result synced = {0};
+        struct run run = {.target = target, .dir = dir, .records = records, .tried = tried,
+                          .done = done, .entries = entries, .links = links};
+        errint_t r;
+
+        for (size_t i = 0; i < dir->records->len; i++) {
+                struct stored_conflict *s = dir->records->pdata[i];
+                if (g_hash_table_contains(chosen, s))
+                        g_ptr_array_add(records, s);
+                if (s->record.status == CONFLICT_OPEN && s->record.item.kind == DISCARDED_ENTRY &&
+                    s->record.item.attr.ino != 0)
+                        g_hash_table_insert(entries, inode_key(s), s);
+        }
+        progress_step(target->cli, "saving the current versions", records->len, PROGRESS_SHARE);
+        keep_in_advance(&run);
+        if ((r = conflict_dir_open(target->db, false, &kept)) < 0 || (r = conflict_dir_load(kept)) < 0)
+                return cli_fail(target->cli, CTL_FAILED, "%s: %s", dir->path, strerror(-r));
+        run.kept = kept;
+        progress_step(target->cli, "applying", records->len, PROGRESS_SHARE);
+        apply_in_order(&run);
+        if (interrupted())
+                run.exit = cli_fail(target->cli, CTL_FAILED, "interrupted; run it again to continue");
+        if (g_hash_table_size(done) == 0)
+                return run.exit;
+        int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, &synced);
+        if (exit == 0 && !keep)
+                g_hash_table_foreach(done, drop, NULL);
+        return exit != 0 ? exit : run.exit;
+}

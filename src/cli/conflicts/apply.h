@@ -1,0 +1,23 @@
+/* apply.h: puts the states of conflict records into the mounted tree. Main thread only. */
+#pragma once
+
+#include "cli.h"
+#include "store/conflict_dir.h"
+
+struct apply_target {
+        const struct cli *cli;
+        const char *db;
+        int root;            /* the mount */
+        struct position pos; /* of the tree, for the ids of replaced versions */
+        uint32_t node;
+        uint64_t feature_level;
+};
+
+/* The current state of the item's path or setting. -ENOKEY: the daemon has no such setting. */
+errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
+                            struct discarded_item *ret);
+/* Applies the chosen records (a set of struct stored_conflict) of the locked directory, going on
+ * after failures. Unless `keep`, those that are durably in the tree get CONFLICT_DROPPED, for the
+ * caller to commit. Prints the errors and returns the exit code. */
+int apply_records(const struct apply_target *target, const struct conflict_dir *dir,
+                  GHashTable *chosen, bool keep);

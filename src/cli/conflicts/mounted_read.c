@@ -1,0 +1,196 @@
+/* mounted_read.c: the reading half of mounted.h. */
+#include "mounted.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <linux/limits.h>
+#include <linux/openat2.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define VIRTUAL "/.coterie"
+
+bool path_is_below(const char *path, const char *directory) {
+        size_t n = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+
+        return directory[0] && strncmp(path, directory, n) == 0 && path[n] == '/' && path[n + 1];
+}
+
+const char *fd_path(int fd, char buf[32]) {
+        (void)snprintf(buf, 32, "/proc/self/fd/%d", fd);
+        return buf;
+}
+
+static int open_name(int parent, const char *name, int flags) {
+        struct open_how how = {.flags = (uint64_t)(flags | O_NOFOLLOW | O_CLOEXEC),
+                               .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+
+        return (int)syscall(SYS_openat2, parent, name, &how, sizeof(how));
+}
+
+errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name) {
+        if (path[0] != '/' || strcmp(path, VIRTUAL) == 0 || path_is_below(path, VIRTUAL))
+                return -EINVAL;
+        g_auto(GStrv) names = g_strsplit(path + 1, "/", 0);
+        for (size_t i = 0; names[i]; i++)
+                if (!op_name_valid(names[i], strlen(names[i])))
+                        return -EINVAL;
+        cleanup_fd int fd = open_name(root, ".", O_PATH);
+        if (fd < 0)
+                return -errno;
+        for (size_t i = 0; names[i] && names[i + 1]; i++) {
+                cleanup_fd int above = steal_fd(&fd);
+                if ((fd = open_name(above, names[i], O_PATH | O_DIRECTORY)) < 0)
+                        return errno == ELOOP ? -ENOTDIR : -errno;
+        }
+        *ret_fd = steal_fd(&fd);
+        *ret_name = path[1] ? strrchr(path, '/') + 1 : ".";
+        return 0;
+}
+
+uint32_t mounted_type(int root, const char *path) {
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        struct stat st;
+
+        if (mounted_parent(root, path, &parent, &name) < 0 ||
+            fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+                return 0;
+        return st.st_mode & S_IFMT;
+}
+
+static int by_text(const void *a, const void *b) {
+        return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+errint_t mounted_xattr_names(int fd, GPtrArray **ret) {
+        cleanup_free char *list = xmalloc(XATTR_LIST_MAX);
+        char path[32];
+        ssize_t n = listxattr(fd_path(fd, path), list, XATTR_LIST_MAX);
+
+        if (n < 0)
+                return -errno;
+        *ret = g_ptr_array_new_with_free_func(free);
+        for (const char *name = list; name < list + n; name += strlen(name) + 1)
+                g_ptr_array_add(*ret, xstrdup(name));
+        g_ptr_array_sort(*ret, by_text);
+        return 0;
+}
+
+static errint_t read_xattrs(int fd, struct discarded_item *x) {
+        cleanup_free char *value = xmalloc(LIMIT_XATTR_VALUE);
+        g_autoptr(GPtrArray) names = NULL;
+        CLEANUP(enc_done) struct enc e;
+        char path[32];
+
+        enc_init(&e, OP_HEAD_MAX);
+        errint_t r = mounted_xattr_names(fd, &names);
+        for (size_t i = 0; names && i < names->len; i++) {
+                ssize_t n = getxattr(fd_path(fd, path), names->pdata[i], value, LIMIT_XATTR_VALUE);
+                if (n < 0)
+                        return -errno;
+                enc_bytes(&e, names->pdata[i], strlen(names->pdata[i]));
+                enc_bytes(&e, value, (size_t)n);
+        }
+        x->xattrs = g_memdup2(e.data, e.len);
+        x->xattrs_len = e.len;
+        return r < 0 ? r : e.err;
+}
+
+static errint_t read_content(int path_fd, const struct stat *st, struct blob **ret) {
+        size_t size = (size_t)st->st_size, at = 0;
+        char path[32];
+
+        if (size > LIMIT_FILE_SIZE_MAX)
+                return -EFBIG;
+        cleanup_free char *p = try_malloc(size + 1);
+        if (!p)
+                return -ENOMEM;
+        if (S_ISLNK(st->st_mode)) {
+                ssize_t n = readlinkat(path_fd, "", p, size + 1);
+                return n < 0 ? -errno : blob_from_bytes(p, (size_t)n, ret);
+        }
+        cleanup_fd int fd = open(fd_path(path_fd, path), O_RDONLY | O_CLOEXEC);
+        if (fd < 0)
+                return -errno;
+        for (ssize_t n; at < size && (n = read(fd, p + at, size - at)) != 0; at += (size_t)n)
+                if (n < 0)
+                        return -errno;
+        return blob_from_bytes(p, at, ret);
+}
+
+static errint_t absent(const char *path, struct discarded_item *ret) {
+        *ret = (struct discarded_item){.kind = DISCARDED_REMOVAL, .path = xstrdup(path)};
+        return 0;
+}
+
+errint_t mounted_read_at(int parent, const char *name, const char *path, struct discarded_item *ret) {
+        cleanup_fd int fd = open_name(parent, name, O_PATH);
+        struct stat st;
+
+        if (fd < 0 || fstat(fd, &st) < 0)
+                return errno == ENOENT ? absent(path, ret) : -errno;
+        struct discarded_item x = {
+                .kind = DISCARDED_ENTRY,
+                .path = xstrdup(path),
+                .attr = {.ino = st.st_ino,
+                         .atime = {st.st_atim.tv_sec, (uint32_t)st.st_atim.tv_nsec},
+                         .mtime = {st.st_mtim.tv_sec, (uint32_t)st.st_mtim.tv_nsec},
+                         .mode = st.st_mode,
+                         .uid = st.st_uid,
+                         .gid = st.st_gid,
+                         .nlink = (uint32_t)st.st_nlink,
+                         .rdev = (uint32_t)st.st_rdev}};
+        errint_t r = read_xattrs(fd, &x);
+        if (r == 0 && (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode)))
+                r = read_content(fd, &st, &x.content);
+        x.attr.size = blob_size(x.content);
+        if (r < 0)
+                conflict_item_done(&x);
+        else
+                *ret = x;
+        return r;
+}
+
+errint_t mounted_read(int root, const char *path, struct discarded_item *ret) {
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        errint_t r = mounted_parent(root, path, &parent, &name);
+
+        if (r == -ENOENT || r == -ENOTDIR)
+                return absent(path, ret);
+        return r < 0 ? r : mounted_read_at(parent, name, path, ret);
+}
+
+errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
+        g_autoptr(GPtrArray) entries = g_ptr_array_new_with_free_func(free);
+        cleanup_fd int parent = -1, fd = -1;
+        const struct dirent *e;
+        const char *name = "";
+        DIR *d;
+        errint_t r = mounted_parent(root, path, &parent, &name);
+
+        if (r < 0)
+                return r;
+        if ((fd = open_name(parent, name, O_RDONLY | O_DIRECTORY)) < 0 || !(d = fdopendir(fd)))
+                return -errno;
+        (void)steal_fd(&fd); /* d owns it */
+        for (errno = 0; (e = readdir(d)); errno = 0) {
+                size_t n = strlen(e->d_name);
+                if (!op_name_valid(e->d_name, n) || e->d_ino >= INO_RESERVED)
+                        continue;
+                struct mounted_entry *x = xmalloc(sizeof(*x) + n + 1);
+                x->ino = e->d_ino;
+                x->is_directory = e->d_type == DT_DIR;
+                memcpy(x->name, e->d_name, n + 1);
+                g_ptr_array_add(entries, x);
+        }
+        r = -errno;
+        (void)closedir(d); /* only read */
+        if (r == 0)
+                *ret_entries = steal_pointer(&entries);
+        return r;
+}

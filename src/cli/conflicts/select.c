@@ -1,0 +1,109 @@
+/* select.c: see select.h. */
+#include "select.h"
+
+#include "legacy.h"
+#include "mounted.h"
+
+GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy) {
+        GPtrArray *rows = g_ptr_array_new_with_free_func(free);
+
+        for (size_t i = 0; i < dir->records->len; i++) {
+                struct row *row = NEW(struct row);
+                row->stored = dir->records->pdata[i];
+                row->record = &row->stored->record;
+                (void)conflict_id(row->record, row->id); /* returns the buffer */
+                g_ptr_array_add(rows, row);
+        }
+        for (size_t i = 0; legacy && i < legacy->len; i++) {
+                const struct legacy *l = legacy->pdata[i];
+                for (size_t j = 0; j < l->listed->len; j++) {
+                        struct row *row = NEW(struct row);
+                        row->legacy = l->listed->pdata[j];
+                        row->record = &row->legacy->summary;
+                        (void)snprintf(row->id, sizeof(row->id), "%s", row->legacy->id);
+                        g_ptr_array_add(rows, row);
+                }
+        }
+        return rows;
+}
+
+/* The first of the space-separated ids that `word` is or abbreviates. */
+static const char *find_id(const char *ids, const char *word) {
+        size_t n = strlen(word);
+
+        for (const char *id = ids; id && *id; id += strcspn(id, " "), id += *id == ' ')
+                if (strncmp(id, word, n) == 0 && (id[n] == '\0' || id[n] == ' ' || id[n] == '-'))
+                        return id;
+        return NULL;
+}
+
+/* Returns false if the word abbreviates several ids. */
+static bool select_id(const GPtrArray *rows, const struct selection *s, const char *word, GPtrArray *found) {
+        g_autofree char *first = NULL;
+
+        for (size_t i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
+                const char *id = s->implied || row->legacy ? find_id(row->record->sources, word) : NULL;
+                if (!id && !(id = find_id(row->id, word)))
+                        continue;
+                if (!first)
+                        first = g_strndup(id, strcspn(id, " "));
+                else if (find_id(id, first) != id)
+                        return false;
+                g_ptr_array_add(found, row);
+        }
+        return true;
+}
+
+static bool covers(const struct selection *s, const char *wanted, const char *path) {
+        return path && (strcmp(path, wanted) == 0 || (s->subtrees && path_is_below(path, wanted)));
+}
+
+/* NULL means every path. Returns whether any row matched. */
+static bool select_path(const GPtrArray *rows, const struct selection *s, const char *path, GPtrArray *found) {
+        const char *previous = NULL;
+
+        for (size_t i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
+                const char *own = row->record->item.path;
+                if ((row->record->status != CONFLICT_OPEN) != s->kept ||
+                    (path && !covers(s, path, own) && !(row->legacy && covers(s, path, row->legacy->renamed_from))))
+                        continue;
+                if (s->kept && s->newest && previous && strcmp(previous, own) == 0)
+                        g_ptr_array_remove_index(found, found->len - 1);
+                g_ptr_array_add(found, row);
+                previous = own;
+        }
+        return previous != NULL;
+}
+
+/* A setting, a path in the tree, or a path through the mount point. */
+static bool select_name(const GPtrArray *rows, const struct selection *s, const char *word, GPtrArray *found) {
+        g_autofree char *absolute = g_canonicalize_filename(word, NULL);
+        g_autofree char *in_tree = g_canonicalize_filename(word, "/");
+
+        if (select_path(rows, s, word, found))
+                return true;
+        if (strcmp(absolute, s->mount) == 0)
+                return select_path(rows, s, "/", found);
+        if (path_is_below(absolute, s->mount))
+                return select_path(rows, s, absolute + strlen(s->mount), found);
+        return strcmp(in_tree, "/") != 0 && select_path(rows, s, in_tree, found);
+}
+
+int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s, GPtrArray *found) {
+        if (s->n == 0)
+                (void)select_path(rows, s, NULL, found); /* none is fine */
+        for (size_t i = 0; i < s->n; i++) {
+                cleanup_free char *shown = cli_shown(s->words[i]);
+                size_t before = found->len;
+
+                if (!select_id(rows, s, s->words[i], found))
+                        return cli_fail(cli, CTL_FAILED, "%s: matches several records; give the whole id or the path", shown);
+                if (found->len > before || (s->words[i][0] && select_name(rows, s, s->words[i], found)) || s->optional)
+                        continue;
+                return cli_fail(cli, CTL_FAILED,
+                                "%s: no such record; see `coterie conflicts`, or add --kept", shown);
+        }
+        return 0;
+}
