@@ -3,14 +3,14 @@
 # usage: tools/install-packages.sh [--tests [quick|full|nightly]]
 set -euo pipefail
 
-build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev
+build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev nettle-dev
        libarchive-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev systemtap-sdt-dev check sqlite3 python3"
 tests="acl attr binutils bpftrace corosync e2fsprogs fuse3 git gnuplot-nox iproute2 jq kmod libacl1-dev man-db procps prometheus psmisc rsync shellcheck util-linux xfsprogs zstd
        ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof mercurial
        moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
        btrfs-progs bzip2 fish xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
-full="clang clang-format-19 clang-tidy-19 flake8 mypy systemd"
+full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 mypy systemd"
 nightly="clang-format cppcheck lintian spin"
 
 wanted=$build
@@ -40,10 +40,26 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+temporary=("$log")
+trap 'rm -f "${temporary[@]}"' EXIT
+# The tests run their own quorum device in namespaces: keep the packages from starting one on the host.
+device_services=()
+for package in "${missing[@]}"; do
+        [[ $package != corosync-q* ]] || device_services+=("$package")
+done
+policy=/usr/sbin/policy-rc.d
+if [ ${#device_services[@]} -gt 0 ] && [ ! -e $policy ] && [ ! -L $policy ]; then
+        temporary+=("$policy")
+        printf '#!/bin/sh\ncase "$*" in *corosync-q*) exit 101 ;; esac\n' >$policy
+        chmod 755 $policy
+fi
 echo "installing: ${missing[*]}"
 if ! { apt-get update -qq && apt-get install -y -qq --no-install-recommends "${missing[@]}"; } >"$log" 2>&1; then
         tail -n 20 "$log" >&2
         echo "install-packages: apt-get could not install ${missing[*]}; its last lines are above" >&2
         exit 1
 fi
+for service in "${device_services[@]}"; do
+        update-rc.d "$service" disable # also disables the systemd unit
+        [ ! -d /run/systemd/system ] || systemctl stop "$service" # the host's own policy may have allowed the start
+done
