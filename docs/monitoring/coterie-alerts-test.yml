@@ -75,6 +75,7 @@ tests:
       - {series: 'coterie_sequence{instance="a"}', values: '20x180'}
       - {series: 'coterie_stable_sequence{instance="a"}', values: '10x180'}
       - {series: 'coterie_conflict_records{instance="a"}', values: '5x180'}
+      - {series: 'coterie_conflict_holder_records{instance="a",node="2"}', values: '5x180'}
       - {series: 'coterie_conflict_records_in_memory{instance="a"}', values: '1x180'}
       - {series: 'coterie_tree_bytes{instance="a"}', values: '950x180'}
       - {series: 'coterie_tree_bytes_limit{instance="a"}', values: '1000x180'}
@@ -108,6 +109,7 @@ tests:
           - {labels: '{alertname="CoterieCatchingUpStuck"}', value: 1}
           - {labels: '{alertname="CoterieLags"}', value: 1}
           - {labels: '{alertname="CoterieConflicts"}', value: 1}
+          - {labels: '{alertname="CoterieConflictsInCluster"}', value: 1}
           - {labels: '{alertname="CoterieConflictsInMemory"}', value: 1}
           - {labels: '{alertname="CoterieTreeFull"}', value: 1}
           - {labels: '{alertname="CoterieSlowFlush"}', value: 1}

@@ -110,8 +110,14 @@ groups:
         expr: coterie_conflict_records > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value }} operations that the cluster's history does not have"
+          summary: "{{ $labels.instance }}: {{ $value }} discarded changes are saved on this node"
           remedy: "coterie conflicts: apply or drop them"
+      - alert: CoterieConflictsInCluster
+        expr: max without (instance) (coterie_conflict_holder_records) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }} holds {{ $value }} conflict records"
+          remedy: "run coterie conflicts on that node; if it is gone for good, coterie conflicts forget {{ $labels.node }}"
       - alert: CoterieConflictsInMemory
         expr: coterie_conflict_records_in_memory > 0
         for: 1m

@@ -110,7 +110,8 @@ static void survey(struct conflict_alarm *a, struct conflict_holders *ret_logged
         conflicts_count(a->conflicts, &count);
         read_log(a, ret_logged, ret_actual);
         if (!count.unknown && own_node(a) != 0)
-                update(ret_actual, (struct conflict_holder){own_node(a), count.records + count.waiting});
+                update(ret_actual,
+                       (struct conflict_holder){own_node(a), count.records + count.waiting});
 }
 
 void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *ret) {
@@ -122,9 +123,10 @@ void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *r
 static void announce(struct conflict_alarm *a, struct conflict_holder h,
                      void (*done)(void *ctx, const struct op_result *result), void *ctx) {
         char name[200], line[400], text[LIMIT_LOG_TEXT];
-        struct op op = {.kind = OP_LOG,
-                        .caller = {.pid = (int32_t)getpid(), .program = "coteried"},
-                        .log = {.severity = SEVERITY, .tag = TAG, .tag_len = strlen(TAG), .text = text}};
+        struct op op = {
+                .kind = OP_LOG,
+                .caller = {.pid = (int32_t)getpid(), .program = "coteried"},
+                .log = {.severity = SEVERITY, .tag = TAG, .tag_len = strlen(TAG), .text = text}};
 
         if (a->cluster->net->ops->node_name(a->cluster->net, h.node, name, sizeof(name)) < 0)
                 (void)snprintf(name, sizeof(name), "that node");
@@ -198,7 +200,8 @@ static void forget(struct conflict_alarm *a, struct ctl_call *c, uint32_t node) 
                 ctl_call_fail(c, CTL_FAILED,
                               "node %u holds no conflict records; see `coterie status`", node);
         else if (node == own_node(a))
-                ctl_call_fail(c, CTL_FAILED, "node %u is this node; apply or drop its records", node);
+                ctl_call_fail(c, CTL_FAILED, "node %u is this node; apply or drop its records",
+                              node);
         else
                 announce(a, (struct conflict_holder){.node = node}, command_done, c);
 }
@@ -212,5 +215,6 @@ void conflict_alarm_command(struct conflict_alarm *a, struct ctl_call *c) {
                  g_ascii_string_to_unsigned(ctl_call_word(c, 1), 10, 1, UINT32_MAX, &node, NULL))
                 forget(a, c, (uint32_t)node);
         else
-                ctl_call_fail(c, CTL_USAGE, "usage: conflicts forget NODE, where NODE is a node id");
+                ctl_call_fail(c, CTL_USAGE,
+                              "usage: conflicts forget NODE, where NODE is a node id");
 }

@@ -97,8 +97,9 @@ static void encode_entry(const struct conflict_record *r, struct enc *e) {
         const struct discarded_item *x = &r->item;
 
         enc_u8(e, (uint8_t)x->kind);
-        enc_u8(e, (uint8_t)((x->contested ? FLAG_CONTESTED : 0) | (x->has_caller ? FLAG_CALLER : 0) |
-                            (r->incomplete ? FLAG_INCOMPLETE : 0)));
+        enc_u8(e,
+               (uint8_t)((x->contested ? FLAG_CONTESTED : 0) | (x->has_caller ? FLAG_CALLER : 0) |
+                         (r->incomplete ? FLAG_INCOMPLETE : 0)));
         enc_u8(e, (uint8_t)x->operation);
         enc_timestamp(e, r->saved);
         enc_varint(e, x->pos.epoch);
@@ -238,7 +239,8 @@ errint_t conflict_content_decode(const void *p, size_t n, uint64_t size, struct 
                 enc_raw(&data, bytes, len);
                 end = at + len;
         }
-        return data.err ? data.err : blob_edit(NULL, 0, runs, count, data.data, data.len, size, ret);
+        return data.err ? data.err
+                        : blob_edit(NULL, 0, runs, count, data.data, data.len, size, ret);
 }
 
 /* --- items */

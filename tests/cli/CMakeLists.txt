@@ -10,6 +10,7 @@ endfunction()
 coterie_cli_group(archive 900 full asan)
 coterie_cli_group(documents 900 full)
 coterie_cli_group(conflicts 900 quick asan)
+coterie_cli_group(conflict_paths 900 full asan)
 coterie_cli_group(wrong 900 quick asan)
 coterie_cli_group(daily 900 quick asan)
 coterie_cli_group(watch 900 full asan-too)
@@ -20,6 +21,10 @@ coterie_cli_group(messages 900 quick asan)
 coterie_cli_group(observe 900 quick asan-too)
 coterie_cli_group(monitoring 900 full)
 coterie_cli_group(progress 900 full asan-too)
+
+add_test(NAME cli.conflict_paths_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} conflict_paths)
+set_tests_properties(cli.conflict_paths_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800 ENVIRONMENT COTERIE_ROUNDS=100)
 
 # Loaded before the command, to make a slow disk.
 add_library(slowread MODULE slowread.c)

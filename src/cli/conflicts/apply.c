@@ -17,7 +17,8 @@ struct run {
         struct conflict_dir *kept; /* a later snapshot, with the versions kept in advance */
         GPtrArray *records;        /* chosen, in path order */
         GHashTable *tried, *done;  /* sets of records */
-        GHashTable *entries;       /* inode key -> an open entry of that inode */
+        GHashTable *deferred;      /* entries that wait for a directory to be emptied */
+        GHashTable *entries;       /* inode key or name key -> array of open entries */
         GHashTable *links;         /* inode key -> the path where this run restored it */
         bool keep_failed;
         int exit;
@@ -26,6 +27,25 @@ struct run {
 /* Inode numbers compare only within one save. */
 static char *inode_key(const struct stored_conflict *s) {
         return g_strdup_printf("%s/%" PRIu64, s->file->name, s->record.item.attr.ino);
+}
+
+static char *name_key(const struct stored_conflict *s) {
+        g_autofree char *name = g_path_get_basename(s->record.item.path);
+
+        return g_strconcat(s->file->name, "//", name, NULL);
+}
+
+static void array_free(void *p) {
+        g_ptr_array_unref(p);
+}
+
+/* Takes the key. */
+static void index_entry(GHashTable *entries, char *key, struct stored_conflict *s) {
+        GPtrArray *same = g_hash_table_lookup(entries, key);
+
+        same = same ? g_ptr_array_ref(same) : g_ptr_array_new();
+        g_ptr_array_add(same, s);
+        g_hash_table_insert(entries, key, same);
 }
 
 errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
@@ -45,7 +65,8 @@ errint_t apply_read_current(const struct apply_target *target, const struct disc
 
 /* --- replaced versions */
 
-static struct conflict_record replaced_record(const struct run *run, const struct discarded_item *old) {
+static struct conflict_record replaced_record(const struct run *run,
+                                              const struct discarded_item *old) {
         struct conflict_record r = {.item = *old, .status = CONFLICT_REPLACED};
 
         r.item.operation = old->kind == DISCARDED_SETTING ? OP_SETTING : OP_WRITE;
@@ -76,7 +97,8 @@ static void keep_in_advance(const struct run *run) {
                 const struct stored_conflict *s = run->records->pdata[i];
 
                 progress_done(i);
-                if (!s->record.incomplete && apply_read_current(run->target, &s->record.item, &old) == 0 &&
+                if (!s->record.incomplete &&
+                    apply_read_current(run->target, &s->record.item, &old) == 0 &&
                     old.kind != DISCARDED_REMOVAL && conflict_dir_read(run->dir, s, &wanted) == 0 &&
                     !conflict_item_same(&old, &wanted) &&
                     !conflict_dir_holds(run->dir, &old, CONFLICT_REPLACED)) {
@@ -118,16 +140,17 @@ static void apply_setting(struct run *run, struct stored_conflict *s) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
         g_autofree char *value = g_strdup_printf("%" PRIu64, x->value);
 
-        if (strcmp(x->path, "feature_level") == 0) {
-                if (x->value > run->target->feature_level)
+        errint_t r = apply_read_current(run->target, x, &old);
+        if (r == 0 && strcmp(x->path, FEATURE_LEVEL_NAME) == 0) {
+                if (x->value > old.value)
                         fail(run, s, "run `coterie cluster upgrade` to raise the feature level");
                 else
                         finish(run, s, 0);
                 return;
         }
-        errint_t r = apply_read_current(run->target, x, &old);
         if (r == 0 && old.value != x->value && (r = keep_one(run, &old)) == 0) {
-                int exit = cli_ask(run->target->cli, 3, (const char *const[]){"set", x->path, value}, &result);
+                int exit = cli_ask(run->target->cli, 3,
+                                   (const char *const[]){"set", x->path, value}, &result);
                 if (exit != 0) {
                         run->exit = exit;
                         return;
@@ -146,11 +169,12 @@ static errint_t put(struct run *run, const struct stored_conflict *s) {
                 return r;
         bool linked = x.kind == DISCARDED_ENTRY && x.attr.nlink > 1;
         const char *restored = linked ? g_hash_table_lookup(run->links, key) : NULL;
-        r = mounted_put(run->target->root, &(struct mounted_change){.item = &x,
-                                                                    .link_to = restored ? restored : x.hard_link,
-                                                                    .temporary = temporary,
-                                                                    .keep = keep_one,
-                                                                    .ctx = run});
+        r = mounted_put(run->target->root,
+                        &(struct mounted_change){.item = &x,
+                                                 .link_to = restored ? restored : x.hard_link,
+                                                 .temporary = temporary,
+                                                 .keep = keep_one,
+                                                 .ctx = run});
         if (r == 0 && linked)
                 g_hash_table_insert(run->links, steal_pointer(&key), s->record.item.path);
         return r;
@@ -178,7 +202,8 @@ static errint_t restore_directory(struct run *run, const char *path) {
         if (r < 0 || mkdirat(parent, name, 0700) < 0)
                 return r < 0 ? r : -errno;
         return cli_fail(run->target->cli, 0,
-                        "created the missing directory %s with mode 0700; set its owner and mode", shown);
+                        "created the missing directory %s with mode 0700; set its owner and mode",
+                        shown);
 }
 
 static errint_t restore_parents(struct run *run, const char *path) {
@@ -192,27 +217,34 @@ static errint_t restore_parents(struct run *run, const char *path) {
         return r;
 }
 
-/* If the path, or a directory above it, was renamed: the record of the new name, as long as that
- * has not been applied. */
-static const struct stored_conflict *pending_new_name(const struct run *run, const char *path) {
-        cleanup_free char *old = xstrdup(path);
+/* A deferred entry does not count before its turn, since it may be waiting for this removal. */
+static const struct stored_conflict *pending_entry(struct run *run, const char *key) {
+        GPtrArray *same = g_hash_table_lookup(run->entries, key);
 
-        for (char *slash; (slash = strrchr(old, '/')); *slash = '\0') {
-                const struct stored_conflict *removed = g_hash_table_lookup(run->dir->open, old);
-                if (!removed || removed->record.item.kind != DISCARDED_REMOVAL)
-                        continue;
-                g_autofree char *key = inode_key(removed);
-                const struct stored_conflict *moved = g_hash_table_lookup(run->entries, key);
-                if (!moved)
-                        continue;
-                g_autofree char *name = g_strconcat(moved->record.item.path, path + strlen(old), NULL);
-                const struct stored_conflict *s = conflict_dir_latest(run->dir, name, CONFLICT_OPEN);
-                /* A file that takes the place of its own directory cannot go first. */
-                if (s && s->record.item.kind == DISCARDED_ENTRY &&
-                    !g_hash_table_contains(run->done, s) && !path_is_below(path, name))
+        for (unsigned i = same ? same->len : 0; i-- > 0;) {
+                const struct stored_conflict *s = same->pdata[i];
+                if (g_hash_table_contains(run->done, s))
+                        g_ptr_array_remove_index_fast(same, i);
+                else if (!g_hash_table_contains(run->deferred, s) ||
+                         g_hash_table_contains(run->tried, s))
                         return s;
         }
         return NULL;
+}
+
+/* An entry that is not applied yet and may be the new name of a removed path: it has the same
+ * inode or, if the whole directory is gone, the same name (editors replace the inode). */
+static const struct stored_conflict *pending_new_name(struct run *run,
+                                                      const struct stored_conflict *removal) {
+        const char *path = removal->record.item.path;
+        g_autofree char *inode = inode_key(removal), *name = name_key(removal);
+        g_autofree char *directory = g_path_get_dirname(path);
+        const struct stored_conflict *parent = g_hash_table_lookup(run->dir->open, directory);
+        const struct stored_conflict *s = pending_entry(run, inode);
+
+        if (!s && parent && parent->record.item.kind == DISCARDED_REMOVAL)
+                s = pending_entry(run, name);
+        return s;
 }
 
 static void apply_one(struct run *run, struct stored_conflict *s) {
@@ -226,13 +258,15 @@ static void apply_one(struct run *run, struct stored_conflict *s) {
                 fail(run, s, INCOMPLETE_TEXT);
         } else if (x->kind == DISCARDED_SETTING) {
                 apply_setting(run, s);
-        } else if (x->kind == DISCARDED_REMOVAL && (pending = pending_new_name(run, x->path))) {
+        } else if (x->kind == DISCARDED_REMOVAL && (pending = pending_new_name(run, s))) {
                 cleanup_free char *name = quoted(pending->record.item.path);
-                g_autofree char *why = g_strdup_printf("it was renamed; apply or drop %s first", name);
+                g_autofree char *why = g_strdup_printf(
+                        "it may have been renamed to %s; apply or drop that first", name);
                 fail(run, s, why);
         } else {
                 errint_t r = put(run, s);
-                if (r == -ENOENT && x->kind == DISCARDED_ENTRY && (r = restore_parents(run, x->path)) == 0)
+                if (r == -ENOENT && x->kind == DISCARDED_ENTRY &&
+                    (r = restore_parents(run, x->path)) == 0)
                         r = put(run, s);
                 finish(run, s, r);
         }
@@ -269,16 +303,19 @@ static void apply_in_order(struct run *run) {
         size_t n = run->records->len;
 
         for (size_t i = 0; i < n; i++)
-                if (item_at(run, i)->kind == DISCARDED_SETTING && raises_limit(run, item_at(run, i)))
+                if (item_at(run, i)->kind == DISCARDED_SETTING &&
+                    raises_limit(run, item_at(run, i)))
                         apply_one(run, all[i]);
         for (size_t i = 0; i < n && !interrupted(); i++) {
                 const struct discarded_item *x = item_at(run, i);
                 if (x->kind == DISCARDED_ENTRY &&
                     (S_ISDIR(x->attr.mode) || mounted_type(run->target->root, x->path) != S_IFDIR))
                         apply_one(run, all[i]);
+                else if (x->kind == DISCARDED_ENTRY)
+                        g_hash_table_add(run->deferred, all[i]);
         }
         for (size_t i = 0; i < n && !interrupted(); i++)
-                if (item_at(run, i)->kind == DISCARDED_ENTRY && !g_hash_table_contains(run->tried, all[i])) {
+                if (g_hash_table_contains(run->deferred, all[i])) {
                         remove_below(run, item_at(run, i)->path);
                         apply_one(run, all[i]);
                 }
@@ -297,32 +334,44 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
                   GHashTable *chosen, bool keep) {
         g_autoptr(GPtrArray) records = g_ptr_array_new();
         g_autoptr(GHashTable) tried = g_hash_table_new(NULL, NULL);
+        g_autoptr(GHashTable) deferred = g_hash_table_new(NULL, NULL);
         g_autoptr(GHashTable) done = g_hash_table_new(NULL, NULL);
-        g_autoptr(GHashTable) entries = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        g_autoptr(GHashTable) entries =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, array_free);
         g_autoptr(GHashTable) links = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         CLEANUP(conflict_dir_freep) struct conflict_dir *kept = NULL;
         CLEANUP(ctl_result_done) struct ctl_result synced = {0};
-        struct run run = {.target = target, .dir = dir, .records = records, .tried = tried,
-                          .done = done, .entries = entries, .links = links};
+        struct run run = {.target = target,
+                          .dir = dir,
+                          .records = records,
+                          .tried = tried,
+                          .done = done,
+                          .deferred = deferred,
+                          .entries = entries,
+                          .links = links};
         errint_t r;
 
         for (size_t i = 0; i < dir->records->len; i++) {
                 struct stored_conflict *s = dir->records->pdata[i];
                 if (g_hash_table_contains(chosen, s))
                         g_ptr_array_add(records, s);
-                if (s->record.status == CONFLICT_OPEN && s->record.item.kind == DISCARDED_ENTRY &&
-                    s->record.item.attr.ino != 0)
-                        g_hash_table_insert(entries, inode_key(s), s);
+                if (s->record.status != CONFLICT_OPEN || s->record.item.kind != DISCARDED_ENTRY)
+                        continue;
+                index_entry(entries, name_key(s), s);
+                if (s->record.item.attr.ino != 0)
+                        index_entry(entries, inode_key(s), s);
         }
         progress_step(target->cli, "saving the current versions", records->len, PROGRESS_SHARE);
         keep_in_advance(&run);
-        if ((r = conflict_dir_open(target->db, false, &kept)) < 0 || (r = conflict_dir_load(kept)) < 0)
+        if ((r = conflict_dir_open(target->db, false, &kept)) < 0 ||
+            (r = conflict_dir_load(kept)) < 0)
                 return cli_fail(target->cli, CTL_FAILED, "%s: %s", dir->path, strerror(-r));
         run.kept = kept;
         progress_step(target->cli, "applying", records->len, PROGRESS_SHARE);
         apply_in_order(&run);
         if (interrupted())
-                run.exit = cli_fail(target->cli, CTL_FAILED, "interrupted; run it again to continue");
+                run.exit =
+                        cli_fail(target->cli, CTL_FAILED, "interrupted; run it again to continue");
         if (g_hash_table_size(done) == 0)
                 return run.exit;
         int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, &synced);

@@ -10,7 +10,6 @@ struct apply_target {
         int root;            /* the mount */
         struct position pos; /* of the tree, for the ids of replaced versions */
         uint32_t node;
-        uint64_t feature_level;
 };
 
 /* The current state of the item's path or setting. -ENOKEY: the daemon has no such setting. */

@@ -82,7 +82,6 @@ static int ask_daemon(struct command *c) {
         c->target.pos.epoch = cli_number(c->status, "epoch");
         c->target.pos.seq = cli_number(c->status, "sequence");
         c->target.node = (uint32_t)cli_number(json_object_get(c->status, "cluster"), "node");
-        c->target.feature_level = cli_number(c->status, "feature_level");
         return exit;
 }
 
@@ -95,9 +94,11 @@ static int open_mount(struct command *c) {
         if (c->verb == SHOW)
                 return 0;
         if (!c->status)
-                return cli_fail(c->cli, CTL_USAGE, "%s needs the running daemon", c->verb == DIFF ? "diff" : "apply");
+                return cli_fail(c->cli, CTL_USAGE, "%s needs the running daemon",
+                                c->verb == DIFF ? "diff" : "apply");
         if (c->target.root < 0)
-                return cli_fail(c->cli, CTL_FAILED, "%s: the tree is not mounted there", c->selection.mount);
+                return cli_fail(c->cli, CTL_FAILED, "%s: the tree is not mounted there",
+                                c->selection.mount);
         if (c->verb == APPLY && !json_is_true(json_object_get(c->status, "writable")))
                 return cli_fail(c->cli, CTL_FAILED, "this node is read-only; see `coterie status`");
         return 0;
@@ -105,7 +106,8 @@ static int open_mount(struct command *c) {
 
 static int directory_failed(const struct command *c, errint_t r) {
         return cli_fail(c->cli, CTL_FAILED, "%s" CONFLICTS_SUFFIX ": %s", c->target.db,
-                        r == -EWOULDBLOCK ? "another process is changing the records; try again" : strerror(-r));
+                        r == -EWOULDBLOCK ? "another process is changing the records; try again"
+                                          : strerror(-r));
 }
 
 static int select_rows(struct command *c, const GPtrArray *legacy, const struct selection *s) {
@@ -146,7 +148,8 @@ static bool print_other_holders(const struct command *c, FILE *out) {
                 const json_t *h = json_array_get(holders, i);
                 cleanup_free char *name = cli_shown(cli_text(h, "name"));
                 uint64_t n = cli_number(h, "records");
-                (void)fprintf(out, "node %" PRIu64 " (%s) holds %" PRIu64
+                (void)fprintf(out,
+                              "node %" PRIu64 " (%s) holds %" PRIu64
                               " conflict record%s; run `coterie conflicts` there\n",
                               cli_number(h, "node"), name, n, n == 1 ? "" : "s");
         }
@@ -187,12 +190,14 @@ static int inspect(const struct command *c, const struct row *row) {
         }
         errint_t r = read_states(c, row, states);
         for (size_t i = 0; i < states->len && r == 0 && exit == 0; i++) {
-                const struct conflict_record *state = &g_array_index(states, struct conflict_record, i);
+                const struct conflict_record *state =
+                        &g_array_index(states, struct conflict_record, i);
                 CLEANUP(conflict_item_done) struct discarded_item now = {0};
                 if (c->content) {
                         print_content(&state->item);
                         if (state->incomplete)
-                                (void)print_failure(c->cli, state, "warning: this may be only part of the file");
+                                (void)print_failure(c->cli, state,
+                                                    "warning: this may be only part of the file");
                         break;
                 }
                 r = apply_read_current(&c->target, &state->item, &now);
@@ -200,7 +205,8 @@ static int inspect(const struct command *c, const struct row *row) {
                         exit = print_diff(c->cli, &now, state);
         }
         if (r < 0)
-                return print_failure(c->cli, row->record, row->record->incomplete ? INCOMPLETE_TEXT : error_text(r));
+                return print_failure(c->cli, row->record,
+                                     row->record->incomplete ? INCOMPLETE_TEXT : error_text(r));
         return exit;
 }
 
@@ -222,14 +228,18 @@ static int convert(struct command *c) {
                 return 0;
         g_ptr_array_set_size(c->selected, 0);
         for (size_t i = 0; i < c->legacy->len; i++) {
-                if (legacy_convert(c->cli, c->dir, c->target.root, c->legacy->pdata[i], chosen) != 0)
+                if (legacy_convert(c->cli, c->dir, c->target.root, c->legacy->pdata[i], chosen,
+                                   c->keep) != 0)
                         exit = CTL_FAILED;
                 errint_t r = conflict_dir_load(c->dir);
                 if (r < 0)
                         return directory_failed(c, r);
         }
-        const struct selection again = {.words = (const char **)(void *)ids->pdata, .n = c->all ? 0 : ids->len,
-                                        .mount = "", .implied = true, .optional = true};
+        const struct selection again = {.words = (const char **)(void *)ids->pdata,
+                                        .n = c->all ? 0 : ids->len,
+                                        .mount = "",
+                                        .implied = true,
+                                        .optional = true};
         return select_rows(c, NULL, &again) != 0 ? CTL_FAILED : exit;
 }
 
@@ -262,7 +272,8 @@ static int change(struct command *c) {
         errint_t r = conflict_dir_commit(c->dir);
 
         if (c->status) /* ends the alarm now; after an error the daemon notices by itself */
-                json_decref(cli_ask_quietly(c->cli, c->cli->timeout_ms, 2, (const char *const[]){"conflicts", "recount"}));
+                json_decref(cli_ask_quietly(c->cli, c->cli->timeout_ms, 2,
+                                            (const char *const[]){"conflicts", "recount"}));
         progress_end();
         if (r < 0)
                 return directory_failed(c, r);
@@ -278,9 +289,11 @@ int cli_conflicts(struct cli *cli, int argc, char **argv) {
         if (!parse(&c, argc, argv))
                 return cli_usage(cli);
         if (c.verb == FORGET)
-                return cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", argv[1]}, &result);
+                return cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", argv[1]},
+                               &result);
         if (c.verb == APPLY && c.all && c.selection.kept)
-                return cli_fail(cli, CTL_USAGE, "kept versions are applied by id or path, not with --all");
+                return cli_fail(cli, CTL_USAGE,
+                                "kept versions are applied by id or path, not with --all");
         if (c.verb == APPLY)
                 interrupt_catch();
         progress_step(cli, "reading the records", 0, PROGRESS_SHARE);

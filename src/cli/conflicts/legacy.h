@@ -22,20 +22,20 @@ struct legacy_op {
 
 /* A file of any type, followed from name to name. */
 struct legacy_file {
-        struct legacy_path *origin;     /* where it was at first; NULL if an operation made it */
-        const struct legacy_op *maker;  /* CREATE, ADOPT or LINK */
-        struct legacy_path *place;      /* where it was last */
+        struct legacy_path *origin;      /* where it was at first; NULL if an operation made it */
+        const struct legacy_op *maker;   /* CREATE, ADOPT or LINK */
+        struct legacy_path *place;       /* where it was last */
         const struct legacy_op *remover; /* NULL if it is still there */
-        struct legacy_file *linked;     /* LINK: the file that this is another name of, if known */
-        unsigned links;                 /* how many have this one as `linked` */
+        struct legacy_file *linked;      /* LINK: the file that this is another name of, if known */
+        unsigned links;                  /* how many have this one as `linked` */
         GPtrArray *ops;
 };
 
 struct legacy_path {
         struct legacy *legacy;
-        char *key; /* the path; "#INODE/name" in a directory that was removed */
+        char *key;                /* the path; "#INODE/name" in a directory that was removed */
         struct legacy_file *file; /* the last one here; it may have moved on or been removed */
-        bool vacated; /* the file that was here at first was removed or renamed */
+        bool vacated;             /* the file that was here at first was removed or renamed */
         /* Of a listed path: */
         GPtrArray *files, *ops;
         const char *id, *renamed_from;
@@ -65,5 +65,5 @@ errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *d
 /* Stores the states of the chosen paths (a set), and of all others if they are entangled. This
  * comes before any change to the tree, so that applying can be interrupted and repeated. */
 int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int root,
-                   const struct legacy *l, GHashTable *chosen);
+                   const struct legacy *l, GHashTable *chosen, bool keep);
 int legacy_drop(const struct cli *cli, const struct conflict_dir *dir, const struct legacy_path *p);

@@ -4,7 +4,8 @@
 #include "print.h"
 #include <unistd.h>
 
-int legacy_drop(const struct cli *cli, const struct conflict_dir *dir, const struct legacy_path *p) {
+int legacy_drop(const struct cli *cli, const struct conflict_dir *dir,
+                const struct legacy_path *p) {
         for (size_t i = 0; i < p->ops->len; i++) {
                 const struct legacy_op *o = p->ops->pdata[i];
                 if (unlinkat(dir->fd, o->name, 0) < 0 && errno != ENOENT)
@@ -22,7 +23,8 @@ static errint_t add_distinct(const struct conflict_dir *dir, GArray *records) {
 
         for (size_t i = 0; i < records->len; i++) {
                 struct conflict_record *other = g_hash_table_lookup(by_path, all[i].item.path);
-                bool wins = !other || (other->item.kind == DISCARDED_REMOVAL && all[i].item.kind == DISCARDED_ENTRY);
+                bool wins = !other || (other->item.kind == DISCARDED_REMOVAL &&
+                                       all[i].item.kind == DISCARDED_ENTRY);
                 struct conflict_record *winner = wins ? &all[i] : other;
                 if (other) {
                         char *both = g_strconcat(other->sources, " ", all[i].sources, NULL);
@@ -38,7 +40,7 @@ static errint_t add_distinct(const struct conflict_dir *dir, GArray *records) {
 }
 
 int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int root,
-                   const struct legacy *l, GHashTable *chosen) {
+                   const struct legacy *l, GHashTable *chosen, bool keep) {
         g_autoptr(GArray) records = conflict_records_new();
         g_autoptr(GPtrArray) without_effect = g_ptr_array_new();
         bool all = false;
@@ -54,8 +56,11 @@ int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int ro
                 errint_t r = legacy_states(p, dir, root, records);
                 if (r == 0 && records->len == first) {
                         g_ptr_array_add(without_effect, p);
-                } else if (r < 0 || (!all && g_array_index(records, struct conflict_record, first).incomplete)) {
-                        exit = print_failure(cli, &p->summary, r < 0 ? error_text(r) : INCOMPLETE_TEXT);
+                } else if (r < 0 ||
+                           (!all &&
+                            g_array_index(records, struct conflict_record, first).incomplete)) {
+                        exit = print_failure(cli, &p->summary,
+                                             r < 0 ? error_text(r) : INCOMPLETE_TEXT);
                         if (all)
                                 return exit;
                         g_array_set_size(records, first);
@@ -64,7 +69,7 @@ int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int ro
         errint_t r = add_distinct(dir, records);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", dir->path, strerror(-r));
-        for (size_t i = 0; i < without_effect->len; i++)
+        for (size_t i = 0; i < without_effect->len && (all || !keep); i++)
                 if (legacy_drop(cli, dir, without_effect->pdata[i]) != 0)
                         exit = CTL_FAILED;
         return exit;

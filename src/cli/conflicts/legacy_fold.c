@@ -60,7 +60,8 @@ static errint_t read_op(const struct conflict_dir *dir, const char *name, struct
                 return -EBADMSG;
         o->bytes = cli_read_all(path, (size_t)st.st_size + 1, &len, &r);
         if (r < 0 || (r = conflict_decode(o->bytes, len, c)) < 0 ||
-            (r = op_decode(c->head, c->head_len, c->payload, c->payload_len, &o->op, &o->scratch)) < 0)
+            (r = op_decode(c->head, c->head_len, c->payload, c->payload_len, &o->op, &o->scratch)) <
+                    0)
                 return r;
         o->name = g_strdup(name);
         o->path = g_strndup(c->path, c->path_len);
@@ -70,7 +71,8 @@ static errint_t read_op(const struct conflict_dir *dir, const char *name, struct
 
 /* Failed requests share one position, and are ordered by their numbers. */
 static int by_position(const void *a, const void *b) {
-        const struct legacy_op *x = *(struct legacy_op *const *)a, *y = *(struct legacy_op *const *)b;
+        const struct legacy_op *x = *(struct legacy_op *const *)a,
+                               *y = *(struct legacy_op *const *)b;
         int c = position_cmp(x->record.pos, y->record.pos);
 
         if (c == 0 && x->op.origin.number != y->op.origin.number)
@@ -86,7 +88,10 @@ static struct legacy_path *path_at(struct legacy *l, const char *key) {
         if (p)
                 return p;
         p = NEW(struct legacy_path);
-        *p = (struct legacy_path){.legacy = l, .key = xstrdup(key), .files = g_ptr_array_new(), .ops = g_ptr_array_new()};
+        *p = (struct legacy_path){.legacy = l,
+                                  .key = xstrdup(key),
+                                  .files = g_ptr_array_new(),
+                                  .ops = g_ptr_array_new()};
         g_hash_table_insert(l->paths, p->key, p);
         return p;
 }
@@ -117,7 +122,8 @@ static void place(struct legacy_file *f, struct legacy_path *p) {
 static struct legacy_file *file_new(struct legacy_path *p, const struct legacy_op *maker) {
         struct legacy_file *f = NEW(struct legacy_file);
 
-        *f = (struct legacy_file){.origin = maker ? NULL : p, .maker = maker, .ops = g_ptr_array_new()};
+        *f = (struct legacy_file){
+                .origin = maker ? NULL : p, .maker = maker, .ops = g_ptr_array_new()};
         g_ptr_array_add(p->legacy->files, f);
         place(f, p);
         return f;
@@ -183,7 +189,8 @@ static struct legacy_file *unlinked_next(const struct legacy *l, const struct le
         (void)g_ptr_array_find(l->ops, link, &at); /* it is there */
         while (!next && ++at < l->ops->len) {
                 const struct legacy_op *o = l->ops->pdata[at];
-                if (o->op.caller.pid == link->op.caller.pid && o->op.origin.node == link->op.origin.node)
+                if (o->op.caller.pid == link->op.caller.pid &&
+                    o->op.origin.node == link->op.origin.node)
                         next = o;
         }
         for (size_t i = 0; next && next->op.kind == OP_UNLINK && i < l->files->len; i++) {
@@ -248,7 +255,8 @@ static void summarize_setting(const struct op *op, struct conflict_record *r) {
 
         settings_default(&s);
         r->item.kind = DISCARDED_SETTING;
-        r->incomplete = settings_set(&s, name->text, name->len, op->setting.text, op->setting.len) < 0;
+        r->incomplete =
+                settings_set(&s, name->text, name->len, op->setting.text, op->setting.len) < 0;
         if (!r->incomplete)
                 r->item.value = settings_get(&s, settings_find(name->text, name->len));
 }

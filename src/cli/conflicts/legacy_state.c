@@ -37,7 +37,8 @@ static GHashTable *index_mount(int root) {
                         GPtrArray *names = g_hash_table_lookup(index, &e->ino);
                         if (!names) {
                                 names = g_ptr_array_new_with_free_func(g_free);
-                                g_hash_table_insert(index, g_memdup2(&e->ino, sizeof(e->ino)), names);
+                                g_hash_table_insert(index, g_memdup2(&e->ino, sizeof(e->ino)),
+                                                    names);
                         }
                         g_ptr_array_add(names, path);
                         if (e->is_directory)
@@ -62,7 +63,8 @@ static char *original_path(const struct derivation *d, const char *key) {
         for (char *slash; (slash = strrchr(head, '/'));) {
                 g_string_prepend(rest, slash);
                 *slash = '\0';
-                const struct legacy_file *f = legacy_final_file(g_hash_table_lookup(d->legacy->paths, head));
+                const struct legacy_file *f =
+                        legacy_final_file(g_hash_table_lookup(d->legacy->paths, head));
                 if (!f || !f->origin || f->origin == f->place)
                         continue;
                 if (++renames > d->legacy->ops->len)
@@ -73,12 +75,14 @@ static char *original_path(const struct derivation *d, const char *key) {
         if (head[0] != '#')
                 return g_strdup(rest->str);
         /* A directory that held a file before the fork has the same number on both sides. */
-        const GPtrArray *names = rest->len > 1 ? names_of(d, g_ascii_strtoull(head + 1, NULL, 10)) : NULL;
+        const GPtrArray *names =
+                rest->len > 1 ? names_of(d, g_ascii_strtoull(head + 1, NULL, 10)) : NULL;
         return names ? g_strconcat(names->pdata[0], rest->str, NULL) : NULL;
 }
 
 /* Builds on an earlier open record of the path, because the result will supersede that. */
-static errint_t read_original(const struct derivation *d, const char *path, struct discarded_item *ret) {
+static errint_t read_original(const struct derivation *d, const char *path,
+                              struct discarded_item *ret) {
         const struct stored_conflict *s = path ? g_hash_table_lookup(d->dir->open, path) : NULL;
 
         if (s && timestamp_cmp(s->record.saved, d->path->summary.saved) <= 0)
@@ -98,14 +102,21 @@ static void add_xattr(struct enc *e, const char *name, const void *value, size_t
 static errint_t created(const struct op *op, struct discarded_item *x) {
         struct enc e;
 
-        x->attr = (struct attr){.mode = op->create.mode, .uid = op->create.uid, .gid = op->create.gid,
-                                .rdev = op->create.rdev, .atime = op->time, .mtime = op->time};
+        x->attr = (struct attr){.mode = op->create.mode,
+                                .uid = op->create.uid,
+                                .gid = op->create.gid,
+                                .rdev = op->create.rdev,
+                                .atime = op->time,
+                                .mtime = op->time};
         enc_init(&e, OP_HEAD_MAX);
-        add_xattr(&e, "system.posix_acl_access", op->create.acl_access.data, op->create.acl_access.len);
-        add_xattr(&e, "system.posix_acl_default", op->create.acl_default.data, op->create.acl_default.len);
+        add_xattr(&e, "system.posix_acl_access", op->create.acl_access.data,
+                  op->create.acl_access.len);
+        add_xattr(&e, "system.posix_acl_default", op->create.acl_default.data,
+                  op->create.acl_default.len);
         x->xattrs = e.data;
         x->xattrs_len = e.len;
-        return e.err ? e.err : blob_from_bytes(op->create.target.text, op->create.target.len, &x->content);
+        return e.err ? e.err
+                     : blob_from_bytes(op->create.target.text, op->create.target.len, &x->content);
 }
 
 static errint_t adopted(const struct op *op, struct discarded_item *x) {
@@ -123,7 +134,8 @@ static errint_t adopted(const struct op *op, struct discarded_item *x) {
 }
 
 static errint_t lift_limit(struct tree *t, const char *name) {
-        g_autofree char *max = g_strdup_printf("%" G_GUINT64_FORMAT, settings_find(name, strlen(name))->max);
+        g_autofree char *max =
+                g_strdup_printf("%" G_GUINT64_FORMAT, settings_find(name, strlen(name))->max);
 
         return tree_restore_setting(t, name, strlen(name), max, strlen(max), NULL, 0);
 }
@@ -131,10 +143,14 @@ static errint_t lift_limit(struct tree *t, const char *name) {
 /* A tree with only this file, so that edits mean exactly what they mean in the daemon. */
 static errint_t fill_scratch_tree(struct tree *t, const struct discarded_item *x) {
         bool directory = S_ISDIR(x->attr.mode);
-        struct tree_inode_state root = {.attr = {.ino = INO_ROOT, .mode = S_IFDIR, .nlink = directory ? 3 : 2},
-                                        .parent = INO_ROOT, .next_cookie = 4};
-        struct tree_inode_state file = {.attr = x->attr, .content = x->content,
-                                        .parent = directory ? INO_ROOT : 0, .next_cookie = directory ? 3 : 0};
+        struct tree_inode_state root = {
+                .attr = {.ino = INO_ROOT, .mode = S_IFDIR, .nlink = directory ? 3 : 2},
+                .parent = INO_ROOT,
+                .next_cookie = 4};
+        struct tree_inode_state file = {.attr = x->attr,
+                                        .content = x->content,
+                                        .parent = directory ? INO_ROOT : 0,
+                                        .next_cookie = directory ? 3 : 0};
         char fault[128];
         errint_t r;
 
@@ -186,7 +202,8 @@ static errint_t edit(const struct legacy_file *f, struct conflict_record *record
 
 static bool is_written(const struct legacy_file *f) {
         for (size_t i = 0; i < f->ops->len; i++)
-                if (op_kind_has(((const struct legacy_op *)f->ops->pdata[i])->op.kind, OP_HAS_PAYLOAD))
+                if (op_kind_has(((const struct legacy_op *)f->ops->pdata[i])->op.kind,
+                                OP_HAS_PAYLOAD))
                         return true;
         return false;
 }
@@ -228,7 +245,8 @@ static errint_t file_state(const struct derivation *d, const struct legacy_file 
         if (x->kind != DISCARDED_ENTRY || (is_written(f) && !S_ISREG(x->attr.mode))) {
                 conflict_item_done(x);
                 *x = (struct discarded_item){.kind = DISCARDED_ENTRY, .attr.mode = S_IFREG | 0600};
-                if (f->maker && f->maker->op.kind == OP_LINK) /* holds back the old name's removal */
+                if (f->maker &&
+                    f->maker->op.kind == OP_LINK) /* holds back the old name's removal */
                         x->attr.ino = f->maker->op.link.ino;
                 record->incomplete = true;
         }
@@ -262,7 +280,8 @@ static errint_t emit_removal(const struct derivation *d, const char *path) {
 
         if (r == 0 && now.kind == DISCARDED_ENTRY &&
             !legacy_final_file(g_hash_table_lookup(d->legacy->paths, path)))
-                emit(d, path, &(struct discarded_item){.kind = DISCARDED_REMOVAL, .attr = now.attr}, false);
+                emit(d, path, &(struct discarded_item){.kind = DISCARDED_REMOVAL, .attr = now.attr},
+                     false);
         return r;
 }
 
@@ -282,7 +301,7 @@ static errint_t emit_children(const struct derivation *d, const char *from, cons
                     (r = read_original(d, old, &x)) < 0)
                         continue;
                 free(x.hard_link);
-                x.hard_link = xstrdup(old);
+                x.hard_link = x.attr.nlink > 1 ? xstrdup(old) : NULL;
                 emit(d, new, &x, false);
                 if (e->is_directory)
                         r = emit_children(d, old, new);
@@ -321,7 +340,9 @@ static errint_t emit_file(const struct derivation *d, const struct legacy_file *
                 x->attr.ino = INO_RESERVED + index;
         x->attr.nlink = MAX_OF(x->attr.nlink, 1) + f->links;
         free(x->hard_link);
-        x->hard_link = g_strdup(f != named && !f->remover ? f->place->key : moved ? original : NULL);
+        x->hard_link = g_strdup(f != named && !f->remover ? f->place->key
+                                : moved && had_links      ? original
+                                                          : NULL);
         emit(d, path, x, state.incomplete);
         if (state.incomplete || f != named || !original)
                 return 0;
@@ -334,8 +355,12 @@ static errint_t emit_file(const struct derivation *d, const struct legacy_file *
 
 errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *dir, int root,
                        GArray *records) {
-        const struct derivation d = {.path = p, .legacy = p->legacy, .dir = dir, .root = root,
-                                     .records = records, .first = records->len};
+        const struct derivation d = {.path = p,
+                                     .legacy = p->legacy,
+                                     .dir = dir,
+                                     .root = root,
+                                     .records = records,
+                                     .first = records->len};
         const struct legacy_file *final = legacy_final_file(p);
 
         if (p->summary.item.kind == DISCARDED_SETTING || (p->summary.incomplete && !final)) {
@@ -345,7 +370,8 @@ errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *d
         errint_t r = final ? emit_file(&d, final) : 0;
         for (size_t i = 0; i < p->files->len && r == 0; i++) {
                 const struct legacy_file *f = p->files->pdata[i];
-                g_autofree char *original = f->remover && f->origin ? original_path(&d, f->origin->key) : NULL;
+                g_autofree char *original =
+                        f->remover && f->origin ? original_path(&d, f->origin->key) : NULL;
                 if (original)
                         r = emit_removal(&d, original);
         }

@@ -21,7 +21,8 @@ errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **re
 uint32_t mounted_type(int root, const char *path);
 /* A missing path reads as DISCARDED_REMOVAL. Free the result with conflict_item_done. */
 errint_t mounted_read(int root, const char *path, struct discarded_item *ret);
-errint_t mounted_read_at(int parent, const char *name, const char *path, struct discarded_item *ret);
+errint_t mounted_read_at(int parent, const char *name, const char *path,
+                         struct discarded_item *ret);
 
 struct mounted_entry {
         uint64_t ino;

@@ -54,7 +54,8 @@ static errint_t set_xattrs(int fd, const struct discarded_item *x) {
 }
 
 static errint_t set_times(int parent, const char *name, const struct attr *a) {
-        const struct timespec times[2] = {{a->atime.sec, a->atime.nsec}, {a->mtime.sec, a->mtime.nsec}};
+        const struct timespec times[2] = {{a->atime.sec, a->atime.nsec},
+                                          {a->mtime.sec, a->mtime.nsec}};
 
         return S_ISDIR(a->mode) ? 0 : checked(utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW));
 }
@@ -130,7 +131,8 @@ static errint_t make_link(int root, int parent, const struct mounted_change *c) 
 static uint64_t link_target(int root, const struct mounted_change *c) {
         CLEANUP(conflict_item_done) struct discarded_item other = {0};
 
-        if (!c->link_to || S_ISDIR(c->item->attr.mode) || mounted_read(root, c->link_to, &other) < 0)
+        if (!c->link_to || S_ISDIR(c->item->attr.mode) ||
+            mounted_read(root, c->link_to, &other) < 0)
                 return 0;
         return conflict_item_same(&other, c->item) ? other.attr.ino : 0;
 }
@@ -198,7 +200,8 @@ errint_t mounted_put(int root, const struct mounted_change *c) {
                 r = set_times(parent, c->temporary, &x->attr);
         if (r == 0)
                 r = exists ? exchange(parent, name, c, &old)
-                           : checked(renameat2(parent, c->temporary, parent, name, RENAME_NOREPLACE));
+                           : checked(renameat2(parent, c->temporary, parent, name,
+                                               RENAME_NOREPLACE));
         if (r < 0)
                 (void)remove_name(parent, c->temporary); /* it may not exist */
         return r;

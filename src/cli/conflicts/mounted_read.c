@@ -127,7 +127,8 @@ static errint_t absent(const char *path, struct discarded_item *ret) {
         return 0;
 }
 
-errint_t mounted_read_at(int parent, const char *name, const char *path, struct discarded_item *ret) {
+errint_t mounted_read_at(int parent, const char *name, const char *path,
+                         struct discarded_item *ret) {
         cleanup_fd int fd = open_name(parent, name, O_PATH);
         struct stat st;
 

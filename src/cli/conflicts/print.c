@@ -50,7 +50,8 @@ int print_failure(const struct cli *cli, const struct conflict_record *r, const 
         return cli_fail(cli, CTL_FAILED, "%s: %s: %s", conflict_id(r, id), path, why);
 }
 
-void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, const char *name, errint_t error) {
+void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, const char *name,
+                      errint_t error) {
         cleanup_free char *shown = cli_shown(name);
         const char *why = strerror(-error);
 
@@ -58,15 +59,17 @@ void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, con
                 why = "damaged; apply or drop the listed records, then move the file away";
         else if (error == -ENOTSUP)
                 why = "unknown format version; use the version of Coterie that wrote it";
-        (void)cli_fail(cli, CTL_FAILED, "%s/%s: %s", dir->path, shown, why); /* the rest is usable */
+        (void)cli_fail(cli, CTL_FAILED, "%s/%s: %s", dir->path, shown,
+                       why); /* the rest is usable */
 }
 
 static const char *type_text(const struct discarded_item *x) {
         static const struct {
                 uint32_t type;
                 const char *text;
-        } types[] = {{S_IFREG, "file"}, {S_IFDIR, "directory"}, {S_IFLNK, "symlink"},
-                     {S_IFIFO, "fifo"}, {S_IFSOCK, "socket"}, {S_IFCHR, "character device"},
+        } types[] = {{S_IFREG, "file"},        {S_IFDIR, "directory"},
+                     {S_IFLNK, "symlink"},     {S_IFIFO, "fifo"},
+                     {S_IFSOCK, "socket"},     {S_IFCHR, "character device"},
                      {S_IFBLK, "block device"}};
 
         if (x->kind != DISCARDED_ENTRY)
@@ -86,7 +89,8 @@ static char *state_text(const struct discarded_item *x) {
                 g_string_append_printf(s, ", mode %04o, owner %u:%u", x->attr.mode & 07777,
                                        x->attr.uid, x->attr.gid);
         if (x->kind == DISCARDED_ENTRY && S_ISREG(x->attr.mode))
-                g_string_append_printf(s, ", %" PRIu64 " byte%s", x->attr.size, x->attr.size == 1 ? "" : "s");
+                g_string_append_printf(s, ", %" PRIu64 " byte%s", x->attr.size,
+                                       x->attr.size == 1 ? "" : "s");
         return g_string_free(s, false);
 }
 
@@ -174,7 +178,8 @@ void print_list(const struct cli *cli, const GPtrArray *rows) {
                 char saved[UTC_TEXT], node[16] = "-";
                 if (row->record->item.node != 0)
                         (void)snprintf(node, sizeof(node), "%u", row->record->item.node);
-                table_row(t, (const char *const[]){row->id, utc_text(row->record->saved.sec, saved), node, paths, what});
+                table_row(t, (const char *const[]){row->id, utc_text(row->record->saved.sec, saved),
+                                                   node, paths, what});
         }
         table_print(t, stdout);
         table_free(t);
@@ -208,7 +213,8 @@ void print_row(const struct cli *cli, const struct row *row) {
         (void)printf("id         %s\nposition   epoch %" PRIu64 ", sequence %" PRIu64 "\n", row->id,
                      x->pos.epoch, x->pos.seq);
         (void)printf("kept       %s\npath       %s\noperation  %s\nstate      %s\n",
-                     utc_text(row->record->saved.sec, saved), paths, op_kind_text(x->operation), what);
+                     utc_text(row->record->saved.sec, saved), paths, op_kind_text(x->operation),
+                     what);
         if (link)
                 (void)printf("hard link  %s\n", link);
         print_xattrs("xattr     ", x);
@@ -240,12 +246,14 @@ static int run_diff(const struct cli *cli, const char *label, const struct blob 
                              fd_path(before, a), fd_path(after, b), (char *)NULL);
                 _exit(127);
         }
-        if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) || WEXITSTATUS(status) > 2)
+        if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) ||
+            WEXITSTATUS(status) > 2)
                 return cli_fail(cli, CTL_FAILED, "diff(1) cannot be run");
         return WEXITSTATUS(status) == 2 ? CTL_FAILED : 0; /* diff has printed the reason */
 }
 
-int print_diff(const struct cli *cli, const struct discarded_item *now, const struct conflict_record *r) {
+int print_diff(const struct cli *cli, const struct discarded_item *now,
+               const struct conflict_record *r) {
         const struct discarded_item *then = &r->item;
         g_autofree char *before = state_text(now), *after = state_text(then);
         cleanup_free char *path = quoted(then->path);
@@ -267,5 +275,7 @@ int print_diff(const struct cli *cli, const struct discarded_item *now, const st
                 print_xattrs("old xattr", now);
                 print_xattrs("new xattr", then);
         }
-        return blob_equal(now->content, then->content) ? 0 : run_diff(cli, path, now->content, then->content);
+        return blob_equal(now->content, then->content)
+                       ? 0
+                       : run_diff(cli, path, now->content, then->content);
 }

@@ -4,16 +4,16 @@
 #include "cli.h"
 #include "store/conflict_dir.h"
 
-#define INCOMPLETE_TEXT \
-        "the saved operations do not determine its final state; recover the data with " \
+#define INCOMPLETE_TEXT                                                                            \
+        "the saved operations do not determine its final state; recover the data with "            \
         "`coterie conflicts show --content`, then drop the record"
 
 /* One line of the listing: a version 2 record, or the version 1 records of one path. */
 struct row {
         const struct conflict_record *record;
         char id[CONFLICT_ID_SIZE];
-        struct stored_conflict *stored;   /* version 2 */
-        struct legacy_path *legacy; /* version 1 */
+        struct stored_conflict *stored; /* version 2 */
+        struct legacy_path *legacy;     /* version 1 */
 };
 
 char *quoted(const char *text);
@@ -21,10 +21,12 @@ char *quoted(const char *text);
 const char *error_text(errint_t error);
 /* Returns the exit code. */
 int print_failure(const struct cli *cli, const struct conflict_record *r, const char *why);
-void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, const char *name, errint_t error);
+void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, const char *name,
+                      errint_t error);
 
 void print_list(const struct cli *cli, const GPtrArray *rows);
 void print_row(const struct cli *cli, const struct row *row);
 void print_content(const struct discarded_item *item);
 /* What changes from `now` to the record, which has its content. Returns the exit code. */
-int print_diff(const struct cli *cli, const struct discarded_item *now, const struct conflict_record *r);
+int print_diff(const struct cli *cli, const struct discarded_item *now,
+               const struct conflict_record *r);

@@ -38,12 +38,14 @@ static const char *find_id(const char *ids, const char *word) {
 }
 
 /* Returns false if the word abbreviates several ids. */
-static bool select_id(const GPtrArray *rows, const struct selection *s, const char *word, GPtrArray *found) {
+static bool select_id(const GPtrArray *rows, const struct selection *s, const char *word,
+                      GPtrArray *found) {
         g_autofree char *first = NULL;
 
         for (size_t i = 0; i < rows->len; i++) {
                 struct row *row = rows->pdata[i];
-                const char *id = s->implied || row->legacy ? find_id(row->record->sources, word) : NULL;
+                const char *id =
+                        s->implied || row->legacy ? find_id(row->record->sources, word) : NULL;
                 if (!id && !(id = find_id(row->id, word)))
                         continue;
                 if (!first)
@@ -60,14 +62,16 @@ static bool covers(const struct selection *s, const char *wanted, const char *pa
 }
 
 /* NULL means every path. Returns whether any row matched. */
-static bool select_path(const GPtrArray *rows, const struct selection *s, const char *path, GPtrArray *found) {
+static bool select_path(const GPtrArray *rows, const struct selection *s, const char *path,
+                        GPtrArray *found) {
         const char *previous = NULL;
 
         for (size_t i = 0; i < rows->len; i++) {
                 struct row *row = rows->pdata[i];
                 const char *own = row->record->item.path;
                 if ((row->record->status != CONFLICT_OPEN) != s->kept ||
-                    (path && !covers(s, path, own) && !(row->legacy && covers(s, path, row->legacy->renamed_from))))
+                    (path && !covers(s, path, own) &&
+                     !(row->legacy && covers(s, path, row->legacy->renamed_from))))
                         continue;
                 if (s->kept && s->newest && previous && strcmp(previous, own) == 0)
                         g_ptr_array_remove_index(found, found->len - 1);
@@ -78,7 +82,8 @@ static bool select_path(const GPtrArray *rows, const struct selection *s, const 
 }
 
 /* A setting, a path in the tree, or a path through the mount point. */
-static bool select_name(const GPtrArray *rows, const struct selection *s, const char *word, GPtrArray *found) {
+static bool select_name(const GPtrArray *rows, const struct selection *s, const char *word,
+                        GPtrArray *found) {
         g_autofree char *absolute = g_canonicalize_filename(word, NULL);
         g_autofree char *in_tree = g_canonicalize_filename(word, "/");
 
@@ -91,7 +96,8 @@ static bool select_name(const GPtrArray *rows, const struct selection *s, const 
         return strcmp(in_tree, "/") != 0 && select_path(rows, s, in_tree, found);
 }
 
-int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s, GPtrArray *found) {
+int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,
+                GPtrArray *found) {
         if (s->n == 0)
                 (void)select_path(rows, s, NULL, found); /* none is fine */
         for (size_t i = 0; i < s->n; i++) {
@@ -99,11 +105,16 @@ int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selec
                 size_t before = found->len;
 
                 if (!select_id(rows, s, s->words[i], found))
-                        return cli_fail(cli, CTL_FAILED, "%s: matches several records; give the whole id or the path", shown);
-                if (found->len > before || (s->words[i][0] && select_name(rows, s, s->words[i], found)) || s->optional)
+                        return cli_fail(
+                                cli, CTL_FAILED,
+                                "%s: matches several records; give the whole id or the path",
+                                shown);
+                if (found->len > before ||
+                    (s->words[i][0] && select_name(rows, s, s->words[i], found)) || s->optional)
                         continue;
                 return cli_fail(cli, CTL_FAILED,
-                                "%s: no such record; see `coterie conflicts`, or add --kept", shown);
+                                "%s: no such record; see `coterie conflicts`, or add --kept",
+                                shown);
         }
         return 0;
 }

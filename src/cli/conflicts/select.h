@@ -17,4 +17,5 @@ struct selection {
 /* All rows, pointing into the arguments. `legacy` may be NULL. */
 GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy);
 /* Appends the selected rows to `found`. Prints the error and returns the exit code. */
-int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s, GPtrArray *found);
+int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,
+                GPtrArray *found);

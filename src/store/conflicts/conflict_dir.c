@@ -219,9 +219,10 @@ bool conflict_dir_holds(const struct conflict_dir *dir, const struct discarded_i
         if (!s || s->record.incomplete || conflict_dir_read(dir, s, &held) < 0 ||
             !conflict_item_same(&held, item))
                 return false;
+        /* Link counts fall while `apply` replaces the names of a file one by one. */
         return item->kind != DISCARDED_ENTRY || S_ISDIR(item->attr.mode) ||
                (timestamp_cmp(held.attr.mtime, item->attr.mtime) == 0 &&
-                held.attr.nlink == item->attr.nlink);
+                (status == CONFLICT_REPLACED || held.attr.nlink == item->attr.nlink));
 }
 
 static void record_clear(void *p) {

@@ -49,7 +49,8 @@ static bool shares_content(const struct conflict_record *r) {
 }
 
 /* Writes the content at *end, once for all hard links, and notes its place in the record. */
-static errint_t write_content(int fd, struct conflict_record *x, GHashTable *shared, uint64_t *end) {
+static errint_t write_content(int fd, struct conflict_record *x, GHashTable *shared,
+                              uint64_t *end) {
         const struct conflict_record *first =
                 shares_content(x) ? g_hash_table_lookup(shared, x->item.content) : NULL;
         CLEANUP(enc_done) struct enc e = {0};
@@ -75,7 +76,8 @@ static errint_t write_content(int fd, struct conflict_record *x, GHashTable *sha
 
 static errint_t write_file(int fd, const struct conflict_record *records, uint32_t n,
                            struct timestamp now) {
-        struct conflict_header h = {.records = n, .index_offset = (uint64_t)CONFLICT_HEADER_SIZE + n};
+        struct conflict_header h = {.records = n,
+                                    .index_offset = (uint64_t)CONFLICT_HEADER_SIZE + n};
         g_autoptr(GHashTable) shared = g_hash_table_new_full(NULL, NULL, NULL, g_free);
         CLEANUP(enc_done) struct enc head = {0}, index = {0};
         uint32_t first_tag = (uint32_t)env_random64(env_system());
@@ -117,7 +119,8 @@ errint_t conflict_dir_add(const struct conflict_dir *dir, const struct conflict_
         (void)snprintf(name, sizeof(name), "%" PRId64 "-%016" PRIx64 CONFLICT_FILE_SUFFIX, now.sec,
                        env_random64(env_system()));
         (void)unlinkat(dir->fd, temporary, 0); /* exists only after a crash */
-        cleanup_fd int fd = openat(dir->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        cleanup_fd int fd =
+                openat(dir->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
         if (fd < 0 || fstat(dir->fd, &st) < 0)
                 return -errno;
         /* An unprivileged daemon must be able to count what root adds. */
@@ -197,7 +200,8 @@ static errint_t commit_file(const struct conflict_dir *dir, const struct conflic
         if (r == 0)
                 r = flush(fd);
         for (size_t i = 0; i < changed->len && r == 0 && status == CONFLICT_DROPPED; i++) {
-                const struct conflict_record *x = &((struct stored_conflict *)changed->pdata[i])->record;
+                const struct conflict_record *x =
+                        &((struct stored_conflict *)changed->pdata[i])->record;
                 if (!shares_content(x)) /* where this fails, the space is freed with the file */
                         (void)fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                                         (off_t)x->content_offset, (off_t)x->content_len);

@@ -9,10 +9,10 @@
 
 struct conflicts;
 struct conflicts_count {
-        uint64_t records, bytes; /* open records on disk */
+        uint64_t records, bytes;   /* open records on disk */
         uint64_t kept, kept_bytes; /* records that raise no alarm */
-        uint64_t waiting;        /* records that are only in memory */
-        bool unknown; /* the directory could not be read */
+        uint64_t waiting;          /* records that are only in memory */
+        bool unknown;              /* the directory could not be read */
 };
 
 struct conflicts *conflicts_new(const char *db);
