@@ -366,7 +366,7 @@ static void make_admin(struct daemon *d) {
         struct images_config images = {.engine = d->engine,
                                        .state = d->state,
                                        .fs = d->fs,
-                                       .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                                       .damage = d->loaded.read_only && !d->looks ? d->loaded.reason : NULL,
                                        .wake = d->wake};
 
         d->cluster = (struct cluster){.engine = d->engine, .net = d->net, .standalone = d->options->standalone.number != 0};
@@ -376,7 +376,8 @@ static void make_admin(struct daemon *d) {
                                             .trace = d->trace,
                                             .report = &d->report,
                                             .settings = mount_settings_new(&settings),
-                                            .messages = messages_new(&d->cluster, d->state, d->metrics),
+                                            .messages = messages_new(&d->cluster, d->state),
+                                            .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts),
                                             .nodekeys = nodekeys_new(d->engine, d->net),
                                             .images = images_new(&images),
                                             .stop = stop_asked,
@@ -387,6 +388,7 @@ static void make_admin(struct daemon *d) {
                                             .state = d->state,
                                             .metrics = d->metrics,
                                             .conflicts = d->conflicts,
+                                            .alarm = d->admin.alarm,
                                             .edge = &d->edge,
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,
