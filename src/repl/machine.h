@@ -386,6 +386,7 @@ void stable_flushed(struct repl *r, uint64_t seq);
 void stable_invalidated(struct repl *r, uint64_t seq);
 void stable_begin(struct repl *r); /* the epoch was adopted: acknowledge */
 void stable_request_barrier(struct repl *r, uint64_t token);
+void stable_move_barriers(struct repl *r); /* another history was taken over */
 void stable_refuse_barriers(struct repl *r, int error);
 
 /* request.c */

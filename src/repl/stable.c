@@ -288,6 +288,12 @@ void stable_request_barrier(struct repl *r, uint64_t token) {
         stable_update(r);
 }
 
+/* Their positions were those of the old history: the new one may never get so far. */
+void stable_move_barriers(struct repl *r) {
+        for (size_t i = 0; i < r->n_barriers; i++)
+                r->barriers[i].seq = r->state->pos.seq;
+}
+
 void stable_refuse_barriers(struct repl *r, int error) {
         for (size_t i = 0; i < r->n_barriers; i++) {
                 struct repl_effect *e = repl_effect(r, EFFECT_REPLY);

@@ -121,6 +121,9 @@ static void replace(struct repl *r) {
         *r->state = c->built;
         c->has_built = false;
         stable_rebase(r, false);
+        if (c->saved_from_seq != UINT64_MAX) /* they would vouch for changes that are gone */
+                stable_refuse_barriers(r, -EIO);
+        stable_move_barriers(r);
         r->promised = MAX_OF(r->promised, c->begin.adopted);
         struct repl_effect *e = repl_effect(r, EFFECT_REPLACE);
         e->replace.everything = true;
