@@ -178,7 +178,7 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
         if (span && p.ours.ino != p.theirs.ino && fork_changed(&w->fork->ours, &dir->ours))
                 p.moved = span;
         compare(w, &p, span ? span : p.moved);
-        if (S_ISDIR(mode) || (S_ISDIR(p.theirs.mode) && p.moved))
+        if (S_ISDIR(mode) || (S_ISDIR(p.theirs.mode) && (p.moved || w->fork->ours.estimated)))
                 push_dir(w, &p);
         return true;
 }
@@ -197,6 +197,15 @@ static const struct fork_span *removed_by(const struct walk *w, const struct pla
         return fork_changed(&w->fork->ours, &dir->ours);
 }
 
+/* Without both lineages, we may have removed any inode whose number we had given out. */
+static bool may_have_removed(const struct walk *w, const struct place *p) {
+        struct tree_usage usage;
+
+        tree_usage(w->ours, &usage);
+        return (w->fork->ours.estimated || w->fork->theirs.estimated) && p->ours.ino == 0 &&
+               p->theirs.ino < usage.next_ino;
+}
+
 static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                          uint32_t mode) {
         struct walk *w = ctx;
@@ -208,7 +217,7 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
 
         (void)cookie;
         p.moved = p.ours.ino == 0 ? removed_by(w, &p) : NULL;
-        if (!p.moved)
+        if (!p.moved && !may_have_removed(w, &p))
                 return true;
         struct discarded_item *item = add_item(w, DISCARDED_REMOVAL, path_of(w, &p),
                                                S_ISDIR(mode) ? OP_RMDIR : OP_UNLINK, p.moved);

@@ -5,6 +5,6 @@
 #include "fork.h"
 
 /* What our side changed since the fork and their side does not have. If our changes are only
- * estimated, every other path of ours that differs is listed as a precaution. The caller owns the
- * list, which may be empty. */
+ * estimated, every other path that we may have changed or removed is listed as a precaution. The
+ * caller owns the list, which may be empty. */
 struct discarded *losses_find(const struct fork *f);
