@@ -68,6 +68,10 @@ struct cluster *cluster_new(struct sim *s) {
                 c->votes[i] = 1;
         if (!cluster_is_plain(s))
                 draw(s, c);
+        if (s->config.old_release) {
+                c->mixed = true;
+                c->old_release = UINT32_MAX;
+        }
         return c;
 }
 

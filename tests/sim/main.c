@@ -60,6 +60,7 @@ static void usage(FILE *to) {
                     "  --script NAME     a scripted fault schedule instead of drawn faults; `all`: each in turn; --list-scripts\n"
                     "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed; `all`: the last six\n"
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N]: so many seeds of each, one after the other\n"
+                    "  --old-release     all nodes speak protocol version 1 until the faults end\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
                     "  --keep-going      do not end at the first seed that fails\n"
@@ -309,6 +310,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
                 ok = number(arg, 1, 64, &v);
                 p->jobs = (unsigned)v;
                 break;
+        case 'O':
+                p->config.old_release = true;
+                break;
         case 'k':
                 p->keep_going = true;
                 break;
@@ -354,6 +358,7 @@ int main(int argc, char **argv) {
                                                 {"store", 1, 0, 'S'},
                                                 {"script", 1, 0, 'p'},
                                                 {"cluster", 1, 0, 'C'},
+                                                {"old-release", 0, 0, 'O'},
                                                 {"variant", 1, 0, 'v'},
                                                 {"jobs", 1, 0, 'j'},
                                                 {"keep-going", 0, 0, 'k'},
@@ -391,8 +396,8 @@ int main(int argc, char **argv) {
                 usage(stderr);
                 return EXIT_USAGE;
         }
-        if (p.config.cluster != CLUSTER_PLAIN && (p.config.nodes || p.script != -1 || p.scripts)) {
-                fprintf(stderr, "coterie-sim: --nodes and scripted schedules are for plain clusters; leave them or --cluster out\n");
+        if (p.config.cluster != CLUSTER_PLAIN && (p.config.nodes || p.config.old_release || p.script != -1 || p.scripts)) {
+                fprintf(stderr, "coterie-sim: --nodes, --old-release and schedules are for plain clusters; leave them or --cluster out\n");
                 return EXIT_USAGE;
         }
         for (size_t k = 0; k < ARRAY_LEN(fatal_signals); k++)

@@ -123,6 +123,46 @@ struct reftree *paths_empty_tree(const struct sim *s) {
         return tree;
 }
 
+static char *entry_key(GHashTable *side, const char *path) {
+        g_autofree char *dir = g_path_get_dirname(path);
+        return g_strdup_printf("%" G_GUINT64_FORMAT "%s", paths_state(side, dir).ino,
+                               strrchr(path, '/'));
+}
+
+static GHashTable *index_entries(GHashTable *side) {
+        GHashTable *entries = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        GHashTableIter iter;
+        void *path, *fate;
+
+        g_hash_table_iter_init(&iter, side);
+        while (g_hash_table_iter_next(&iter, &path, &fate))
+                g_hash_table_insert(entries, entry_key(side, path), fate);
+        return entries;
+}
+
+/* What the same directory had under this name at the fork. */
+static struct path_state entry_at_fork(const struct path_sides *p, const char *path) {
+        g_autofree char *key = entry_key(p->loser, path);
+        const struct path_fate *fate = g_hash_table_lookup(p->entries, key);
+
+        return fate ? fate->at_fork : (struct path_state){0};
+}
+
+bool paths_only_carried(const struct path_sides *p, const char *path) {
+        struct path_state was = entry_at_fork(p, path), now = paths_state(p->loser, path);
+        cleanup_free char *dir = xstrdup(path);
+
+        if (was.signature != now.signature || was.ctime.sec != now.ctime.sec ||
+            was.ctime.nsec != now.ctime.nsec)
+                return false;
+        while (entry_at_fork(p, dir).ino == paths_state(p->loser, dir).ino) {
+                *strrchr(dir, '/') = '\0';
+                if (!*dir || paths_state(p->loser, dir).ino == paths_state(p->winner, dir).ino)
+                        return true;
+        }
+        return false;
+}
+
 struct path_sides paths_compare(const struct sim *s, struct record *fork, struct record *loser,
                                 struct record *winner) {
         struct replay lost = replay_begin(paths_empty_tree(s));
@@ -130,13 +170,15 @@ struct path_sides paths_compare(const struct sim *s, struct record *fork, struct
         advance(&lost, NULL, fork);
         struct replay won = replay_begin(reftree_copy(lost.tree));
         scan(&lost, NULL);
+        GHashTable *entries = index_entries(lost.paths);
         advance(&lost, fork, loser);
         advance(&won, fork, winner);
         scan(&won, NULL);
-        return (struct path_sides){replay_end(&lost), replay_end(&won)};
+        return (struct path_sides){replay_end(&lost), replay_end(&won), entries};
 }
 
 void paths_done(struct path_sides *p) {
+        g_hash_table_unref(p->entries);
         g_hash_table_unref(p->loser);
         g_hash_table_unref(p->winner);
 }

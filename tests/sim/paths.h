@@ -19,11 +19,15 @@ struct path_fate {
 /* Both map each path that has existed on that side since the fork to its struct path_fate. */
 struct path_sides {
         GHashTable *loser, *winner; /* `changes` is filled for the loser only */
+        GHashTable *entries;        /* private: "directory inode/name" -> path_fate, at the fork */
 };
 struct path_sides paths_compare(const struct sim *s, struct record *fork, struct record *loser,
                                 struct record *winner);
 void paths_done(struct path_sides *p);
 
 struct path_state paths_state(GHashTable *side, const char *path);
+/* Whether the loser did nothing to an existing path but move a directory above it, to where the
+ * winner has that directory too. */
+bool paths_only_carried(const struct path_sides *p, const char *path);
 uint64_t paths_item_signature(const struct discarded_item *item);
 struct reftree *paths_empty_tree(const struct sim *s); /* what this cluster began with */

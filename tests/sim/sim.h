@@ -126,6 +126,7 @@ struct sim_config {
         unsigned cluster;    /* enum cluster_kind; any but the plain one decides the nodes */
         uint64_t hash_seed;
         int script;          /* a scripted schedule instead of drawn faults; -1: none */
+        bool old_release;    /* all nodes speak protocol version 1 until the faults end */
         bool trace;
         bool quiet;
 };

@@ -127,16 +127,16 @@ static bool is_saved(const struct takeover *t, const char *path, uint64_t signat
         return false;
 }
 
-static bool needs_record(const struct path_fate *fate, struct path_state theirs) {
-        const struct path_state *was = &fate->at_fork, *now = &fate->now;
+static bool needs_record(const struct path_sides *sides, const char *path,
+                         const struct path_fate *fate) {
+        struct path_state theirs = paths_state(sides->winner, path);
 
-        if (now->signature == theirs.signature)
+        if (fate->changes->len == 0 || fate->now.signature == theirs.signature)
                 return false;
-        if (now->ino == 0) /* the removed file is gone anyway if the winner has another one there */
-                return was->ino == theirs.ino;
-        /* A directory above it may have been renamed and renamed back. */
-        return now->ino != was->ino || now->signature != was->signature ||
-               now->ctime.sec != was->ctime.sec || now->ctime.nsec != was->ctime.nsec;
+        /* A removed file is gone anyway if the winner has another one there. */
+        if (fate->now.ino == 0)
+                return fate->at_fork.ino == theirs.ino;
+        return !paths_only_carried(sides, path);
 }
 
 static void check_unsaved(const struct takeover *t, const char *path,
@@ -160,6 +160,22 @@ static void check_unsaved(const struct takeover *t, const char *path,
         }
 }
 
+static const char *first_alarm(const struct takeover *t) {
+        for (size_t k = 0; t->list && k < t->list->n; k++)
+                if (!t->list->items[k].precaution)
+                        return t->list->items[k].path;
+        return NULL;
+}
+
+static void check_alarm(const struct takeover *t, const char *path, const struct path_fate *fate) {
+        const struct record *last = fate->changes->pdata[fate->changes->len - 1];
+
+        if (last->acked && !first_alarm(t) && !winner_has(t, last))
+                sim_violation(t->x->sim, VERDICT_SAFETY, "alarm",
+                              "node %u discards an acknowledged change of %s and raises no alarm",
+                              t->x->i + 1, path);
+}
+
 static void check_paths(const struct takeover *t) {
         struct sim *s = t->x->sim;
         CLEANUP(paths_done)
@@ -170,21 +186,22 @@ static void check_paths(const struct takeover *t) {
         g_hash_table_iter_init(&iter, sides.loser);
         while (g_hash_table_iter_next(&iter, &path, &value)) {
                 const struct path_fate *fate = value;
-                if (fate->changes->len == 0 || !needs_record(fate, paths_state(sides.winner, path)))
+                if (!needs_record(&sides, path, fate))
                         continue;
                 if (is_saved(t, path, fate->now.signature))
                         sim_probe(s, fate->now.ino ? PROBE_SAVED_ENTRY : PROBE_SAVED_REMOVAL);
                 else
                         check_unsaved(t, path, fate);
+                check_alarm(t, path, fate);
         }
 }
 
+/* Without lineages, a node cannot tell that the operations which it loses changed nothing. */
 static void check_no_alarm(const struct takeover *t) {
-        for (size_t k = 0; t->list && k < t->list->n; k++)
-                if (!t->list->items[k].precaution)
-                        sim_violation(t->x->sim, VERDICT_SAFETY, "behind",
-                                      "node %u is merely behind, but reports %s as a conflict",
-                                      t->x->i + 1, t->list->items[k].path);
+        if (first_alarm(t) && (t->loser == t->fork || !t->x->sim->cluster->mixed))
+                sim_violation(t->x->sim, VERDICT_SAFETY, "behind",
+                              "node %u is merely behind, but reports %s as a conflict",
+                              t->x->i + 1, first_alarm(t));
 }
 
 static void check_winner_worked(const struct takeover *t) {
