@@ -84,32 +84,37 @@ static void add_mark(struct fork_side *side, const struct lineage_mark *m,
         fork_add_span(side, &span);
 }
 
-struct newest_shared {
-        const struct tree *other;
-        uint64_t time_ns, ino;
+struct stamps {
+        const struct state *other;
+        uint64_t shared_ns, shared_ino; /* the newest that both sides have */
+        uint64_t ahead_ns;              /* the oldest that the other side has not reached */
 };
 
-static bool note_if_shared(void *ctx, const struct tree_inode_state *inode) {
-        struct newest_shared *x = ctx;
+static bool note_stamp(void *ctx, const struct tree_inode_state *inode) {
+        struct stamps *x = ctx;
         uint64_t time = lineage_time_ns(inode->attr.ctime);
         struct attr other;
+        bool exists = tree_getattr(x->other->tree, inode->attr.ino, &other) == 0;
 
-        if (tree_getattr(x->other, inode->attr.ino, &other) == 0 &&
-            lineage_time_ns(other.ctime) == time) {
-                x->time_ns = MAX_OF(x->time_ns, time);
-                x->ino = inode->attr.ino;
+        if (exists && lineage_time_ns(other.ctime) == time) {
+                x->shared_ns = MAX_OF(x->shared_ns, time);
+                x->shared_ino = inode->attr.ino;
+        } else if (exists ? lineage_time_ns(other.ctime) < time
+                          : inode->attr.ino >= next_ino(x->other)) {
+                x->ahead_ns = MIN_OF(x->ahead_ns, time);
         }
         return true;
 }
 
-/* Changes without marks: all that is newer than the newest inode that both sides have. */
+/* Changes without marks: all that is newer than the newest inode that both sides have. A fast clock
+ * may have stamped that one, so an inode in which this side is ahead counts too. */
 static void add_unmarked(struct fork *f, struct fork_side *side, const struct state *other) {
         const struct lineage *l = &side->state->lineage;
-        struct newest_shared x = {.other = other->tree};
+        struct stamps x = {.other = other, .ahead_ns = UINT64_MAX};
 
-        tree_each_inode(side->state->tree, 0, note_if_shared, &x);
-        f->shared_ino = MAX_OF(f->shared_ino, x.ino + 1);
-        fork_add_span(side, &(struct fork_span){.from_ns = x.time_ns + 1,
+        tree_each_inode(side->state->tree, 0, note_stamp, &x);
+        f->shared_ino = MAX_OF(f->shared_ino, x.shared_ino + 1);
+        fork_add_span(side, &(struct fork_span){.from_ns = MIN_OF(x.shared_ns + 1, x.ahead_ns),
                                                 .to_ns = UINT64_MAX,
                                                 .pos = {l->base_epoch, l->base_seq}});
 }
@@ -123,7 +128,10 @@ static void find_spans(struct fork *f, struct fork_side *side, const struct stat
                 add_unmarked(f, side, other);
         for (size_t i = 0; i < l->n; i++) {
                 enum lineage_answer answer = lookup(f, other, &l->marks[i].last);
-                side->estimated |= answer == LINEAGE_UNKNOWN;
+                /* Recorded results prove nothing: the process may have changed sides since. */
+                side->estimated |=
+                        l->marks[i].last.seq > f->shared_seq &&
+                        lineage_lookup(&other->lineage, &l->marks[i].last) == LINEAGE_UNKNOWN;
                 /* Later changes count too: they may have stamped the same inodes again. */
                 lacking |= answer == LINEAGE_LACKS || (answer == LINEAGE_UNKNOWN && f->diverged);
                 if (lacking)
