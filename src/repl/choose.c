@@ -143,12 +143,14 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
         if (votes + extra < needed)
                 return minority(c, "the members of this view hold no quorum of votes");
         c->beginning = is_beginning(members, n, c);
-        c->stale = c->weak && 2 * votes <= expected && may_be_stale(members, n, c);
+        /* A device remembers nothing: a majority may share only a forgetful member with the last epoch. */
+        bool unsure = c->weak && 2 * remember <= expected && may_be_stale(members, n, c);
+        c->stale = unsure && 2 * votes <= expected;
         if (c->stale && !forgive) {
                 c->kind = CHOICE_HOLD;
                 return false;
         }
-        if (remember + extra >= needed || c->beginning)
+        if ((remember + extra >= needed && (!unsure || c->stale)) || c->beginning)
                 return true;
         c->forgiven = true;
         if (votes + extra >= expected || forgive)
@@ -158,10 +160,17 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
         return false;
 }
 
-static bool better(const struct wire_state *a, const struct wire_state *b) {
-        if (repl_variant(VARIANT_MAX_SEQUENCE))
-                return a->seq > b->seq;
-        return a->adopted != b->adopted ? a->adopted > b->adopted : a->seq > b->seq;
+/* A member applies an epoch's operations before it has adopted the epoch. Under a weak quorum it may hold their last copy. */
+static uint64_t newest_epoch(const struct member *members, size_t i, const struct choice *c) {
+        const struct claim *claim = c->weak ? claim_of(members, i, c) : NULL;
+        return MAX_OF(members[i].state.adopted, claim ? lineage_head(&claim->lineage).epoch : 0);
+}
+
+static bool better(const struct member *members, size_t a, size_t b, const struct choice *c) {
+        uint64_t epoch_a = newest_epoch(members, a, c), epoch_b = newest_epoch(members, b, c);
+        if (epoch_a == epoch_b || repl_variant(VARIANT_MAX_SEQUENCE))
+                return members[a].state.seq > members[b].state.seq;
+        return epoch_a > epoch_b;
 }
 
 /* Bit j: member i lacks a change that member j knows to be acknowledged. */
@@ -187,7 +196,7 @@ static size_t choose_best(const struct member *members, size_t n, const struct c
                 bool eligible = is_candidate(members, i, c);
                 for (size_t j = 0; j < n && eligible; j++)
                         eligible = !claim_of(members, j, c) || lacks[j] == lacks[i] || (lacks[j] & ~lacks[i]) != 0;
-                if (eligible && (best == n || better(&members[i].state, &members[best].state)))
+                if (eligible && (best == n || better(members, i, best, c)))
                         best = i;
         }
         return best;

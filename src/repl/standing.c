@@ -50,12 +50,12 @@ static void write_note(struct repl *r, bool flush) {
 
 void standing_moved(struct repl *r, enum phase from, enum phase to) {
         struct standing *s = r->standing;
-        bool missed_epoch = to == PHASE_CATCHUP && r->best.adopted > r->adopted;
 
         if (to == PHASE_ACTIVE) {
                 s->survivor = true;
                 s->inquorate_since = 0;
-        } else if (to == PHASE_OFFLINE || to == PHASE_EXPELLED || missed_epoch) {
+        } else if (to == PHASE_OFFLINE || to == PHASE_EXPELLED || to == PHASE_CATCHUP) {
+                /* In each of these, others may acknowledge changes that we do not apply. */
                 s->survivor = false;
         } else if (to == PHASE_MINORITY && s->inquorate_since == 0) {
                 s->inquorate_since = MAX_OF(r->now, (uint64_t)1);

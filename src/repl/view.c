@@ -52,6 +52,8 @@ void view_ask_round(struct repl *r, unsigned why) {
 
 static void send_state(struct repl *r) {
         const struct quorum_notice *q = view_notice(r);
+        /* Catching up applies operations before the promise. If we go on alone, our next epoch must still follow theirs. */
+        r->promised = MAX_OF(r->promised, r->state->pos.epoch);
         struct wire_state s = {
                 .promised = r->promised,
                 .adopted = r->adopted,
