@@ -1,4 +1,5 @@
 /* backend.c: what coteried gives its request layer, in virtual time. */
+#include "cluster.h"
 #include "history.h"
 #include "node.h"
 
@@ -108,7 +109,7 @@ static void backend_arm(void *ctx, uint64_t at_ms) {
 }
 static void backend_realtime(void *ctx, struct timestamp *ret) {
         const struct node *x = ctx;
-        int64_t ms = (int64_t)node_now_ms(x) + x->clock_offset_ms;
+        int64_t ms = x->sim->cluster->clocks_agree ? (int64_t)(x->sim->now / SIM_MS) : (int64_t)node_now_ms(x) + x->clock_offset_ms;
 
         *ret = (struct timestamp){.sec = 1700000000 + ms / 1000, .nsec = (uint32_t)(ms % 1000 < 0 ? 0 : ms % 1000) * 1000000u};
 }

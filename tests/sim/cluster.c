@@ -52,6 +52,8 @@ static void draw(struct sim *s, struct cluster *c) {
         c->forces = kind == CLUSTER_FORCED || (c->partitions && sim_chance(s, 30));
         c->rollbacks = kind == CLUSTER_ROLLBACK;
         c->mixed = kind == CLUSTER_MIXED;
+        c->clocks_agree = sim_chance(s, 50);
+        c->hectic = sim_chance(s, 40);
         if (c->mixed)
                 c->old_release = (uint32_t)sim_between(s, 1, (1u << l->nodes) - 1);
         else if (sim_chance(s, 70))

@@ -237,6 +237,28 @@ static void next_fault(struct sim *s, void *object, uint64_t value) {
         sim_after(s, sim_between(s, SIM_MS, longest), next_fault, object, value);
 }
 
+static void strike_round(struct sim *s, void *object, uint64_t value) {
+        (void)value;
+        if (!s->quiet_phase)
+                (void)restart(s, object); /* the drawn node may be down already */
+}
+
+void cluster_faults_node_moved(struct node *x) {
+        struct sim *s = x->sim;
+
+        if (!s->cluster_faults || !s->cluster->hectic || s->quiet_phase ||
+            sim_below(s, UINT64_C(15) * s->n) > 0)
+                return;
+        if (!(s->config.faults >> FAULT_SLOW_DISK & 1) || sim_chance(s, 40)) {
+                sim_after(s, sim_below(s, 5 * SIM_MS), strike_round, x, 0);
+                return;
+        }
+        uint64_t us = sim_between(s, 10 * SIM_MS, SIM_S);
+        sim_trace(s, "node %u: its disk stalls", x->i + 1);
+        x->stuck_until = MAX_OF(x->stuck_until, s->now + us);
+        sim_after(s, sim_below(s, us), strike_round, x, 0);
+}
+
 struct cluster_faults *cluster_faults_start(struct sim *s) {
         if (s->config.faults)
                 sim_after(s, sim_between(s, SIM_S, 3 * SIM_S), next_fault, NULL, 0);

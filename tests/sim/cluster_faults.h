@@ -6,5 +6,7 @@
 #include "sim.h"
 
 struct cluster_faults *cluster_faults_start(struct sim *s);
+/* A node moved to another phase: sometimes a fault strikes right then, within the round. */
+void cluster_faults_node_moved(struct node *x);
 void cluster_faults_end(struct sim *s); /* the device returns, and all nodes are upgraded */
 void cluster_faults_free(struct cluster_faults *f); /* NULL is fine */

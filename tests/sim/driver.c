@@ -1,5 +1,6 @@
 /* driver.c: what coteried's executor does, in virtual time: feeds the machine one event at a time and carries out its effects. */
 #include "client.h"
+#include "cluster_faults.h"
 #include "history.h"
 #include "node.h"
 #include "simnet.h"
@@ -267,6 +268,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 break;
         case EFFECT_TRACE:
                 takeovers_moved(x);
+                cluster_faults_node_moved(x);
                 sim_trace(x->sim, "node %u move: %s", x->i + 1, f->text.text);
                 break;
         }

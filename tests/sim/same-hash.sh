@@ -4,7 +4,7 @@
 set -u
 other=${2:-$1}
 locale=$(locale -a 2>/dev/null | grep -v -e '^C' -e '^POSIX' | tail -n 1)
-for options in "--seed 3 --count 4 --store mem" "--seed 11 --count 2 --store sqlite" "--seed 5 --script rotate --count 2"; do
+for options in "--seed 3 --count 4 --store mem" "--seed 11 --count 2 --store sqlite" "--seed 5 --script rotate --count 2" "--cluster all --count 18"; do
         # shellcheck disable=SC2086 # a list of options
         a=$("$1" $options | sed -n 's/.*trace hash //p')
         # shellcheck disable=SC2086

@@ -167,9 +167,13 @@ static const char *first_alarm(const struct takeover *t) {
         return NULL;
 }
 
+/* Without lineages, an alarm is certain only if the clocks agree and the winner is not longer. */
 static void check_alarm(const struct takeover *t, const char *path, const struct path_fate *fate) {
         const struct record *last = fate->changes->pdata[fate->changes->len - 1];
+        const struct cluster *c = t->x->sim->cluster;
 
+        if (c->mixed && (!c->clocks_agree || (t->winner && t->winner->seq > t->loser->seq)))
+                return;
         if (last->acked && !first_alarm(t) && !winner_has(t, last))
                 sim_violation(t->x->sim, VERDICT_SAFETY, "alarm",
                               "node %u discards an acknowledged change of %s and raises no alarm",
