@@ -140,8 +140,15 @@ node_init() {
 start_corosync() { # a child of the node's init: nsenter would stop with it, and not go on
         inside "$1" setsid --fork corosync -f >>"$dir/node$1/corosync.log" 2>&1 </dev/null
 }
+sees_all_running() { # NODE
+        local n count=0
+        for n in $(nodes); do ! is_running "$n" corosync || count=$((count + 1)); done
+        { inside "$1" corosync-quorumtool -s || true; } | grep -x "Nodes: *$count" >/dev/null
+}
 start_qdevice() {
         until_true 60 inside "$1" corosync-cmapctl -g quorum.provider >/dev/null 2>&1 || die "corosync of node $1 does not answer"
+        # Corosync can die when a device registers while two rings merge. Under a partition they never do.
+        until_true 10 sees_all_running "$1" || true
         inside "$1" mkdir -p /run/corosync-qdevice
         inside "$1" setsid --fork corosync-qdevice -f >>"$dir/node$1/qdevice.log" 2>&1 </dev/null
 }

@@ -47,25 +47,28 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
                 ctl_call_fail(c, CTL_FAILED, "this node is standalone and needs no quorum");
                 return;
         }
-        if (!info.connected || !s.repl.founded || s.store_failed) {
+        if (!s.repl.founded || s.store_failed) {
                 cluster_fail_call(cluster, c, -EROFS, "forcing a quorum would not help");
                 return;
         }
-        if (!info.quorate && info.total_votes == 0 && s.repl.n_members > 0) {
+        /* Until corosync has reported its votes, there is nothing to decide. */
+        bool inquorate = info.connected && info.expected_votes > 0 && !info.quorate;
+        if (inquorate && info.total_votes == 0) {
                 ctl_call_fail(c, CTL_NO_QUORUM,
                               "the remaining nodes have no votes; set quorum_votes in "
                               "corosync.conf and restart corosync");
                 return;
         }
-        if (!info.quorate)
+        if (inquorate)
                 net_corosync_force_quorum(cluster->net);
         else if (s.repl.holding)
                 engine_force(cluster->engine);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
         cluster_reason(cluster, &s, reason, sizeof(reason));
-        json_t *o = json_pack("{s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
-                              !info.quorate || s.repl.holding, "quorate", info.quorate, "absent",
-                              text(absent), "reason", text(reason));
+        json_t *o =
+                json_pack("{s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
+                          inquorate || s.repl.holding, "quorate", info.connected && info.quorate,
+                          "absent", text(absent), "reason", text(reason));
         cleanup_free char *body = json_dumps(o, 0);
         json_decref(o);
         POST(body != NULL);

@@ -128,6 +128,8 @@ static void find_spans(struct fork *f, struct fork_side *side, const struct stat
                 lacking |= answer == LINEAGE_LACKS || (answer == LINEAGE_UNKNOWN && f->diverged);
                 if (lacking)
                         add_mark(side, &l->marks[i], &other->lineage);
+                else if (answer == LINEAGE_HAS)
+                        f->shared_ino = MAX_OF(f->shared_ino, l->marks[i].next_ino);
         }
 }
 

@@ -145,7 +145,7 @@ class Cluster:
     def logs(self):
         out = []
         for n in range(1, self.count + 1):
-            for name, path in (('start', self.dir / ('node%d/daemon.log' % n)), ('coteried', self.mnt(n).parent / 'run/coterie/coteried.log'), ('corosync', self.dir / ('node%d/log/corosync.log' % n))):
+            for name, path in (('start', self.dir / ('node%d/daemon.log' % n)), ('coteried', self.mnt(n).parent / 'run/coterie/coteried.log'), ('corosync', self.dir / ('node%d/corosync.log' % n))):
                 try:
                     lines = path.read_text(errors='replace').splitlines()[-25:]
                 except OSError:

@@ -73,9 +73,11 @@ int cli_cluster_force_quorum(const struct cli *cli) {
                 if (is_set(answer, "primary"))
                         return report_writable(cli, forced);
                 if (env_monotonic_ms(env_system()) - began >= cli->timeout_ms)
-                        return cli_fail(cli, CTL_NO_QUORUM,
-                                        "the node is still read-only: %s; if corosync is running "
-                                        "on %s, start coteried or stop corosync there",
-                                        cli_text(answer, "reason"), cli_text(answer, "absent"));
+                        return cli_fail(
+                                cli, CTL_NO_QUORUM, "the node is still read-only: %s%s",
+                                cli_text(answer, "reason"),
+                                is_set(answer, "quorate")
+                                        ? "; on nodes that run only corosync, start coteried or stop corosync"
+                                        : "");
         }
 }
