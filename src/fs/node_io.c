@@ -54,20 +54,39 @@ static bool unlist(struct node *n) {
         return was;
 }
 
-/* In steps, so that not every write asks; exactly, where the steps are too large. */
+/* The gather releases its reservations as one sum, so it holds either whole units or less than one unit in all (FS_RESERVE_UNIT).
+ * Returns the part that does not fit this rule. */
+static uint64_t book(struct node *n, uint64_t got) {
+        (void)pthread_mutex_lock(&n->lock);
+        uint64_t sum = n->g.reserved + got, smaller = MIN_OF(n->g.reserved, got);
+        uint64_t surplus = sum >= FS_RESERVE_UNIT && smaller < FS_RESERVE_UNIT ? smaller : 0;
+        n->g.reserved = sum - surplus;
+        (void)pthread_mutex_unlock(&n->lock);
+        return surplus;
+}
+
+static uint64_t smallest_step(struct node *n, uint64_t bytes) {
+        (void)pthread_mutex_lock(&n->lock);
+        bool small = n->g.reserved + bytes < FS_RESERVE_UNIT;
+        (void)pthread_mutex_unlock(&n->lock);
+        return small ? bytes : (bytes + FS_RESERVE_UNIT - 1) / FS_RESERVE_UNIT * FS_RESERVE_UNIT;
+}
+
+/* In large steps, so that not every write asks; in small ones on a nearly full disk. */
 static errint_t reserve(struct node *n, uint64_t bytes) {
+        static_assert(GATHER_RESERVE % FS_RESERVE_UNIT == 0, "a step is whole units");
         const struct fs_backend *b = backend_of(n->fs);
         uint64_t got = (bytes + GATHER_RESERVE - 1) / GATHER_RESERVE * GATHER_RESERVE;
         errint_t r = b->reserve(b->ctx, got, false);
         if (r == -ENOSPC && got != bytes) {
-                got = bytes;
+                got = smallest_step(n, bytes);
                 r = b->reserve(b->ctx, got, false);
         }
         if (r < 0)
                 return r;
-        (void)pthread_mutex_lock(&n->lock);
-        n->g.reserved += got;
-        (void)pthread_mutex_unlock(&n->lock);
+        uint64_t surplus = book(n, got);
+        if (surplus > 0)
+                b->release(b->ctx, surplus);
         return 0;
 }
 

@@ -174,6 +174,7 @@ void fs_locks_stable(struct fs *fs, uint64_t seq);
 /* An attribute that every inode has and no listing shows: "EPOCH SEQUENCE" of the last change of it or, of a directory, of anything below. The same as
  * before: nothing has changed. Another after every change, and perhaps when the daemon began anew or took another history over. */
 #define FS_VERSION_XATTR "coterie.version"
+#define FS_RESERVE_UNIT 4096u /* the backend rounds each reserve and release up to this, and ignores smaller ones */
 #define FS_VIRTUAL_DIR ".coterie" /* in the root: hidden from readdir, reserved */
 bool fs_is_virtual(uint64_t ino);
 
