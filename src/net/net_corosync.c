@@ -37,6 +37,7 @@ struct net_corosync {
         struct message *first, **last;
         size_t queued_bytes;
         bool connected, want_writable, stop, leave;
+        bool suspended, suspend_pending; /* pending: the thread has not acted on it yet */
         uint32_t node;
         struct net_cluster_info info;
         struct corosync_names names;
@@ -171,6 +172,17 @@ static bool stopping(struct net_corosync *c) {
         return stop;
 }
 
+/* Carries out a suspension that was asked for. True: stay disconnected. */
+static bool suspending(struct net_corosync *c) {
+        lock(c);
+        bool pending = c->suspend_pending, suspended = c->suspended;
+        c->suspend_pending = false;
+        unlock(c);
+        if (pending)
+                disconnected(c, "waiting for disk space");
+        return suspended;
+}
+
 static bool has_queued(struct net_corosync *c) {
         bool queued;
 
@@ -205,6 +217,8 @@ static errint_t serve(struct net_corosync *c) {
                         waker_clear(c->wake_fd);
                 if (stopping(c))
                         return 0;
+                if (suspending(c))
+                        return -ECANCELED;
                 e = link_dispatch(&c->link, ready_parts(fds, n));
                 if (e < 0)
                         return e;
@@ -231,7 +245,7 @@ static void *corosync_thread(void *arg) {
         while (!stopping(c)) {
                 errint_t e;
 
-                if (!connect_once(c)) {
+                if (suspending(c) || !connect_once(c)) {
                         struct pollfd fd = {.fd = c->wake_fd, .events = POLLIN};
 
                         if (poll(&fd, 1, RECONNECT_MS) > 0) /* stop, or a message queued just before the connection was lost */
@@ -245,7 +259,8 @@ static void *corosync_thread(void *arg) {
                         link_close(&c->link);
                         break;
                 }
-                disconnected(c, e == -EEXIST ? LINK_TWICE : "the connection to corosync was lost");
+                if (e != -ECANCELED)
+                        disconnected(c, e == -EEXIST ? LINK_TWICE : "the connection to corosync was lost");
         }
         return NULL;
 }
@@ -315,6 +330,17 @@ static void end_thread(struct net_corosync *c, bool leave) {
         c->started = false;
 }
 
+static void corosync_suspend(struct net *n, bool on) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        c->suspend_pending = on && (c->suspend_pending || !c->suspended);
+        c->suspended = on;
+        unlock(c);
+        if (on)
+                waker_wake(c->wake_fd);
+}
+
 static void corosync_leave(struct net *n) {
         end_thread(corosync_of(n), true);
 }
@@ -357,6 +383,7 @@ static errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size
 static const struct net_ops corosync_ops = {
         .start = corosync_start,
         .send = corosync_send,
+        .suspend = corosync_suspend,
         .leave = corosync_leave,
         .close = corosync_close,
         .node_id = corosync_node_id,

@@ -42,6 +42,9 @@ struct net;
 struct net_ops {
         errint_t (*start)(struct net *n);                                    /* connects or keeps trying in the background */
         errint_t (*send)(struct net *n, const struct iovec *iov, int n_iov); /* -EAGAIN: not taken, writable() will come; -ENOTCONN */
+        /* on: leaves the group, calls `closed`, and does not connect until called with off. Does not block; allowed before start. NULL in
+         * a transport without other members. */
+        void (*suspend)(struct net *n, bool on);
         void (*leave)(struct net *n);
         void (*close)(struct net *n);
         uint32_t (*node_id)(struct net *n); /* 0 while unknown */
