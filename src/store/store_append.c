@@ -66,7 +66,7 @@ static errint_t write_content(struct sqlite_store *s, const struct op_payload *p
         struct oplog_extent *extents = NULL;
         size_t n = 0;
         errint_t r = content_write(s->content, p->data, p->len, direct, &extents, &n);
-        if (disk_is_full(r) && ballast_give_up(s))
+        if (disk_is_full(r) && store_make_room(s))
                 r = content_write(s->content, p->data, p->len, direct, &extents, &n);
         if (r < 0)
                 return r;

@@ -15,8 +15,10 @@ bool store_wants_checkpoint(const struct store *base) {
                 uint64_t half = oplog_half_size(s->log), used = oplog_used(s->log), dead = content_dead_bytes(s->content);
                 bool log_full = !s->other_free || used > half - MIN_OF(half / 8, 4 * s->record_max);
                 bool too_dead = dead > MAX_OF(64 * MIB, content_live_bytes(s->content) / 4);
-                wants = s->trouble < 0 ||
-                        ((log_full || too_dead || (s->want_dead_freed && dead > 0)) && (!s->no_space || used >= s->retry_used));
+                bool short_of_space = !ballast_is_held(s->ballast);
+                bool frees_space = s->want_dead_freed ? dead > 0 || (short_of_space && dirty_any(&s->dirty))
+                                                      : dead > 0 && (short_of_space || s->tight) && !s->no_space;
+                wants = s->trouble < 0 || frees_space || ((log_full || too_dead) && (!s->no_space || used >= s->retry_used));
         }
         (void)pthread_mutex_unlock(&s->lock);
         return wants;
@@ -57,8 +59,9 @@ errint_t store_make_base(struct sqlite_store *s, struct blob *blob, uint64_t seq
         bool direct = s->direct && s->level == LEVEL_FILE;
         (void)pthread_mutex_unlock(&s->lock);
         size_t n = 0;
+        s->capture.content_bytes += (p.stored_len + CONTENT_UNIT - 1) / CONTENT_UNIT * CONTENT_UNIT;
         r = content_write(s->content, stored, p.stored_len, direct, &p.extents, &n);
-        if (disk_is_full(r) && ballast_give_up(s))
+        if (disk_is_full(r) && store_make_room(s))
                 r = content_write(s->content, stored, p.stored_len, direct, &p.extents, &n);
         if (r < 0)
                 return r;
@@ -146,9 +149,38 @@ static void rewrite_lost(struct sqlite_store *s, struct capture *c) {
         }
 }
 
+/* What a deferred start left out: see content_write_again. */
+static errint_t write_replayed_again(struct sqlite_store *s, struct captured_content *k) {
+        for (size_t i = 0; i < k->n && !k->rewrite; i++) {
+                const struct file_piece *p = &k->pieces[i];
+                if (p->n_extents == 0)
+                        continue;
+                cleanup_free void *stored = try_malloc(p->stored_len);
+                if (!stored)
+                        return -ENOMEM;
+                k->rewrite = content_read(s->content, p->extents, p->n_extents, stored, p->stored_len, p->crc) < 0;
+                errint_t r = k->rewrite ? 0 : content_write_again(s->content, p->extents, p->n_extents, stored, p->stored_len);
+                if (r < 0)
+                        return r;
+                (void)pthread_mutex_lock(&s->lock);
+                s->content_new = true;
+                (void)pthread_mutex_unlock(&s->lock);
+        }
+        return 0;
+}
+
 /* Room to write a content anew is found before the home is touched: its extents are flushed with the others. */
 static errint_t make_rewrites(struct sqlite_store *s, struct capture *c) {
+        if (s->rescue_bytes > 0 && !content_may_fit(s->content, s->rescue_bytes)) { /* do not fill the disk again at each retry */
+                c->content_bytes = s->rescue_bytes;
+                return -ENOSPC;
+        }
         rewrite_lost(s, c);
+        for (size_t i = 0; s->deferred && i < c->n_contents; i++) {
+                errint_t r = write_replayed_again(s, &c->contents[i]);
+                if (r < 0)
+                        return r;
+        }
         for (size_t i = 0; i < c->n_contents; i++) {
                 struct captured_content *k = &c->contents[i];
                 struct blob *blob = c->inodes[k->at].blob;
@@ -281,6 +313,7 @@ static errint_t commit_once(struct sqlite_store *s, struct capture *c) {
         c->meta.promised = s->promised; /* not tied to the position: the newest is the right one */
         (void)pthread_mutex_unlock(&s->lock);
         c->meta.content_size = content_file_size(s->content);
+        c->maybe_committed = true;
         r = home_commit(s->home, &c->meta);
         if (r < 0)
                 s->home_doubtful = true;
@@ -295,13 +328,15 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
                                                  : store_flush_content(s); /* else the log is not needed any more */
         if (r < 0)
                 return r;
-        memcpy(c->meta.cluster_id, s->meta.cluster_id, sizeof(c->meta.cluster_id));
+        memcpy(c->meta.cluster_id, s->deferred ? s->cluster_id : s->meta.cluster_id, sizeof(c->meta.cluster_id));
         memcpy(c->meta.database_id, s->meta.database_id, sizeof(c->meta.database_id));
         store_boot_mark(s, c->meta.boot_id);
         c->meta.log_size = s->log_size;
         r = commit_once(s, c);
-        if (disk_is_full(r) && ballast_give_up(s))
+        if (disk_is_full(r) && store_make_room(s))
                 r = commit_once(s, c);
+        if (disk_is_full(r) && c->maybe_committed && store_fresh_home(s) == 0) /* other salts prove that it was rolled back */
+                c->maybe_committed = memcmp(s->meta.salt, c->meta.salt, sizeof(s->meta.salt)) == 0;
         return r;
 }
 
@@ -368,7 +403,8 @@ static void after_success(struct sqlite_store *s, struct capture *c) {
         }
         s->salt[0] = c->meta.salt[0];
         s->salt[1] = c->meta.salt[1];
-        s->no_space = s->want_dead_freed = s->waits_for_room = false;
+        s->no_space = s->want_dead_freed = s->waits_for_room = s->deferred = false;
+        s->rescue_bytes = 0;
         if (c->kind == CHECKPOINT_NORMAL) {
                 s->other_free |= c->free_half >= 0;
                 return;
@@ -385,13 +421,14 @@ static void after_success(struct sqlite_store *s, struct capture *c) {
                 s->trouble = 0; /* else what came meanwhile is in no log: it needs another one */
 }
 
-static void after_failure(struct sqlite_store *s, struct capture *c) {
+static void after_failure(struct sqlite_store *s, struct capture *c, errint_t error) {
+        bool reusable = disk_is_full(error) && !c->maybe_committed; /* else each retry would need room for another copy */
         for (size_t i = 0; i < c->n_contents; i++) {
                 struct captured_content *k = &c->contents[i];
                 uint64_t ino = c->inodes[k->at].ino;
                 struct file *f = file_find(s, ino);
-                if (k->made.n_extents > 0) /* perhaps the home names them all the same */
-                        content_free_at(s->content, k->made.extents, k->made.n_extents, s->tick);
+                if (k->made.n_extents > 0)
+                        content_free_at(s->content, k->made.extents, k->made.n_extents, reusable ? 0 : s->tick);
                 if (k->rewrite && f && f->pieces[0].seq <= c->meta.pos.seq)
                         file_rewrite(s, ino);
         }
@@ -407,14 +444,16 @@ static errint_t judge_failure(struct sqlite_store *s, const struct capture *c, e
         bool told = full && (s->waits_for_room || s->no_space); /* it is tried again every second */
         if (full && c->kind == CHECKPOINT_NORMAL) {
                 s->no_space = true;
+                s->want_dead_freed = false;
                 s->retry_used = MIN_OF(oplog_used(s->log) + oplog_half_size(s->log) / 16, oplog_half_size(s->log) - 2 * s->record_max);
         } else if (s->trouble == 0) {
                 s->trouble = r;
         }
         s->waits_for_room = full && rescue;
+        s->rescue_bytes = s->waits_for_room ? c->content_bytes : 0;
         (void)pthread_mutex_unlock(&s->lock);
         if (full)
-                (void)ballast_give_up(s); /* for the next one */
+                (void)store_make_room(s); /* for the next one */
         if (rescue && !c->first_replace && !full)
                 store_fail_with(s, "what the log could not take could not be brought home either", r);
         else if (!told)
@@ -443,7 +482,7 @@ errint_t store_checkpoint_run(struct store *base) {
                         s->meta = c->meta;
                         after_success(s, c);
                 } else {
-                        after_failure(s, c);
+                        after_failure(s, c, r);
                 }
         }
         uint64_t tick = c->tick;
@@ -452,7 +491,7 @@ errint_t store_checkpoint_run(struct store *base) {
         if (r == 0 && !nothing) {
                 content_home_durable(s->content, tick);
                 metric_add(s->metrics, METRIC_CHECKPOINTS, 1);
-                (void)ballast_make(s); /* if it is missing; tried again with the next reservation */
+                store_restore_ballast(s);
         }
         (void)pthread_mutex_unlock(&s->home_lock);
         return r;

@@ -25,6 +25,7 @@
  * of level, which exchanges its descriptor, for writing. */
 #pragma once
 
+#include "ballast.h"
 #include "home/home.h"
 #include "pool.h"
 
@@ -109,6 +110,8 @@ struct capture {
         bool everything; /* the home is emptied first */
         bool first_replace; /* by store->replace: if it fails, the rescue tries again */
         uint64_t tick;   /* what is superseded up to here is not named by this home */
+        bool maybe_committed;   /* the home may name the extents that this checkpoint wrote, even if it failed */
+        uint64_t content_bytes; /* that it has tried to write to the content file */
         errint_t error; /* capturing failed */
         struct dirty dirty; /* sorted; given back if the checkpoint fails */
         struct pool memory; /* of the arrays */
@@ -142,7 +145,7 @@ struct record_index {
 
 struct sqlite_store {
         struct store base;
-        char *path, *log_path, *content_path, *ballast_path;
+        char *path, *log_path, *content_path;
         struct disk *disk;
         struct metrics *metrics;
         struct metrics own_metrics; /* when the caller has none */
@@ -157,11 +160,14 @@ struct sqlite_store {
         struct home *home;     /* protected by home_lock */
         struct home_meta meta; /* what the durable home says; protected by home_lock */
         bool home_doubtful;    /* a transaction failed: open it again before the next; protected by home_lock */
+        bool deferred;         /* opened without writing, and no checkpoint has succeeded since; protected by home_lock */
+        uint8_t cluster_id[CLUSTER_ID_SIZE]; /* while deferred: the one that the first checkpoint writes; protected by home_lock */
         struct capture capture; /* built under lock by prepare, then the runner's (home_lock) until `active` falls */
 
         pthread_rwlock_t log_use;
         struct oplog *log;
         struct content *content; /* serialised inside */
+        struct ballast *ballast; /* likewise */
 
         pthread_mutex_t lock;
         /* protected by lock: */
@@ -190,11 +196,10 @@ struct sqlite_store {
         /* space */
         bool no_space;            /* the last checkpoint found the disk full */
         bool want_dead_freed;     /* a reservation failed while dead extents wait for a checkpoint */
+        bool tight;               /* from a failed reservation to the first write after a checkpoint: deletions are checkpointed at once */
         uint64_t retry_used;      /* the next checkpoint is wanted from here */
         bool waits_for_room;      /* in trouble, and the rescue found the disk full */
-        bool ballast;
-        uint64_t ballast_again_ns, ballast_left; /* making it failed: when again, and what was free then */
-        bool told_full;            /* that there is no room for it */
+        uint64_t rescue_bytes;    /* with waits_for_room: the next rescue needs at least this much for contents; under home_lock */
 };
 #define STORE_OF(s) CONTAINER_OF(s, struct sqlite_store, base)
 
@@ -264,9 +269,9 @@ errint_t store_set_cluster_id(struct store *base, const uint8_t id[CLUSTER_ID_SI
 /* store_space.c */
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees);
 void store_release(struct store *base, uint64_t bytes);
-bool ballast_make(struct sqlite_store *s);    /* true: it is there */
-void ballast_find(struct sqlite_store *s);    /* of an earlier life */
-bool ballast_give_up(struct sqlite_store *s); /* true: there was one */
+bool store_hold_ballast(struct sqlite_store *s); /* true: it is there */
+void store_restore_ballast(struct sqlite_store *s); /* after a checkpoint, under home_lock: also with what the home does not use */
+bool store_make_room(struct sqlite_store *s);    /* after a write found the disk full; true: space was freed, try again */
 
 /* store_replay.c: the log's halves into the state, through the same door as any operation. */
 struct replayed {

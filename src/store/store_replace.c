@@ -11,6 +11,7 @@ errint_t store_replace(struct store *base, const struct state *state, uint64_t a
         errint_t r = s->failed[0] || s->read_only || s->stopped ? -EROFS : s->capture.active ? -EBUSY : 0;
         if (r == 0) {
                 s->replacing = true;
+                s->rescue_bytes = 0;
                 s->opened_seq = 0; /* of the other history */
                 s->pos = state->pos;
                 s->adopted = adopted;
@@ -64,7 +65,15 @@ static errint_t write_meta(struct sqlite_store *s, const uint8_t *cluster_id, bo
 /* Who belongs to a cluster before having promised anything founds it, and knows all there is; who joins one has promised by then. */
 errint_t store_set_cluster_id(struct store *base, const uint8_t id[CLUSTER_ID_SIZE]) {
         struct sqlite_store *s = STORE_OF(base);
-        return write_meta(s, id, s->promised == 0);
+        (void)pthread_mutex_lock(&s->home_lock);
+        bool deferred = s->deferred;
+        if (deferred) {
+                memcpy(s->cluster_id, id, CLUSTER_ID_SIZE);
+                s->forgetful = s->forgetful && s->promised != 0;
+        }
+        (void)pthread_mutex_unlock(&s->home_lock);
+        errint_t r = deferred ? 0 : write_meta(s, id, s->promised == 0);
+        return disk_is_full(r) && store_make_room(s) ? write_meta(s, id, s->promised == 0) : r;
 }
 
 errint_t store_remembers(struct sqlite_store *s) {

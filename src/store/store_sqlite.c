@@ -57,7 +57,6 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         s->path = xstrdup(config->path);
         s->log_path = home_path_with(config->path, "-oplog");
         s->content_path = home_path_with(config->path, "-content");
-        s->ballast_path = home_path_with(config->path, "-ballast");
         s->disk = config->disk ? config->disk : disk_system();
         s->metrics = config->metrics ? config->metrics : &s->own_metrics;
         (void)snprintf(s->boot_id, sizeof(s->boot_id) - 1, "%s",
@@ -92,7 +91,7 @@ void sqlite_store_free(struct sqlite_store *s) {
         free(s->path);
         free(s->log_path);
         free(s->content_path);
-        free(s->ballast_path);
+        ballast_free(s->ballast);
         free(s);
 }
 
@@ -182,6 +181,7 @@ static errint_t open_home(struct opening *o, bool *ret_fresh) {
         s->meta.salt[1] = store_random();
         config.disk = s->disk;
         config.metrics = s->metrics;
+        config.may_wait = s->deferred;
         errint_t r = home_open(&config, &s->home, &s->meta, ret_fresh, o->out->reason, sizeof(o->out->reason));
         if (r < 0)
                 return r;
@@ -370,7 +370,6 @@ static errint_t go_on(struct opening *o, const struct replayed *x) {
 
 static errint_t start(struct opening *o, const struct state *state, const struct replayed *x) {
         struct sqlite_store *s = o->s;
-        s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
         s->content_ok_seq = s->opened_seq = s->pos.seq;
         errint_t r = x->cut || x->used[1 - s->meta.half] ? come_home(o, state) : go_on(o, x);
         if (r < 0)
@@ -378,8 +377,21 @@ static errint_t start(struct opening *o, const struct state *state, const struct
         r = s->disk->ops->sync_dir(s->disk, s->path); /* the names of all files */
         if (r < 0)
                 return refuse(o, r, s->path, strerror(-r));
-        s->ballast = false;    /* that of an earlier life may be cut short */
-        (void)ballast_make(s); /* if there is no room for it, reservations say so */
+        if (content_is_sparse(s->content))
+                (void)content_shrink(s->content); /* any free unit may be a hole, which a reservation must not count on */
+        (void)store_hold_ballast(s);              /* if there is no room for it, reservations say so */
+        return 0;
+}
+
+/* Leaves all writing to the first rescue that finds room. */
+static errint_t start_deferred(struct opening *o) {
+        struct sqlite_store *s = o->s;
+        s->content_ok_seq = s->opened_seq = s->meta.pos.seq;
+        s->half = s->meta.half;
+        s->dirty.other = s->other_free = s->home_doubtful = true;
+        s->trouble = -ENOSPC;
+        o->out->waits_for_room = s->waits_for_room = true;
+        memcpy(s->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
         return 0;
 }
 
@@ -388,8 +400,7 @@ static errint_t open_all(struct opening *o, struct state *state) {
         struct store_loaded *out = o->out;
         struct replayed x = {0};
         errint_t r = open_home(o, &out->fresh);
-        if (r == 0 && !s->read_only)
-                ballast_find(s);
+        s->ballast = ballast_new(s->disk, s->path, s->log_size);
         if (r == 0)
                 r = open_content(o, out->fresh);
         if (r == 0)
@@ -409,7 +420,10 @@ static errint_t open_all(struct opening *o, struct state *state) {
         out->schema = HOME_SCHEMA;
         out->promised = s->promised;
         out->adopted = s->adopted;
-        return s->read_only ? 0 : start(o, state, &x);
+        if (s->read_only)
+                return 0;
+        s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
+        return s->deferred ? start_deferred(o) : start(o, state, &x);
 }
 
 errint_t store_inspect(const struct store_config *config, struct state *state, void (*fault)(void *ctx, const char *line), void *ctx,
@@ -443,15 +457,26 @@ static errint_t open_once(struct sqlite_store *s, const struct store_config *con
         return r;
 }
 
-/* A start that finds the disk full begins once more, with the ballast's room: from the top, because nothing is retried in place. */
+static struct sqlite_store *begin_again(struct sqlite_store *old, const struct store_config *config) {
+        struct sqlite_store *s = sqlite_store_new(config);
+        s->told_seq = MAX_OF(old->told_seq, old->pos.seq);
+        sqlite_store_free(old);
+        return s;
+}
+
+/* A start that finds the disk full begins once more, with the ballast's room: from the top, because nothing is retried in place. If that
+ * is not enough, an existing database is opened without writing. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret) {
         CLEANUP(sqlite_store_freep) struct sqlite_store *s = sqlite_store_new(config);
         errint_t r = open_once(s, config, state, ret_loaded);
-        if (disk_is_full(r) && (ballast_give_up(s) || s->waits_for_room /* a checkpoint has given it up */)) {
-                uint64_t told_seq = s->pos.seq;
-                sqlite_store_free(s);
-                s = sqlite_store_new(config);
-                s->told_seq = told_seq;
+        bool may_wait = config->may_wait && !s->read_only && !ret_loaded->fresh;
+        if (disk_is_full(r) && !s->read_only && (ballast_give_up(s->ballast) || s->waits_for_room /* a checkpoint has given it up */)) {
+                s = begin_again(s, config);
+                r = open_once(s, config, state, ret_loaded);
+        }
+        if (disk_is_full(r) && may_wait) {
+                s = begin_again(s, config);
+                s->deferred = true;
                 r = open_once(s, config, state, ret_loaded);
         }
         if (r < 0)

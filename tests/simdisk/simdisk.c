@@ -362,7 +362,7 @@ static errint_t sim_allocate(struct disk_file *file, uint64_t offset, uint64_t n
                 return r;
         if (f->flags & DISK_READ_ONLY)
                 return -EBADF;
-        if (sim_blocks_take(d, f->inode, offset, n) < n)
+        if (!d->config.sparse_allocate && sim_blocks_take(d, f->inode, offset, n) < n)
                 return -ENOSPC; /* what was taken stays, as on most filesystems */
         uint64_t size_before = f->inode->data.size;
         if (offset + n > size_before) {
@@ -428,6 +428,20 @@ static errint_t sim_size(struct disk_file *file, uint64_t *ret) {
         return 0;
 }
 
+static errint_t sim_allocated(struct disk_file *file, uint64_t *ret) {
+        struct sim_file *f = of_file(file);
+        if (!f->disk)
+                return -EIO;
+        LOCKED(d, f->disk);
+        errint_t r = fault_check(d, SIMDISK_QUERY, f->path);
+        if (r < 0)
+                return r;
+        *ret = 0;
+        for (guint i = 0; i < f->inode->blocks->len; i++)
+                *ret += f->inode->blocks->data[i] ? BLOCK : 0;
+        return 0;
+}
+
 static errint_t sim_lock(struct disk_file *file) {
         struct sim_file *f = of_file(file);
         if (!f->disk)
@@ -464,5 +478,6 @@ const struct disk_ops sim_ops = {
         .punch = sim_punch,
         .truncate = sim_truncate,
         .size = sim_size,
+        .allocated = sim_allocated,
         .lock = sim_lock,
 };

@@ -102,10 +102,11 @@ static errint_t open_file(struct content *c, const uint8_t id[OPLOG_ID_SIZE], bo
                 r = c->disk->ops->info(c->disk, c->path, &info);
         /* What a killed daemon wrote may be in the page cache only; what replay is about to find must stay. */
         if (r == 0 && !c->read_only && !created)
-                r = disk_sync(c->file, SYNC_FDATASYNC);
+                r = disk_sync_if_room(c->file);
         if (r < 0)
                 return r;
         c->sector = info.logical_sector;
+        c->extent_max = info.extent_max;
         c->direct_refused = c->sector > CONTENT_UNIT;
         map_grow(&c->map, MAX_OF(size / CONTENT_UNIT, UINT64_C(1)));
         map_take(&c->map, 0, 1); /* the header */
@@ -127,6 +128,8 @@ errint_t content_open(struct disk *disk, const char *path, const uint8_t id[OPLO
         (void)pthread_mutex_init(&c->flushing, NULL);
         (void)pthread_mutex_init(&c->lock, NULL);
         map_init(&c->map);
+        map_init(&c->holes);
+        c->holes.total = UINT64_MAX; /* a hole can be anywhere */
         c->dead = g_array_new(FALSE, FALSE, sizeof(struct content_dead));
         r = open_file(c, id, create);
         if (r < 0) {
@@ -144,6 +147,7 @@ void content_close(struct content *c) {
         disk_close(c->file);
         free(c->bounce);
         map_done(&c->map);
+        map_done(&c->holes);
         g_array_unref(c->dead);
         (void)pthread_mutex_destroy(&c->growing);
         (void)pthread_mutex_destroy(&c->flushing);

@@ -39,3 +39,8 @@ uint64_t content_file_size(const struct content *c);
  * same number, after content_write has used them or when they are not needed. */
 errint_t content_reserve(struct content *c, uint64_t bytes);
 void content_release(struct content *c, uint64_t bytes);
+/* Returns the free units that no reservation needs to the filesystem; they are allocated again before they are used. Call it only when
+ * all used extents are marked. True: some were returned. */
+bool content_shrink(struct content *c);
+bool content_is_sparse(const struct content *c); /* the file occupies less than its size */
+bool content_may_fit(struct content *c, uint64_t bytes); /* false: free units and the filesystem's free space together are less */

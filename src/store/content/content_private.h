@@ -12,6 +12,7 @@ struct content {
         char *path;
         bool read_only;
         uint32_t sector;
+        uint64_t extent_max; /* see disk_info */
         struct disk_file *file; /* page cache */
 
         /* Lock order: growing, flushing, lock. Disk calls are made under the first two only. */
@@ -23,6 +24,7 @@ struct content {
         uint8_t *bounce; /* of the last direct write: its pages are warm; NULL: lent, or none yet */
         bool dirty;
         struct content_map map;
+        struct content_map holes; /* its free runs were returned to the filesystem; `map` has them as used. Changed under `growing` too */
         GArray *dead; /* of struct content_dead */
         uint64_t dead_units, reserved, home_seq;
         uint64_t bad_units; /* writing there failed: not used again while the file is open */

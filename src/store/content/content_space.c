@@ -26,13 +26,47 @@ static errint_t zero_fill(struct content *c, uint64_t from, uint64_t to) {
 }
 
 static errint_t extend(struct content *c, uint64_t from, uint64_t to) {
-        errint_t r = c->file->ops->allocate(c->file, from * CONTENT_UNIT, (to - from) * CONTENT_UNIT);
+        errint_t r = disk_allocate_extents(c->file, from * CONTENT_UNIT, (to - from) * CONTENT_UNIT, c->extent_max);
         if (r == -EOPNOTSUPP)
                 r = zero_fill(c, from * CONTENT_UNIT, to * CONTENT_UNIT);
         return r;
 }
 
-/* Makes the file at least `need` units longer, by a step that suits its length and the space there is. */
+struct run {
+        uint64_t start, units;
+};
+
+static bool first_run(void *ctx, uint64_t start, uint64_t length) {
+        *(struct run *)ctx = (struct run){.start = start, .units = length};
+        return false;
+}
+
+static struct run longest_run(const struct content_map *m, uint64_t units_max) {
+        struct run run = {0};
+        map_longest(m, first_run, &run);
+        run.units = MIN_OF(run.units, units_max);
+        return run;
+}
+
+/* Allocates up to `need` units of holes again. Under `growing`. */
+static errint_t refill(struct content *c, uint64_t need) {
+        while (need > 0 && c->holes.free > 0) {
+                struct run run = longest_run(&c->holes, need);
+                errint_t r = extend(c, run.start, run.start + run.units);
+                if (r < 0) {
+                        (void)c->file->ops->punch(c->file, run.start * CONTENT_UNIT, run.units * CONTENT_UNIT); /* what it got, if any */
+                        return r;
+                }
+                HOLD(&c->lock);
+                map_take(&c->holes, run.start, run.units);
+                map_give(&c->map, run.start, run.units);
+                need -= run.units;
+        }
+        return 0;
+}
+
+/* Adds free units: from holes while there are any, which may be too few; else at least `need` at the end, by a step that suits the file's
+ * length and the space there is. */
 static errint_t grow(struct content *c, uint64_t need) {
         HOLD(&c->growing);
         struct disk_info info;
@@ -46,10 +80,14 @@ static errint_t grow(struct content *c, uint64_t need) {
         step = MIN_OF(step, info.fs_free / 8) / CONTENT_UNIT; /* a full disk is not filled up ahead of need */
         if (need > info.fs_free / CONTENT_UNIT)
                 return -ENOSPC; /* a failing fallocate may take what there is before it fails */
+        if (c->holes.free > 0)
+                return refill(c, need);
         uint64_t to = total + MAX_OF(need, step);
         r = extend(c, total, to);
         if (disk_is_full(r) && to > total + need)
                 r = extend(c, total, to = total + need);
+        if (disk_is_full(r))
+                (void)c->file->ops->truncate(c->file, total * CONTENT_UNIT); /* what it got, if any */
         if (r < 0)
                 content_count(c, METRIC_STORE_ERRORS, 1);
         (void)pthread_mutex_lock(&c->lock);
@@ -213,6 +251,44 @@ static void trim(struct content *c) {
                 content_count(c, METRIC_STORE_ERRORS, 1); /* the file is longer than need be, which is no harm */
 }
 
+static struct run take_unreserved(struct content *c) {
+        HOLD(&c->lock);
+        struct run run = longest_run(&c->map, c->map.free - MIN_OF(c->map.free, c->reserved));
+        if (run.units > 0)
+                map_take(&c->map, run.start, run.units);
+        return run;
+}
+
+bool content_shrink(struct content *c) {
+        HOLD_AS(growing, &c->growing);
+        bool any = false;
+        for (struct run run; (run = take_unreserved(c)).units > 0; any = true) {
+                bool last = run.start + run.units == c->map.total;
+                errint_t r = last ? c->file->ops->truncate(c->file, run.start * CONTENT_UNIT)
+                                  : c->file->ops->punch(c->file, run.start * CONTENT_UNIT, run.units * CONTENT_UNIT);
+                HOLD(&c->lock);
+                map_give(r < 0 || last ? &c->map : &c->holes, run.start, run.units);
+                if (r < 0)
+                        break;
+                if (last)
+                        map_shrink(&c->map, run.start);
+        }
+        return any;
+}
+
+bool content_is_sparse(const struct content *c) {
+        uint64_t allocated = 0;
+        return c->file->ops->allocated(c->file, &allocated) == 0 && allocated < content_file_size(c);
+}
+
+bool content_may_fit(struct content *c, uint64_t bytes) {
+        struct disk_info info;
+        if (c->disk->ops->info(c->disk, c->path, &info) < 0)
+                return true;
+        HOLD(&c->lock);
+        return bytes <= info.fs_free + c->map.free * CONTENT_UNIT;
+}
+
 void content_home_durable(struct content *c, uint64_t seq) {
         {
                 HOLD(&c->lock);
@@ -239,7 +315,7 @@ static struct content *unconst(const struct content *c) {
 
 uint64_t content_live_bytes(const struct content *c) {
         HOLD(&unconst(c)->lock);
-        return (c->map.total - c->map.free - c->dead_units - c->bad_units - 1) * CONTENT_UNIT;
+        return (c->map.total - c->map.free - c->holes.free - c->dead_units - c->bad_units - 1) * CONTENT_UNIT;
 }
 
 uint64_t content_dead_bytes(const struct content *c) {

@@ -189,6 +189,14 @@ static errint_t system_size(struct disk_file *f, uint64_t *ret) {
         return 0;
 }
 
+static errint_t system_allocated(struct disk_file *f, uint64_t *ret) {
+        struct stat st;
+        if (fstat(fd_of(f), &st) < 0)
+                return -errno;
+        *ret = (uint64_t)st.st_blocks * S_BLKSIZE;
+        return 0;
+}
+
 /* An open file description lock: it survives the closing of other descriptors of the file, conflicts within one process too, and keeps
  * a plain sqlite3 (POSIX locks on the same file) out. A read-only opener shares with others of its kind. */
 static errint_t system_lock(struct disk_file *f) {
@@ -256,8 +264,17 @@ static const struct disk_ops system_ops = {
         .punch = system_punch,
         .truncate = system_truncate,
         .size = system_size,
+        .allocated = system_allocated,
         .lock = system_lock,
 };
+
+errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max) {
+        uint64_t step = extent_max ? extent_max : n;
+        errint_t r = 0;
+        for (uint64_t at = 0; r == 0 && at < n; at += step)
+                r = f->ops->allocate(f, offset + at, MIN_OF(step, n - at));
+        return r;
+}
 
 struct disk *disk_system(void) {
         static struct disk disk = {.ops = &system_ops};

@@ -16,6 +16,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#define BTRFS_EXTENT_MAX (UINT64_C(128) << 10)
+
 /* The path itself, or the directory that would hold it. */
 static errint_t existing_path(const char *path, char ret[PATH_MAX]) {
         if ((size_t)snprintf(ret, PATH_MAX, "%s", path) >= PATH_MAX)
@@ -156,6 +158,7 @@ errint_t disk_info_of(const char *path, struct disk_info *ret) {
                 .physical_sector = 4096,
         };
         fs_type_of(at, info.fs_type, sizeof info.fs_type);
+        info.extent_max = strcmp(info.fs_type, "btrfs") == 0 ? BTRFS_EXTENT_MAX : 0;
         if (disk_block_of(at, device, queue) == 0) {
                 info.block_device_found = true;
                 info.logical_sector = sys_sector(queue, "queue/logical_block_size", 512);

@@ -48,7 +48,7 @@ struct home_meta {
 struct home;
 /* Creates schema and first meta row when the file is new or empty: fresh meta is what *ret_meta said before the call then. Errors have
  * one line in ret_reason. A database that is damaged (home_damage) opens all the same, frozen: it reads, and what is written stays in
- * memory. */
+ * memory. With config->may_wait, a sound one is frozen as well, until home_reopen, and a new one is refused with -ENOSPC. */
 errint_t home_open(const struct store_config *config, struct home **ret, struct home_meta *ret_meta, bool *ret_fresh, char *ret_reason, size_t reason_size);
 void home_close(struct home *h);
 const char *home_damage(const struct home *h); /* NULL: none known so far */
@@ -93,5 +93,11 @@ errint_t home_commit(struct home *h, const struct home_meta *meta);
 void home_rollback(struct home *h);
 /* After a failed transaction: a new connection, which rolls back what the old one left. ret_meta: what the home says now. */
 errint_t home_reopen(struct home *h, struct home_meta *ret_meta);
+
+/* --- space; only after a transaction that succeeded */
+uint64_t home_unused_bytes(struct home *h); /* in free pages; 0 if unknown */
+/* If the filesystem has less than `wanted_free` bytes: returns free pages to it, if there are many and there is room to do so, and the
+ * journal's space. After an error, call home_reopen. */
+errint_t home_shrink(struct home *h, uint64_t wanted_free);
 
 char *home_path_with(const char *path, const char *suffix); /* of a file beside the database; the caller frees it */

@@ -352,8 +352,12 @@ errint_t home_open(const struct store_config *config, struct home **ret, struct 
         struct home_meta meta = *ret_meta;
         bool fresh = false, new = false;
         errint_t r = peek(h, &new, ret_reason, reason_size);
-        if (r == 0)
+        if (config->may_wait)
+                vfs_freeze(h->vfs);
+        if (r == 0 && !(new &&config->may_wait))
                 r = home_connect(h, &meta, &fresh, ret_reason, reason_size);
+        if (r == 0 && config->may_wait && (new || fresh))
+                r = -ENOSPC;
         if (r == 0) {
                 r = home_read_meta(h, &meta);
                 if (is_damage(r)) {
@@ -398,6 +402,8 @@ errint_t home_reopen(struct home *h, struct home_meta *ret_meta) {
         char reason[256] = "";
         vfs_keep(h->vfs); /* nobody else gets in */
         home_disconnect(h);
+        if (!h->read_only && !home_damage(h))
+                vfs_thaw(h->vfs);
         (void)vfs_take_error(h->vfs); /* of the connection that is gone */
         bool fresh = false;
         errint_t r = home_connect(h, NULL, &fresh, reason, sizeof(reason));

@@ -24,6 +24,7 @@ struct vfs {
         struct disk *disk;
         struct metrics *metrics;
         bool frozen;
+        bool read_only; /* created frozen: files are opened for reading, with a shared lock */
         bool keep; /* the next close of the database keeps the locked file for the next open */
         struct disk_file *kept;
         errint_t error;
@@ -317,7 +318,7 @@ static errint_t open_disk(struct vfs_file *f, int flags) {
         if (!exists && !(flags & SQLITE_OPEN_CREATE))
                 return -ENOENT;
         if (exists || !v->frozen) {
-                unsigned how = v->frozen ? DISK_READ_ONLY : exists ? 0 : DISK_CREATE;
+                unsigned how = v->read_only ? DISK_READ_ONLY : exists ? 0 : DISK_CREATE;
                 r = disk_open(v->disk, f->path, how, &f->file);
                 if (r < 0)
                         return r;
@@ -422,7 +423,7 @@ struct vfs *vfs_new(struct disk *disk, struct metrics *metrics, bool frozen) {
         struct vfs *v = NEW(struct vfs);
         v->disk = disk;
         v->metrics = metrics;
-        v->frozen = frozen;
+        v->frozen = v->read_only = frozen;
         (void)snprintf(v->name, sizeof(v->name), "coterie-%u", atomic_fetch_add(&counter, 1)); /* fits */
         v->base = (sqlite3_vfs){
                 .iVersion = 1,
@@ -449,11 +450,7 @@ void vfs_free(struct vfs *v) {
                 return;
         disk_close(v->kept);
         (void)sqlite3_vfs_unregister(&v->base); /* cannot fail for a registered one */
-        while (v->layers) {
-                struct layer *next = v->layers->next;
-                layer_free(v->layers);
-                v->layers = next;
-        }
+        vfs_thaw(v);
         free(v);
 }
 
@@ -463,6 +460,15 @@ const char *vfs_name(const struct vfs *v) {
 
 void vfs_freeze(struct vfs *v) {
         v->frozen = true;
+}
+
+void vfs_thaw(struct vfs *v) {
+        while (v->layers) {
+                struct layer *next = v->layers->next;
+                layer_free(v->layers);
+                v->layers = next;
+        }
+        v->frozen = v->read_only;
 }
 
 void vfs_keep(struct vfs *v) {

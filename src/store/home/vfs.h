@@ -20,6 +20,7 @@ void vfs_free(struct vfs *v); /* after the connection is closed */
 DEFINE_FREEP(vfs_free, struct vfs)
 const char *vfs_name(const struct vfs *v);
 void vfs_freeze(struct vfs *v);
+void vfs_thaw(struct vfs *v); /* while no connection is open: undoes vfs_freeze, and forgets what was written since */
 void vfs_keep(struct vfs *v); /* the database is closed and opened again: its lock is not let go in between */
 /* Told of every read, with its bytes; NULL: of none. */
 typedef void (*vfs_read_fn)(void *ctx, uint64_t bytes);

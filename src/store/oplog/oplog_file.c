@@ -43,10 +43,12 @@ static errint_t never_used(struct disk_file *f, bool *ret) {
 }
 
 /* Zeros first, durably; the header only then, so that a header means a whole file. */
-static errint_t fill(struct disk_file *f, const struct oplog_config *config) {
+static errint_t fill(struct disk_file *f, const struct oplog_config *config, uint64_t extent_max) {
         uint64_t total = OPLOG_PAGE + config->size, step;
         cleanup_free uint8_t *buf = page_alloc(FILL_STEP);
         errint_t r = f->ops->truncate(f, 0);
+        if (r == 0 && extent_max > 0) /* a single extent would stay allocated beside all that overwrites it */
+                r = disk_allocate_extents(f, 0, total, extent_max);
         for (uint64_t at = 0; r == 0 && at < total; at += step) {
                 step = MIN_OF(FILL_STEP, total - at);
                 r = failpoint("store.log.write");
@@ -68,7 +70,7 @@ static errint_t fill(struct disk_file *f, const struct oplog_config *config) {
         return r;
 }
 
-static errint_t create_file(const struct oplog_config *config) {
+static errint_t create_file(const struct oplog_config *config, uint64_t extent_max) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         bool unused = true, made = true;
         errint_t r = disk_open(config->disk, config->path, DISK_CREATE | DISK_EXCL, &f);
@@ -82,7 +84,7 @@ static errint_t create_file(const struct oplog_config *config) {
         }
         if (r < 0)
                 return r;
-        r = fill(f, config);
+        r = fill(f, config, extent_max);
         if (r == 0)
                 r = config->disk->ops->sync_dir(config->disk, config->path);
         if (r < 0 && made)
@@ -174,7 +176,7 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
         struct disk_info info;
         errint_t r = check_method(config->disk, config->path, config->level, config->method, config->direct, config->padding, &info);
         if (r == 0 && create)
-                r = create_file(config);
+                r = create_file(config, info.extent_max);
         if (r < 0)
                 return r;
         struct oplog *l = NEW(struct oplog);
@@ -202,7 +204,7 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
                         l->direct = w.direct;
                         l->unit = w.unit;
                         /* What a killed daemon wrote may be in the page cache only; what replay is about to give must stay. */
-                        r = create ? 0 : disk_sync(l->writer, SYNC_FDATASYNC);
+                        r = create ? 0 : disk_sync_if_room(l->writer);
                 }
         }
         if (r < 0) {

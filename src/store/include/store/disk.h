@@ -27,6 +27,7 @@ struct disk_info {
         uint32_t logical_sector, physical_sector; /* 512 and 4096 where they cannot be found */
         char fs_type[16];          /* "ext4" */
         bool block_device_found;
+        uint64_t extent_max; /* not 0: an extent is freed only as a whole (btrfs), so files should have none larger than this */
 };
 
 struct disk;
@@ -46,6 +47,7 @@ struct disk_ops {
         errint_t (*punch)(struct disk_file *f, uint64_t offset, uint64_t n);    /* FALLOC_FL_PUNCH_HOLE; -EOPNOTSUPP */
         errint_t (*truncate)(struct disk_file *f, uint64_t size);
         errint_t (*size)(struct disk_file *f, uint64_t *ret);
+        errint_t (*allocated)(struct disk_file *f, uint64_t *ret); /* bytes that the file occupies on disk */
         errint_t (*lock)(struct disk_file *f); /* exclusive, whole file, not waiting; -EBUSY: another process has it; held until close */
 };
 /* Implementations embed these as their first member. */
@@ -56,6 +58,9 @@ struct disk_file {
         const struct disk_ops *ops;
 };
 struct disk *disk_system(void);
+
+/* allocate, with one call and so one extent for each `extent_max` bytes; 0: with a single call. */
+errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max);
 
 static inline bool disk_is_full(errint_t r) { return r == -ENOSPC || r == -EDQUOT; }
 static inline errint_t disk_open(struct disk *d, const char *path, unsigned flags, struct disk_file **ret) { return d->ops->open(d, path, flags, ret); }
@@ -70,3 +75,8 @@ static inline errint_t disk_pwrite(struct disk_file *f, const void *p, size_t n,
         return f->ops->pwritev(f, &(struct iovec){.iov_base = (void *)(uintptr_t)p, .iov_len = n}, 1, off);
 }
 static inline errint_t disk_sync(struct disk_file *f, enum sync_method m) { return f->ops->sync(f, m); }
+/* For data that the caller writes and flushes again before relying on it: a full disk is no error yet. */
+static inline errint_t disk_sync_if_room(struct disk_file *f) {
+        errint_t r = disk_sync(f, SYNC_FDATASYNC);
+        return disk_is_full(r) ? 0 : r;
+}

@@ -37,6 +37,7 @@ struct store_config {
         uint64_t log_size;       /* 0: 16 MiB; both halves together */
         uint64_t barrier_bytes;  /* commit_bytes: wants_barrier after so many appended bytes since the last barrier; 0: 8 MiB */
         bool read_only;          /* rescue mount, `coterie check`: opens without writing a byte */
+        bool may_wait;           /* an existing database opens even if the disk takes no write: see store_loaded.waits_for_room */
         const char *boot_id;     /* of this boot, to tell whether an unclean log may have forgotten */
         struct disk *disk;
         struct metrics *metrics;
@@ -46,6 +47,7 @@ struct store_config {
         const struct store_progress *progress; /* of store_check; else NULL */
 };
 #define CLUSTER_ID_SIZE 16
+#define STORE_RESERVE_UNIT 4096u /* reserve and release round up to this; anything smaller goes to the log and is not counted */
 #define STORE_REASON (4096u + 256u) /* room for a path */
 struct store_loaded {
         bool fresh;         /* the database was created now */
@@ -55,6 +57,8 @@ struct store_loaded {
                              * start found it so, and since then no epoch was adopted, no history taken over and no cluster founded */
         bool read_only;     /* damaged: opened for rescue; reason says what is wrong, in one line */
         char reason[STORE_REASON];
+        bool waits_for_room; /* opened without writing, as after a rescue that found the disk full. Neither the state nor a cluster id that
+                              * is set meanwhile is durable before a rescue succeeds */
         uint64_t replayed;  /* operations */
         uint64_t promised, adopted;
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* zeros: none yet */
@@ -93,7 +97,8 @@ struct store_ops {
         errint_t (*set_adopted)(struct store *s, uint64_t epoch);     /* a record behind the operations; durable at return, they with it */
         errint_t (*set_cluster_id)(struct store *s, const uint8_t id[CLUSTER_ID_SIZE]);
         /* Another history taken over: one atomic, flushed switch. `captured` (or NULL) is called once whatever happens: before the disk
-         * is touched, and nothing of the state is looked at from then on, so that its lock can be released. */
+         * is touched, and nothing of the state is looked at from then on, so that its lock can be released. If the disk is full, the next
+         * rescue that succeeds completes the switch (SQLite store). */
         errint_t (*replace)(struct store *s, const struct state *state, uint64_t adopted, void (*captured)(void *ctx), void *ctx);
         /* Operations seq..., oldest first, while fn returns true; -ENOENT: older than the log holds. For catching up. */
         errint_t (*read_log)(struct store *s, uint64_t from_seq, bool (*fn)(void *ctx, struct position pos, const void *head, size_t head_len, const void *payload, size_t payload_len), void *ctx);

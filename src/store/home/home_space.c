@@ -1,0 +1,42 @@
+/* home_space.c: the disk space that the database and its journal occupy without using it. */
+#include "home_private.h"
+
+static uint64_t pragma_bytes(struct home *h, const char *sql) {
+        sqlite3_stmt *st = NULL;
+        uint64_t pages = 0;
+        if (sqlite3_prepare_v2(h->db, sql, -1, &st, NULL) == SQLITE_OK &&
+            sqlite3_step(st) == SQLITE_ROW)
+                pages = (uint64_t)sqlite3_column_int64(st, 0);
+        (void)sqlite3_finalize(st); /* repeats the error of step */
+        return pages * HOME_PAGE_SIZE;
+}
+
+uint64_t home_unused_bytes(struct home *h) {
+        return pragma_bytes(h, "PRAGMA freelist_count");
+}
+
+errint_t home_shrink(struct home *h, uint64_t wanted_free) {
+        PRE(!h->in_transaction);
+        cleanup_free char *path = home_path_with(h->path, "-journal");
+        CLEANUP(disk_closep) struct disk_file *journal = NULL;
+        struct disk_info info = {0};
+        uint64_t journal_size = 0;
+
+        errint_t r = disk_open(h->disk, path, 0, &journal);
+        if (r == 0)
+                r = journal->ops->size(journal, &journal_size);
+        if (r == 0)
+                r = h->disk->ops->info(h->disk, h->path, &info);
+        if (r < 0 || info.fs_free >= wanted_free)
+                return r;
+        uint64_t room = info.fs_free + journal_size;
+        uint64_t unused = home_unused_bytes(h);
+        uint64_t total = pragma_bytes(h, "PRAGMA page_count");
+        /* VACUUM copies every used page to the journal. */
+        bool vacuum = unused > total / 4 && total < room + unused;
+        if (vacuum)
+                r = home_exec(h, "VACUUM");
+        if (r == 0 && (vacuum || room >= wanted_free))
+                r = journal->ops->truncate(journal, 0);
+        return r;
+}
