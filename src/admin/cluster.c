@@ -30,7 +30,7 @@ bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret) {
 void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
         struct net_cluster_info info;
 
-        if (s->store_failed)
+        if (s->store_reason[0])
                 (void)snprintf(buf, size, "%s", s->store_reason);
         else if (cluster_info(cluster, &info) && !info.connected && info.problem[0])
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);

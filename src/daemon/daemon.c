@@ -97,6 +97,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
                                       .log_size = o->log_size.number / LOG_SIZE_UNIT * LOG_SIZE_UNIT,
                                       .barrier_bytes = o->commit_bytes.number,
                                       .boot_id = boot_id,
+                                      .may_wait = true,
                                       .disk = disk_system(),
                                       .read_only =
                                               o->standalone.number != 0 && o->read_only.number != 0, /* a look, which leaves no trace */
@@ -187,6 +188,7 @@ static void make_engine(struct daemon *d) {
                          .read_only_grace_ms = o->read_only_grace.number,
                          .window_bytes = o->send_window.number},
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                .waits_for_room = d->loaded.waits_for_room,
                 .clean = !d->loaded.unclean && !d->loaded.fresh,
                 .level = (enum sync_level)o->sync_level.number,
                 .commit_interval_ms = o->commit_interval.number,
@@ -233,7 +235,7 @@ static errint_t start_engine(struct daemon *d, struct fault *f) {
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         d->engine_started = true;
-        if (d->loaded.read_only ||
+        if (d->loaded.read_only || d->loaded.waits_for_room ||
             !d->options->standalone.number) /* in a cluster it can be read at once, and written when there is a quorum */
                 return 0;
         (void)clock_gettime(CLOCK_MONOTONIC, &until);

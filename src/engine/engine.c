@@ -234,6 +234,8 @@ static void run_event(struct engine *e, struct event *ev) {
                 latency_event(e, &ev->repl, ev->came_ns);
                 e->opened = e->opened || ev->repl.kind == REPL_START;
                 engine_step(e, &ev->repl);
+                if (ev->repl.kind == REPL_CLOSED) /* the backlog of the old connection is done, so no answer to it reaches a new one */
+                        engine_suspend_net(e, false);
                 break;
         case EVENT_REQUEST:
                 step_request(e, ev->request);
@@ -390,14 +392,29 @@ static struct event *request_event(struct request *q, struct enc *head, const st
         return ev;
 }
 
-static void submit(struct engine *e, struct request *q, const struct op *op) {
+static void settle_call(struct engine *e, void *ctx) {
+        (void)ctx;
+        engine_settle(e);
+}
+
+/* A checkpoint may free the space that is missing, and a refused request wakes no runner to start one. */
+static errint_t reserve(struct engine *e, uint64_t bytes, bool frees) {
+        static_assert(FS_RESERVE_UNIT == STORE_RESERVE_UNIT, "the request layer adds up reservations");
         struct store *store = e->config.store;
+        errint_t error = store->ops->reserve(store, bytes, frees);
+
+        if (error == -ENOSPC && store->ops->wants_checkpoint(store))
+                engine_post_call(e, settle_call, NULL);
+        return error;
+}
+
+static void submit(struct engine *e, struct request *q, const struct op *op) {
         CLEANUP(enc_done) struct enc head;
 
         enc_init(&head, OP_HEAD_MAX);
         errint_t error = encode_widest(op, &head);
         uint64_t room = head.len + op->payload.len;
-        if (error == 0 && (error = store->ops->reserve(store, room, frees_room(op))) == 0)
+        if (error == 0 && (error = reserve(e, room, frees_room(op))) == 0)
                 q->reserved = room;
         if (error < 0) {
                 engine_finish(e, q, &(struct op_result){.error = error});
@@ -510,7 +527,7 @@ static void backend_withdraw(void *ctx, uint64_t token) {
 static errint_t backend_reserve(void *ctx, uint64_t bytes, bool frees) {
         struct engine *e = ctx;
         errint_t error = engine_writable(e);
-        return error < 0 ? error : e->config.store->ops->reserve(e->config.store, bytes, frees);
+        return error < 0 ? error : reserve(e, bytes, frees);
 }
 static void backend_release(void *ctx, uint64_t bytes) {
         struct engine *e = ctx;

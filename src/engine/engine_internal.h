@@ -14,7 +14,8 @@
 #define ENGINE_JOB_TRIES 3u       /* of an exclusive job, with a rescue between */
 #define ENGINE_SETTLE_EVERY 64u   /* steps between write-outs while the queue does not run empty */
 #define ENGINE_RETRY_MS 1000u     /* between checkpoints on a full disk */
-#define ENGINE_WAITING_MAX 4096u  /* events that may wait for room: a cluster goes on without this node, which hears it all the same */
+#define ENGINE_WAITING_MAX 4096u  /* events that may wait for room: beyond that, the node leaves the group until it has room */
+#define ENGINE_DISK_FULL "the disk that holds the database is full: free space on it, and the node resumes by itself"
 #define ENGINE_STOP_MS 10000u     /* for a stuck store, before stop goes on without it */
 
 struct request {
@@ -126,6 +127,7 @@ struct engine {
         uint64_t commit_interval_ms;
         enum sync_level level;
         bool quiescing;
+        bool waits_for_room; /* stalled until a checkpoint finds room */
         char store_reason[160];
 
         pthread_t engine_thread, store_thread;
@@ -184,6 +186,11 @@ static inline bool engine_wants_rescue(const struct engine *e) {
                engine_may_checkpoint(e) && !e->no_room;
 }
 
+static inline void engine_suspend_net(struct engine *e, bool on) {
+        if (e->net->ops->suspend)
+                e->net->ops->suspend(e->net, on);
+}
+
 /* engine.c */
 struct event *event_new(enum event_kind kind, size_t extra);
 void engine_post(struct engine *e, struct event *ev, bool urgent);       /* may become the runner */
@@ -206,6 +213,7 @@ void *engine_store_main(void *arg);
 void engine_settle(struct engine *e);                                    /* runner: write out, barriers, checkpoints that are due */
 void engine_check_stall(struct engine *e);                               /* runner: trouble to end, both halves full? */
 void engine_trouble(struct engine *e, errint_t error, const char *what); /* runner */
+void engine_disk_full(struct engine *e);
 void engine_failed(struct engine *e, errint_t error);                    /* runner */
 void engine_want_barrier(struct engine *e, uint64_t seq);                /* runner */
 void engine_write_out(struct engine *e);                                 /* runner */

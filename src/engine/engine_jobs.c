@@ -15,10 +15,13 @@ static bool retry_later(struct engine *e, struct store_job *job, errint_t error,
         }
         job->next = e->retry;
         e->retry = job;
-        if (++job->tries < ENGINE_JOB_TRIES)
-                engine_trouble(e, error, what);
-        else
+        if (++job->tries >= ENGINE_JOB_TRIES && !disk_is_full(error)) {
                 engine_failed(e, error); /* a rescue works, this never does */
+                return true;
+        }
+        engine_trouble(e, error, what);
+        if (job->tries >= ENGINE_JOB_TRIES)
+                engine_disk_full(e); /* with pauses from now on */
         return true;
 }
 
@@ -78,6 +81,8 @@ static errint_t replace_run(struct engine *e, struct store_job *job) {
 
         if (e->hooks.keep_conflicts)
                 e->hooks.keep_conflicts(e->hooks.ctx);
+        if (disk_is_full(job->error)) /* of the last try: the rescue since has written the tree, and a second copy may not fit */
+                return 0;
         const struct state *state = shared_state_read(e->config.state);
         job->seq = state->pos.seq;
         return store->ops->replace(store, state, job->adopted, replace_captured, e);

@@ -32,6 +32,8 @@ struct engine *engine_new(const struct engine_config *config) {
                 atomic_store(&e->failed, true);
                 (void)snprintf(e->store_reason, sizeof(e->store_reason), "%s", config->read_only_reason);
         }
+        e->waits_for_room = e->stalled = config->waits_for_room;
+        atomic_store(&e->troubled, config->waits_for_room);
         e->shared = shared_state_write(config->state);
         atomic_store(&e->appended_seq, e->shared->pos.seq);
         atomic_store(&e->written_seq, e->shared->pos.seq);
@@ -131,6 +133,10 @@ errint_t engine_start(struct engine *e, struct net *net) {
                 return -EAGAIN;
         }
         e->started = true;
+        if (e->config.waits_for_room) {
+                engine_suspend_net(e, true); /* the others would wait for a node that cannot answer */
+                engine_retry(e);
+        }
         if (e->node != 0) /* else when the transport knows it */
                 open_machine(e);
         if (e->config.read_only_reason) {
@@ -161,7 +167,7 @@ static void stop_machine(struct engine *e) {
         engine_post(e, stop, false);
         until = engine_deadline(engine_now_ms(e) + ENGINE_STOP_MS);
         engine_lock(e);
-        while (!e->left)
+        while (!e->left && !e->waits_for_room)
                 if (pthread_cond_timedwait(&e->quiet_cond, &e->lock, &until) == ETIMEDOUT)
                         break;
         engine_unlock(e);
@@ -259,6 +265,8 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         ret->queued = e->urgent.n + e->queue.n;
         ret->store_failed = atomic_load(&e->failed);
         memcpy(ret->store_reason, e->store_reason, sizeof(ret->store_reason));
+        if (e->waits_for_room)
+                (void)snprintf(ret->store_reason, sizeof(ret->store_reason), "%s", ENGINE_DISK_FULL);
         engine_unlock(e);
         ret->appended_seq = atomic_load(&e->appended_seq);
         ret->written_seq = atomic_load(&e->written_seq);

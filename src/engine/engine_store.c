@@ -84,6 +84,7 @@ void engine_failed(struct engine *e, errint_t error) {
         atomic_store(&e->troubled, false);
         e->dirty_since_ms = 0;
         e->retry_at = 0;
+        e->waits_for_room = false;
         engine_unlock(e);
         atomic_store(&e->failed, true);
         e->full = false;
@@ -130,11 +131,10 @@ static void rescue_over(struct engine *e) {
         }
 }
 
-/* Requests that have not begun: they surely did not happen. False: more than may wait is left. */
-static bool refuse_waiting(struct engine *e, errint_t error) {
+/* Requests that have not begun: they surely did not happen. */
+static void refuse_waiting(struct engine *e, errint_t error) {
         struct event_queue all, refused;
         struct event *ev;
-        unsigned left = 0;
 
         queue_init(&refused);
         engine_lock(e);
@@ -142,21 +142,18 @@ static bool refuse_waiting(struct engine *e, errint_t error) {
         if (!all.first)
                 queue_init(&all);
         queue_init(&e->queue);
-        while ((ev = queue_pop(&all))) {
-                left += ev->kind != EVENT_REQUEST;
+        while ((ev = queue_pop(&all)))
                 queue_push(ev->kind == EVENT_REQUEST ? &refused : &e->queue, ev);
-        }
         engine_unlock(e);
         while ((ev = queue_pop(&refused))) {
                 engine_finish(e, ev->request, &(struct op_result){.error = error});
                 free(ev);
         }
-        return left <= ENGINE_WAITING_MAX;
 }
 
 /* Rolled back for want of room. The log goes on while it can; after that, or when it is the log that cannot be written, only time helps:
  * what has begun waits for it, what has not is refused. */
-static void disk_full(struct engine *e) {
+void engine_disk_full(struct engine *e) {
         struct store *store = e->config.store;
 
         if (store->ops->reserve(store, 0, true) == -ENOSPC) { /* it was a rescue: the store has found out by itself that it is in trouble */
@@ -167,16 +164,17 @@ static void disk_full(struct engine *e) {
                 log_error("store: no room on the disk for a checkpoint; free some, work goes on by itself then");
         e->no_room_told = e->pauses = true;
         e->no_room = atomic_load(&e->troubled);
-        if (e->no_room && !refuse_waiting(e, -ENOSPC)) {
-                e->no_room = false;
-                engine_failed(e, -ENOSPC);
-                return;
-        }
+        if (e->no_room)
+                refuse_waiting(e, -ENOSPC);
         engine_answer_withdrawn(e);
         engine_lock(e);
+        bool waits = e->no_room || e->full, overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
+        e->waits_for_room = waits;
         e->retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
         (void)pthread_cond_signal(&e->engine_cond);
         engine_unlock(e);
+        if (overflows)
+                engine_suspend_net(e, true);
 }
 
 static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
@@ -185,6 +183,7 @@ static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_
                 e->checkpoint_seq = job->seq;
                 e->no_room_told = e->pauses = false;
                 engine_lock(e);
+                e->waits_for_room = false;
                 engine_mark_written(e, job->seq);
                 engine_mark_flushed(e, job->seq);
                 engine_unlock(e);
@@ -193,7 +192,7 @@ static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_
         }
         waiters_done(job->waiters, error);
         if (disk_is_full(error))
-                disk_full(e);
+                engine_disk_full(e);
         else if (error < 0 && error != -EAGAIN && job->kind == CHECKPOINT_RESCUE)
                 engine_failed(e, error);
         else if (error < 0)

@@ -72,6 +72,7 @@ struct engine_config {
         struct shared_state *state;
         struct store *store; /* stays the caller's */
         struct repl_config repl; /* node 0: the transport tells it when it knows; until then the machine does not run */
+        bool waits_for_room; /* as store_loaded says: nothing is stepped before a rescue succeeds */
         const char *read_only_reason; /* the database is damaged and open for rescue; else NULL */
         bool clean; /* the log was empty at start: the home has everything */
         enum sync_level level;
@@ -133,7 +134,7 @@ struct engine_status {
         uint64_t unsent;    /* messages that the transport did not take yet */
         bool stalled;       /* waits for the store */
         bool store_failed;
-        char store_reason[160]; /* why, else "" */
+        char store_reason[160]; /* why it failed, or that it waits for disk space; else "" */
 };
 /* How far a member's clock is behind this node's, as its operations tell; false: none came yet, or standalone. Any thread. */
 bool engine_clock_behind(const struct engine *e, uint32_t node, int64_t *ret_ms);
