@@ -15,7 +15,7 @@ target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 foreach(group net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        recover cut)
+        recover cut full)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)

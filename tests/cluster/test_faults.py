@@ -234,7 +234,7 @@ def interrupted_while_the_disk_is_full(c):
     began = []
     try:
         c.wait(lambda: c.status(2)['store']['waiting'], 60, 'operations of node 2 wait for the disk')
-        filler.kill()  # what others do meanwhile must wait as well, and more than may wait would end the store
+        filler.kill()
         began = [p for p in waiting if p.poll() is None]
         for p in began:
             p.send_signal(signal.SIGINT)

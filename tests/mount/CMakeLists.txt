@@ -16,6 +16,7 @@ coterie_mount_group(locks 600 full asan)
 coterie_mount_group(badinput 900 full asan)
 coterie_mount_group(model 900 full asan)
 coterie_mount_group(disk 600 full)
+coterie_mount_group(full 600 full)
 coterie_mount_group(memory 600 full)
 coterie_mount_group(tools 900 full)
 coterie_mount_group(editing 900 full)
@@ -25,7 +26,7 @@ coterie_mount_group(measuring 900 full)
 coterie_mount_group(powercut 1200 full)
 
 # Longer at night.
-foreach(group "powercut;COTERIE_POWERCUTS=50" "model;COTERIE_MODEL_OPERATIONS=200000" "crash;COTERIE_KILLS=3000")
+foreach(group "powercut;COTERIE_POWERCUTS=50" "model;COTERIE_MODEL_OPERATIONS=200000" "crash;COTERIE_KILLS=3000" "full;COTERIE_SWEEP=1")
   list(GET group 0 name)
   list(GET group 1 setting)
   add_test(NAME mount.${name}_long

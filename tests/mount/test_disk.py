@@ -157,11 +157,9 @@ def filled_and_freed_by_others(t):
     the log's place is no promise: an operation may wait for room then, but nothing turns read-only."""
     t.on_coterie()
     for level, how, fs, size in (('filesystem', 'buffered', 'ext4', 64), ('filesystem', 'fallocate', 'ext4', 64), ('file', 'buffered', 'ext4', 64),
-                                 ('filesystem', 'buffered', 'btrfs', 160)):
+                                 ('filesystem', 'buffered', 'btrfs', 128)):
         image = t.image('disk-%s-%s-%s' % (level, how, fs), size=size << 20, fs=fs)
         d = t.daemon('%s-%s-%s' % (level, how, fs), db=image.directory + '/tree.db', level=level, options=['--commit-interval', '100ms'])
-        # Copy on write lets the database's own files grow into the ballast's space (docs/LIMITS.md), so the other program frees more.
-        write(image.directory + '/held', bytes(32 << 20 if fs == 'btrfs' else 0))
         filler = Filler(image.directory + '/filler', how)
         filler.start()
         seen, content = {'done': 0, 'refused': 0}, {}
@@ -181,7 +179,6 @@ def filled_and_freed_by_others(t):
             if time.monotonic() > end and min(seen.values()) > 0:
                 break
         filler.stop()
-        os.unlink(image.directory + '/held')
         for name in [name for name in content if name.startswith('more')]:
             os.unlink(d.mnt / name)
             del content[name]

@@ -1,0 +1,82 @@
+"""A node whose disk is full joins the cluster when space returns, without a restart."""
+import os
+
+from filler import leave_free, release
+from harness import eq
+
+ALL = (1, 2, 3)
+MIB = 1 << 20
+OPTIONS = ('--log-size', '1M', '--ack-timeout', '3s')
+
+
+def disk(c, node):
+    return c.mnt(node).parent / 'var/lib/coterie'
+
+
+def newcomer(c, busy):
+    """The space that is freed holds the tree only once."""
+    c.wait_primary(ALL, 30, synced=3)
+    c.coterie(3, 'stop')
+    for path in disk(c, 3).glob('tree.db*'):
+        path.unlink()
+    c.wait_primary((1, 2), 30, synced=2)
+    files = {'f%d' % i: os.urandom(MIB) for i in range(12)}
+    for name, data in files.items():
+        (c.mnt(1) / name).write_bytes(data)
+    for i in range(3 if busy else 0):  # the donors' logs no longer reach back
+        c.write(1, 'busy', str(i))
+        for node in (1, 2):
+            c.coterie(node, 'sync', '--checkpoint')
+    filler = leave_free(disk(c, 3), 9 * MIB)
+    c.script('start', 3, 'daemon')
+    c.wait(lambda: 'is full' in c.reason(3), 30, 'the disk of node 3 is full')
+
+    def has_left():
+        for i in range(200):
+            c.write(1, 'busy', str(i))
+        return len(c.status(1)['members']) == 2
+    if busy:
+        c.wait(has_left, 60, 'node 3 stops queueing messages')
+    eq(c.status(3)['store']['failed'], False)
+    eq('is full' in c.reason(3), True, c.reason(3))
+    release(filler, 9 * MIB)
+    c.wait_primary(ALL, 30, synced=3)
+    c.write(3, 'back', 'again')
+    c.wait_equal()
+    eq({name: (c.mnt(3) / name).read_bytes() for name in files} == files, True)
+    c.coterie(3, 'stop')
+    c.coterie(3, 'check', '/var/lib/coterie/tree.db')
+    os.unlink(filler)
+    c.script('start', 3, 'daemon')
+
+
+def newcomer_in_a_quiet_cluster(c):
+    newcomer(c, busy=False)
+
+
+def newcomer_in_a_busy_cluster(c):
+    """It receives the whole tree, and then more messages than it can keep."""
+    newcomer(c, busy=True)
+
+
+def member_starts_on_a_full_disk(c):
+    """It serves reads, and stays out of the group until it can write."""
+    c.wait_primary(ALL, 30, synced=3)
+    c.write(1, 'file', 'old')
+    c.coterie(2, 'stop')
+    for suffix in ('ballast', 'journal'):  # without a journal, ext4 too needs space for a start
+        (disk(c, 2) / ('tree.db-' + suffix)).unlink()
+    filler = leave_free(disk(c, 2))
+    c.script('start', 2, 'daemon')
+    c.wait_primary((1, 3), 30, synced=2)
+    c.write(1, 'file', 'new')
+    eq(c.read(2, 'file'), 'old')
+    eq('is full' in c.reason(2), True, c.reason(2))
+    eq(len(c.status(1)['members']), 2)
+    os.unlink(filler)
+    c.wait_primary(ALL, 30, synced=3)
+    eq(c.read(2, 'file'), 'new')
+
+
+TESTS = [(member_starts_on_a_full_disk, 120), (newcomer_in_a_quiet_cluster, 120),
+         (newcomer_in_a_busy_cluster, 240)]

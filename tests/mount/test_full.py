@@ -1,0 +1,152 @@
+"""Nearly full and full filesystems below the database. COTERIE_SWEEP=1 selects the long sweep."""
+import errno
+import os
+
+from daemon import wait_until
+from filler import leave_free, release
+from harness import at_least, eq, test
+from machine import syncfs
+from workload import difference, snapshot
+
+KIB, MIB = 1 << 10, 1 << 20
+LONG = os.environ.get('COTERIE_SWEEP') == '1'
+
+
+def fits(path, data, chunk=MIB):
+    """Writes and syncs a file. Returns False on ENOSPC."""
+    try:
+        with open(path, 'wb', buffering=0) as f:
+            done = 0
+            while done < len(data):
+                done += f.write(data[done:done + chunk])
+            os.fsync(f.fileno())
+    except OSError as e:
+        eq(e.errno, errno.ENOSPC)
+        return False
+    return True
+
+
+def survives_a_kill(d):
+    d.sync()
+    wanted = snapshot(d.mnt)
+    d.kill()
+    d.start()
+    eq(difference(snapshot(d.mnt), wanted), '')
+    d.stop()
+    eq(d.check().returncode, 0)
+
+
+@test(timeout=560)
+def sweep_free_space_and_write_sizes(t):
+    """Each write succeeds or gets ENOSPC, and leaves no reservation behind."""
+    t.on_coterie()
+    data = os.urandom(6000000)
+    for free in range(0, 7000, 116) if LONG else (0, 40, 300, 1000):
+        image = t.image('disk%d' % free, size=24 * MIB, mkfs_options=('-m', '0'))
+        d = t.daemon('d%d' % free, db=image.directory + '/tree.db', options=['--log-size', '1M'])
+        filler = leave_free(image.directory, free * KIB)
+        eq(fits(d.mnt / 'small', data[:2000], 100), True, 'a small file needs only the log')
+        for chunk in (8192, 1000, 4095, 4096, 4097, 65537, MIB):
+            for size in (len(data), 3500, 70000):
+                case = '%d KiB free, %d bytes in writes of %d' % (free, size, chunk)
+                whole = fits(d.mnt / 'file', data[:size], chunk)
+                stored = (d.mnt / 'file').read_bytes()
+                eq(stored == data[:size if whole else len(stored)], True, case)
+                if abs(size - free * KIB) > 150 * KIB:
+                    eq(whole, size < free * KIB, case)
+                os.unlink(d.mnt / 'file')
+                d.sync(checkpoint=True)
+                if not os.path.exists(str(d.db) + '-ballast'):  # the checkpoint grew the database
+                    release(filler, 32 * KIB)
+                    free += 32
+                wait_until(lambda: fits(d.mnt / 'file', b''), 100, case)
+        os.unlink(filler)
+        wait_until(lambda: fits(d.mnt / 'file', data), 100, 'space for a write')
+        survives_a_kill(d)
+        image.close()
+
+
+@test(timeout=280)
+def start_on_a_full_btrfs(t):
+    """Without a ballast to give up, the daemon serves reads and resumes when space returns."""
+    t.on_coterie()
+    for end in ('stop', 'kill'):
+        image = t.image('disk-' + end, size=128 * MIB, fs='btrfs')
+        d = t.daemon(end, db=image.directory + '/tree.db', options=['--log-size', '1M'])
+        for i in range(10):
+            eq(fits(d.mnt / ('f%d' % i), os.urandom(300 * i)), True)
+        eq(fits(d.mnt / 'large', os.urandom(8 * MIB)), True)
+        wanted = snapshot(d.mnt)
+        for _ in range(5):  # a start may free unused extents
+            getattr(d, end)()
+            d.db.with_name('tree.db-ballast').unlink(missing_ok=True)
+            filler = leave_free(image.directory)
+            d.start()
+            eq(difference(snapshot(d.mnt), wanted), '')
+            if not d.status()['primary']:
+                break
+        eq('is full' in d.status()['reason'], True, d.status()['reason'])
+        getattr(d, end)()
+        d.start()
+        eq(difference(snapshot(d.mnt), wanted), '')
+        os.unlink(filler)
+        syncfs(image.directory)
+        wait_until(lambda: d.status()['primary'], 100, 'a writable node')
+        wait_until(lambda: fits(d.mnt / 'new', os.urandom(MIB)), 100, 'space for a write')
+        survives_a_kill(d)
+
+
+@test(timeout=280)
+def deleting_files_restores_the_ballast(t):
+    """Every second file is deleted, so the free extents are not at the end of the content file."""
+    t.on_coterie()
+    for fs, size in (('ext4', 48), ('btrfs', 128)):
+        image = t.image('disk-' + fs, size=size * MIB, fs=fs)
+        d = t.daemon(fs, db=image.directory + '/tree.db', options=['--log-size', '4M'])
+        count = 0
+        while fits(d.mnt / ('f%d' % count), os.urandom(1000000)):
+            count += 1
+        at_least(count, 20, 'files written')
+        d.stop()
+        d.db.with_name('tree.db-ballast').unlink(missing_ok=True)
+        leave_free(image.directory, 2 * MIB)
+        d.start()
+        eq(fits(d.mnt / 'new', b'x'), False, 'a write without a ballast')
+        for i in range(0, count, 2):
+            os.unlink(d.mnt / ('f%d' % i))
+        wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space on ' + fs)
+        wait_until(lambda: fits(d.mnt / 'small', b'x'), 60, 'more space on ' + fs)
+        at_least(os.stat(str(d.db) + '-ballast').st_blocks * 512, 4 * MIB, 'bytes of ballast')
+        survives_a_kill(d)
+
+
+@test(timeout=560)
+def btrfs_filled_by_the_database(t):
+    """Filled and emptied repeatedly, with default settings, and killed while it is full."""
+    t.on_coterie()
+    image = t.image(size=128 * MIB, fs='btrfs')
+    d = t.daemon(db=image.directory + '/tree.db')
+    for size in (1000000, 300000) + ((20000, 3000, 5000000, 70000) if LONG else ()):
+        count = 0
+        while fits(d.mnt / ('f%d' % count), os.urandom(size)):
+            count += 1
+        at_least(count * size, 4 * MIB, 'bytes in files of %d' % size)
+        wanted = snapshot(d.mnt)
+        d.kill()
+        d.start()
+        eq(difference(snapshot(d.mnt), wanted), '')
+        wait_until(lambda: d.status()['primary'], 60, 'a writable node')
+        for name in os.listdir(d.mnt):
+            os.unlink(d.mnt / name)
+        d.sync(checkpoint=True)
+        wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space for a write')
+    survives_a_kill(d)
+
+
+@test
+def ballast_without_fallocate(t):
+    """ext4 without extents has no fallocate(2)."""
+    t.on_coterie()
+    image = t.image(size=24 * MIB, mkfs_options=('-O', '^extent,^64bit'))
+    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '2M'])
+    at_least(os.stat(str(d.db) + '-ballast').st_blocks * 512, 2 * MIB, 'bytes of ballast')
