@@ -14,6 +14,10 @@ static const struct simdisk_fault no_writes = {
         .error = -ENOSPC,
 };
 
+static struct sqlite_store *inside(struct store *s) {
+        return (struct sqlite_store *)s; /* its first member */
+}
+
 static void make_files(struct bed *b) {
         for (unsigned i = 0; i < FILES; i++)
                 bed_file(b, (char[]){(char)('a' + i), 0}, FILE_SIZE);
@@ -24,7 +28,7 @@ static void leave_free(struct bed *b, uint64_t bytes) {
 }
 
 static void lose_all_spare_space(struct bed *b) {
-        while (store_make_room(STORE_OF(b->r.store)))
+        while (store_make_room(inside(b->r.store)))
                 leave_free(b, 0);
 }
 
@@ -93,14 +97,14 @@ START_TEST(free_extents_are_returned) {
         if (_i == 1)
                 bed_reopen(&b);
         struct store *s = b.r.store;
-        ck_assert_uint_eq(content_live_bytes(STORE_OF(s)->content), FILES / 2 * FILE_SIZE);
+        ck_assert_uint_eq(content_live_bytes(inside(s)->content), FILES / 2 * FILE_SIZE);
         OK(s->ops->reserve(s, 2 * FILE_SIZE, false));
-        ck_assert(!content_shrink(STORE_OF(s)->content));
+        ck_assert(!content_shrink(inside(s)->content));
         leave_free(&b, 0);
         ck_assert_int_eq(s->ops->reserve(s, FILE_SIZE, false), -ENOSPC);
         bed_file(&b, "new", 2 * FILE_SIZE);
         s->ops->release(s, 2 * FILE_SIZE);
-        ck_assert(ballast_is_held(STORE_OF(s)->ballast));
+        ck_assert(ballast_is_held(inside(s)->ballast));
         OK(rig_barrier(&b.r));
         survives_a_power_cut(&b);
         bed_end(&b);
