@@ -218,7 +218,7 @@ up() {
                 cp "$dir/corosync.conf" "$dir/authkey" "$home/etc/"
                 chmod 400 "$home/etc/authkey"
                 truncate -s "${disk_mib}M" "$home/disk.img"
-                mkfs.ext4 -q -F -m 0 "$home/disk.img"
+                mkfs.ext4 -q -F "$home/disk.img"
                 unshare --mount --net --uts --pid --fork --kill-child setsid "$root/tools/cluster.sh" --dir "$dir" node-init "$n" "$home" </dev/null >"$home/init.log" 2>&1 &
                 echo $! >"$home/unshare.pid"
         done

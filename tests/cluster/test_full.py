@@ -27,6 +27,8 @@ def newcomer(c, busy):
         c.write(1, 'busy', str(i))
         for node in (1, 2):
             c.coterie(node, 'sync', '--checkpoint')
+    # Root's reserved blocks now take CAP_SYS_RESOURCE, for the filler as for the daemon.
+    c.inside(3, 'mount', '-o', 'remount,resuid=65534', '/var/lib/coterie')
     filler = leave_free(disk(c, 3), 9 * MIB)
     c.script('start', 3, 'daemon')
     c.wait(lambda: 'is full' in c.reason(3), 30, 'the disk of node 3 is full')
