@@ -47,7 +47,11 @@ int main(int argc, char **argv) {
         }
         struct rig r;
         (void)snprintf(path, sizeof(path), "%s/db", argv[1]);
-        rig_init(&r, &(struct store_config){.path = path, .level = LEVEL_FILESYSTEM, .log_size = 64 * KIB, .boot_id = "golden boot"});
+        rig_init(&r, &(struct store_config){.path = path,
+                                            .level = LEVEL_FILESYSTEM,
+                                            .log_size = 64 * KIB,
+                                            .feature_level = FEATURE_LEVEL_NEWEST,
+                                            .boot_id = "golden boot"});
         r.random = 2024;
         errint_t e = rig_open(&r);
         e = e < 0 ? e : fill(&r);

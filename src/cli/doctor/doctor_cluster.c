@@ -100,7 +100,7 @@ static void check_settings(struct doctor *d) {
                         found(d, LEVEL_ADVICE, "quorum", weak[i].remedy, "%s", weak[i].finding);
         if (is_on(d, "quorum.two_node") && strcmp(key_of(d, "quorum.wait_for_all"), "0") == 0)
                 found(d, LEVEL_FAULT, "quorum", "wait_for_all: 1",
-                      "two_node without wait_for_all: a node that starts alone writes at once");
+                      "two_node without wait_for_all: corosync is quorate on a node that starts alone");
         if (key_of(d, "quorum.device.model")[0])
                 found(d, LEVEL_ADVICE, "quorum", "an odd number of nodes needs none",
                       "a quorum device: a node and the device make a quorum; two of these need not have a node in common");

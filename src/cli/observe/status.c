@@ -87,6 +87,9 @@ static void print_status(const json_t *s) {
         progress_line(t, json_object_get(s, "catching_up"));
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", stable up to %" PRIu64 ", on the medium up to %" PRIu64,
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
+        if (cli_number(s, "feature_level") > 0) /* an older daemon has none */
+                line(t, "features", "level %" PRIu64 "%s", cli_number(s, "feature_level"),
+                     cli_number(s, "feature_level") < cli_number(s, "feature_level_max") ? "; `coterie cluster upgrade` raises it" : "");
         line(t, "digest", "%s", cli_text(s, "digest"));
         line(t, "sync level", "%s (%s, at least every %s or %s)", cli_text(s, "sync_level"), cli_text(s, "sync_method"),
              cli_text(s, "commit_interval"), cli_text(s, "commit_bytes"));

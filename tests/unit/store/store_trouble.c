@@ -9,6 +9,29 @@
 #include <string.h>
 #include <sys/stat.h>
 
+/* A record that a newer program wrote is not a torn tail. */
+START_TEST(an_unknown_operation_is_never_cut_off) {
+        struct bed b;
+        bed_begin(&b, 0);
+        bed_file(&b, "before", 100);
+        const uint8_t head[] = {OP_KIND_COUNT, 0};
+        b.r.state.pos.seq++;
+        OK(b.r.store->ops->append(b.r.store, &(struct store_record){.pos = b.r.state.pos,
+                                                                    .op = &(struct op){0},
+                                                                    .head = head,
+                                                                    .head_len = sizeof(head),
+                                                                    .changes = &(struct change_set){0},
+                                                                    .state = &b.r.state}));
+        OK(rig_barrier(&b.r));
+        for (int start = 0; start < 2; start++) {
+                rig_close(&b.r);
+                ck_assert_int_eq(rig_open(&b.r), -ENOTSUP);
+                ck_assert_ptr_nonnull(strstr(b.r.loaded.reason, "use a newer one"));
+        }
+        bed_end(&b);
+}
+END_TEST
+
 /* A content flush that failed: what it may have lost is written again elsewhere. */
 START_TEST(lost_contents_are_written_again) {
         for (uint64_t seed = 0; seed < 10; seed++) {
@@ -411,6 +434,7 @@ static Suite *suite_trouble(void) {
         tcase_add_test(t, a_place_that_cannot_be_written);
         tcase_add_test(t, a_full_disk_is_no_full_half);
         tcase_add_test(t, a_failed_flush_of_an_earlier_life);
+        tcase_add_test(t, an_unknown_operation_is_never_cut_off);
         tcase_add_test(t, a_failed_capture_takes_nothing);
         tcase_add_test(t, a_ballast_is_made_whole);
         tcase_add_test(t, a_failed_flush_before_level_file);
