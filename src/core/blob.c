@@ -1,7 +1,7 @@
 /* blob.c: see core/blob.h.
  *
  * The form of a content is canonical, whatever edits led to it: a chunk ends at its last byte that is not zero, a chunk without such
- * a byte is a hole, holes at the end have no slot. So equal bytes mean equal holes, equal allocation and equal digests on every node,
+ * a byte is a hole, holes have no slot. So equal bytes mean equal holes, equal allocation and equal digests on every node,
  * also on one that got the content from its store or from another member.
  *
  * In memory a content whose only chunk is the first one has it inside, in one allocation: most files are small. Others have an array
@@ -25,10 +25,14 @@ struct chunk {
         _Atomic uint64_t lo, hi; /* valid once `hashed` was seen true */
         uint8_t data[];
 };
+struct slot {
+        struct chunk *chunk;
+        uint32_t index; /* of the chunk in the content */
+};
 struct outer {
         _Atomic bool summed;
         _Atomic uint64_t lo, hi; /* valid once `summed` was seen true: the sum of chunk_element over the chunks */
-        struct chunk *chunks[];  /* NULL: a hole */
+        struct slot slots[];     /* sorted by index */
 };
 struct blob { /* a struct chunk follows if `inner`, else a struct outer */
         _Atomic uint32_t refs;
@@ -45,10 +49,28 @@ static const uint8_t zeros[BLOB_CHUNK];
 static struct outer *blob_outer(const struct blob *b) {
         return (struct outer *)(uintptr_t)(b + 1);
 }
+static struct slot blob_slot(const struct blob *b, uint32_t at) {
+        return b->inner ? (struct slot){(struct chunk *)(uintptr_t)(b + 1), 0} : blob_outer(b)->slots[at];
+}
+/* The first slot with at least this index; b->n if there is none. */
+static uint32_t blob_search(const struct blob *b, uint64_t index) {
+        uint32_t low = 0, high = b->n;
+        if (index < high && blob_slot(b, (uint32_t)index).index == index) /* no hole before it */
+                return (uint32_t)index;
+        while (low < high) {
+                uint32_t middle = low + (high - low) / 2;
+                if (blob_slot(b, middle).index < index)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low;
+}
 static struct chunk *blob_chunk(const struct blob *b, uint64_t i) {
-        if (!b || i >= b->n)
+        if (!b)
                 return NULL;
-        return b->inner ? (struct chunk *)(uintptr_t)(b + 1) : blob_outer(b)->chunks[i];
+        uint32_t at = blob_search(b, i);
+        return at < b->n && blob_slot(b, at).index == i ? blob_slot(b, at).chunk : NULL;
 }
 
 static void chunk_unref(struct chunk *c) {
@@ -64,7 +86,7 @@ void blob_unref(struct blob *b) {
         if (!b || atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) != 1)
                 return;
         for (uint32_t i = 0; !b->inner && i < b->n; i++)
-                chunk_unref(blob_outer(b)->chunks[i]);
+                chunk_unref(blob_slot(b, i).chunk);
         free(b);
 }
 
@@ -123,8 +145,12 @@ int64_t blob_next(const struct blob *b, uint64_t offset, bool data) {
         if (offset >= size)
                 return -ENXIO;
         uint64_t first = offset / BLOB_CHUNK, i = first, n = (size + BLOB_CHUNK - 1) / BLOB_CHUNK;
-        while (i < n && (blob_chunk(b, i) != NULL) != data)
-                i++;
+        uint32_t at = blob_search(b, first);
+        if (data)
+                i = at < b->n ? blob_slot(b, at).index : n;
+        else
+                for (; at < b->n && blob_slot(b, at).index == i; at++)
+                        i++;
         if (i == n)
                 return data ? -ENXIO : (int64_t)size;
         return (int64_t)(i == first ? offset : i * BLOB_CHUNK);
@@ -140,7 +166,7 @@ bool blob_equal(const struct blob *a, const struct blob *b) {
         if (!a || !b || a->size != b->size || a->n != b->n)
                 return false;
         for (uint32_t i = 0; i < a->n; i++)
-                if (!chunk_equal(blob_chunk(a, i), blob_chunk(b, i)))
+                if (blob_slot(a, i).index != blob_slot(b, i).index || !chunk_equal(blob_slot(a, i).chunk, blob_slot(b, i).chunk))
                         return false;
         return true;
 }
@@ -160,8 +186,6 @@ static struct hash128 chunk_hash(struct chunk *c) {
 
 static struct hash128 chunk_element(uint64_t index, struct chunk *c) {
         uint8_t buf[24];
-        if (!c)
-                return (struct hash128){0};
         struct hash128 h = chunk_hash(c);
         le_put(buf, index, 8);
         le_put(buf + 8, h.lo, 8);
@@ -189,10 +213,10 @@ struct hash128 blob_digest(const struct blob *b) {
         if (!b)
                 return size;
         if (b->inner)
-                return hash128_add(size, chunk_element(0, blob_chunk(b, 0)));
+                return hash128_add(size, chunk_element(0, blob_slot(b, 0).chunk));
         if (!outer_sum(blob_outer(b), &sum)) {
                 for (uint32_t i = 0; i < b->n; i++)
-                        sum = hash128_add(sum, chunk_element(i, blob_chunk(b, i)));
+                        sum = hash128_add(sum, chunk_element(blob_slot(b, i).index, blob_slot(b, i).chunk));
                 outer_set_sum(blob_outer(b), sum); /* two threads may both do it */
         }
         return hash128_add(size, sum);
@@ -238,8 +262,6 @@ static void chunk_fill(struct chunk *c, uint32_t refs, const struct piece *x) {
 }
 
 static errint_t chunk_make(const struct piece *x, struct chunk **ret) {
-        if (x->n == 0)
-                return 0;
         if (x->like && atomic_load_explicit(&x->like->refs, memory_order_relaxed) > 0) {
                 (void)atomic_fetch_add_explicit(&x->like->refs, 1, memory_order_relaxed);
                 *ret = x->like;
@@ -269,39 +291,43 @@ static struct blob *blob_new_inner(uint64_t size, const struct piece *x) {
         struct blob *b = blob_alloc(size, 1, true, sizeof(struct chunk) + x->n);
         if (!b)
                 return NULL;
-        chunk_fill(blob_chunk(b, 0), 0, x);
+        chunk_fill(blob_slot(b, 0).chunk, 0, x);
         b->allocated = (uint32_t)MIN_OF(BLOB_CHUNK, size);
         return b;
 }
 
+/* With room for so many slots, none of them in use. */
 static struct blob *blob_new_outer(uint64_t size, uint64_t slots) {
-        struct blob *b = blob_alloc(size, slots, false, sizeof(struct outer) + (size_t)slots * sizeof(struct chunk *));
+        struct blob *b = blob_alloc(size, 0, false, sizeof(struct outer) + (size_t)slots * sizeof(struct slot));
         if (!b)
                 return NULL;
         struct outer *o = blob_outer(b);
         atomic_init(&o->summed, false);
         atomic_init(&o->lo, 0);
         atomic_init(&o->hi, 0);
-        memset(o->chunks, 0, (size_t)slots * sizeof(struct chunk *));
         return b;
 }
 
-/* Drops the slots of holes at the end and counts what is allocated. */
-static struct blob *blob_finish_outer(struct blob *b) {
-        uint32_t slots = b->n;
-        while (b->n > 0 && !blob_chunk(b, b->n - 1u))
-                b->n--;
-        if (b->n < slots) {
-                struct blob *smaller = realloc(b, sizeof(struct blob) + sizeof(struct outer) + b->n * sizeof(struct chunk *));
-                if (smaller)
-                        b = smaller;
+/* Frees unused slots. By a copy: realloc would leave a gap behind each sparse file, or keep a whole page for it. */
+static struct blob *blob_shrink(struct blob *b) {
+        size_t bytes = sizeof(struct blob) + sizeof(struct outer) + b->n * sizeof(struct slot);
+        struct blob *smaller = malloc(bytes);
+        if (!smaller)
+                return b;
+        memcpy(smaller, b, bytes);
+        free(b);
+        return smaller;
+}
+
+/* The sum over the chunks of b that `other` does not share. */
+static struct hash128 blob_sum_unshared(const struct blob *b, const struct blob *other) {
+        struct hash128 sum = {0};
+        for (uint32_t i = 0; i < b->n; i++) {
+                struct slot s = blob_slot(b, i);
+                if (s.chunk != blob_chunk(other, s.index))
+                        sum = hash128_add(sum, chunk_element(s.index, s.chunk));
         }
-        uint64_t allocated = 0;
-        for (uint32_t i = 0; i < b->n; i++)
-                if (blob_chunk(b, i))
-                        allocated += MIN_OF(BLOB_CHUNK, b->size - i * BLOB_CHUNK);
-        b->allocated = (uint32_t)allocated;
-        return b;
+        return sum;
 }
 
 /* If the old version knows its sum, so does the new one: only what differs is hashed. */
@@ -309,12 +335,7 @@ static void blob_roll_sum(struct blob *b, const struct blob *old) {
         struct hash128 sum;
         if (!old || old->inner || !outer_sum(blob_outer(old), &sum))
                 return;
-        for (uint32_t i = 0; i < MAX_OF(b->n, old->n); i++) {
-                struct chunk *was = blob_chunk(old, i), *is = blob_chunk(b, i);
-                if (was != is)
-                        sum = hash128_add(hash128_sub(sum, chunk_element(i, was)), chunk_element(i, is));
-        }
-        outer_set_sum(blob_outer(b), sum);
+        outer_set_sum(blob_outer(b), hash128_add(hash128_sub(sum, blob_sum_unshared(old, b)), blob_sum_unshared(b, old)));
 }
 
 /* --- editing --- */
@@ -417,13 +438,19 @@ static errint_t edit_large(struct edit *e, uint64_t slots, struct blob **ret) {
         CLEANUP(blob_unrefp) struct blob *b = blob_new_outer(e->size, slots);
         if (!b)
                 return -ENOMEM;
-        for (uint32_t i = 0; i < b->n; i++) {
+        for (uint32_t i = 0; i < slots; i++) {
                 struct piece x = edit_chunk(e, i);
-                errint_t r = chunk_make(&x, &blob_outer(b)->chunks[i]);
+                if (x.n == 0)
+                        continue;
+                struct slot s = {.index = i};
+                errint_t r = chunk_make(&x, &s.chunk);
                 if (r < 0)
                         return r;
+                blob_outer(b)->slots[b->n++] = s;
+                b->allocated += (uint32_t)MIN_OF(BLOB_CHUNK, b->size - i * BLOB_CHUNK);
         }
-        b = blob_finish_outer(b);
+        if (b->n < slots)
+                b = blob_shrink(b);
         blob_roll_sum(b, e->old);
         *ret = steal_pointer(&b);
         return 0;

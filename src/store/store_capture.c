@@ -93,7 +93,7 @@ static void capture_content(struct sqlite_store *s, struct capture *c, size_t at
         struct file *f = file_find(s, c->inodes[at].ino);
         k->at = at;
         k->rewrite = !f;
-        if (!f && blob_size(c->inodes[at].blob) >= CONTENT_THRESHOLD)
+        if (!f && blob_allocated(c->inodes[at].blob) >= CONTENT_THRESHOLD)
                 file_push(file_get(s, c->inodes[at].ino), &(struct file_piece){.seq = c->meta.pos.seq, .base = true, .pending = true});
         if (!f)
                 return;
@@ -108,11 +108,30 @@ static void capture_content(struct sqlite_store *s, struct capture *c, size_t at
         }
 }
 
+/* Holes that were written as zeros are part of the payloads, and every start would decompress them. */
+static bool payloads_are_mostly_holes(struct sqlite_store *s, const struct dirty_inode *in, const struct blob *blob) {
+        uint64_t tolerated = 8 * blob_allocated(blob) + BLOB_CHUNK, raw = in->log_len > 0 ? blob_size(blob) : 0;
+        if (blob_size(blob) <= tolerated)
+                return false;
+        const struct file *f = file_find(s, in->ino);
+        for (size_t i = 0; f && i < f->n; i++)
+                raw += f->pieces[i].raw_len;
+        return raw > tolerated;
+}
+
 static void capture_contents(struct sqlite_store *s, struct capture *c) {
         c->contents = pool_take(&c->memory, (c->dirty.n_inodes + 1) * sizeof(*c->contents));
-        for (size_t i = 0; i < c->dirty.n_inodes; i++)
-                if (c->dirty.inodes[i].flags & DIRTY_CONTENT && c->dirty.inodes[i].log_len == 0)
+        for (size_t i = 0; i < c->dirty.n_inodes; i++) {
+                struct dirty_inode *in = &c->dirty.inodes[i];
+                if (!(in->flags & DIRTY_CONTENT))
+                        continue;
+                if (payloads_are_mostly_holes(s, in, c->inodes[i].blob)) { /* rewrite it from memory */
+                        file_forget(s, in->ino);
+                        in->log_len = 0;
+                }
+                if (in->log_len == 0)
                         capture_content(s, c, i);
+        }
 }
 
 /* Extents that a failed flush may have lost are not believed: those contents are written anew from memory. */

@@ -4,6 +4,7 @@
 
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "core/sparse.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -34,12 +35,10 @@ void store_fail_with(struct sqlite_store *s, const char *what, errint_t error) {
 
 /* --- contents --- */
 
-errint_t store_make_base(struct sqlite_store *s, struct blob *blob, uint64_t seq, struct file_piece *ret, uint8_t **ret_inline) {
-        size_t raw_len = (size_t)blob_size(blob), stored_len = raw_len;
-        cleanup_free uint8_t *raw = try_malloc(raw_len + 1), *packed = NULL;
-        if (!raw)
-                return -ENOMEM;
-        (void)blob_read(blob, 0, raw, raw_len); /* all of it: raw_len is its size */
+/* Takes the data of `content`. */
+static errint_t store_data(struct sqlite_store *s, struct sparse *content, uint64_t seq, struct file_piece *ret, uint8_t **ret_inline) {
+        size_t raw_len = content->len, stored_len = raw_len;
+        cleanup_free uint8_t *raw = steal_pointer(&content->data), *packed = NULL;
         struct file_piece p = {.seq = seq, .base = true, .form = FORM_RAW, .raw_len = raw_len};
         errint_t r = compress_zstd(raw, raw_len, &packed, &stored_len);
         if (r < 0 && r != -ENODATA)
@@ -66,6 +65,25 @@ errint_t store_make_base(struct sqlite_store *s, struct blob *blob, uint64_t seq
         (void)pthread_mutex_lock(&s->lock);
         s->content_new = true;
         (void)pthread_mutex_unlock(&s->lock);
+        *ret = p;
+        return 0;
+}
+
+/* Holes are left out: the piece then has an edit that says where its data belongs. */
+errint_t store_make_base(struct sqlite_store *s, struct blob *blob, uint64_t seq, struct file_piece *ret, uint8_t **ret_inline) {
+        CLEANUP(sparse_done) struct sparse content = {0};
+        CLEANUP(enc_done) struct enc edit;
+        struct file_piece p = {.seq = seq, .base = true, .form = FORM_RAW};
+        enc_init(&edit, OP_HEAD_MAX);
+        errint_t r = sparse_from_blob(blob, &content);
+        if (r == 0 && content.len < blob_size(blob))
+                r = home_edit_encode(0, blob_size(blob), content.extents, content.n_extents, &edit);
+        if (r == 0 && content.len > 0)
+                r = store_data(s, &content, seq, &p, ret_inline);
+        if (r < 0)
+                return r;
+        p.edit_len = (uint32_t)edit.len;
+        p.edit = steal_pointer(&edit.data);
         *ret = p;
         return 0;
 }
