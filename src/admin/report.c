@@ -281,7 +281,7 @@ errint_t report_virtual(const struct report_sources *src, const char *name, stru
         else if (strcmp(name, "members") == 0)
                 out = report_members(src);
         else if (strcmp(name, "locks") == 0)
-                out = report_locks_lines(src->state, src->cluster->net, atomic_load(src->edge));
+                return report_locks_lines(src->state, src->cluster->net, atomic_load(src->edge), e);
         else
                 return -ENOENT;
         enc_raw(e, out, strlen(out));

@@ -13,6 +13,9 @@
 #include <string.h>
 
 #define ACL_ACCESS "system.posix_acl_access"
+/* Many locks under one very long path must not make the report too large for others to read. */
+#define LONG_PATH       256u /* bytes, escaped */
+#define LONG_PATHS_ROOM (2 * MIB)
 
 struct locks_report {
         struct net *net;
@@ -20,7 +23,8 @@ struct locks_report {
         bool public; /* for readers to whom not every directory is open */
         int64_t now;
         json_t *list; /* or */
-        FILE *lines;
+        struct enc *lines;
+        size_t long_paths; /* bytes */
 };
 
 static const char *kind_text(enum lock_what what) {
@@ -88,14 +92,21 @@ static bool path_is_public(const struct tree *tree, const char *path) {
         return true;
 }
 
+static bool is_full(const struct locks_report *r) {
+        return r->lines && r->lines->err < 0;
+}
+
 /* age -1: nobody knows. */
 static void add(struct locks_report *r, const struct lock_info *i, int64_t age) {
         char path[LIMIT_PATH] = "", node[256] = "-", quoted[4 * LIMIT_PATH + 8], program[4 * LIMIT_PROGRAM + 8];
-        char seconds[24] = "-";
+        char seconds[24] = "-", range[48] = "-", line[sizeof(quoted) + 1024];
         (void)r->net->ops->node_name(r->net, i->owner.node, node, sizeof(node)); /* unknown: "-" */
         if (i->ino)
                 (void)tree_path(r->tree, i->ino, path, sizeof(path)); /* none: it was removed */
         if (r->public && !path_is_public(r->tree, path))
+                path[0] = '\0';
+        size_t len = strlen(log_quote(path, strlen(path), quoted, sizeof(quoted)));
+        if (len > LONG_PATH && (r->long_paths += len) > LONG_PATHS_ROOM)
                 path[0] = '\0';
         if (r->list) {
                 add_json(r, i, path, node, age);
@@ -103,24 +114,20 @@ static void add(struct locks_report *r, const struct lock_info *i, int64_t age) 
         }
         if (age >= 0)
                 (void)snprintf(seconds, sizeof(seconds), "%" PRId64, age);
-        (void)fprintf(r->lines, "%u %s %" PRId32 " %s %s %s %s %s ", i->owner.node, node, i->pid,
-                      log_quote(i->program, strlen(i->program), program, sizeof(program)), seconds, kind_text(i->what),
-                      i->write ? "exclusive" : "shared",
-                      i->number     ? "waits"
-                      : i->orphaned ? "orphaned"
-                                    : "held");
         if (i->what == LOCK_RANGE)
-                (void)fprintf(r->lines, "%" PRIu64 "-%" PRIu64 " ", i->start, MIN_OF(i->end, (uint64_t)INT64_MAX));
-        else
-                (void)fprintf(r->lines, "- ");
-        const char *what = i->name ? i->name : path;
-        (void)fprintf(r->lines, "%" PRIu64 " %s\n", i->ino, log_quote(what, strlen(what), quoted, sizeof(quoted)));
+                (void)snprintf(range, sizeof(range), "%" PRIu64 "-%" PRIu64, i->start, MIN_OF(i->end, (uint64_t)INT64_MAX));
+        const char *what = i->name ? i->name : path, *state = i->number ? "waits" : i->orphaned ? "orphaned" : "held";
+        int n = snprintf(line, sizeof(line), "%u %s %" PRId32 " %s %s %s %s %s %s %" PRIu64 " %s\n", i->owner.node, node, i->pid,
+                         log_quote(i->program, strlen(i->program), program, sizeof(program)), seconds, kind_text(i->what),
+                         i->write ? "exclusive" : "shared", state, range, i->ino, log_quote(what, strlen(what), quoted, sizeof(quoted)));
+        POST(n > 0 && (size_t)n < sizeof(line));
+        enc_raw(r->lines, line, (size_t)n);
 }
 
 static bool add_replicated(void *ctx, const struct lock_info *i) {
         struct locks_report *r = ctx;
         add(r, i, MAX_OF(r->now - i->since.sec, (int64_t)0));
-        return true;
+        return !is_full(r);
 }
 
 static void add_kernels(struct locks_report *r, uint32_t node, const struct kernel_lock *l) {
@@ -147,20 +154,14 @@ static void report(struct shared_state *state, struct net *net, struct fuse_edge
         const struct state *s = shared_state_read(state);
         r->tree = s->tree;
         locks_each(s->locks, add_replicated, r);
-        for (size_t i = 0; i < n; i++)
+        for (size_t i = 0; i < n && !is_full(r); i++)
                 add_kernels(r, node, &kernels[i]);
         shared_state_done_read(state);
 }
 
-char *report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge) {
-        char *out = NULL;
-        size_t n = 0;
-        struct locks_report r = {.public = true, .lines = open_memstream(&out, &n)};
-        POST(r.lines != NULL);
-        report(state, net, edge, &r);
-        int failed = fclose(r.lines);
-        POST(failed == 0); /* memory */
-        return out;
+errint_t report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge, struct enc *e) {
+        report(state, net, edge, &(struct locks_report){.public = true, .lines = e});
+        return e->err;
 }
 
 char *report_locks(struct shared_state *state, struct net *net, struct fuse_edge *edge, bool public) {

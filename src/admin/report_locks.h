@@ -9,5 +9,6 @@
 /* JSON. With `public`, omits paths that not every user can list. edge is NULL until mounted. */
 char *report_locks(struct shared_state *state, struct net *net, struct fuse_edge *edge,
                    bool public);
-/* The content of .coterie/locks, which is always public. */
-char *report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge);
+/* Appends the content of .coterie/locks, which is always public. Stops when e is full. */
+errint_t report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge,
+                            struct enc *e);

@@ -93,6 +93,23 @@ bool locks_held(const struct locks *l, uint64_t ino, const struct lock_owner *ow
         return false;
 }
 
+size_t locks_count(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock) {
+        const struct place *p = place_find(l, ino);
+        size_t n = 0;
+        for (size_t i = 0; p && i < p->held.n; i++)
+                n += p->held.items[i].flock == flock && owner_equal(&p->held.items[i].owner, owner);
+        return n;
+}
+
+size_t locks_growth(const struct locks *l, const struct lock_owner *owner, const struct op *op) {
+        const struct place *p = place_find(l, op->lock.ino);
+        const struct claim c = {.owner = *owner, .write = op->lock.flags & LOCK_EXCLUSIVE, .start = op->lock.start, .end = op->lock.end};
+        if (!p || op->lock.flags & LOCK_WHOLE)
+                return op->kind == OP_LOCK && !locks_held(l, op->lock.ino, owner, true);
+        size_t growth = range_growth(p, &c, op->kind == OP_UNLOCK);
+        return growth > SIZE_MAX / 2 ? 0 : growth;
+}
+
 static bool any_waits(const struct places *v, uint32_t node, uint64_t incarnation, uint64_t number) {
         for (size_t i = 0; i < v->n; i++)
                 for (size_t j = 0; j < v->items[i]->waits.n; j++) {

@@ -244,6 +244,13 @@ bool tree_is_orphan(const struct tree *t, uint64_t ino) {
         return orphan_find(t, ino) != NULL;
 }
 
+bool tree_orphan_usage(const struct tree *t, uint64_t ino, struct orphan_usage *ret) {
+        const struct inode *in = orphan_find(t, ino);
+        if (in)
+                *ret = (struct orphan_usage){in->uid, inode_has_content(in) ? blob_allocated(in->content) : 0, xattrs_len(in->xattrs)};
+        return in != NULL;
+}
+
 void orphan_drop(struct tree *t, uint64_t ino) {
         struct inode *in = orphan_find(t, ino);
         if (!in)

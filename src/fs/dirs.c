@@ -15,6 +15,8 @@ void fs_opendir(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct f
                 errint_t error = tree_getattr(s->tree, ino, &a);
                 shared_state_done_read(fs->config.state);
                 error = error < 0 ? -ESTALE : S_ISDIR(a.mode) ? 0 : -ENOTDIR;
+                if (error == 0)
+                        error = unlinked_admit_open(fs, c->uid, false);
                 CLEANUP(node_unrefp) struct node *n = error == 0 ? node_get(fs, ino) : NULL;
                 if (error == 0)
                         error = node_open(n);

@@ -56,6 +56,8 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 return;
         }
         errint_t error = open_check(fs, ino, flags);
+        if (error == 0)
+                error = unlinked_admit_open(fs, c->uid, false);
         CLEANUP(node_unrefp) struct node *n = error == 0 ? node_get(fs, ino) : NULL;
         if (error == 0)
                 error = node_open(n);

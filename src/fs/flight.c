@@ -104,7 +104,7 @@ static struct op_result apply_to_orphan(const struct flight *f, struct tree *t) 
                 op.payload.raw_len = op.payload.len;
         }
         if (r == 0)
-                r = tree_apply_orphan(t, &op, &result);
+                r = unlinked_apply(f->fs, t, &op, &result);
         if (r < 0)
                 result = (struct op_result){.error = r};
         return result;
@@ -133,6 +133,7 @@ static bool launch_to_orphan(struct flight *f) {
                 (void)pthread_mutex_unlock(&f->node->lock);
                 result = apply_to_orphan(f, s->tree);
                 mark_applied(f, result.error);
+                unlinked_review(fs, s->tree, f->node->ino);
         }
         shared_state_done_write(fs->config.state);
         if (!still)
@@ -302,6 +303,8 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
         if (f->orphaned)
                 r = f->orphan_result;
         mark_applied(f, r.error);
+        if (f->orphaned)
+                unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);
         if (f->applied_fn)
                 f->applied_fn(f, s, &r);
         if (f->w.reply && f->w.reply->ops->placed)

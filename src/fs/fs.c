@@ -19,7 +19,9 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->owed = g_hash_table_new(g_direct_hash, g_direct_equal);
         g_queue_init(&fs->dirty);
         fs->waiting = g_hash_table_new(g_int64_hash, g_int64_equal);
-        fs->kept = g_hash_table_new(g_direct_hash, g_direct_equal);
+        fs->budget = budget_new();
+        fs->lock_budget = lock_budget_new(fs->budget);
+        fs->unlinked = unlinked_new();
         past_init(fs);
         history_init(fs);
         events_init(fs);
@@ -55,6 +57,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         struct node *n;
         waiting_tick(fs, now_ms);
         locks_tick(fs);
+        budget_log(fs->budget, now_ms);
         (void)pthread_mutex_lock(&fs->dirty_lock);
         size_t left = g_queue_get_length(&fs->dirty); /* each once */
         (void)pthread_mutex_unlock(&fs->dirty_lock);
@@ -109,7 +112,9 @@ void fs_free(struct fs *fs) {
         past_done(fs);
         history_done(fs);
         events_done(fs);
-        g_hash_table_destroy(fs->kept); /* the pins end with the tree */
+        unlinked_free(fs->unlinked);
+        lock_budget_free(fs->lock_budget);
+        budget_free(fs->budget);
         (void)pthread_mutex_destroy(&fs->dirty_lock);
         (void)pthread_mutex_destroy(&fs->waiting_lock);
         (void)pthread_mutex_destroy(&fs->locks_lock);
@@ -130,49 +135,20 @@ void fs_applied(struct fs *fs, void *done_ctx, const struct op_result *result) {
         flight_applied(f, &fs->config.state->state, result);
 }
 
-/* --- inodes without a name that the kernel knows */
-
-static gpointer kept_key(uint64_t ino) {
-        return (gpointer)(uintptr_t)ino;
+void fs_log_refusals(struct fs *fs) {
+        budget_log(fs->budget, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
 }
 
-static void keep(struct fs *fs, const struct change_set *changes) {
-        struct state *s = NULL;
-        for (size_t i = 0; i < changes->n; i++) {
-                uint64_t ino = changes->items[i].ino;
-                if (changes->items[i].kind != CHANGE_INODE_GONE)
-                        continue;
-                if (!s)
-                        s = shared_state_write(fs->config.state);
-                if (tree_is_orphan(s->tree, ino) && g_hash_table_add(fs->kept, kept_key(ino)))
-                        (void)atomic_fetch_add(&fs->n_kept, 1);
-        }
-        if (s)
-                shared_state_done_write(fs->config.state);
-}
-
-/* Whoever comes second, this after the removal or this after the kernel's FORGET, finds the kernel ignorant and lets go. */
-static void let_go(struct fs *fs, uint64_t ino) {
-        const struct fs_backend *b = backend_of(fs);
-        if (atomic_load(&fs->n_kept) == 0)
-                return;
-        (void)shared_state_read(fs->config.state);
-        bool kept = g_hash_table_contains(fs->kept, kept_key(ino));
-        shared_state_done_read(fs->config.state);
-        if (!kept || b->kernel_knows(b->ctx, ino))
-                return;
-        struct state *s = shared_state_write(fs->config.state);
-        if (g_hash_table_remove(fs->kept, kept_key(ino))) {
-                (void)atomic_fetch_sub(&fs->n_kept, 1);
-                tree_unpin(s->tree, ino);
-        }
-        shared_state_done_write(fs->config.state);
+errint_t fs_refuse(struct fs *fs, enum budget_kind kind, uint32_t uid) {
+        errint_t r = budget_refuse(fs->budget, kind, uid);
+        fs_log_refusals(fs);
+        return r;
 }
 
 void fs_forget(struct fs *fs, uint64_t ino, uint64_t n) {
         (void)n; /* the tree is in memory as a whole: nothing else lives for the kernel's sake */
         fs_count(fs, METRIC_FUSE_FORGETS, 1);
-        let_go(fs, ino);
+        unlinked_forgotten(fs, ino);
 }
 
 /* The kernel is not told of what it asked for itself, and nobody would be told of an inode that it does not know. */
@@ -193,14 +169,12 @@ static void forget_past(struct fs *fs, const struct change_set *changes, uint64_
 void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, bool local) {
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
-        if (backend_of(fs)->kernel_knows) {
-                keep(fs, changes);
+        if (backend_of(fs)->kernel_knows)
                 forget_past(fs, changes, seq, local);
-        }
         for (size_t i = 0; i < changes->n; i++) {
                 if (changes->items[i].kind != CHANGE_INODE_GONE)
                         continue;
-                let_go(fs, changes->items[i].ino);
+                unlinked_removed(fs, changes->items[i].ino);
                 CLEANUP(node_unrefp) struct node *n = node_find(fs, changes->items[i].ino);
                 if (!n)
                         continue;

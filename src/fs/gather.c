@@ -173,6 +173,10 @@ static uint64_t view_allocated(const struct node *n) {
         return blob_allocated_after(n->view, n->g.run.offset, n->g.run.len);
 }
 
+uint64_t gather_allocated(const struct node *n) {
+        return n->view_valid ? view_allocated(n) : 0;
+}
+
 /* The most that data can add to any content: each extent may begin and end in a hole, and the last chunk may be filled up. */
 static uint64_t growth_bound(uint64_t data_bytes, size_t extents) {
         return data_bytes + (2 * extents + 1) * BLOB_CHUNK;
@@ -254,7 +258,11 @@ static errint_t room_for(const struct node *n, const struct tree *t, const struc
 /* The same for what the view is to become. A limit may have been lowered: what takes no more than the file has already is let through. */
 static errint_t room_for_next(struct node *n, const struct tree *t, const struct op_caller *c, const struct blob *next) {
         uint64_t now = blob_allocated(next);
-        if (now <= blob_allocated(n->view) || (now <= blob_allocated(n->base) && !any_pending(n)) || tree_is_orphan(t, n->ino))
+        if (now <= blob_allocated(n->view) || (now <= blob_allocated(n->base) && !any_pending(n)))
+                return 0;
+        if (!unlinked_may_grow(n, t, c->uid, now))
+                return budget_refuse(n->fs->budget, BUDGET_UNLINKED, c->uid);
+        if (tree_is_orphan(t, n->ino))
                 return 0;
         account_view(n, t);
         return room_for(n, t, c, now);
@@ -262,7 +270,8 @@ static errint_t room_for_next(struct node *n, const struct tree *t, const struct
 
 /* First by an upper bound, then exactly. */
 static errint_t gather_room(struct node *n, const struct tree *t, const struct extent *x, const struct gather_args *w) {
-        if (room_for(n, t, &w->caller, view_allocated(n) + growth_bound(x->length, 1)) == 0 || tree_is_orphan(t, n->ino))
+        uint64_t most = view_allocated(n) + growth_bound(x->length, 1);
+        if (unlinked_may_grow(n, t, w->caller.uid, most) && (tree_is_orphan(t, n->ino) || room_for(n, t, &w->caller, most) == 0))
                 return 0;
         errint_t r = run_fold(n);
         CLEANUP(blob_unrefp) struct blob *next = NULL;
@@ -302,6 +311,7 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
         g->kill_suid = g->kill_suid || w->kill_suid;
         set_overlay(n, true);
         account_view(n, t);
+        unlinked_written(n, t, w->caller.uid);
 }
 
 static errint_t gather_write(struct node *n, const struct tree *t, struct gather_args *w) {

@@ -4,6 +4,8 @@
  * asked rightly until it has seen the present one, which another generation tells apart; by then it has dropped the old one. */
 #include "internal.h"
 
+#include "core/sparse.h"
+
 struct copy {
         struct tree *to;
         uint64_t ino;
@@ -27,23 +29,21 @@ static errint_t orphan_xattrs(struct tree *to, const struct tree *from, const st
         return r < 0 ? r : c.error;
 }
 
-/* The content as an edit of nothing: one extent; the bytes are copied once, in memory. */
+/* The content as an edit of nothing; the bytes are copied once, in memory. */
 static errint_t orphan_content(struct tree *to, const struct attr *a, struct blob *content) {
-        struct extent x = {0, blob_size(content), EXTENT_DATA};
+        CLEANUP(sparse_done) struct sparse x = {0};
         struct op op = {.kind = OP_WRITE, .time = a->mtime};
         struct op_result r = {0};
-        if (x.length == 0)
+        if (blob_size(content) == 0)
                 return 0;
-        cleanup_free uint8_t *data = try_malloc((size_t)x.length);
-        if (!data)
+        if (sparse_from_blob(content, &x) < 0)
                 return -ENOMEM;
-        (void)blob_read(content, 0, data, (size_t)x.length);
         op.write.ino = a->ino;
         op.write.flags = WRITE_NO_MTIME;
-        op.write.size = x.length;
-        op.write.extents = &x;
-        op.write.n_extents = 1;
-        op.payload = (struct op_payload){.raw_len = x.length, .data = data, .len = (size_t)x.length};
+        op.write.size = blob_size(content);
+        op.write.extents = x.extents;
+        op.write.n_extents = x.n_extents;
+        op.payload = (struct op_payload){.raw_len = x.len, .data = x.data, .len = x.len};
         errint_t error = tree_apply_orphan(to, &op, &r);
         return error < 0 ? error : r.error;
 }
@@ -129,6 +129,7 @@ static void carry_over(struct node *n, struct tree *now, const struct tree *from
         if (n->pinned)
                 n->pinned = tree_pin(now, n->ino) == 0 || keep_orphan(now, from, n->ino) == 0;
         (void)pthread_mutex_unlock(&n->lock);
+        unlinked_review(n->fs, now, n->ino);
 }
 
 void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
@@ -136,8 +137,7 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
         struct tree *now = fs->config.state->state.tree;
         if (backend_of(fs)->kernel_knows)
                 tree_keep_removed(now);
-        g_hash_table_remove_all(fs->kept);
-        atomic_store(&fs->n_kept, 0);
+        unlinked_clear(fs->unlinked);
         if (backend_of(fs)->kernel_knows)
                 past_follow(fs, now);
         GPtrArray *all = node_all(fs);

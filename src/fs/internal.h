@@ -5,6 +5,7 @@
  *
  * Lock order: shared_state -> node->lock -> dirty_lock -> shard->lock. Leaves, of which one is held at a time: waiting_lock, handles_lock,
  * handle->lock, past_lock, gone.lock, events.lock, locks_lock, owed_lock. Nothing of the backend is called, and no reply, while any of them is held.
+ * The lock of lock_budget.h comes after shared_state; that of budget.h after all others.
  *
  * Order: flights of one inode are handed to the backend in the order in which they were queued: one thread at a time launches them
  * (node_pump), the others leave theirs in the queue and go. So a rename comes after the content that was written before it, and
@@ -13,6 +14,8 @@
 
 #include "edit.h"
 #include "fs/fs.h"
+#include "lock_budget.h"
+#include "unlinked.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -70,6 +73,7 @@ struct node {
         bool tmpfile;     /* O_TMPFILE, not linked yet */
         _Atomic bool gone; /* its number may be another file's: written under both locks, and under the state's. -ESTALE for whoever has it */
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
+        struct holders holders;
         struct gather g;
         /* The content as this node's processes see it: base, the tree's when it was made, with flights not yet applied and the
          * gathered edit laid over it. Valid if base is still the tree's. */
@@ -126,6 +130,7 @@ errint_t gather_view(struct node *n, struct blob *base, struct blob **ret); /* b
 void gather_attr(struct node *n, struct blob *base, struct attr *a);        /* what stat shows */
 /* What is gathered becomes a flight at the end of the queue. Nothing gathered: 0. */
 errint_t gather_detach(struct node *n, struct blob *base);
+uint64_t gather_allocated(const struct node *n); /* bytes of the view; 0 without one. node->lock is enough */
 uint64_t gather_drop(struct node *n); /* forgets it; returns the bytes to release */
 void gather_orphaned(struct node *n); /* its last name is gone: it will add nothing to the tree. node->lock is enough */
 /* A flight was applied, refused or given up: drops what is no longer needed. */
@@ -175,6 +180,7 @@ struct flight {
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
         struct lock_request *lock;
+        struct lock_ticket ticket; /* UNLOCK */
         uint64_t error_seq;  /* FENCE, with_size: of the node; later errors count */
         errint_t (*prepare)(struct flight *f);                                          /* right before it is launched */
         void (*applied_fn)(struct flight *f, struct state *s, const struct op_result *r); /* under the state's write lock */
@@ -251,6 +257,7 @@ struct handle {
         bool caller_known;       /* protected by lock */
         uint64_t error_seen;     /* protected by node->lock */
         struct enc text;         /* virtual: what it was at open */
+        uint64_t text_charge;    /* to the opener's budget */
         struct stream *stream;   /* virtual, without an end; else NULL */
         struct handle *next, **link; /* protected by fs->handles_lock, as are the owners */
         struct handle_owner *owners;
@@ -295,8 +302,9 @@ struct fs {
         _Atomic(struct room *) spare; /* for the next large payload; NULL: none */
         struct timestamp started;
         struct position base;        /* of the state as it was when this began, or when another history was taken over; protected by the state's lock */
-        GHashTable *kept;            /* numbers of inodes without a name that the kernel knows, a pin each; protected by the state's lock */
-        _Atomic unsigned n_kept;
+        struct budget *budget;
+        struct lock_budget *lock_budget;
+        struct unlinked *unlinked;
         pthread_mutex_t past_lock;   /* a leaf */
         GHashTable *pasts;           /* ino -> queue of struct past, in order of seq; protected by past_lock */
         _Atomic unsigned n_pasts;    /* of inodes: 0 is the usual case */
@@ -337,6 +345,9 @@ void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be t
 #define backend_of(fs) (&(fs)->config.backend)
 static inline void fs_count(struct fs *fs, enum metric id, uint64_t n) { metric_add(fs->config.metrics, id, n); }
 errint_t fs_writable(struct fs *fs);
+/* No lock held. budget_log; budget_refuse followed by it. */
+void fs_log_refusals(struct fs *fs);
+errint_t fs_refuse(struct fs *fs, enum budget_kind kind, uint32_t uid);
 
 /* Attributes of an inode with what is gathered; state's read lock held. -ENOENT. */
 errint_t attr_of(struct fs *fs, const struct tree *t, uint64_t ino, struct attr *ret);

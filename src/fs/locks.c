@@ -10,7 +10,7 @@
  * are marked: writing through them is EIO until they are closed, or their owner unlocks or locks anew. */
 #include "internal.h"
 
-#include "base/log.h"
+#include "lock_owners.h"
 #include <fcntl.h>
 
 #define RETRIES   16u
@@ -24,78 +24,13 @@ struct lock_request {
         struct op op;
         uint64_t unlocks; /* fs->unlocks when it was handed over */
         unsigned tries;
+        struct lock_ticket ticket;
         /* Protected by fs->locks_lock: */
         struct lock_request *next, **link;
         bool in_flight, interrupted, withdrawing, lost;
         uint64_t number;      /* of the request that is queued; 0: none */
         uint64_t granted_seq; /* 0: not yet */
 };
-
-/* --- who locked through a handle: protected by fs->handles_lock --- */
-
-static struct handle_owner *owner_find(struct handle *h, uint64_t owner, bool flock) {
-        for (size_t i = 0; i < h->n_owners; i++)
-                if (h->owners[i].owner == owner && h->owners[i].flock == flock)
-                        return &h->owners[i];
-        return NULL;
-}
-
-static void owner_add(struct handle *h, uint64_t owner, bool flock) {
-        struct fs *fs = h->node->fs;
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        if (!owner_find(h, owner, flock)) {
-                h->owners = xrealloc(h->owners, (h->n_owners + 1) * sizeof(*h->owners));
-                h->owners[h->n_owners++] = (struct handle_owner){.owner = owner, .flock = flock};
-                (void)atomic_fetch_add(&fs->n_owners, 1);
-        }
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-}
-
-static void lost_update(struct handle *h) {
-        bool lost = false;
-        for (size_t i = 0; i < h->n_owners; i++)
-                lost = lost || h->owners[i].state == OWNER_LOST;
-        atomic_store(&h->locks_lost, lost);
-}
-
-static void owner_remove(struct handle *h, uint64_t owner, bool flock) {
-        struct fs *fs = h->node->fs;
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        struct handle_owner *o = owner_find(h, owner, flock);
-        if (o) {
-                *o = h->owners[--h->n_owners];
-                (void)atomic_fetch_sub(&fs->n_owners, 1);
-                lost_update(h);
-        }
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-}
-
-static bool owner_known(struct fs *fs, uint64_t ino, uint64_t owner, bool flock) {
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        struct handle *h = fs->handles;
-        while (h && (h->node->ino != ino || !owner_find(h, owner, flock)))
-                h = h->next;
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-        return h != NULL;
-}
-
-/* LOST: somebody else may have the lock. Counts only for who held it. */
-static void owner_mark(struct fs *fs, uint64_t ino, uint64_t owner, bool flock, enum owner_state state) {
-        unsigned lost = 0;
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        for (struct handle *h = fs->handles; h; h = h->next) {
-                struct handle_owner *o = h->node->ino == ino ? owner_find(h, owner, flock) : NULL;
-                if (!o || (state == OWNER_LOST && o->state != OWNER_HELD))
-                        continue;
-                o->state = state;
-                lost += state == OWNER_LOST;
-                lost_update(h);
-        }
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-        if (lost > 0)
-                log_warning("a lock on inode %llu was lost while this node was not in the cluster: writing to the open file is refused",
-                            (unsigned long long)ino);
-}
 
 static struct lock_owner self(struct fs *fs, uint64_t owner) {
         struct lock_owner o = {.owner = owner};
@@ -111,6 +46,20 @@ static bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool flock) {
         return held;
 }
 
+static errint_t admit(struct fs *fs, const struct op *op, struct lock_ticket *ret) {
+        struct lock_owner o = self(fs, op->lock.owner);
+        errint_t r = lock_budget_admit(fs->lock_budget, shared_state_read(fs->config.state), &o, op, ret);
+        shared_state_done_read(fs->config.state);
+        if (r < 0)
+                fs_log_refusals(fs);
+        return r;
+}
+
+static void return_ticket(struct fs *fs, const struct op *op, const struct lock_ticket *ticket) {
+        lock_budget_finish(fs->lock_budget, shared_state_read(fs->config.state), op, ticket);
+        shared_state_done_read(fs->config.state);
+}
+
 /* --- what could not be settled: an unlock that was refused, a request whose fate is not known --- */
 
 static void doubt(struct fs *fs) {
@@ -122,6 +71,7 @@ static void doubt(struct fs *fs) {
 static void unlock_done(struct flight *f, const struct op_result *r) {
         uint64_t ino = f->op.unlock.ino, owner = f->op.unlock.owner;
         bool flock = f->op.unlock.flags & LOCK_WHOLE;
+        return_ticket(f->fs, &f->op, &f->ticket);
         if (r->error < 0 && r->error != -ENOLCK)
                 doubt(f->fs);
         if (!held_here(f->fs, ino, owner, flock))
@@ -130,8 +80,9 @@ static void unlock_done(struct flight *f, const struct op_result *r) {
                 gate_pass(f->gate);
 }
 
-/* Behind everything that was written to the file before. g: waits for it; NULL: nobody does. */
-static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g) {
+/* Behind everything that was written to the file before. g: waits for it; NULL: nobody does. ticket: may be NULL. */
+static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g,
+                      const struct lock_ticket *ticket) {
         static const struct fs_caller nobody;
         struct fs *fs = n->fs;
         struct flight *f = flight_new(fs, n, &nobody, OP_UNLOCK, NULL);
@@ -142,6 +93,8 @@ static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t s
         f->op.unlock.end = end;
         f->finish = unlock_done;
         f->gate = g;
+        if (ticket)
+                f->ticket = *ticket;
         if (g)
                 (void)atomic_fetch_add(&g->count, 1);
         (void)atomic_fetch_add(&fs->unlocks, 1);
@@ -211,7 +164,7 @@ static void settle_done(struct flight *f, const struct op_result *r) {
                                 withdraw_go(fs, x->number, withdraw_only_done, NULL);
                 } else if (!owner_known(fs, x->ino, x->owner, x->flock)) {
                         CLEANUP(node_unrefp) struct node *n = node_get(fs, x->ino);
-                        unlock_go(n, x->owner, x->flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL);
+                        unlock_go(n, x->owner, x->flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL, NULL);
                 }
         }
         free(all.items);
@@ -261,6 +214,9 @@ static void request_answer(struct lock_request *q, errint_t error) {
         if (!request_take(q))
                 return;
         waiting_remove(q->fs, &q->w);
+        return_ticket(q->fs, &q->op, &q->ticket);
+        if (error == -EAGAIN && q->ticket.must_not_wait)
+                error = fs_refuse(q->fs, q->ticket.exhausted, q->op.caller.uid);
         if (error == 0)
                 owner_mark(q->fs, q->op.lock.ino, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE, OWNER_HELD);
         reply_err(q->w.reply, error);
@@ -386,6 +342,14 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         q->op.lock.flags = flags;
         q->op.lock.start = start;
         q->op.lock.end = end;
+        errint_t error = admit(fs, &q->op, &q->ticket);
+        if (error < 0) {
+                request_unref(q);
+                r->ops->err(r, error);
+                return;
+        }
+        if (q->ticket.must_not_wait)
+                q->op.lock.flags &= ~(uint32_t)LOCK_WAIT;
         q->w.reply = r;
         q->w.unique = r->unique;
         q->w.is_lock = true;
@@ -411,16 +375,23 @@ static void finish_unlock(struct gate *g, errint_t error) {
         reply_err(r, 0);
 }
 
-static void unlock(struct fs *fs, struct handle *h, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct fs_reply *r) {
-        bool flock = flags & LOCK_WHOLE;
-        owner_mark(fs, h->node->ino, owner, flock, OWNER_FREE);
-        if (!held_here(fs, h->node->ino, owner, flock)) {
-                r->ops->err(r, 0);
+static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end,
+                   struct fs_reply *r) {
+        const struct op op = {.kind = OP_UNLOCK,
+                              .caller.uid = c->uid,
+                              .unlock = {.ino = h->node->ino, .owner = owner, .flags = flags, .start = start, .end = end}};
+        struct lock_ticket ticket = {0};
+        bool flock = flags & LOCK_WHOLE, held = held_here(fs, h->node->ino, owner, flock);
+        errint_t error = held ? admit(fs, &op, &ticket) : 0; /* it may split a range in two */
+        if (error == 0)
+                owner_mark(fs, h->node->ino, owner, flock, OWNER_FREE);
+        if (error < 0 || !held) {
+                r->ops->err(r, error);
                 return;
         }
         struct gate *g = gate_new(fs, r, finish_unlock);
         (void)node_flush(h->node); /* whoever locks it next sees what was written */
-        unlock_go(h->node, owner, flags, start, end, g);
+        unlock_go(h->node, owner, flags, start, end, g, &ticket);
         gate_pass(g);
 }
 
@@ -442,7 +413,7 @@ void fs_setlk(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (range->start > range->end)
                 r->ops->err(r, -EINVAL);
         else if (range->type == F_UNLCK)
-                unlock(fs, h, owner, 0, range->start, range->end, r);
+                unlock(fs, c, h, owner, 0, range->start, range->end, r);
         else
                 lock_go(fs, c, h, owner, (range->type == F_WRLCK ? LOCK_EXCLUSIVE : 0u) | (wait ? LOCK_WAIT : 0u), range->start, range->end,
                         r);
@@ -455,7 +426,7 @@ void fs_flock(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (!can_lock(h, r))
                 return;
         if (type == F_UNLCK)
-                unlock(fs, h, owner, LOCK_WHOLE, 0, UINT64_MAX, r);
+                unlock(fs, c, h, owner, LOCK_WHOLE, 0, UINT64_MAX, r);
         else
                 lock_go(fs, c, h, owner, LOCK_WHOLE | (type == F_WRLCK ? LOCK_EXCLUSIVE : 0u) | (wait ? LOCK_WAIT : 0u), 0, UINT64_MAX, r);
 }
@@ -487,7 +458,7 @@ bool locks_closing(struct handle *h, uint64_t owner) {
 }
 
 void locks_close(struct handle *h, uint64_t owner, struct gate *g) {
-        unlock_go(h->node, owner, 0, 0, UINT64_MAX, g);
+        unlock_go(h->node, owner, 0, 0, UINT64_MAX, g, NULL);
 }
 
 void locks_released(struct handle *h) {
@@ -503,7 +474,7 @@ void locks_released(struct handle *h) {
                 (void)node_flush(h->node);
         for (size_t i = 0; i < n; i++)
                 if (held_here(fs, h->node->ino, owners[i].owner, owners[i].flock))
-                        unlock_go(h->node, owners[i].owner, owners[i].flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL);
+                        unlock_go(h->node, owners[i].owner, owners[i].flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL, NULL);
         free(owners);
 }
 
@@ -515,8 +486,11 @@ void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq
                 const struct lock_event *ev = &changes->locks[i];
                 if (ev->incarnation != incarnation || ev->ino == 0)
                         continue;
-                if (ev->number == 0)
+                if (ev->number == 0) {
                         owner_mark(fs, ev->ino, ev->owner, ev->flock, OWNER_LOST);
+                        lock_budget_recount(fs->lock_budget, shared_state_read(fs->config.state), ev->ino, ev->owner, ev->flock);
+                        shared_state_done_read(fs->config.state);
+                }
                 (void)pthread_mutex_lock(&fs->locks_lock);
                 for (struct lock_request *q = fs->lock_requests; q; q = q->next) {
                         bool of_it = ev->number != 0 ? q->number == ev->number
@@ -560,6 +534,7 @@ void locks_replaced(struct fs *fs) {
         const struct state *s = &fs->config.state->state;
         if (!backend_of(fs)->self)
                 return;
+        lock_budget_recount_all(fs->lock_budget, s);
         struct lock_owner o = self(fs, 0);
         (void)pthread_mutex_lock(&fs->locks_lock);
         for (struct lock_request *q = fs->lock_requests; q; q = q->next) {
@@ -577,7 +552,7 @@ void locks_replaced(struct fs *fs) {
                         if (h->owners[i].state == OWNER_HELD && !locks_held(s->locks, h->node->ino, &o, h->owners[i].flock))
                                 h->owners[i].state = OWNER_LOST;
                 }
-                lost_update(h);
+                owners_update_lost(h);
         }
         (void)pthread_mutex_unlock(&fs->handles_lock);
 }

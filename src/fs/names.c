@@ -254,7 +254,9 @@ void fs_create(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
                 create_virtual(fs, c, parent, name, flags, r);
                 return;
         }
-        errint_t error = new_inode(fs, c, parent, name, S_IFREG | (mode & 07777), r, &f);
+        errint_t error = unlinked_admit_open(fs, c->uid, false);
+        if (error == 0)
+                error = new_inode(fs, c, parent, name, S_IFREG | (mode & 07777), r, &f);
         if (error == -EEXIST && !(flags & O_EXCL))
                 error = -EISDIR; /* the virtual directory */
         if (error < 0) {
@@ -302,6 +304,8 @@ void fs_tmpfile(struct fs *fs, const struct fs_caller *c, uint64_t parent, uint3
         struct birth b = {0};
         fs_count(fs, METRIC_OPENS, 1);
         errint_t error = fs_is_virtual(parent) ? -EPERM : fs_writable(fs);
+        if (error == 0)
+                error = unlinked_admit_open(fs, c->uid, true);
         if (error == 0)
                 error = birth_make(fs, c, parent, S_IFREG | (mode & 07777), &b);
         if (error < 0) {
@@ -359,9 +363,9 @@ static errint_t adopt_prepare(struct flight *f) {
 }
 
 static void adopted(struct flight *f, struct state *s, const struct op_result *r) {
-        (void)s;
         if (r->error < 0)
                 return;
+        unlinked_review(f->fs, s->tree, f->node->ino);
         (void)pthread_mutex_lock(&f->node->lock);
         f->node->tmpfile = false;
         (void)pthread_mutex_unlock(&f->node->lock);

@@ -77,6 +77,7 @@ void node_gone(struct node *n) {
         struct shard *s = shard_of(n->fs, n->ino);
         (void)pthread_mutex_lock(&n->lock);
         n->pinned = false;
+        unlinked_discharge(n);
         (void)pthread_mutex_lock(&s->lock);
         atomic_store(&n->gone, true);
         (void)g_hash_table_remove(s->nodes, &n->ino);
@@ -128,6 +129,8 @@ void node_open_locked(struct node *n, struct tree *t) {
                 n->pinned = tree_pin(t, n->ino) == 0;
         n->open++;
         (void)pthread_mutex_unlock(&n->lock);
+        if (tree_is_orphan(t, n->ino))
+                unlinked_review(n->fs, t, n->ino);
 }
 
 void node_close(struct node *n) {
@@ -146,6 +149,8 @@ void node_close(struct node *n) {
                 tree_unpin(s->tree, n->ino);
         }
         (void)pthread_mutex_unlock(&n->lock);
+        if (tree_is_orphan(s->tree, n->ino))
+                unlinked_review(n->fs, s->tree, n->ino);
         shared_state_done_write(n->fs->config.state);
 }
 
@@ -163,6 +168,7 @@ struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, cons
         (void)pthread_mutex_lock(&n->lock);
         h->error_seen =
                 n->error != 0 && !n->error_seen ? n->error_seq - 1 : n->error_seq; /* what nobody was told yet is told to the next */
+        unlinked_hold(n, c->uid);
         (void)pthread_mutex_unlock(&n->lock);
         (void)pthread_mutex_lock(&fs->handles_lock);
         h->next = fs->handles;
@@ -188,6 +194,9 @@ void handle_unref(struct handle *h) {
         if (h->next)
                 h->next->link = h->link;
         (void)pthread_mutex_unlock(&fs->handles_lock);
+        (void)pthread_mutex_lock(&h->node->lock);
+        unlinked_release(h->node, h->opener.uid);
+        (void)pthread_mutex_unlock(&h->node->lock);
         if (h->kind != HANDLE_VIRTUAL)
                 node_close(h->node);
         events_close(fs, h->stream);
@@ -195,6 +204,7 @@ void handle_unref(struct handle *h) {
         (void)atomic_fetch_sub(&fs->n_owners, (unsigned)h->n_owners);
         free(h->owners);
         enc_done(&h->text);
+        budget_adjust(fs->budget, BUDGET_TEXT, h->opener.uid, h->text_charge, 0);
         (void)pthread_mutex_destroy(&h->lock);
         free(h);
 }

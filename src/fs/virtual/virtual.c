@@ -87,6 +87,32 @@ static errint_t open_check(struct fs *fs, uint64_t ino, int flags) {
         return file ? (file->write ? 0 : -EPERM) : nodes_writable(fs, ino);
 }
 
+/* Generates no more than the opener's budget allows, and charges it. */
+static errint_t open_text(struct fs *fs, uint64_t ino, struct handle *h) {
+        static const struct budget_pool pool = {.kind = BUDGET_TEXT, .size = LIMIT_TEXT_POOL};
+        const struct virtual_file *file = file_of(ino);
+        uint32_t uid = h->opener.uid;
+        uint64_t room = budget_room(fs->budget, pool, uid);
+        enc_init(&h->text, (size_t)MIN_OF(room, VIRTUAL_TEXT_MAX));
+        errint_t r = file ? file->generate(fs, &h->text) : nodes_text(fs, ino, &h->text);
+        if (r == 0)
+                r = h->text.err;
+        if (r < 0)
+                return r == -EMSGSIZE && room < VIRTUAL_TEXT_MAX ? fs_refuse(fs, BUDGET_TEXT, uid) : r;
+        uint8_t *fit = h->text.len > 0 ? malloc(h->text.len) : NULL; /* realloc would leave a gap behind each text */
+        if (fit) {
+                memcpy(fit, h->text.data, h->text.len);
+                free(h->text.data);
+                h->text.data = fit;
+                h->text.cap = h->text.len;
+        }
+        uint64_t bytes = sizeof(*h) + h->text.cap;
+        if (!budget_take(fs->budget, pool, uid, bytes))
+                return fs_refuse(fs, BUDGET_TEXT, uid);
+        h->text_charge = bytes;
+        return 0;
+}
+
 errint_t virtual_open(struct fs *fs, uint64_t ino, struct handle *h) {
         const struct virtual_file *file = file_of(ino);
         errint_t r = open_check(fs, ino, h->flags);
@@ -94,11 +120,7 @@ errint_t virtual_open(struct fs *fs, uint64_t ino, struct handle *h) {
                 return r;
         if (file && file->stream)
                 return events_open(fs, &h->stream);
-        enc_init(&h->text, VIRTUAL_TEXT_MAX);
-        if ((h->flags & O_ACCMODE) == O_WRONLY)
-                return 0;
-        r = file ? file->generate(fs, &h->text) : nodes_text(fs, ino, &h->text);
-        return r < 0 ? r : h->text.err;
+        return (h->flags & O_ACCMODE) == O_WRONLY ? 0 : open_text(fs, ino, h);
 }
 
 errint_t virtual_readlink(struct fs *fs, uint64_t ino, struct enc *e) {

@@ -25,6 +25,8 @@
 #define LIMIT_LOCKS_MAX 262144u
 #define LIMIT_LOCK_WAITS_DEFAULT 16384u
 #define LIMIT_LOCK_WAITS_MAX 65536u
+#define LIMIT_TEXT_POOL (64 * MIB)     /* open virtual files of a node; src/fs/budget.h divides pools among users */
+#define LIMIT_UNLINKED_POOL_FILES 16u  /* unlinked files of a node, in files of the largest size */
 #define LIMIT_LEASE_TTL_MS (UINT64_C(1000) * 86400 * 365) /* a year */
 #define LIMIT_LOG_TAG 32u              /* bytes of a tag in the cluster log */
 #define LIMIT_LOG_TEXT 1024u           /* of a message, escaped */

@@ -56,6 +56,9 @@ void locks_each_lease(const struct locks *l, locks_fn fn, void *ctx); /* those t
 /* What F_GETLK asks: is there a lock of somebody else that conflicts? */
 bool locks_conflict(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool write, uint64_t start, uint64_t end, struct lock_info *ret);
 bool locks_held(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock);
+size_t locks_count(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock); /* of those held */
+/* How many more locks the owner would hold if this OP_LOCK or OP_UNLOCK were granted now; 0 also for fewer. */
+size_t locks_growth(const struct locks *l, const struct lock_owner *owner, const struct op *op);
 bool locks_waits(const struct locks *l, uint32_t node, uint64_t incarnation, uint64_t number);
 /* Every (node, incarnation) that holds something or waits, once each, in their order; not those whose leases alone run on. */
 typedef bool (*locks_member_fn)(void *ctx, uint32_t node, uint64_t incarnation);

@@ -73,6 +73,11 @@ typedef void (*tree_content_fn)(void *ctx, uint64_t seq, const struct attr *was,
 void tree_watch_content(struct tree *t, tree_content_fn fn, void *ctx);
 void tree_unpin(struct tree *t, uint64_t ino);
 bool tree_is_orphan(const struct tree *t, uint64_t ino);
+struct orphan_usage {
+        uint32_t uid;
+        uint64_t content, xattrs; /* bytes, without holes */
+};
+bool tree_orphan_usage(const struct tree *t, uint64_t ino, struct orphan_usage *ret); /* false: not an orphan */
 errint_t tree_orphan_new(struct tree *t, const struct attr *attr); /* O_TMPFILE: pinned once; attr.ino from OP_RESERVE_INO */
 /* WRITE, SETATTR, SETXATTR, REMOVEXATTR on an orphan; no position, no change set, no digest. */
 errint_t tree_apply_orphan(struct tree *t, const struct op *op, struct op_result *ret);
