@@ -67,7 +67,7 @@ static void ask_begin(struct repl *r) {
         c->transfer = r->random + ++r->next_tag;
         c->last_piece = r->quiet;
         struct wish w = {.kind = OBJECT_BEGIN, .id = r->state->pos.seq, .offset = c->by_difference, .history = r->state->history};
-        catchup_send(r, &w, 1);
+        catchup_send(r, (const struct wish[]){w, {.kind = OBJECT_SPARSE}}, 2);
 }
 
 /* The machine that catches up in place: what it had is gone from the first moment on. */

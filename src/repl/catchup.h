@@ -21,6 +21,7 @@ struct wanted { /* asked for, arriving */
         struct want w;
         uint8_t *data;
         size_t total, have, cap;
+        struct sparse content; /* of CONTENT, instead of data */
 };
 struct catchup {
         enum catchup_stage stage;

@@ -6,6 +6,7 @@
 void difference_drop(struct catchup *c, bool own_too) {
         for (size_t i = 0; i < TRANSFER_WISHES; i++) {
                 free(c->out[i].data);
+                sparse_done(&c->out[i].content);
                 c->out[i] = (struct wanted){0};
         }
         c->n_out = c->n_wants = c->wants_at = 0;
@@ -139,7 +140,7 @@ static bool on_content(struct catchup *c, const struct wanted *x) {
         struct record rec;
         CLEANUP(blob_unrefp) struct blob *b = NULL;
         if (record_decode(inode->record, inode->len, &rec) < 0 || x->have != rec.state.attr.size ||
-            blob_from_bytes(x->data, x->have, &b) < 0)
+            sparse_to_blob(&x->content, x->have, &b) < 0)
                 return false;
         if (!hash128_equal(blob_digest(b), rec.digest))
                 return false;
@@ -173,6 +174,19 @@ static bool on_object(struct catchup *c, struct wanted *x) {
         }
 }
 
+static bool append_piece(struct wanted *x, const struct piece *p) {
+        if (p->kind == OBJECT_CONTENT)
+                return sparse_append(&x->content, p->offset, p->data, p->len) == 0;
+        if (p->offset != x->have)
+                return false;
+        if (x->have + p->len > x->cap || !x->data) { /* room grows with what has come */
+                x->cap = MAX_OF(2 * x->cap, x->have + p->len + 1);
+                x->data = xrealloc(x->data, x->cap);
+        }
+        memcpy(x->data + x->have, p->data, p->len);
+        return true;
+}
+
 void difference_piece(struct repl *r, const struct piece *p) {
         struct catchup *c = r->catchup;
         size_t i = 0;
@@ -181,16 +195,11 @@ void difference_piece(struct repl *r, const struct piece *p) {
         if (i == c->n_out)
                 return;
         struct wanted *x = &c->out[i];
-        if (p->offset != x->have || (x->have > 0 && p->total != x->total)) {
+        if ((x->have > 0 && p->total != x->total) || !append_piece(x, p)) {
                 catchup_restart(r, "it sent pieces that do not follow");
                 return;
         }
-        if (x->have + p->len > x->cap || !x->data) { /* room grows with what has come */
-                x->cap = MAX_OF(2 * x->cap, x->have + p->len + 1);
-                x->data = xrealloc(x->data, x->cap);
-        }
-        memcpy(x->data + x->have, p->data, p->len);
-        x->have += p->len;
+        x->have = p->offset + p->len;
         x->total = p->total;
         if (x->have < x->total)
                 return;
@@ -199,6 +208,7 @@ void difference_piece(struct repl *r, const struct piece *p) {
         c->out[c->n_out] = (struct wanted){0};
         bool good = on_object(c, &whole);
         free(whole.data);
+        sparse_done(&whole.content);
         if (!good)
                 catchup_restart(r, "it sent something else than what was asked for");
 }

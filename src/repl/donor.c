@@ -32,7 +32,7 @@ struct transfer {
         struct hash128 chain;  /* proving: the history before next_seq */
         struct given_op *ops;
         size_t n_ops, cap_ops, at_op;
-        bool log_ready;
+        bool log_ready, skip_holes;
 };
 struct donor {
         struct transfer *list;
@@ -235,6 +235,10 @@ void donor_ask(struct repl *r, size_t from, const void *body, size_t len) {
         struct transfer *t = transfer_of(r, from, h.transfer);
         t->last_ask = r->quiet;
         while (wish_decode(&d, &w)) {
+                if (w.kind == OBJECT_SPARSE) {
+                        t->skip_holes = true;
+                        continue;
+                }
                 if (t->n_wishes == TRANSFER_WISHES)
                         break; /* more than a newcomer may have outstanding */
                 t->wishes[t->n_wishes++] = w;
@@ -256,17 +260,16 @@ static bool give_bytes(struct enc *e, struct wish *w, const uint8_t *data, size_
         return w->offset == total;
 }
 
-static bool give_content(const struct capture *c, struct enc *e, struct wish *w) {
+static bool give_content(const struct capture *c, struct enc *e, struct wish *w, bool skip_holes) {
         const struct capture_inode *x = capture_inode(c, w->id);
-        uint64_t total = x ? blob_size(x->content) : 0, at = MIN_OF(w->offset, total);
-        size_t n = (size_t)MIN_OF(total - at, (uint64_t)room(e));
-        struct piece p = {.kind = w->kind, .id = w->id, .total = total, .offset = at, .data = (const uint8_t *)"", .len = 0};
-        cleanup_free uint8_t *bytes = xmalloc(n + 1);
-        p.data = bytes;
-        p.len = x ? blob_read(x->content, at, bytes, n) : 0;
-        piece_encode(&p, e);
-        w->offset = at + p.len;
-        return w->offset == total;
+        cleanup_free uint8_t *bytes = xmalloc(room(e) + 1);
+        struct piece p;
+        do {
+                p = piece_of_content(w->id, x ? x->content : NULL, w->offset, skip_holes, bytes, room(e));
+                piece_encode(&p, e);
+                w->offset = p.offset + p.len;
+        } while (w->offset < p.total && room(e) > 0);
+        return w->offset == p.total;
 }
 
 static bool give_log(struct repl *r, struct transfer *t, struct enc *e, struct wish *w) {
@@ -312,7 +315,7 @@ static bool give(struct repl *r, struct transfer *t, struct enc *e, struct wish 
         if (!c || (t->stage == STAGE_BY_LOG && w->kind != OBJECT_BEGIN))
                 return true; /* nothing to give it from: it will ask again */
         if (w->kind == OBJECT_CONTENT)
-                return give_content(c, e, w);
+                return give_content(c, e, w, t->skip_holes);
         const struct capture_inode *x = w->kind == OBJECT_INODE ? capture_inode(c, w->id) : NULL;
         if (x)
                 return give_bytes(e, w, x->record, x->len);

@@ -36,6 +36,12 @@ bool wish_decode(struct dec *d, struct wish *ret) {
         return true;
 }
 
+struct piece piece_of_content(uint64_t ino, const struct blob *b, uint64_t offset, bool skip_holes, uint8_t *buf, size_t size) {
+        struct extent x = skip_holes ? sparse_next(b, offset) : (struct extent){MIN_OF(offset, blob_size(b)), size, EXTENT_DATA};
+        size_t n = blob_read(b, x.offset, buf, (size_t)MIN_OF(x.length, (uint64_t)size));
+        return (struct piece){.kind = OBJECT_CONTENT, .id = ino, .total = blob_size(b), .offset = x.offset, .data = buf, .len = n};
+}
+
 void piece_encode(const struct piece *p, struct enc *e) {
         enc_u8(e, (uint8_t)p->kind);
         enc_varint(e, p->id);

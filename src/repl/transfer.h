@@ -18,13 +18,15 @@
  *   SESSIONS  recorded results and locks, as state_rest_encode gives
  *   LOG       id: sequence: epoch u64, then the operation as in TRAFFIC. Asked: from there on, as many as the donor likes to give
  *   LOG_END   id: the first sequence not given; total 0
- *   CLUSTERLOG  the cluster log, as clusterlog_encode gives */
+ *   CLUSTERLOG  the cluster log, as clusterlog_encode gives
+ *   SPARSE    only a wish, after BEGIN: pieces of CONTENT may skip holes. An older donor stops reading at it, and sends zeros */
 #pragma once
 
+#include "core/sparse.h"
 #include "machine.h"
 
 enum object_kind { OBJECT_BEGIN = 1, OBJECT_NODE, OBJECT_LEAF, OBJECT_INODE, OBJECT_CONTENT, OBJECT_SESSIONS, OBJECT_LOG, OBJECT_LOG_END, OBJECT_CLUSTERLOG,
-                   OBJECT_KIND_COUNT };
+                   OBJECT_SPARSE, OBJECT_KIND_COUNT };
 #define TRANSFER_WISHES     128u           /* in one ASK, and outstanding */
 #define TRANSFER_UNDER_WAY  2u             /* messages of a donor; 1 while operations wait for acknowledgements */
 #define TRANSFER_LOG_OPS    512u           /* in a portion of the log, however small they are: flushes wait while it is read */
@@ -130,5 +132,8 @@ struct piece {
         const uint8_t *data;
         size_t len;
 };
+/* The next piece of a content from `offset` on, read into buf. With skip_holes it begins at the next data; a hole at the end gives an
+ * empty piece. */
+struct piece piece_of_content(uint64_t ino, const struct blob *b, uint64_t offset, bool skip_holes, uint8_t *buf, size_t size);
 void piece_encode(const struct piece *p, struct enc *e);
 bool piece_decode(struct dec *d, struct piece *ret);

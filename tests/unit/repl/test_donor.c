@@ -207,6 +207,29 @@ START_TEST(a_log_that_runs_away_is_given_up) {
 }
 END_TEST
 
+/* Seeded layouts: no data at all, then more and more scattered bytes. */
+START_TEST(holes_are_not_sent) {
+        struct hcluster c;
+        uint64_t ino;
+        size_t sent = 0;
+        cleanup_free uint8_t *data = xcalloc(LARGE, 1);
+        for (int k = 0; k < _i * _i; k++)
+                data[hash128_of((const int[]){_i, k}, 2 * sizeof(int)).lo % LARGE] = 1;
+        third_goes_away(&c);
+        ck_assert_int_eq(tree_lookup(c.nodes[0].state.tree, INO_ROOT, "file0", 5, &ino), 0);
+        uint64_t token = hc_write(&c, 0, ino, data, LARGE);
+        hc_settle(&c);
+        hc_ok(&c, 0, token);
+        logs_are_lost(&c);
+        third_comes_back(&c);
+        third_is_synced_within(&c, 100000);
+        for (size_t k = 0; k < c.nodes[2].view->n_queue; k++)
+                sent += c.nodes[2].view->queue[k].len;
+        ck_assert_uint_le(sent, (size_t)(_i * _i) * BLOB_CHUNK + 8 * KIB);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_donor(void) {
         Suite *s = suite_create("donor");
         TCase *t = tcase_create("donor");
@@ -218,6 +241,7 @@ Suite *suite_donor(void) {
         tcase_add_test(t, writers_go_on_while_a_position_is_frozen);
         tcase_add_test(t, who_falls_behind_again_gets_a_newer_position);
         tcase_add_test(t, a_log_that_runs_away_is_given_up);
+        tcase_add_loop_test(t, holes_are_not_sent, 0, 10);
         suite_add_tcase(s, t);
         return s;
 }

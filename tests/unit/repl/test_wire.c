@@ -53,6 +53,22 @@ static void golden(const char *name, const struct enc *e) {
         free(want);
 }
 
+START_TEST(sparse_content_is_golden) {
+        const struct extent x = {BLOB_CHUNK, 2, EXTENT_DATA};
+        CLEANUP(blob_unrefp) struct blob *b = NULL;
+        CLEANUP(enc_done) struct enc e;
+        uint8_t buf[2];
+        enc_init(&e, 100);
+        ck_assert_int_eq(blob_edit(NULL, 0, &x, 1, "hi", 2, MIB, &b), 0);
+        wish_encode(&(struct wish){.kind = OBJECT_SPARSE}, &e);
+        for (uint64_t at = 0; at <= 2 * BLOB_CHUNK; at += 2 * BLOB_CHUNK) {
+                struct piece p = piece_of_content(7, b, at, true, buf, sizeof(buf));
+                piece_encode(&p, &e);
+        }
+        golden("sparse", &e);
+}
+END_TEST
+
 static void sample_body(enum wire_type type, struct enc *e) {
         switch (type) {
         case WIRE_STATE: {
@@ -266,6 +282,7 @@ Suite *suite_wire(void) {
         tcase_add_test(t, damaged_messages_are_none);
         tcase_add_test(t, other_versions_are_told_apart);
         tcase_add_test(t, bodies_cut_or_too_long_are_refused);
+        tcase_add_test(t, sparse_content_is_golden);
         suite_add_tcase(s, t);
         return s;
 }
