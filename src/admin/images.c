@@ -70,8 +70,8 @@ static void begun(struct ctl_call *c, const struct image_info *info, uint64_t to
         hash128_text(info->digest, digest);
         int n = snprintf(text, sizeof(text),
                          "{\"token\": \"%016" PRIx64 "\", \"epoch\": %" PRIu64 ", \"sequence\": %" PRIu64
-                         ", \"digest\": \"%s\", \"inodes\": %" PRIu64 ", \"bytes\": %" PRIu64 "}",
-                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes);
+                         ", \"digest\": \"%s\", \"inodes\": %" PRIu64 ", \"bytes\": %" PRIu64 ", \"holes\": %" PRIu64 "}",
+                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes, info->holes);
         POST(n > 0 && (size_t)n < sizeof(text));
         ctl_call_reply(c, CTL_OK, "", text, (size_t)n);
 }
@@ -141,7 +141,7 @@ static void begin(struct ctl_call *c, struct images *i) {
 
 /* --- image next, image end */
 
-static void next(struct ctl_call *c, struct images *i, uint64_t token) {
+static void next(struct ctl_call *c, struct images *i, uint64_t token, bool skip_holes) {
         CLEANUP(enc_done) struct enc e;
         errint_t error = -ESTALE;
 
@@ -149,6 +149,8 @@ static void next(struct ctl_call *c, struct images *i, uint64_t token) {
         (void)pthread_mutex_lock(&i->lock);
         if (i->image && i->token == token) {
                 i->used_ms = env_monotonic_ms(env_system());
+                if (skip_holes)
+                        image_skip_holes(i->image);
                 error = image_read(i->image, &e, IMAGE_ANSWER);
         }
         (void)pthread_mutex_unlock(&i->lock);
@@ -174,9 +176,11 @@ void images_command(struct images *i, struct ctl_call *c) {
         if (strcmp(what, "begin") == 0 && ctl_call_count(c) == 1)
                 begin(c, i);
         else if (strcmp(what, "next") == 0 && ctl_call_count(c) == 2)
-                next(c, i, token);
+                next(c, i, token, false);
+        else if (strcmp(what, "next-sparse") == 0 && ctl_call_count(c) == 2)
+                next(c, i, token, true);
         else if (strcmp(what, "end") == 0 && ctl_call_count(c) == 2)
                 end(c, i, token);
         else
-                ctl_call_fail(c, CTL_USAGE, "usage: image begin | next TOKEN | end TOKEN");
+                ctl_call_fail(c, CTL_USAGE, "usage: image begin | next[-sparse] TOKEN | end TOKEN");
 }

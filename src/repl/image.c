@@ -15,6 +15,7 @@ struct image {
         size_t at;         /* inode */
         uint64_t offset;   /* in the object that is being given */
         struct enc object; /* BEGIN */
+        bool skip_holes;
 };
 
 errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret) {
@@ -42,8 +43,14 @@ void image_info(const struct image *i, struct image_info *ret) {
                                    .digest = i->c->digest,
                                    .inodes = i->c->n_inodes,
                                    .bytes = i->object.len + i->c->sessions_len + i->c->clusterlog_len};
-        for (size_t n = 0; n < i->c->n_inodes; n++)
+        for (size_t n = 0; n < i->c->n_inodes; n++) {
                 ret->bytes += i->c->inodes[n].len + blob_size(i->c->inodes[n].content);
+                ret->holes += blob_size(i->c->inodes[n].content) - blob_allocated(i->c->inodes[n].content);
+        }
+}
+
+void image_skip_holes(struct image *i) {
+        i->skip_holes = true;
 }
 
 static void frame(struct enc *e, const struct piece *p) {
@@ -69,12 +76,10 @@ static bool give(struct image *i, struct enc *e, enum object_kind kind, uint64_t
 
 static bool give_content(struct image *i, struct enc *e, const struct capture_inode *x) {
         uint8_t bytes[PIECE];
-        size_t n = blob_read(x->content, i->offset, bytes, sizeof(bytes));
-        struct piece p = {
-                .kind = OBJECT_CONTENT, .id = x->ino, .total = blob_size(x->content), .offset = i->offset, .data = bytes, .len = n};
+        struct piece p = piece_of_content(x->ino, x->content, i->offset, i->skip_holes, bytes, sizeof(bytes));
 
         frame(e, &p);
-        i->offset += n;
+        i->offset = p.offset + p.len;
         if (i->offset < p.total)
                 return false;
         i->offset = 0;
@@ -133,6 +138,7 @@ struct image_builder {
         uint8_t *object; /* that is being put together */
         uint64_t object_total, object_at, object_id;
         enum object_kind object_kind;
+        struct sparse content; /* of the last inode, so far */
         bool ended;
         errint_t err; /* sticky */
 };
@@ -149,17 +155,22 @@ void image_builder_free(struct image_builder *b) {
         capture_free(b->c);
         free(b->begin_bytes);
         free(b->object);
+        sparse_done(&b->content);
         free(b);
 }
 
-static errint_t take_content(struct image_builder *b, const uint8_t *p, size_t n) {
+static errint_t take_content(struct image_builder *b, const struct piece *p) {
         struct capture_inode *x = b->c->n_inodes > 0 ? &b->c->inodes[b->c->n_inodes - 1] : NULL;
         struct record rec;
 
-        if (!x || x->ino != b->object_id || x->content || record_decode(x->record, x->len, &rec) < 0 || !rec.has_content ||
-            rec.state.attr.size != n)
+        if (!x || x->ino != p->id || x->content || record_decode(x->record, x->len, &rec) < 0 || !rec.has_content ||
+            rec.state.attr.size != p->total || b->object || b->ended)
                 return -EBADMSG;
-        errint_t r = blob_from_bytes(p, n, &x->content);
+        errint_t r = sparse_append(&b->content, p->offset, p->data, p->len);
+        if (r < 0 || p->offset + p->len < p->total)
+                return r;
+        r = sparse_to_blob(&b->content, p->total, &x->content);
+        sparse_done(&b->content);
         return r < 0 ? r : hash128_equal(blob_digest(x->content), rec.digest) ? 0 : -EBADMSG;
 }
 
@@ -180,8 +191,6 @@ static errint_t take_object(struct image_builder *b, uint8_t **bytes, size_t n) 
                 x.record = steal_pointer(bytes);
                 (void)capture_add(b->c, &x);
                 return 0;
-        case OBJECT_CONTENT:
-                return take_content(b, *bytes, n);
         case OBJECT_CLUSTERLOG:
                 if (b->c->clusterlog)
                         return -EBADMSG;
@@ -199,7 +208,9 @@ static errint_t take_object(struct image_builder *b, uint8_t **bytes, size_t n) 
 }
 
 static errint_t take_piece(struct image_builder *b, const struct piece *p) {
-        if (p->offset == 0 && b->object)
+        if (p->kind == OBJECT_CONTENT)
+                return take_content(b, p);
+        if ((p->offset == 0 && b->object) || b->content.len > 0)
                 return -EBADMSG;
         if (p->offset == 0) {
                 b->object = try_malloc((size_t)p->total + 1);

@@ -4,6 +4,7 @@ import errno
 import fcntl
 import os
 import sqlite3
+from pathlib import Path
 
 from daemon import Meter, wait_until
 from files import get, put
@@ -223,3 +224,20 @@ def holes_are_not_stored(t):
     d.check()
     with contextlib.closing(sqlite3.connect(d.db)) as db:
         at_most(db.execute('SELECT sum(raw_len) FROM contents').fetchone()[0], allocated, 'stored')
+
+
+@test
+def backups_skip_holes(t):
+    d = start(t)
+    backup = t.dir / 'tree.backup'
+    for files, version in ((2, 1), (20, 2)):
+        for i in range(files):
+            put_sparse(d.mnt / str(i), 16 * MIB, (i * 100000, b'x' * i))
+        d.coterie('backup', backup, '--replace')
+        eq(get(backup)[8], version)
+    at_most(int.from_bytes(get(backup)[-24:-16], 'little'), 20 * 17000, 'bytes of the image')
+    for source in (backup, Path(__file__).parent.parent / 'data/backup/sparse-v2.backup'):
+        restored = t.daemon(source.stem, start=False)
+        d.coterie('restore', source, '--db', restored.db)
+        restored.start()
+        eq([n for n in ('0', '1', '19') if get(restored.mnt / n) != get(d.mnt / n)], [])

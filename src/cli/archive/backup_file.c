@@ -1,11 +1,12 @@
 /* backup_file.c: one file that holds the whole state:
  *
- *   head    "CoterieK" · u32 version (1) · u64 epoch · u64 sequence · 16 bytes digest of the state · u64 inodes · u64 bytes of the image ·
+ *   head    "CoterieK" · u32 version · u64 epoch · u64 sequence · 16 bytes digest of the state · u64 inodes · u64 bytes of the image ·
  *           u32 CRC of what is before it
  *   blocks  u32 raw length (at most 4 MiB) · u32 stored length · the bytes: zstd if the lengths differ
  *   end     u32 0 · u32 0 · u64 raw bytes in all · 16 bytes chained hash of the raw blocks
  *
- * The raw blocks, one after the other, are the image (repl/image.h). Integers are little-endian. */
+ * The raw blocks, one after the other, are the image (repl/image.h). In version 1 it has holes as zeros; in version 2 it
+ * skips them. Integers are little-endian. */
 #include "image.h"
 #include "progress.h"
 
@@ -18,7 +19,7 @@
 #include <unistd.h>
 
 #define MAGIC     "CoterieK"
-#define VERSION   1u
+#define VERSION   2u
 #define HEAD      64u
 #define BLOCK_MAX (4u * 1024u * 1024u)
 
@@ -63,7 +64,7 @@ errint_t backup_head(void *writer, const struct image_told *told) {
 
         enc_init(&e, HEAD);
         enc_raw(&e, MAGIC, 8);
-        enc_u32(&e, VERSION);
+        enc_u32(&e, told->sparse ? VERSION : 1);
         enc_u64(&e, told->pos.epoch);
         enc_u64(&e, told->pos.seq);
         enc_hash128(&e, told->digest);
@@ -136,10 +137,11 @@ static errint_t read_head(int fd, struct image_told *told, char *fault, size_t f
         uint32_t version = dec_u32(&d);
         if (memcmp(magic, MAGIC, 8) != 0)
                 return -EBADMSG;
-        if (version != VERSION) {
+        if (version < 1 || version > VERSION) {
                 (void)snprintf(fault, fault_size, "its format has version %u; this coterie knows %u", version, VERSION);
                 return -ENOTSUP;
         }
+        told->sparse = version > 1;
         told->pos.epoch = dec_u64(&d);
         told->pos.seq = dec_u64(&d);
         told->digest = dec_hash128(&d);

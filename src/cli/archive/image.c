@@ -5,6 +5,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+/* Fewer bytes of holes are fetched as zeros, so that older versions can restore the backup. */
+#define SPARSE_FROM (256 * MIB)
+
 static bool parse_digest(const char *text, struct hash128 *ret) {
         return text && sscanf(text, "%16" SCNx64 "%16" SCNx64, &ret->hi, &ret->lo) == 2;
 }
@@ -21,14 +24,17 @@ static int begin_image(const struct cli *cli, struct image_told *told, char toke
         told->pos = (struct position){.epoch = cli_number(o, "epoch"), .seq = cli_number(o, "sequence")};
         told->inodes = cli_number(o, "inodes");
         told->bytes = cli_number(o, "bytes");
+        told->sparse = cli_number(o, "holes") >= SPARSE_FROM;
+        if (told->sparse)
+                told->bytes -= cli_number(o, "holes");
         json_decref(o);
         return good ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's answer is not understood; use the coterie that came with it");
 }
 
-static int fetch(const struct cli *cli, const char *token, image_sink_fn sink, void *ctx) {
+static int fetch(const struct cli *cli, const char *token, bool sparse, image_sink_fn sink, void *ctx) {
         for (uint64_t got = 0;;) {
                 CLEANUP(ctl_result_done) struct ctl_result r = {0};
-                int exit = cli_ask(cli, 3, (const char *const[]){"image", "next", token}, &r);
+                int exit = cli_ask(cli, 3, (const char *const[]){"image", sparse ? "next-sparse" : "next", token}, &r);
                 if (exit != 0 || r.len == 0)
                         return exit;
                 errint_t error = sink(ctx, r.body, r.len);
@@ -55,7 +61,7 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
                 exit = cli_fail(cli, CTL_FAILED, "the file cannot be written: %s", strerror(-error));
         progress_step(cli, "fetching", ret->bytes, PROGRESS_BYTES);
         if (exit == 0)
-                exit = fetch(cli, token, sink, ctx);
+                exit = fetch(cli, token, ret->sparse, sink, ctx);
         int end = cli_ask(cli, 3, (const char *const[]){"image", "end", token}, &ended);
         return exit != 0 ? exit : end;
 }

@@ -8,6 +8,7 @@ struct image_told { /* by whoever gives the image */
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes;
+        bool sparse; /* the image skips holes */
 };
 typedef errint_t (*image_sink_fn)(void *ctx, const void *p, size_t n); /* a negative errno ends it */
 

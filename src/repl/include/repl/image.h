@@ -21,8 +21,10 @@ struct image_info {
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes; /* about so many in the stream */
+        uint64_t holes;         /* the part of bytes that image_skip_holes saves */
 };
 void image_info(const struct image *i, struct image_info *ret);
+void image_skip_holes(struct image *i); /* from now on, pieces of CONTENT leave gaps for holes */
 /* Appends whole frames until e holds `enough` bytes or the stream ends; e->len stays what it was: the end was given before. */
 errint_t image_read(struct image *i, struct enc *e, size_t enough);
 
