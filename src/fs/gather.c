@@ -404,7 +404,8 @@ errint_t gather_change(struct node *n, const struct tree *t, struct blob *base, 
         }
         gather_stamp(n, t, w);
         uint64_t max = n->fs->config.gather_bytes_max;
-        if (max == 0 || n->g.edit.data_bytes < max)
+        bool frees_budget = view_allocated(n) < blob_allocated(base) && tree_is_orphan(t, n->ino); /* so apply it at once */
+        if (!frees_budget && (max == 0 || n->g.edit.data_bytes < max))
                 return 0;
         w->queued = true;
         return gather_detach(n, base);
