@@ -17,7 +17,11 @@ tests:
       - {series: 'coterie_cluster_quorate{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_votes{instance="a"}', values: '3x180'}
       - {series: 'coterie_cluster_votes_expected{instance="a"}', values: '3x180'}
-      - {series: 'coterie_cluster_quorum_weak{instance="a"}', values: '0x180'}
+      - {series: 'coterie_cluster_quorum_weak{instance="a"}', values: '1x180'}
+      - {series: 'coterie_cluster_quorum_lowered{instance="a"}', values: '0x180'}
+      # a node that was upgraded is not gone
+      - {series: 'coterie_build_info{instance="c",version="0"}', values: '1x8 stale'}
+      - {series: 'coterie_build_info{instance="c",version="1"}', values: '_x9 1x171'}
       - {series: 'coterie_members{instance="a"}', values: '3x180'}
       - {series: 'coterie_members_synced{instance="a"}', values: '2x10 3x170'}
       - {series: 'coterie_members_expelled{instance="a"}', values: '0x180'}
@@ -62,7 +66,7 @@ tests:
       - {series: 'coterie_cluster_quorate{instance="a"}', values: '0x180'}
       - {series: 'coterie_cluster_votes{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_votes_expected{instance="a"}', values: '3x180'}
-      - {series: 'coterie_cluster_quorum_weak{instance="a"}', values: '1x180'}
+      - {series: 'coterie_cluster_quorum_lowered{instance="a"}', values: '1x180'}
       - {series: 'coterie_members{instance="a"}', values: '3x180'}
       - {series: 'coterie_members_synced{instance="a"}', values: '1x180'}
       - {series: 'coterie_members_expelled{instance="a"}', values: '1x180'}
@@ -71,6 +75,7 @@ tests:
       - {series: 'coterie_sequence{instance="a"}', values: '20x180'}
       - {series: 'coterie_stable_sequence{instance="a"}', values: '10x180'}
       - {series: 'coterie_conflict_records{instance="a"}', values: '5x180'}
+      - {series: 'coterie_conflict_holder_records{instance="a",node="2"}', values: '5x180'}
       - {series: 'coterie_conflict_records_in_memory{instance="a"}', values: '1x180'}
       - {series: 'coterie_tree_bytes{instance="a"}', values: '950x180'}
       - {series: 'coterie_tree_bytes_limit{instance="a"}', values: '1000x180'}
@@ -104,6 +109,7 @@ tests:
           - {labels: '{alertname="CoterieCatchingUpStuck"}', value: 1}
           - {labels: '{alertname="CoterieLags"}', value: 1}
           - {labels: '{alertname="CoterieConflicts"}', value: 1}
+          - {labels: '{alertname="CoterieConflictsInCluster"}', value: 1}
           - {labels: '{alertname="CoterieConflictsInMemory"}', value: 1}
           - {labels: '{alertname="CoterieTreeFull"}', value: 1}
           - {labels: '{alertname="CoterieSlowFlush"}', value: 1}

@@ -76,7 +76,9 @@ static void run_sync(struct ctl_call *c) {
 
 static void set_done(void *ctx, errint_t error) {
         struct ctl_call *c = ctx;
-        if (error < 0)
+        if (error == -EOPNOTSUPP && mount_setting_find(ctl_call_word(c, 0))) /* by the disk, not by the feature level */
+                ctl_call_fail(c, CTL_FAILED, "%s: %s", ctl_call_word(c, 0), strerror(-error));
+        else if (error < 0)
                 cluster_fail_call(targets_of(c)->cluster, c, error, ctl_call_word(c, 0));
         else
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
@@ -148,6 +150,8 @@ static void run_set(struct ctl_call *c) {
                 ctl_call_fail(c, CTL_USAGE, "usage: set NAME VALUE [check]");
         else if (!info && !mount_setting_find(name))
                 no_setting(c, name);
+        else if (strcmp(name, FEATURE_LEVEL_NAME) == 0)
+                ctl_call_fail(c, CTL_USAGE, "%s cannot be set; `coterie cluster upgrade` raises it", name);
         else if (info ? !replicated_takes(c, info, value) : !mount_takes(c, name, value))
                 return; /* answered */
         else if (ctl_call_count(c) > 2)
@@ -238,7 +242,7 @@ static void run_get(struct ctl_call *c) {
         }
         shared_state_done_read(t->state);
         for (size_t i = 0; i < settings_count(); i++)
-                if (!wanted || strcmp(wanted, settings_info(i)->name) == 0)
+                if (wanted ? strcmp(wanted, settings_info(i)->name) == 0 : strcmp(FEATURE_LEVEL_NAME, settings_info(i)->name) != 0)
                         (void)json_array_append_new(list, describe_replicated(t->cluster->net, &now, &changes[i], settings_info(i)));
         for (size_t i = 0; i < n; i++)
                 if (!wanted || strcmp(wanted, m[i].name) == 0)
@@ -278,6 +282,10 @@ static void run_log(struct ctl_call *c) {
         messages_command(targets_of(c)->messages, c);
 }
 
+static void run_conflicts(struct ctl_call *c) {
+        conflict_alarm_command(targets_of(c)->alarm, c);
+}
+
 static void run_node(struct ctl_call *c) {
         nodekeys_command(targets_of(c)->nodekeys, c);
 }
@@ -311,11 +319,12 @@ const struct ctl_command daemon_commands[] = {
         {"get", 0, 1, "get [NAME]", run_get, ""},
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
+        {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL},
-        {"cluster", 1, 2, "cluster init [NAME]", run_cluster, NULL},
+        {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},
         {"image", 1, 2, "image begin | next[-sparse] TOKEN | end TOKEN", run_image, NULL},
 };
 const size_t daemon_commands_n = ARRAY_LEN(daemon_commands);

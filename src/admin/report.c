@@ -36,6 +36,7 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                         set(m, "name", text(name));
                 set(m, "synced", json_boolean(r->members[i].synced));
                 set(m, "expelled", json_boolean(r->members[i].expelled));
+                set(m, "feature_level_max", number(r->members[i].feature_level_max));
                 set(m, "acked_sequence", number(r->members[i].acked_seq));
                 set(m, "flushed_sequence", number(r->members[i].acked_medium));
                 int64_t behind;
@@ -107,6 +108,25 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "failed", json_boolean(s->store_failed && !src->looks));
         set(o, "reason", text(s->store_reason));
         return o;
+}
+
+static json_t *other_holders(const struct report_sources *src) {
+        struct net *net = src->cluster->net;
+        struct conflict_holders holders;
+        json_t *list = json_array();
+
+        conflict_alarm_holders(src->alarm, &holders);
+        for (size_t i = 0; i < holders.n; i++) {
+                char name[256];
+                if (holders.items[i].node == net->ops->node_id(net))
+                        continue;
+                json_t *o = json_object();
+                set(o, "node", number(holders.items[i].node));
+                set(o, "name", text(net->ops->node_name(net, holders.items[i].node, name, sizeof(name)) == 0 ? name : "-"));
+                set(o, "records", number(holders.items[i].records));
+                (void)json_array_append_new(list, o); /* a new array and a new object */
+        }
+        return list;
 }
 
 static json_t *conflicts_object(const struct report_sources *src) {
@@ -182,6 +202,8 @@ char *report_status(const struct report_sources *src) {
         engine_status(src->cluster->engine, &s);
         set(root, "version", json_string(COTERIE_VERSION));
         set(root, "mode", json_string(src->options->standalone.number ? "standalone" : "cluster"));
+        set(root, "feature_level", number(s.repl.feature_level));
+        set(root, "feature_level_max", number(FEATURE_LEVEL_NEWEST));
         set(root, "pid", number((uint64_t)getpid()));
         set(root, "uptime_seconds", number((env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u));
         set(root, "mountpoint", text(src->options->mountpoint));
@@ -207,6 +229,7 @@ char *report_status(const struct report_sources *src) {
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
         set(root, "conflicts", conflicts_object(src));
+        set(root, "conflicts_elsewhere", other_holders(src));
         set(root, "notify", notify_object(src));
         set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));
         set(root, "counters", counters(src->metrics));

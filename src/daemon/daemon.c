@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/waker.h"
+#include "engine/note.h"
 #include "guardian/crash.h"
 #include "logging.h"
 #include "mountpoint.h"
@@ -40,7 +41,7 @@ static void read_boot_id(char *buf, size_t size) {
         buf[strcspn(buf, "\n")] = '\0';
 }
 
-static const char *const database_suffixes[] = {"", "-oplog", "-content", "-ballast", "-journal", "-wal", "-shm"};
+static const char *const database_suffixes[] = {"", "-oplog", "-content", "-ballast", "-journal", "-wal", "-shm", NOTE_SUFFIX};
 
 static void database_file(const struct daemon *d, size_t i, char *path, size_t size) {
         (void)snprintf(path, size, "%s%s", d->options->db.text, database_suffixes[i]);
@@ -96,7 +97,9 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
                                                                           : 4096u,
                                       .log_size = o->log_size.number / LOG_SIZE_UNIT * LOG_SIZE_UNIT,
                                       .barrier_bytes = o->commit_bytes.number,
+                                      .feature_level = FEATURE_LEVEL_NEWEST,
                                       .boot_id = boot_id,
+                                      .may_wait = true,
                                       .disk = disk_system(),
                                       .read_only =
                                               o->standalone.number != 0 && o->read_only.number != 0, /* a look, which leaves no trace */
@@ -187,6 +190,7 @@ static void make_engine(struct daemon *d) {
                          .read_only_grace_ms = o->read_only_grace.number,
                          .window_bytes = o->send_window.number},
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                .waits_for_room = d->loaded.waits_for_room,
                 .clean = !d->loaded.unclean && !d->loaded.fresh,
                 .level = (enum sync_level)o->sync_level.number,
                 .commit_interval_ms = o->commit_interval.number,
@@ -196,6 +200,10 @@ static void make_engine(struct daemon *d) {
         };
 
         memcpy(config.repl.cluster_id, d->loaded.cluster_id, sizeof(config.repl.cluster_id));
+        if (!o->standalone.number && !d->loaded.read_only) {
+                config.note_db = o->db.text;
+                note_read(config.note_db, config.repl.note);
+        }
         d->engine = engine_new(&config);
         daemon_set_hooks(d);
 }
@@ -233,7 +241,7 @@ static errint_t start_engine(struct daemon *d, struct fault *f) {
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         d->engine_started = true;
-        if (d->loaded.read_only ||
+        if (d->loaded.read_only || d->loaded.waits_for_room ||
             !d->options->standalone.number) /* in a cluster it can be read at once, and written when there is a quorum */
                 return 0;
         (void)clock_gettime(CLOCK_MONOTONIC, &until);
@@ -360,7 +368,7 @@ static void make_admin(struct daemon *d) {
         struct images_config images = {.engine = d->engine,
                                        .state = d->state,
                                        .fs = d->fs,
-                                       .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                                       .damage = d->loaded.read_only && !d->looks ? d->loaded.reason : NULL,
                                        .wake = d->wake};
 
         d->cluster = (struct cluster){.engine = d->engine, .net = d->net, .standalone = d->options->standalone.number != 0};
@@ -370,7 +378,8 @@ static void make_admin(struct daemon *d) {
                                             .trace = d->trace,
                                             .report = &d->report,
                                             .settings = mount_settings_new(&settings),
-                                            .messages = messages_new(&d->cluster, d->state, d->metrics),
+                                            .messages = messages_new(&d->cluster, d->state),
+                                            .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts),
                                             .nodekeys = nodekeys_new(d->engine, d->net),
                                             .images = images_new(&images),
                                             .stop = stop_asked,
@@ -381,6 +390,7 @@ static void make_admin(struct daemon *d) {
                                             .state = d->state,
                                             .metrics = d->metrics,
                                             .conflicts = d->conflicts,
+                                            .alarm = d->admin.alarm,
                                             .edge = &d->edge,
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,

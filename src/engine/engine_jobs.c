@@ -2,6 +2,7 @@
  * back. */
 #include "engine_internal.h"
 
+#include "engine/note.h"
 #include <string.h>
 
 /* A failed job is done again after the rescue: the machine waits for its answer. */
@@ -15,10 +16,13 @@ static bool retry_later(struct engine *e, struct store_job *job, errint_t error,
         }
         job->next = e->retry;
         e->retry = job;
-        if (++job->tries < ENGINE_JOB_TRIES)
-                engine_trouble(e, error, what);
-        else
+        if (++job->tries >= ENGINE_JOB_TRIES && !disk_is_full(error)) {
                 engine_failed(e, error); /* a rescue works, this never does */
+                return true;
+        }
+        engine_trouble(e, error, what);
+        if (job->tries >= ENGINE_JOB_TRIES)
+                engine_disk_full(e); /* with pauses from now on */
         return true;
 }
 
@@ -78,6 +82,8 @@ static errint_t replace_run(struct engine *e, struct store_job *job) {
 
         if (e->hooks.keep_conflicts)
                 e->hooks.keep_conflicts(e->hooks.ctx);
+        if (disk_is_full(job->error)) /* of the last try: the rescue since has written the tree, and a second copy may not fit */
+                return 0;
         const struct state *state = shared_state_read(e->config.state);
         job->seq = state->pos.seq;
         return store->ops->replace(store, state, job->adopted, replace_captured, e);
@@ -98,6 +104,45 @@ void engine_keep_conflicts(struct engine *e) {
         struct store_job *job = NEW(struct store_job);
 
         *job = (struct store_job){.run = keep_run, .done = keep_done};
+        engine_job_start(e, job);
+}
+
+static errint_t save_run(struct engine *e, struct store_job *job) {
+        return e->hooks.save_discarded ? e->hooks.save_discarded(e->hooks.ctx, job->discarded) : -ENOSYS;
+}
+
+static void save_done(struct engine *e, struct store_job *job, errint_t error) {
+        const char *text = strerror(-error);
+        struct event *ev = event_new(EVENT_REPL, strlen(text) + 1);
+
+        for (size_t i = 0; error == 0 && i < job->discarded->n; i++)
+                metric_add(e->config.metrics, METRIC_CONFLICTS, !job->discarded->items[i].precaution);
+        ev->repl.kind = REPL_SAVED;
+        ev->repl.saved.tag = job->tag;
+        ev->repl.saved.error = error < 0 ? memcpy(ev->data, text, strlen(text) + 1) : NULL;
+        engine_post(e, ev, false);
+        discarded_free(job->discarded);
+        free(job);
+}
+
+void engine_save(struct engine *e, const struct repl_effect *f) {
+        struct store_job *job = NEW(struct store_job);
+
+        *job = (struct store_job){.run = save_run, .done = save_done, .tag = f->save.tag, .discarded = f->save.list};
+        engine_job_start(e, job);
+}
+
+static errint_t note_run(struct engine *e, struct store_job *job) {
+        note_write(e->config.note_db, job->note, job->flush);
+        return 0;
+}
+
+void engine_note(struct engine *e, const struct repl_effect *f) {
+        if (!e->config.note_db)
+                return;
+        struct store_job *job = NEW(struct store_job);
+        *job = (struct store_job){.run = note_run, .done = keep_done, .flush = f->note.flush};
+        memcpy(job->note, f->note.data, sizeof(job->note));
         engine_job_start(e, job);
 }
 

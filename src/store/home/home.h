@@ -8,7 +8,9 @@
 #include "content/content.h"
 
 #define HOME_APPLICATION_ID 0x436f5465 /* "CoTe" */
-#define HOME_SCHEMA 2u
+#define HOME_SCHEMA_OF(feature_level) ((feature_level) + 1u)
+#define HOME_SCHEMA HOME_SCHEMA_OF(FEATURE_LEVEL_FIRST) /* what older databases are migrated to */
+#define HOME_SCHEMA_MAX HOME_SCHEMA_OF(FEATURE_LEVEL_NEWEST)
 #define HOME_PAGE_SIZE 2048u /* docs/decisions/0001-home-journal-and-page-size.md */
 
 /* A content as the home keeps it: a base piece that replaces everything, then edits in order. */
@@ -48,7 +50,7 @@ struct home_meta {
 struct home;
 /* Creates schema and first meta row when the file is new or empty: fresh meta is what *ret_meta said before the call then. Errors have
  * one line in ret_reason. A database that is damaged (home_damage) opens all the same, frozen: it reads, and what is written stays in
- * memory. */
+ * memory. With config->may_wait, a sound one is frozen as well, until home_reopen, and a new one is refused with -ENOSPC. */
 errint_t home_open(const struct store_config *config, struct home **ret, struct home_meta *ret_meta, bool *ret_fresh, char *ret_reason, size_t reason_size);
 void home_close(struct home *h);
 const char *home_damage(const struct home *h); /* NULL: none known so far */
@@ -88,10 +90,19 @@ errint_t home_put_setting(struct home *h, const char *name, const char *text, co
 /* The log as clusterlog_encode gives; its entries up to `have` are in the home already, if they were not removed since. */
 errint_t home_put_log(struct home *h, const void *p, size_t n, uint64_t have);
 errint_t home_put_sessions(struct home *h, const void *p, size_t n);
+errint_t home_put_lineage(struct home *h, const void *p, size_t n);
+/* Sets the schema version, which keeps out programs that do not know the level. */
+errint_t home_put_level(struct home *h, unsigned feature_level, bool may_lower);
 errint_t home_clear(struct home *h); /* everything but meta, for store replace */
 errint_t home_commit(struct home *h, const struct home_meta *meta);
 void home_rollback(struct home *h);
 /* After a failed transaction: a new connection, which rolls back what the old one left. ret_meta: what the home says now. */
 errint_t home_reopen(struct home *h, struct home_meta *ret_meta);
+
+/* --- space; only after a transaction that succeeded */
+uint64_t home_unused_bytes(struct home *h); /* in free pages; 0 if unknown */
+/* If the filesystem has less than `wanted_free` bytes: returns free pages to it, if there are many and there is room to do so, and the
+ * journal's space. After an error, call home_reopen. */
+errint_t home_shrink(struct home *h, uint64_t wanted_free);
 
 char *home_path_with(const char *path, const char *suffix); /* of a file beside the database; the caller frees it */

@@ -14,6 +14,7 @@
 #include "base/env.h"
 #include "base/metrics.h"
 #include "base/trace.h"
+#include "core/discarded.h"
 #include "fs/fs.h"
 #include "net/net.h"
 #include "repl/repl.h"
@@ -51,6 +52,8 @@ struct engine_hooks {
         void (*conflict)(void *ctx, const struct engine_conflict *lost);
         /* On the store's thread, before the log is overwritten that has those operations. */
         void (*keep_conflicts)(void *ctx);
+        /* On the store's thread, before another history is taken over: make the list durable. After an error the takeover waits. */
+        errint_t (*save_discarded)(void *ctx, const struct discarded *list);
         /* All operations up to seq are stable, before their callers are answered; and after that, if the first one returned true. Without locks. */
         bool (*stable)(void *ctx, uint64_t seq);
         void (*stable_told)(void *ctx);
@@ -72,6 +75,8 @@ struct engine_config {
         struct shared_state *state;
         struct store *store; /* stays the caller's */
         struct repl_config repl; /* node 0: the transport tells it when it knows; until then the machine does not run */
+        const char *note_db; /* the database beside which the note is kept (note.h); NULL: none is */
+        bool waits_for_room; /* as store_loaded says: nothing is stepped before a rescue succeeds */
         const char *read_only_reason; /* the database is damaged and open for rescue; else NULL */
         bool clean; /* the log was empty at start: the home has everything */
         enum sync_level level;
@@ -116,6 +121,8 @@ struct engine_level {
 void engine_set_level(struct engine *e, const struct engine_level *level, void (*done)(void *ctx, errint_t error), void *ctx);
 /* This node, which belongs to no cluster, founds one with this id. -EEXIST: it belongs to one already. */
 void engine_found(struct engine *e, const uint8_t cluster_id[CLUSTER_ID_SIZE], void (*done)(void *ctx, errint_t error), void *ctx);
+/* Stop waiting for absent members. Does nothing unless the machine is holding. */
+void engine_force(struct engine *e);
 void engine_set_commit_interval(struct engine *e, uint64_t ms);
 void engine_set_bounds(struct engine *e, const struct repl_bounds *bounds);
 
@@ -133,7 +140,7 @@ struct engine_status {
         uint64_t unsent;    /* messages that the transport did not take yet */
         bool stalled;       /* waits for the store */
         bool store_failed;
-        char store_reason[160]; /* why, else "" */
+        char store_reason[160]; /* why it failed, or that it waits for disk space; else "" */
 };
 /* How far a member's clock is behind this node's, as its operations tell; false: none came yet, or standalone. Any thread. */
 bool engine_clock_behind(const struct engine *e, uint32_t node, int64_t *ret_ms);
