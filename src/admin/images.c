@@ -70,8 +70,9 @@ static void begun(struct ctl_call *c, const struct image_info *info, uint64_t to
         hash128_text(info->digest, digest);
         int n = snprintf(text, sizeof(text),
                          "{\"token\": \"%016" PRIx64 "\", \"epoch\": %" PRIu64 ", \"sequence\": %" PRIu64
-                         ", \"digest\": \"%s\", \"inodes\": %" PRIu64 ", \"bytes\": %" PRIu64 ", \"holes\": %" PRIu64 "}",
-                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes, info->holes);
+                         ", \"digest\": \"%s\", \"inodes\": %" PRIu64 ", \"bytes\": %" PRIu64 ", \"holes\": %" PRIu64
+                         ", \"feature_level\": %u}",
+                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes, info->holes, info->feature_level);
         POST(n > 0 && (size_t)n < sizeof(text));
         ctl_call_reply(c, CTL_OK, "", text, (size_t)n);
 }

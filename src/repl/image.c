@@ -39,7 +39,8 @@ void image_free(struct image *i) {
 }
 
 void image_info(const struct image *i, struct image_info *ret) {
-        *ret = (struct image_info){.pos = i->c->pos,
+        *ret = (struct image_info){.feature_level = (unsigned)i->c->settings.feature_level,
+                                   .pos = i->c->pos,
                                    .digest = i->c->digest,
                                    .inodes = i->c->n_inodes,
                                    .bytes = i->object.len + i->c->sessions_len + i->c->clusterlog_len};

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* Fewer bytes of holes are fetched as zeros, so that older versions can restore the backup. */
+/* At the first feature level, fewer bytes of holes are fetched as zeros, so that older versions can restore the backup. */
 #define SPARSE_FROM (256 * MIB)
 
 static bool parse_digest(const char *text, struct hash128 *ret) {
@@ -24,7 +24,7 @@ static int begin_image(const struct cli *cli, struct image_told *told, char toke
         told->pos = (struct position){.epoch = cli_number(o, "epoch"), .seq = cli_number(o, "sequence")};
         told->inodes = cli_number(o, "inodes");
         told->bytes = cli_number(o, "bytes");
-        told->sparse = cli_number(o, "holes") >= SPARSE_FROM;
+        told->sparse = cli_number(o, "holes") >= SPARSE_FROM || cli_number(o, "feature_level") > FEATURE_LEVEL_FIRST;
         if (told->sparse)
                 told->bytes -= cli_number(o, "holes");
         json_decref(o);

@@ -18,6 +18,7 @@ errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret)
 void image_free(struct image *i);
 DEFINE_FREEP(image_free, struct image)
 struct image_info {
+        unsigned feature_level;
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes; /* about so many in the stream */
