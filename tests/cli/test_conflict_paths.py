@@ -8,12 +8,12 @@ import stat
 import struct
 import subprocess
 
-import test_conflicts as v1
+import operation_records as v1
 from daemon import BIN, varint
 from harness import at_least, eq, test
 from machine import run
+from operation_records import bytes_, crc32c, time_
 from path_states import CONFLICT_DATA, assert_states, states
-from test_conflicts import bytes_, crc32c, time_
 
 ENTRY, REMOVAL, SETTING = 1, 2, 3
 DIRECTORY = stat.S_IFDIR | 0o755
@@ -335,6 +335,7 @@ def random_operations(rng, top, count):
         new = rng.choice([top, *filter(os.path.isdir, existing)]) / rng.choice('abcdef')
         old, kind = rng.choice(existing or [new]), rng.choice('fdwrrru')
         a, b = entry(old), entry(new)
+        free = not new.exists() or (new != old and new.is_file() and old.is_file())
         if kind in 'fd' and not new.exists():
             new.touch() if kind == 'f' else new.mkdir()
             body = varint(b[0]) + bytes_(b[1]) + varint(new.stat().st_mode) + bytes(2)
@@ -344,7 +345,7 @@ def random_operations(rng, top, count):
             data = rng.randbytes(4)
             old.write_bytes(old.read_bytes() + data)
             done.append((v1.write([(0, 4, 0)], append=True), [(old.stat().st_ino, None)], data))
-        elif kind == 'r' and old.exists() and not new.exists() and old not in new.parents:
+        elif kind == 'r' and old.exists() and free and old not in new.parents:
             old.rename(new)
             body = varint(a[0]) + bytes_(a[1]) + v1.svarint(b[0] - a[0]) + bytes_(b[1]) + b'\0'
             done.append((v1.head(5, body), [a, b], b''))
@@ -370,7 +371,8 @@ def random_operations_fold_to_their_result(t):
         for head, targets, payload in operations:
             records.add(head, *(final[ino] + ('/' + name if name else '') if ino in final else ''
                                 for ino, name in targets), payload=payload)
-        d.coterie('conflicts', 'apply', '--all')
+        done = d.coterie('conflicts', 'apply', '--all', check=False)
+        eq((done.returncode, done.stderr), (0, ''), 'seed %d' % seed)
         assert_states(d.mnt, wanted)
         d.stop()
         loser.stop()

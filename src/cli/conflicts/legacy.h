@@ -29,6 +29,7 @@ struct legacy_file {
         struct legacy_file *linked;      /* LINK: the file that this is another name of, if known */
         unsigned links;                  /* how many have this one as `linked` */
         GPtrArray *ops;
+        GSList *overwritten; /* paths where its renames replaced the first file, if there was one */
 };
 
 struct legacy_path {

@@ -21,6 +21,7 @@ static void op_free(void *p) {
 }
 
 static void file_free(void *p) {
+        g_slist_free(((struct legacy_file *)p)->overwritten);
         g_ptr_array_unref(((struct legacy_file *)p)->ops);
         free(p);
 }
@@ -147,6 +148,8 @@ static void replay_rename(struct legacy *l, struct legacy_op *o) {
                 place(touch(to, o), from);
         else if (victim)
                 victim->remover = o;
+        else if (!to->file && !(o->op.rename.flags & RENAME_NOREPLACE))
+                f->overwritten = g_slist_prepend(f->overwritten, to);
         place(f, to);
 }
 
@@ -234,7 +237,9 @@ static struct legacy_path *next_removal(struct legacy *l, const struct legacy_op
 }
 
 static void list_file(struct legacy *l, struct legacy_file *f) {
-        struct legacy_path *p = f->remover && f->origin ? f->origin : f->place, *named;
+        struct legacy_path *p = f->remover && f->origin && f->origin->key[0] != '#' ? f->origin
+                                                                                    : f->place,
+                           *named;
 
         if (f->ops->len == 0)
                 return;

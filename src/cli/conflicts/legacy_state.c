@@ -353,6 +353,12 @@ static errint_t emit_file(const struct derivation *d, const struct legacy_file *
         return r;
 }
 
+static errint_t emit_first_file_removal(const struct derivation *d, const struct legacy_path *p) {
+        g_autofree char *original = original_path(d, p->key);
+
+        return original ? emit_removal(d, original) : 0;
+}
+
 errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *dir, int root,
                        GArray *records) {
         const struct derivation d = {.path = p,
@@ -370,10 +376,10 @@ errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *d
         errint_t r = final ? emit_file(&d, final) : 0;
         for (size_t i = 0; i < p->files->len && r == 0; i++) {
                 const struct legacy_file *f = p->files->pdata[i];
-                g_autofree char *original =
-                        f->remover && f->origin ? original_path(&d, f->origin->key) : NULL;
-                if (original)
-                        r = emit_removal(&d, original);
+                if (f->remover && f->origin)
+                        r = emit_first_file_removal(&d, f->origin);
+                for (const GSList *at = f->overwritten; at && r == 0; at = at->next)
+                        r = emit_first_file_removal(&d, at->data);
         }
         return r;
 }
