@@ -8,6 +8,7 @@
 #include "core/state.h"
 
 enum discarded_kind {
+        DISCARDED_NONE = 0,    /* a zeroed item */
         DISCARDED_ENTRY = 1,   /* the path existed: a file, directory, symlink or special file */
         DISCARDED_REMOVAL = 2, /* the losing side removed the path, or renamed it away */
         DISCARDED_SETTING = 3,
