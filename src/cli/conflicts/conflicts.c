@@ -235,7 +235,7 @@ static int convert(struct command *c) {
                 if (r < 0)
                         return directory_failed(c, r);
         }
-        const struct selection again = {.words = (const char **)(void *)ids->pdata,
+        const struct selection again = {.words = (void *)ids->pdata,
                                         .n = c->all ? 0 : ids->len,
                                         .mount = "",
                                         .implied = true,

@@ -183,9 +183,9 @@ struct stored_conflict *conflict_dir_latest(const struct conflict_dir *dir, cons
                 else
                         high = middle;
         }
-        while (low-- > 0 && strcmp(all[low]->record.item.path, path) == 0)
-                if (all[low]->record.status == status)
-                        return all[low];
+        for (; low > 0 && strcmp(all[low - 1]->record.item.path, path) == 0; low--)
+                if (all[low - 1]->record.status == status)
+                        return all[low - 1];
         return NULL;
 }
 
