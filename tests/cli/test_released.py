@@ -76,6 +76,12 @@ def verify(t, name):
         d.start()
         same_lines(describe(d.mnt), written)
         eq((d.mnt / 'first/text').read_text()[-5:], 'more\n')
+        backup = db.with_name('new.backup')
+        for level in 1, 2:
+            eq(d.status()['feature_level'], level)
+            d.coterie('backup', backup, '--replace')
+            eq(backup.read_bytes()[8], level, 'version of the backup')
+            d.coterie('cluster', 'upgrade')
 
 
 @test

@@ -230,11 +230,10 @@ def holes_are_not_stored(t):
 def backups_skip_holes(t):
     d = start(t)
     backup = t.dir / 'tree.backup'
-    for files, version in ((2, 1), (20, 2)):
-        for i in range(files):
-            put_sparse(d.mnt / str(i), 16 * MIB, (i * 100000, b'x' * i))
-        d.coterie('backup', backup, '--replace')
-        eq(get(backup)[8], version)
+    for i in range(20):
+        put_sparse(d.mnt / str(i), 16 * MIB, (i * 100000, b'x' * i))
+    d.coterie('backup', backup)
+    eq(get(backup)[8], 2)
     at_most(int.from_bytes(get(backup)[-24:-16], 'little'), 20 * 17000, 'bytes of the image')
     for source in (backup, Path(__file__).parent.parent / 'data/backup/sparse-v2.backup'):
         restored = t.daemon(source.stem, start=False)

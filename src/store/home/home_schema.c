@@ -199,8 +199,11 @@ static errint_t migrate(struct home *h, const struct home_meta *fresh_meta) {
         if (r < 0 || version >= HOME_SCHEMA)
                 return r;
         r = home_exec(h, "BEGIN IMMEDIATE");
-        for (; r == 0 && version < HOME_SCHEMA; version++)
+        for (; r == 0 && version < HOME_SCHEMA; version++) {
                 r = home_exec(h, migrations[version]);
+                if (r == 0 && version == 0) /* right behind `sessions`: each checkpoint writes both, and they share a 4 KiB block */
+                        r = home_put_lineage(h, "", 0);
+        }
         if (r == 0 && fresh_meta) {
                 (void)snprintf(sql, sizeof(sql), "PRAGMA application_id = %d", HOME_APPLICATION_ID); /* fits */
                 r = home_exec(h, sql);
@@ -212,8 +215,6 @@ static errint_t migrate(struct home *h, const struct home_meta *fresh_meta) {
                         r = put_root(h);
                 if (r == 0)
                         r = put_fresh_level(h);
-                if (r == 0)
-                        r = home_put_lineage(h, "", 0); /* takes its page before the disk can fill up */
         }
         if (r == 0)
                 r = home_exec(h, "COMMIT");

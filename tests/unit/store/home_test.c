@@ -30,7 +30,7 @@ static void refused_untouched(uint64_t at, uint32_t v, errint_t error, const cha
         bed_end(&b);
 }
 START_TEST(newer_schema) {
-        refused_untouched(60, HOME_SCHEMA + 1, -ENOTSUP, "schema 3");
+        refused_untouched(60, HOME_SCHEMA_MAX + 1, -ENOTSUP, "schema 4");
 }
 END_TEST
 START_TEST(other_application) {
