@@ -2,6 +2,7 @@
  * the other. A world of its own around tests/sim/simnet.c: time, chance, and members that check instead of the machine.
  *
  * usage: net_simulated SEEDS COUNT */
+#include "cluster.h"
 #include "net_contract.h"
 #include "node.h"
 #include "simnet.h"
@@ -88,6 +89,10 @@ void node_net_quorum(struct sim *s, unsigned i, struct repl_ring ring, uint32_t 
         (void)ring;
         (void)extra_votes;
         world.seen[i].quorate = __builtin_popcount(nodes) > (int)NODES / 2;
+}
+void cluster_ring_formed(struct sim *s, uint32_t nodes) { /* there is no quorum device to tell */
+        (void)s;
+        (void)nodes;
 }
 void node_net_writable(struct sim *s, unsigned i) { /* senders try again by themselves */
         (void)s;
