@@ -19,8 +19,8 @@ static const struct layout weights[] = {
         {4, {2, 1, 1, 0}}, {4, {0, 1, 1, 1}}, {3, {1, 2, 0}}, {3, {2, 1, 2}}, {3, {1, 0, 1}}};
 
 const char *cluster_kind_name(unsigned kind) {
-        static const char *const names[CLUSTER_KINDS] = {
-                "plain", "two-node", "device", "forced", "weighted", "rollback", "mixed"};
+        static const char *const names[CLUSTER_KINDS] = {"plain",    "two-node", "device", "forced",
+                                                         "weighted", "rollback", "mixed"};
         return names[kind];
 }
 
@@ -186,9 +186,9 @@ void cluster_node_forgets(const struct node *x) {
 }
 
 bool cluster_waives(const struct sim *s, const char *checker) {
-        static const char *const one_history[] = {"acknowledged", "real-time", "close",
-                                                  "reads", "held", "barrier",
-                                                  "locks", "locked-reads", NULL};
+        static const char *const one_history[] = {"acknowledged", "real-time",    "close",
+                                                  "reads",        "held",         "barrier",
+                                                  "locks",        "locked-reads", NULL};
         return s->cluster->promise != PROMISE_ONE_HISTORY && g_strv_contains(one_history, checker);
 }
 

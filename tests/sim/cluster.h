@@ -26,8 +26,8 @@ struct cluster {
         bool two_node;
         bool partitions, forces, rollbacks; /* the faults that this run may have */
         bool mixed;                         /* some nodes began with the old release */
-        bool clocks_agree; /* the wall clocks are synchronized */
-        bool hectic; /* faults also strike within rounds */
+        bool clocks_agree;                  /* the wall clocks are synchronized */
+        bool hectic;                        /* faults also strike within rounds */
         unsigned first_level;
         enum cluster_promise promise;
 

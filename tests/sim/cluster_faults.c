@@ -222,9 +222,10 @@ static bool found_again(struct sim *s, struct node *x) {
 
 static void next_fault(struct sim *s, void *object, uint64_t value) {
         static bool (*const faults[])(struct sim *s, struct node *x) = {
-                any_fault, any_fault, any_fault, any_fault, restart, restart, restart, isolate,
-                isolate, heal, heal, heal, force_quorum, roll_back, roll_back, roll_back,
-                change_load, change_load, toggle_device, upgrade, upgrade, upgrade, found_again};
+                any_fault,     any_fault, any_fault, any_fault, restart,     restart,
+                restart,       isolate,   isolate,   heal,      heal,        heal,
+                force_quorum,  roll_back, roll_back, roll_back, change_load, change_load,
+                toggle_device, upgrade,   upgrade,   upgrade,   found_again};
 
         if (s->quiet_phase)
                 return;

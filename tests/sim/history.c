@@ -268,6 +268,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
         int32_t error = f->reply.result.error;
 
         if (q->kind == REQUEST_BARRIER) {
+                if (error == 0 && q->overtaken)
+                        sim_violation(s, VERDICT_SAFETY, "fsync", "node %u confirms changes that it has discarded", x->i + 1);
                 if (error == 0)
                         history_barrier(s, x, q->applied);
                 return;

@@ -127,16 +127,25 @@ static bool is_saved(const struct takeover *t, const char *path, uint64_t signat
         return false;
 }
 
+/* Whether the winner has put another inode at a removed path, or at a removed directory above. */
+static bool winner_replaced(const struct path_sides *sides, const char *path) {
+        cleanup_free char *at = xstrdup(path);
+
+        for (; *at; *strrchr(at, '/') = '\0') {
+                const struct path_fate *fate = g_hash_table_lookup(sides->loser, at);
+                if (fate->now.ino == 0 && fate->at_fork.ino != paths_state(sides->winner, at).ino)
+                        return true;
+        }
+        return false;
+}
+
 static bool needs_record(const struct path_sides *sides, const char *path,
                          const struct path_fate *fate) {
         struct path_state theirs = paths_state(sides->winner, path);
 
         if (fate->changes->len == 0 || fate->now.signature == theirs.signature)
                 return false;
-        /* A removed file is gone anyway if the winner has another one there. */
-        if (fate->now.ino == 0)
-                return fate->at_fork.ino == theirs.ino;
-        return !paths_only_carried(sides, path);
+        return fate->now.ino ? !paths_only_carried(sides, path) : !winner_replaced(sides, path);
 }
 
 static void check_unsaved(const struct takeover *t, const char *path,
@@ -204,8 +213,8 @@ static void check_paths(const struct takeover *t) {
 static void check_no_alarm(const struct takeover *t) {
         if (first_alarm(t) && (t->loser == t->fork || !t->x->sim->cluster->mixed))
                 sim_violation(t->x->sim, VERDICT_SAFETY, "behind",
-                              "node %u is merely behind, but reports %s as a conflict",
-                              t->x->i + 1, first_alarm(t));
+                              "node %u is merely behind, but reports %s as a conflict", t->x->i + 1,
+                              first_alarm(t));
 }
 
 static void check_winner_worked(const struct takeover *t) {
@@ -215,7 +224,7 @@ static void check_winner_worked(const struct takeover *t) {
         if (!known || history_ancestor(t->loser, known->seq) != known ||
             history_ancestor(t->winner, known->seq) == known || t->x->sim->cluster->mixed)
                 return;
-        for (const struct record *r = t->winner; r != t->fork; r = r->parent)
+        for (const struct record *r = t->winner; r && r != t->fork; r = r->parent)
                 if (is_change(r) && r->applied_at <= w->moved_at)
                         return;
         sim_violation(t->x->sim, VERDICT_SAFETY, "idle",
@@ -233,6 +242,12 @@ static struct record *common_ancestor(struct record *a, struct record *b) {
         return a == b ? a : NULL;
 }
 
+static void mark_overtaken(void *token, void *request, void *ctx) {
+        (void)token;
+        (void)ctx;
+        ((struct request *)request)->overtaken = true;
+}
+
 void takeovers_check(const struct node *x, struct record *loser, struct record *winner) {
         struct sim *s = x->sim;
         CLEANUP(discarded_freep) struct discarded *list = steal_pointer(&watched(x)->list);
@@ -245,7 +260,7 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
         if (list && !watched(x)->saved)
                 sim_violation(s, VERDICT_SAFETY, "saved-first",
                               "node %u takes over before its save has succeeded", x->i + 1);
-        for (const struct record *r = loser; r != t.fork; r = r->parent) {
+        for (const struct record *r = loser; r && r != t.fork; r = r->parent) {
                 changed |= is_change(r);
                 acked |= is_change(r) && r->acked;
         }
@@ -259,6 +274,8 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
                               x->i + 1);
         s->takeovers->forked |= acked;
         s->takeovers->saved |= acked && list;
+        if (first_alarm(&t))
+                g_hash_table_foreach(x->requests, mark_overtaken, NULL);
         check_winner_worked(&t);
         check_paths(&t);
 }
