@@ -1,6 +1,7 @@
 /* lineage.c: see core/lineage.h. */
 #include "core/lineage.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define LINEAGE_VERSION 1u
@@ -23,6 +24,7 @@ struct change_id change_id_decode(struct dec *d) {
 
 void lineage_done(struct lineage *l) {
         free(l->marks);
+        touches_done(&l->touches);
         *l = (struct lineage){0};
 }
 
@@ -31,6 +33,7 @@ void lineage_copy(const struct lineage *l, struct lineage *ret) {
 
         *ret = *l;
         ret->marks = size > 0 ? memcpy(xmalloc(size), l->marks, size) : NULL;
+        touches_copy(&l->touches, &ret->touches);
 }
 
 uint64_t lineage_time_ns(struct timestamp t) {
@@ -83,6 +86,15 @@ static void free_last_slot(struct lineage *l, const struct lineage_mark *old) {
         memmove(&l->marks[at], &l->marks[at + 1], (l->n - at - 1) * sizeof(*l->marks));
 }
 
+static uint64_t first_ino_of_epoch(const struct lineage *l, uint64_t epoch, const struct op *op,
+                                   uint64_t next_ino) {
+        if (l->n > 0 && lineage_head(l).epoch == epoch)
+                return l->marks[l->n - 1].first_ino;
+        bool created = op->kind == OP_CREATE ||
+                       (op->kind == OP_RENAME && (op->rename.flags & RENAME_WHITEOUT));
+        return next_ino - created;
+}
+
 void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struct op *op,
                     const struct change_set *changes, uint64_t next_ino) {
         if (changes->n == 0 || op->kind == OP_LOG)
@@ -101,15 +113,17 @@ void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struc
         m.earliest_ns = MIN_OF(m.earliest_ns, time);
         m.latest_ns = MAX_OF(m.latest_ns, time);
         m.unstamped |= lineage_unstamped(op);
+        m.first_ino = first_ino_of_epoch(l, epoch, op, next_ino);
+        touches_record(&l->touches, seq, op, changes, m.first_ino);
         free_last_slot(l, old);
         l->marks[l->n - 1] = m;
 }
 
 /* Marks have a fixed size, so that a checkpoint rewrites only the pages of those that changed. */
 static void mark_encode(const struct lineage_mark *m, struct enc *e) {
-        const uint64_t values[] = {m->last.epoch,  m->last.seq,   m->last.incarnation,
-                                   m->last.number, m->next_ino,   m->earliest_ns,
-                                   m->latest_ns,   m->setback_ns, m->unstamped};
+        const uint64_t values[] = {
+                m->last.epoch,  m->last.seq,  m->last.incarnation, m->last.number, m->next_ino,
+                m->earliest_ns, m->latest_ns, m->setback_ns,       m->unstamped,   m->first_ino};
         for (size_t i = 0; i < ARRAY_LEN(values); i++)
                 enc_u64(e, values[i]);
         enc_u32(e, m->node);
@@ -118,7 +132,8 @@ static void mark_encode(const struct lineage_mark *m, struct enc *e) {
 static void mark_decode(struct dec *d, struct lineage_mark *m) {
         uint64_t *const values[] = {&m->last.epoch,  &m->last.seq,   &m->last.incarnation,
                                     &m->last.number, &m->next_ino,   &m->earliest_ns,
-                                    &m->latest_ns,   &m->setback_ns, &m->unstamped};
+                                    &m->latest_ns,   &m->setback_ns, &m->unstamped,
+                                    &m->first_ino};
         for (size_t i = 0; i < ARRAY_LEN(values); i++)
                 *values[i] = dec_u64(d);
         m->node = dec_u32(d);
@@ -156,6 +171,7 @@ void lineage_encode(const struct lineage *l, struct hash128 history, struct enc 
         enc_varint(e, l->n);
         for (size_t i = 0; i < l->n; i++)
                 mark_encode(&l->marks[i], e);
+        touches_encode(&l->touches, e);
         enc_hash128(e, l->base_history);
         enc_hash128(e, history);
 }
@@ -168,6 +184,7 @@ errint_t lineage_decode(const void *p, size_t n, struct hash128 history, struct 
         if (dec_u8(&d) != LINEAGE_VERSION)
                 return -EBADMSG;
         marks_decode(&d, LINEAGE_MARKS_MAX, mark_decode, &l);
+        touches_decode(&d, &l.touches);
         l.base_history = dec_hash128(&d);
         struct hash128 described = dec_hash128(&d);
         if (dec_finish(&d) < 0)
@@ -175,7 +192,7 @@ errint_t lineage_decode(const void *p, size_t n, struct hash128 history, struct 
         if (!hash128_equal(described, history))
                 return -ESTALE;
         *ret = l;
-        l.marks = NULL;
+        l = (struct lineage){0};
         return 0;
 }
 

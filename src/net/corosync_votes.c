@@ -68,6 +68,11 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         q.quorate = v->notice_quorate && (q.total_votes >= q.quorum_votes || fewer_suffice);
 
         *ret_settled = q.total_votes == info.total_votes && q.quorate == quorate_now;
+        if (v->forced) {
+                q.quorate = q.weak = q.lowered = true;
+                q.quorum_votes = q.expected_votes = q.total_votes;
+                q.weak_reason = weakness(v, info.flags, true);
+        }
         *ret = q;
         return 0;
 }
@@ -76,6 +81,8 @@ void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uin
                   size_t n_nodes) {
         bool settled;
 
+        if (quorate || ring.node != v->verdict.ring.node || ring.seq != v->verdict.ring.seq)
+                v->forced = false;
         v->notice_quorate = quorate;
         v->verdict = (struct net_quorum){.ring = ring,
                                          .nodes = v->ring_nodes,
@@ -104,15 +111,26 @@ bool votes_recount(struct votes *v) {
         return true;
 }
 
-void votes_force(const struct votes *v, cmap_handle_t cmap) {
+static uint32_t missing_device_votes(const struct votes *v) {
+        struct votequorum_info info = {0};
+
+        if (v->verdict.device_votes > 0 || votequorum_getinfo(v->handle, v->self, &info) != CS_OK)
+                return 0;
+        return MAX_OF(info.qdevice_votes, (unsigned)v->device_configured);
+}
+
+void votes_force(struct votes *v, cmap_handle_t cmap) {
         const struct net_quorum *q = &v->verdict;
 
-        if (q->quorate)
+        if (q->quorate || v->forced)
                 return;
-        /* With enough votes, only wait_for_all can be in the way. */
-        cs_error_t e = q->total_votes < q->quorum_votes
-                               ? votequorum_setexpected(v->handle, q->total_votes)
-                               : cmap_set_uint8(cmap, "quorum.cancel_wait_for_all", 1);
+        cs_error_t e = CS_OK;
+        if (q->total_votes >= q->quorum_votes)
+                e = cmap_set_uint8(cmap, "quorum.cancel_wait_for_all", 1);
+        else if (q->total_votes > missing_device_votes(v))
+                e = votequorum_setexpected(v->handle, q->total_votes);
+        else /* corosync keeps expecting the votes of a device that is gone */
+                v->forced = true;
         if (e == CS_OK)
                 log_warning("forcing a quorum with %u of %u votes", q->total_votes,
                             q->expected_votes);

@@ -21,6 +21,7 @@ struct votes {
         struct net_quorum verdict; /* read-only for the owner */
 
         bool notice_quorate;
+        bool forced; /* for this daemon alone, until the ring changes or corosync is quorate */
         uint32_t ring_nodes[NET_NODES_MAX];
 };
 
@@ -30,4 +31,4 @@ void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uin
 /* Returns whether the verdict changed. */
 bool votes_recount(struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. */
-void votes_force(const struct votes *v, cmap_handle_t cmap);
+void votes_force(struct votes *v, cmap_handle_t cmap);

@@ -77,6 +77,8 @@ static void add_mark(struct fork_side *side, const struct lineage_mark *m,
                                  .pos = {m->last.epoch, m->last.seq},
                                  .node = m->node};
 
+        if (side->n_spans == 0)
+                side->first_ino = m->first_ino;
         if (shared) { /* the other side has the first of these changes */
                 uint64_t after = MIN_OF(shared->latest_ns + 1, m->latest_ns);
                 span.from_ns = MAX_OF(span.from_ns, after - MIN_OF(after, m->setback_ns));
@@ -181,6 +183,23 @@ const struct fork_span *fork_changed(const struct fork_side *side, const struct 
                         return span;
         }
         return NULL;
+}
+
+static uint64_t last_shared_seq(const struct fork *f) {
+        return f->ours.n_spans > 0 ? MIN_OF(f->shared_seq, f->ours.spans[0].pos.seq - 1)
+                                   : UINT64_MAX;
+}
+
+bool fork_touched(const struct fork *f, uint64_t key) {
+        return touches_after(&f->ours.state->lineage.touches, key, last_shared_seq(f));
+}
+
+bool fork_tracks(const struct fork *f, const struct attr *attr) {
+        const struct lineage *l = &f->ours.state->lineage;
+
+        return MAX_OF(l->base_seq, l->touches.dropped_seq) <= last_shared_seq(f) &&
+               (attr->ino < f->ours.first_ino ||
+                (S_ISDIR(attr->mode) && attr->ino < f->shared_ino));
 }
 
 struct reuse {

@@ -25,7 +25,8 @@ struct fork_side {
         const struct state *state;
         struct fork_span *spans; /* oldest first */
         size_t n_spans;
-        bool estimated; /* the spans may be incomplete */
+        uint64_t first_ino; /* of the first mark that the other side lacks */
+        bool estimated;     /* the spans may be incomplete */
 };
 
 struct fork {
@@ -43,5 +44,9 @@ enum lineage_answer fork_lookup(const struct fork *f, const struct change_id *id
 void fork_add_span(struct fork_side *side, const struct fork_span *span);
 /* The span in which this side last changed the inode, or NULL. */
 const struct fork_span *fork_changed(const struct fork_side *side, const struct attr *attr);
+/* Whether we touched this name or inode since the fork (core/touches.h). */
+bool fork_touched(const struct fork *f, uint64_t key);
+/* Whether fork_touched knows all that we did to this inode and its names. */
+bool fork_tracks(const struct fork *f, const struct attr *attr);
 /* The lowest of our inode numbers that may mean another file on their side. */
 uint64_t fork_first_reused_ino(const struct fork *f);

@@ -90,6 +90,8 @@ static enum op_kind difference(const struct walk *w, const struct place *p) {
         CLEANUP(enc_done) struct enc y = xattrs_of(w->theirs, b);
         if (x.len != y.len || (x.len > 0 && memcmp(x.data, y.data, x.len) != 0))
                 return OP_SETXATTR;
+        if (!S_ISDIR(a->mode) && a->ino != b->ino && a->nlink + b->nlink > 2 && !is_contested(w, p))
+                return OP_LINK;
         /* If both sides wrote the same bytes, the times are not worth a conflict. */
         bool touched = a->mtime.sec != b->mtime.sec || a->mtime.nsec != b->mtime.nsec;
         return touched && !S_ISDIR(a->mode) && !is_contested(w, p) ? OP_SETATTR : OP_NOTHING;
@@ -161,6 +163,21 @@ static void compare(struct walk *w, struct place *p, const struct fork_span *spa
         add_entry(w, p, operation, span);
 }
 
+static bool name_touched(const struct walk *w, const struct attr *dir, const struct place *p) {
+        return p->name && fork_touched(w->fork, touch_key_name(dir->ino, p->name, p->name_len));
+}
+
+/* A new ctime alone may come from an entry of the directory, or from another hard link. */
+static const struct fork_span *changed_by(const struct walk *w, const struct place *p) {
+        const struct fork_span *span = fork_changed(&w->fork->ours, &p->ours);
+
+        if (span && fork_tracks(w->fork, &p->ours) &&
+            !fork_touched(w->fork, touch_key_inode(p->ours.ino)) &&
+            !name_touched(w, &w->dirs[p->parent].ours, p))
+                return NULL;
+        return span;
+}
+
 static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                        uint32_t mode) {
         struct walk *w = ctx;
@@ -171,11 +188,13 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
                           .ours = attr_of(w->ours, ino),
                           .theirs = child_of(w->theirs, &dir->theirs, name, len),
                           .moved = dir->moved};
-        const struct fork_span *span = fork_changed(&w->fork->ours, &p.ours);
+        const struct fork_span *span = changed_by(w, &p);
 
         (void)cookie;
         /* A rename stamps the inode and its new directory, but nothing below the inode. */
-        if (span && p.ours.ino != p.theirs.ino && fork_changed(&w->fork->ours, &dir->ours))
+        if (span && p.ours.ino != p.theirs.ino &&
+            (fork_tracks(w->fork, &p.ours) ? name_touched(w, &dir->ours, &p)
+                                           : fork_changed(&w->fork->ours, &dir->ours) != NULL))
                 p.moved = span;
         compare(w, &p, span ? span : p.moved);
         if (S_ISDIR(mode) || (S_ISDIR(p.theirs.mode) && (p.moved || w->fork->ours.estimated)))
@@ -187,14 +206,25 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
 static const struct fork_span *removed_by(const struct walk *w, const struct place *p) {
         const struct place *dir = &w->dirs[p->parent];
         struct attr elsewhere = attr_of(w->ours, p->theirs.ino);
+        const struct fork_span *span =
+                dir->moved ? dir->moved : fork_changed(&w->fork->ours, &dir->ours);
 
+        if (!span || name_touched(w, &dir->ours, p))
+                return span;
+        if (dir->moved && name_touched(w, &dir->theirs, p))
+                return span; /* before we removed or moved the directory */
+        if (dir->moved && p->theirs.ino < w->fork->shared_ino &&
+            child_of(w->ours, &dir->theirs, p->name, p->name_len).ino != 0)
+                return span; /* it moved with the directory */
+        if (fork_tracks(w->fork, &p->theirs))
+                return NULL;
         if (p->theirs.ino >= w->fork->shared_ino && is_contested(w, p))
                 return NULL;
         if (dir->moved)
                 return dir->moved;
         if (elsewhere.ino != 0 && !fork_changed(&w->fork->ours, &elsewhere))
                 return NULL;
-        return fork_changed(&w->fork->ours, &dir->ours);
+        return span;
 }
 
 /* Without both lineages, we may have removed any inode whose number we had given out. */
@@ -260,7 +290,7 @@ struct discarded *losses_find(const struct fork *f) {
                 compare_setting(&w, settings_info(i));
         push_dir(&w, &(struct place){.ours = attr_of(w.ours, INO_ROOT),
                                      .theirs = attr_of(w.theirs, INO_ROOT)});
-        compare(&w, &w.dirs[0], fork_changed(&f->ours, &w.dirs[0].ours));
+        compare(&w, &w.dirs[0], changed_by(&w, &w.dirs[0]));
         for (; w.current < w.n_dirs; w.current++) {
                 /* One side may have no directory here, and then has nothing to visit. */
                 (void)tree_readdir(w.ours, w.dirs[w.current].ours.ino, FIRST_COOKIE, visit_ours,

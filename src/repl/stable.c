@@ -260,6 +260,7 @@ void stable_invalidated(struct repl *r, uint64_t seq) {
 
 /* --- barriers */
 void stable_barrier(struct repl *r, uint64_t seq) {
+        standing_barrier(r, seq);
         if (r->medium >= seq || r->flush_wanted >= seq)
                 return;
         r->flush_wanted = seq;

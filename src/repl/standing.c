@@ -6,7 +6,7 @@ struct standing {
         struct change_id noted; /* note.acked as it was last written */
         struct change_id settled;
         bool survivor;
-        uint64_t inquorate_since; /* 0: has not lost quorum since it was primary */
+        uint64_t synced_seq; /* a caller asked to flush up to here; 0: that is noted */
         struct claim claims[REPL_MEMBERS_MAX];
 };
 
@@ -48,17 +48,28 @@ static void write_note(struct repl *r, bool flush) {
         e->note.flush = flush;
 }
 
+/* Without a quorum here, a peer that is elsewhere may have one. */
+static bool is_cut_off(const struct repl *r) {
+        const struct peers *peers = &r->standing->note.peers;
+        const struct quorum_notice *q = view_notice(r);
+        size_t present = 0;
+
+        if (q && q->expected == 0) /* the votes could not be read yet; another verdict follows */
+                return false;
+        for (size_t i = 0; i < r->n_members; i++)
+                present += peers_has(peers, r->members[i].id.node);
+        return present < peers->n;
+}
+
 void standing_moved(struct repl *r, enum phase from, enum phase to) {
         struct standing *s = r->standing;
 
         if (to == PHASE_ACTIVE) {
                 s->survivor = true;
-                s->inquorate_since = 0;
-        } else if (to == PHASE_OFFLINE || to == PHASE_EXPELLED || to == PHASE_CATCHUP) {
+        } else if (to == PHASE_OFFLINE || to == PHASE_EXPELLED || to == PHASE_CATCHUP ||
+                   (to == PHASE_MINORITY && is_cut_off(r))) {
                 /* In each of these, others may acknowledge changes that we do not apply. */
                 s->survivor = false;
-        } else if (to == PHASE_MINORITY && s->inquorate_since == 0) {
-                s->inquorate_since = MAX_OF(r->now, (uint64_t)1);
         }
         if (from == PHASE_ACTIVE && s->noted.seq != s->note.acked.seq)
                 write_note(r, false);
@@ -89,20 +100,28 @@ void standing_stable(struct repl *r) {
         if (s->settled.seq > r->stable)
                 return;
         s->note.acked = s->settled;
-        /* One acknowledged change shows that an epoch was not idle; more would cost a write each.
-         */
+        /* Noting every change would cost a write each. The first one shows that the epoch was not
+         * idle. */
+        bool synced = s->synced_seq > 0 && s->synced_seq <= r->stable;
         if (s->noted.epoch != s->settled.epoch)
                 write_note(r, r->choice.weak);
+        else if (synced && s->noted.seq != s->settled.seq && s->note.peers.n > 0)
+                write_note(r, false);
+        if (synced)
+                s->synced_seq = 0;
+}
+
+void standing_barrier(struct repl *r, uint64_t seq) {
+        r->standing->synced_seq = seq;
+        standing_stable(r);
 }
 
 void standing_encode_claim(const struct repl *r, struct enc *e) {
         const struct standing *s = r->standing;
-        /* A quorum device may take a moment to vote. After that, another node may be writing. */
-        bool cut_off = s->inquorate_since && r->now - s->inquorate_since > repl_ack_timeout(r);
         struct tree_usage usage;
 
         tree_usage(r->state->tree, &usage);
-        struct claim c = {.survivor = s->survivor && !cut_off,
+        struct claim c = {.survivor = s->survivor,
                           .empty = usage.next_ino == INO_ROOT + 1,
                           .acked = acked_and_held(&s->note.acked, &r->state->lineage),
                           .lineage = r->state->lineage};

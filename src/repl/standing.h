@@ -16,7 +16,8 @@ void standing_promise(struct repl *r); /* the epoch of this round is about to be
 /* The newest change that is older than the machine's recent operations. */
 void standing_set_settled(struct standing *s, struct change_id id);
 struct change_id standing_settled(const struct standing *s);
-void standing_stable(struct repl *r); /* the stable position moved */
+void standing_stable(struct repl *r);                /* the stable position moved */
+void standing_barrier(struct repl *r, uint64_t seq); /* a caller on some node asked for a flush */
 
 void standing_encode_claim(const struct repl *r, struct enc *e);
 /* Keeps a member's claim until its next one. NULL if there is none in these bytes. */

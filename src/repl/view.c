@@ -228,6 +228,8 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
                 r->round_began = r->quiet;
                 repl_move(r, PHASE_COLLECT, "a view change is under way");
                 send_state(r);
+        } else if (!now->quorate && repl_phase(r) == PHASE_MINORITY) {
+                standing_moved(r, PHASE_MINORITY, PHASE_MINORITY); /* this verdict may be the first with figures */
         } else if (was && !now->quorate) {
                 enum phase p = repl_phase(r);
                 if (p != PHASE_EXPELLED && p != PHASE_MINORITY && p != PHASE_WAITING && p != PHASE_COLLECT)

@@ -14,7 +14,7 @@ add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
-foreach(group stale_nodes upgrade conflicts
+foreach(group stale_nodes upgrade conflicts both_sides
         net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
         recover cut votes full)
   add_test(NAME cluster.${group}

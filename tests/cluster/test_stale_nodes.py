@@ -70,6 +70,23 @@ def with_a_device_the_survivor_of_a_crash_goes_on(c):
     all_have(c, 'survivor')
 
 
+@on(TWO_AND_DEVICE)
+def a_node_that_was_cut_off_waits_and_can_be_forced_without_the_device(c):
+    c.script('partition', 1, 2)
+    wait_held(c, 2, 1)
+    c.wait_primary([1], 60, 1)
+    c.shutdown(1)
+    c.wait(lambda: c.status(2)['state'] == 'holding', 60, lambda: c.reason(2))
+    c.inside(2, 'sh', '-c', 'kill $(cat /run/corosync-qdevice/corosync-qdevice.pid)')
+    c.wait(lambda: not c.status(2)['cluster']['quorate'], 60, 'the device is gone')
+    force(c, 2, 'node 1 (node1)')
+    work(c, 2, 'without-device')
+    c.script('heal')
+    c.boot(1, 2)
+    all_have(c, 'without-device')
+    c.wait(lambda: c.status(2)['cluster']['votes_needed'] == 2, 30, 'the override has ended')
+
+
 @on(TWO_NODE)
 def a_stale_daemon_waits_although_corosync_is_quorate(c):
     c.coterie(2, 'stop')
@@ -145,6 +162,7 @@ def a_majority_restored_from_old_copies_loses(c):
 
 TESTS = [(test, 240) for test in (
     with_a_device_only_the_last_writer_starts_alone, with_a_device_the_survivor_of_a_crash_goes_on,
+    a_node_that_was_cut_off_waits_and_can_be_forced_without_the_device,
     a_stale_daemon_waits_although_corosync_is_quorate, both_commands_override_wait_for_all,
     an_empty_cluster_joins_the_one_with_data, work_under_a_forced_quorum_survives,
     a_majority_restored_from_old_copies_loses)]

@@ -40,7 +40,7 @@ static void print_risks(const json_t *answer) {
                      "side's are moved from the tree to `coterie conflicts`.\n",
                      absent);
         if (!is_set(answer, "quorate"))
-                (void)printf("Other users of corosync on these nodes become quorate too.\n");
+                (void)printf("Other users of corosync on these nodes may become quorate too.\n");
         (void)fflush(stdout);
 }
 

@@ -168,6 +168,34 @@ START_TEST(an_empty_cluster_joins_one_with_data) {
 }
 END_TEST
 
+/* Two nodes go back to copies from the middle of an epoch, and the third one crashes. */
+START_TEST(synced_work_beats_a_rolled_back_majority) {
+        struct hcluster c, copy;
+        hc_three(&c);
+        hc_three(&copy);
+        hc_work(&c, 0, 1, "old");
+        hc_work(&copy, 0, 1, "old");
+        hc_work(&c, 0, 1, "new");
+        (void)hc_barrier(&c, 0);
+        hc_tick(&c, 20);
+        for (size_t i = 0; i < 2; i++) {
+                struct state newer = c.nodes[i].state;
+                c.nodes[i].state = copy.nodes[i].state;
+                copy.nodes[i].state = newer;
+                memcpy(c.nodes[i].note, copy.nodes[i].note, REPL_NOTE_SIZE);
+                restart(&c, i);
+        }
+        restart(&c, 2);
+        forget_logs(&c);
+        view(&c, BOTH);
+        ck_assert(c.nodes[0].primary && !hc_has(&c, 0, "new0"));
+        view(&c, ALL3);
+        ck_assert(hc_has(&c, 0, "new0"));
+        hc_done(&copy);
+        hc_done(&c);
+}
+END_TEST
+
 static int set_level(struct hcluster *c, const char *level) {
         struct op op = {.kind = OP_SETTING,
                         .setting = {.name = {FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)},
@@ -258,6 +286,7 @@ Suite *suite_split(void) {
         tcase_add_test(t, an_empty_cluster_joins_one_with_data);
         tcase_add_test(t, the_level_rises_when_all_can_follow_and_never_falls);
         tcase_add_loop_test(t, colliding_contents_are_told_apart, 1, 3);
+        tcase_add_test(t, synced_work_beats_a_rolled_back_majority);
         tcase_add_test(t, a_failing_transfer_backs_off);
         suite_add_tcase(s, t);
         return s;

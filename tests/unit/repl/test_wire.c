@@ -227,8 +227,10 @@ START_TEST(damaged_messages_are_none) {
 END_TEST
 
 START_TEST(version_2_is_pinned) {
-        struct lineage_mark mark = {{11, 345, 0xabcdef, 17}, 2, 99, 1000, 2000, 5, 8};
-        struct claim claim = {.survivor = true, .peers = {true, 2, {1, 3}}, .acked = mark.last, .lineage = {4, 20, digest, &mark, 1}};
+        struct lineage_mark mark = {{11, 345, 0xabcdef, 17}, 2, 99, 1000, 2000, 5, 8, 90};
+        struct touch touches[] = {{touch_key_inode(7), 300}, {touch_key_name(1, "name", 4), 345}};
+        struct claim claim = {
+                .survivor = true, .peers = {true, 2, {1, 3}}, .acked = mark.last, .lineage = {4, 20, digest, &mark, 1, {touches, 2, 30}}};
         CLEANUP(blob_unrefp) struct blob *sparse = NULL;
         CLEANUP(enc_done) struct enc e;
         struct fingerprint list = {0};

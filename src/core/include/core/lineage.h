@@ -10,11 +10,10 @@
  * can share a cluster with nodes that do. docs/FORMAT.md has the encoding. Pure. */
 #pragma once
 
-#include "core/change.h"
-#include "core/op.h"
+#include "core/touches.h"
 
 #define LINEAGE_MARKS_MAX   1024u
-#define LINEAGE_ENCODED_MAX (64u + 80u * LINEAGE_MARKS_MAX)
+#define LINEAGE_ENCODED_MAX (64u + 84u * LINEAGE_MARKS_MAX + TOUCHES_ENCODED_MAX)
 
 /* Names one change. A sequence of 0 means none. */
 struct change_id {
@@ -32,6 +31,7 @@ struct lineage_mark {
         uint64_t earliest_ns, latest_ns;
         uint64_t setback_ns; /* no change was stamped earlier than latest_ns + 1 - this, then */
         uint64_t unstamped;  /* bit ino % 64: written through a mapping, which leaves no stamp */
+        uint64_t first_ino;  /* next_ino before the first change of its epoch */
 };
 
 /* All zeros is the lineage of an empty history. */
@@ -40,6 +40,7 @@ struct lineage {
         struct hash128 base_history;   /* zero if unknown */
         struct lineage_mark *marks;    /* by ascending sequence */
         size_t n;
+        struct touches touches;
 };
 void lineage_done(struct lineage *l);
 void lineage_copy(const struct lineage *l, struct lineage *ret);

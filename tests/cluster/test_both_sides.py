@@ -1,0 +1,45 @@
+"""Both sides of a split change the same directories. Applying the conflict records restores the
+loser's changes and undoes nothing that only the winner changed."""
+from cluster import TWO_NODE, on
+
+TOKEN_MS = 1000
+BEFORE = 'mkdir d next; for f in f h d/f; do echo old >$f; done; echo next >next/f; ln h h2'
+# The winner's commands, the loser's commands, and what must hold afterwards.
+CASES = [
+    ('mv d prev; mv next d', 'touch d/new', 'grep next d/f; test -e d/new -a -e prev/f'),
+    ('mv d e; echo W >e/f', 'touch d/new x', 'grep W e/f; test -e d/new -a ! -e d/f'),
+    ('chmod 700 d', 'touch d/new d', 'test $(stat -c %a d) = 700 -a -e d/new'),
+    ('touch d/new', 'chmod 700 d; touch d/x', 'test $(stat -c %a d) = 700 -a -e d/new'),
+    ('echo W >h', 'rm h2', 'grep W h; test ! -e h2'),
+    ('ln f g', 'echo L >f; touch x', 'grep L f; test -e g'),
+    ('sed -i s/old/W/ f', 'rm f', 'test ! -e f'),
+    ('mv f d/moved', 'rm -r d; mkdir d', 'test -e d/moved -a ! -e d/f'),
+    ('true', 'cp -p h t; mv t h', 'test ! h -ef h2'),
+]
+
+
+def run(c, node, scripts):
+    for i, script in enumerate(scripts):
+        c.inside(node, 'sh', '-ec', 'mkdir -p /mnt/%d; cd /mnt/%d; %s' % (i, i, script))
+
+
+@on(TWO_NODE)
+def apply_keeps_what_only_the_winner_changed(c):
+    winner, loser, wanted = zip(*CASES)
+    c.wait_primary([1, 2], 60, 2)
+    run(c, 1, [BEFORE] * len(CASES))
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 60, 1)
+    run(c, 1, winner)
+    run(c, 2, loser)
+    while c.status(1)['adopted'] <= c.status(2)['adopted']:
+        c.coterie(1, 'stop')
+        c.boot(1)
+        c.wait_primary([1], 60)
+    c.script('heal')
+    c.wait_primary([1, 2], 60, 2)
+    c.coterie(2, 'conflicts', 'apply', '--all')
+    run(c, 1, wanted)
+
+
+TESTS = [(apply_keeps_what_only_the_winner_changed, 120)]
