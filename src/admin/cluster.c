@@ -3,6 +3,7 @@
 
 #include "absent.h"
 #include "base/log.h"
+#include "store/conflict_dir.h"
 #include "upgrade.h"
 #include <stdio.h>
 #include <string.h>
@@ -60,6 +61,8 @@ void cluster_reason(const struct cluster *cluster, const struct engine_status *s
                         buf, size,
                         "%s; this node is empty: it receives the tree of the others; `coterie cluster init` on one node founds a cluster",
                         s->repl.reason);
+        else if (g_str_has_suffix(s->repl.reason, "conflicts directory beside the database")) /* replication knows no paths */
+                (void)snprintf(buf, size, "%s (%s" CONFLICTS_SUFFIX ")", s->repl.reason, cluster->db);
         else
                 (void)snprintf(buf, size, "%s", s->repl.reason);
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "core/clusterlog.h"
+#include "core/nodestatus.h"
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -13,6 +14,9 @@
 #define TICK_MS 1000
 /* Also of the entry that ends an alarm: within one severity the log drops older entries first. */
 #define SEVERITY LOG_LEVEL_WARNING
+/* In the node status while saving fails: the number of records, saved or not. */
+#define UNSAVED_KEY  "coteried.unsaved-conflicts"
+#define UNSAVED_WORD "unsaved "
 
 static_assert(sizeof(TAG) - 1 > LIMIT_PROGRAM, "users of .coterie/log cannot get this tag");
 
@@ -20,18 +24,21 @@ struct conflict_alarm {
         const struct cluster *cluster;
         struct shared_state *state;
         struct conflicts *conflicts;
+        struct nodekeys *nodekeys;
+        _Atomic size_t unsaved;
         _Atomic unsigned in_flight;    /* entries that a tick has submitted */
         pthread_mutex_t lock;          /* taken after the state's lock */
         struct conflict_holders known; /* protected by lock */
 };
 
 struct conflict_alarm *conflict_alarm_new(const struct cluster *cluster, struct shared_state *state,
-                                          struct conflicts *conflicts) {
+                                          struct conflicts *conflicts, struct nodekeys *nodekeys) {
         struct conflict_alarm *a = NEW(struct conflict_alarm);
 
         a->cluster = cluster;
         a->state = state;
         a->conflicts = conflicts;
+        a->nodekeys = nodekeys;
         (void)pthread_mutex_init(&a->lock, NULL);
         return a;
 }
@@ -43,11 +50,25 @@ void conflict_alarm_free(struct conflict_alarm *a) {
         free(a);
 }
 
-static uint64_t records_of(const struct conflict_holders *list, uint32_t node) {
+void conflict_alarm_set_unsaved(struct conflict_alarm *a, size_t records) {
+        atomic_store(&a->unsaved, records);
+}
+
+bool conflict_alarm_save_failed(const struct conflict_alarm *a) {
+        return atomic_load(&a->unsaved) > 0;
+}
+
+static struct conflict_holder holder_of(const struct conflict_holders *list, uint32_t node) {
         for (size_t i = 0; i < list->n; i++)
                 if (list->items[i].node == node)
-                        return list->items[i].records;
-        return 0;
+                        return list->items[i];
+        return (struct conflict_holder){.node = node};
+}
+
+static bool is_listed(const struct conflict_holders *list, struct conflict_holder h) {
+        struct conflict_holder listed = holder_of(list, h.node);
+
+        return listed.records == h.records && listed.save_failed == h.save_failed;
 }
 
 static void update(struct conflict_holders *list, struct conflict_holder h) {
@@ -63,7 +84,7 @@ static void update(struct conflict_holders *list, struct conflict_holder h) {
         }
 }
 
-/* The text begins "node NODE holds RECORDS ". */
+/* The text begins "node NODE holds RECORDS ", then UNSAVED_WORD if saving failed. */
 static bool parse(const struct clusterlog_entry *e, struct conflict_holder *ret) {
         guint64 node, records;
 
@@ -75,7 +96,9 @@ static bool parse(const struct clusterlog_entry *e, struct conflict_holder *ret)
             !g_ascii_string_to_unsigned(words[1], 10, 1, UINT32_MAX, &node, NULL) ||
             !g_ascii_string_to_unsigned(words[3], 10, 0, UINT32_MAX, &records, NULL))
                 return false;
-        *ret = (struct conflict_holder){.node = (uint32_t)node, .records = records};
+        *ret = (struct conflict_holder){.node = (uint32_t)node,
+                                        .records = records,
+                                        .save_failed = g_str_has_prefix(words[4], UNSAVED_WORD)};
         return true;
 }
 
@@ -102,16 +125,56 @@ static uint32_t own_node(const struct conflict_alarm *a) {
         return a->cluster->net->ops->node_id(a->cluster->net);
 }
 
+static uint64_t published_unsaved(const struct conflict_alarm *a, uint32_t node) {
+        CLEANUP(enc_done) struct enc e;
+        struct nodestatus_item x;
+        guint64 records;
+
+        enc_init(&e, NODESTATUS_MAX);
+        if (nodekeys_get(a->nodekeys, node, &e) < 0 ||
+            !nodestatus_find(e.data, e.len, UNSAVED_KEY, &x) || x.len == 0)
+                return 0;
+        g_autofree char *text = g_strndup((const char *)x.value, x.len);
+        return g_ascii_string_to_unsigned(text, 10, 0, UINT32_MAX, &records, NULL) ? records : 0;
+}
+
+static void publish_unsaved(const struct conflict_alarm *a, struct conflict_holder own) {
+        uint64_t records = own.save_failed ? own.records : 0;
+
+        if (published_unsaved(a, own.node) == records)
+                return;
+        g_autofree char *text = g_strdup_printf("%" PRIu64, records);
+        (void)nodekeys_set(a->nodekeys, UNSAVED_KEY, records > 0 ? text : NULL,
+                           strlen(text)); /* the next tick retries */
+}
+
+static void add_failing_members(const struct conflict_alarm *a, struct conflict_holders *list) {
+        struct engine_status s;
+
+        engine_status(a->cluster->engine, &s);
+        for (size_t i = 0; i < s.repl.n_members; i++) {
+                uint32_t node = s.repl.members[i].node;
+                if (s.repl.members[i].synced || node == own_node(a))
+                        continue;
+                uint64_t records = published_unsaved(a, node);
+                if (records > 0)
+                        update(list, (struct conflict_holder){node, records, true});
+        }
+}
+
 /* What the log says, and what it should say. */
 static void survey(struct conflict_alarm *a, struct conflict_holders *ret_logged,
                    struct conflict_holders *ret_actual) {
         struct conflicts_count count;
+        size_t unsaved = atomic_load(&a->unsaved);
 
         conflicts_count(a->conflicts, &count);
         read_log(a, ret_logged, ret_actual);
-        if (!count.unknown && own_node(a) != 0)
-                update(ret_actual,
-                       (struct conflict_holder){own_node(a), count.records + count.waiting});
+        add_failing_members(a, ret_actual);
+        if ((!count.unknown || unsaved > 0) && own_node(a) != 0)
+                update(ret_actual, (struct conflict_holder){own_node(a),
+                                                            count.records + count.waiting + unsaved,
+                                                            unsaved > 0});
 }
 
 void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *ret) {
@@ -132,10 +195,13 @@ static void announce(struct conflict_alarm *a, struct conflict_holder h,
                 (void)snprintf(name, sizeof(name), "that node");
         const char *why = h.node == own_node(a) ? "all were applied or dropped"
                                                 : "an administrator declared the node gone";
-        (void)snprintf(line, sizeof(line), "node %u holds %" PRIu64 " conflict record%s: %s%s",
-                       h.node, h.records, h.records == 1 ? "" : "s",
-                       h.records > 0 ? "changes were discarded; run `coterie conflicts` on " : why,
-                       h.records > 0 ? name : "");
+        if (h.save_failed)
+                why = "it cannot save them and stays read-only; run `coterie status` on ";
+        else if (h.records > 0)
+                why = "changes were discarded; run `coterie conflicts` on ";
+        (void)snprintf(line, sizeof(line), "node %u holds %" PRIu64 " %sconflict record%s: %s%s",
+                       h.node, h.records, h.save_failed ? UNSAVED_WORD : "",
+                       h.records == 1 ? "" : "s", why, h.records > 0 ? name : "");
         (void)clusterlog_make_text(line, strlen(line), text, &op.log.text_len); /* fits */
         env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
         engine_submit(a->cluster->engine, &op, done, ctx, NULL);
@@ -148,7 +214,7 @@ static void tick_done(void *ctx, const struct op_result *result) {
 
 static void correct(struct conflict_alarm *a, const struct conflict_holders *logged,
                     struct conflict_holder h) {
-        if (records_of(logged, h.node) == h.records)
+        if (is_listed(logged, h))
                 return;
         atomic_fetch_add(&a->in_flight, 1);
         announce(a, h, tick_done, a);
@@ -161,12 +227,14 @@ int conflict_alarm_tick(struct conflict_alarm *a) {
         if (a->cluster->standalone)
                 return -1;
         survey(a, &logged, &actual);
+        struct conflict_holder own = holder_of(&actual, own_node(a));
+        publish_unsaved(a, own);
         if (!idle || engine_writable(a->cluster->engine) < 0)
                 return TICK_MS;
         for (size_t i = 0; i < actual.n; i++)
                 correct(a, &logged, actual.items[i]);
-        if (records_of(&actual, own_node(a)) == 0)
-                correct(a, &logged, (struct conflict_holder){.node = own_node(a)});
+        if (own.records == 0)
+                correct(a, &logged, own);
         return TICK_MS;
 }
 
@@ -185,8 +253,8 @@ static void recount(struct conflict_alarm *a, struct ctl_call *c) {
         struct conflict_holders logged, actual;
 
         survey(a, &logged, &actual);
-        struct conflict_holder own = {own_node(a), records_of(&actual, own_node(a))};
-        if (a->cluster->standalone || records_of(&logged, own.node) == own.records)
+        struct conflict_holder own = holder_of(&actual, own_node(a));
+        if (a->cluster->standalone || is_listed(&logged, own))
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
         else
                 announce(a, own, command_done, c);
@@ -196,7 +264,7 @@ static void forget(struct conflict_alarm *a, struct ctl_call *c, uint32_t node) 
         struct conflict_holders holders;
 
         conflict_alarm_holders(a, &holders);
-        if (records_of(&holders, node) == 0)
+        if (holder_of(&holders, node).records == 0)
                 ctl_call_fail(c, CTL_FAILED,
                               "node %u holds no conflict records; see `coterie status`", node);
         else if (node == own_node(a))

@@ -124,6 +124,7 @@ static json_t *other_holders(const struct report_sources *src) {
                 set(o, "node", number(holders.items[i].node));
                 set(o, "name", text(net->ops->node_name(net, holders.items[i].node, name, sizeof(name)) == 0 ? name : "-"));
                 set(o, "records", number(holders.items[i].records));
+                set(o, "save_failed", json_boolean(holders.items[i].save_failed));
                 (void)json_array_append_new(list, o); /* a new array and a new object */
         }
         return list;
@@ -229,6 +230,7 @@ char *report_status(const struct report_sources *src) {
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
         set(root, "conflicts", conflicts_object(src));
+        set(root, "conflicts_save_failed", json_boolean(conflict_alarm_save_failed(src->alarm)));
         set(root, "conflicts_elsewhere", other_holders(src));
         set(root, "notify", notify_object(src));
         set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));

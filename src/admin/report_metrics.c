@@ -92,6 +92,12 @@ static void print_conflicts(const struct report_sources *src, FILE *f) {
                               (unsigned long long)holders.items[i].records);
                 everywhere += holders.items[i].records;
         }
+        (void)fputs("# HELP coterie_conflict_holder_save_failed 1: the node cannot save its conflict records and stays read-only\n"
+                    "# TYPE coterie_conflict_holder_save_failed gauge\n",
+                    f);
+        for (size_t i = 0; i < holders.n; i++)
+                (void)fprintf(f, "coterie_conflict_holder_save_failed{node=\"%u\"} %d\n", holders.items[i].node,
+                              holders.items[i].save_failed);
         const struct gauge gauges[] = {
                 {"conflict_records", "conflict records that nobody has applied or dropped", count.records},
                 {"conflict_bytes", "size of these", count.bytes},

@@ -370,8 +370,10 @@ static void make_admin(struct daemon *d) {
                                        .fs = d->fs,
                                        .damage = d->loaded.read_only && !d->looks ? d->loaded.reason : NULL,
                                        .wake = d->wake};
+        struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
 
-        d->cluster = (struct cluster){.engine = d->engine, .net = d->net, .standalone = d->options->standalone.number != 0};
+        d->cluster = (struct cluster){
+                .engine = d->engine, .net = d->net, .db = d->options->db.text, .standalone = d->options->standalone.number != 0};
         d->admin = (struct command_targets){.cluster = &d->cluster,
                                             .state = d->state,
                                             .fs = d->fs,
@@ -379,8 +381,8 @@ static void make_admin(struct daemon *d) {
                                             .report = &d->report,
                                             .settings = mount_settings_new(&settings),
                                             .messages = messages_new(&d->cluster, d->state),
-                                            .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts),
-                                            .nodekeys = nodekeys_new(d->engine, d->net),
+                                            .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts, nodekeys),
+                                            .nodekeys = nodekeys,
                                             .images = images_new(&images),
                                             .stop = stop_asked,
                                             .stop_ctx = d};

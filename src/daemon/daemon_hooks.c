@@ -32,7 +32,11 @@ static void hook_keep_conflicts(void *ctx) {
         conflicts_write(((struct daemon *)ctx)->conflicts);
 }
 static errint_t hook_save_discarded(void *ctx, const struct discarded *list) {
-        return conflict_dir_save(((struct daemon *)ctx)->options->db.text, list);
+        struct daemon *d = ctx;
+        errint_t r = conflict_dir_save(d->options->db.text, list);
+
+        conflict_alarm_set_unsaved(d->admin.alarm, r < 0 ? list->n : 0);
+        return r;
 }
 static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
@@ -89,8 +93,10 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
         (void)pthread_mutex_unlock(&d->lock);
         service_notify("STATUS=%s%s", primary ? "primary" : "read-only: ", primary ? "" : reason);
         messages_role(d->admin.messages, primary, reason);
-        if (primary)
+        if (primary) {
+                conflict_alarm_set_unsaved(d->admin.alarm, 0); /* saved, or its own history goes on */
                 waker_wake(d->wake); /* the main loop announces conflict records */
+        }
 }
 static void hook_locks_stable(void *ctx, uint64_t seq) {
         fs_locks_stable(((struct daemon *)ctx)->fs, seq);

@@ -25,6 +25,11 @@ def open_records(c, node):
     return int(re.search(r'^coterie_conflict_records_in_cluster (\d+)$', metrics, re.M)[1])
 
 
+def save_failures(c, node):
+    metrics = c.read(node, '.coterie/metrics')
+    return re.findall(r'^coterie_conflict_holder_save_failed{node="(\d+)"} 1$', metrics, re.M)
+
+
 def wait_alarm(c, nodes, count):
     c.wait(lambda: all(open_records(c, n) == count for n in nodes), 20,
            'nodes %s report %d records' % (nodes, count))
@@ -76,8 +81,24 @@ def a_node_that_cannot_save_stays_read_only(c):
     c.script('heal')
     c.wait(lambda: re.search('cannot save.*No space left', c.reason(2)), 60, lambda: c.reason(2))
     eq((c.is_refused(2), c.read(2, 'unsaved') == text), (True, True))
+    wait_alarm(c, BOTH, 1)
+    c.wait(lambda: directory in c.reason(2), 20, lambda: c.reason(2))
+    c.wait(lambda: 'cannot save' in c.read(1, '.coterie/log'), 20, 'node 1 logs the failure')
+    for command in ('status', 'doctor', 'conflicts', 'log'):
+        out = c.coterie(1, command, check=False).stdout
+        eq((bool(re.search('node 2 .*cannot save', out)), 'wait;' in out), (True, False), out)
+    eq([save_failures(c, n) for n in BOTH], [['2'], ['2']])
+    eq(c.coterie(2, 'conflicts').stdout,
+       'this node cannot save its discarded changes; see `coterie status`\n')
+    c.coterie(2, 'stop')
+    eq(save_failures(c, 1), ['2'])
+    c.script('start', 2, 'daemon')
+    c.wait(lambda: save_failures(c, 2), 60, 'node 2 fails again')
+
     c.inside(2, 'umount', '--lazy', directory)
     c.wait_primary(BOTH, 60, synced=2)
+    c.wait(lambda: not any(save_failures(c, n) for n in BOTH), 20, 'the failure is cleared')
+    eq('unsaved' in c.coterie(2, 'node', 'get').stdout, False)
     wait_alarm(c, BOTH, 1)
     c.coterie(2, 'conflicts', 'apply', '/mnt/unsaved')
     eq(c.read(1, 'unsaved') == text, True)

@@ -148,20 +148,29 @@ static bool print_other_holders(const struct command *c, FILE *out) {
                 const json_t *h = json_array_get(holders, i);
                 cleanup_free char *name = cli_shown(cli_text(h, "name"));
                 uint64_t n = cli_number(h, "records");
+                const char *advice = json_is_true(json_object_get(h, "save_failed"))
+                                             ? " that it cannot save; run `coterie status`"
+                                             : "; run `coterie conflicts`";
                 (void)fprintf(out,
-                              "node %" PRIu64 " (%s) holds %" PRIu64
-                              " conflict record%s; run `coterie conflicts` there\n",
-                              cli_number(h, "node"), name, n, n == 1 ? "" : "s");
+                              "node %" PRIu64 " (%s) holds %" PRIu64 " conflict record%s%s there\n",
+                              cli_number(h, "node"), name, n, n == 1 ? "" : "s", advice);
         }
         return json_array_size(holders) > 0;
 }
 
 static int list(const struct command *c) {
+        FILE *notes = c->cli->json ? stderr : stdout;
         bool printed = c->cli->json || c->selected->len > 0;
 
         if (printed)
                 print_list(c->cli, c->selected);
-        if (!c->selection.kept && print_other_holders(c, c->cli->json ? stderr : stdout))
+        if (!c->selection.kept &&
+            json_is_true(json_object_get(c->status, "conflicts_save_failed"))) {
+                (void)fputs("this node cannot save its discarded changes; see `coterie status`\n",
+                            notes);
+                printed = true;
+        }
+        if (!c->selection.kept && print_other_holders(c, notes))
                 return 0;
         if (!printed && c->unreadable == 0)
                 (void)puts(c->selection.kept ? "no kept versions" : "no conflicts");

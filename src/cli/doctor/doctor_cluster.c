@@ -298,6 +298,15 @@ static void check_versions(struct doctor *d, size_t members) {
                 found(d, LEVEL_OK, "versions", "", "all members run %s", own);
 }
 
+static const char *unsynced_remedy(const struct doctor *d) {
+        const json_t *holder;
+
+        for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
+                if (json_is_true(json_object_get(holder, "save_failed")))
+                        return "see the conflicts check below";
+        return "wait; if it lasts, look at its log";
+}
+
 void check_members(struct doctor *d) {
         const json_t *members = json_object_get(d->status, "members"), *m;
         size_t i, synced = 0, compared = 0;
@@ -314,8 +323,7 @@ void check_members(struct doctor *d) {
                 clocks = !check_their_clock(d, m) && clocks;
         }
         if (synced < json_array_size(members))
-                found(d, LEVEL_ADVICE, "members", "wait; if it lasts, look at its log", "%zu of %zu members are synced", synced,
-                      json_array_size(members));
+                found(d, LEVEL_ADVICE, "members", unsynced_remedy(d), "%zu of %zu members are synced", synced, json_array_size(members));
         else
                 found(d, LEVEL_OK, "members", "", "%zu, all synced", synced);
         if (compared + 1 < json_array_size(members))

@@ -134,9 +134,15 @@ void check_conflicts(struct doctor *d) {
                       "discarded changes saved on this node: %" PRIu64, cli_number(c, "records"));
         const json_t *holder;
         for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
-                found(d, LEVEL_ADVICE, "conflicts", "run `coterie conflicts` there; if it is gone for good, `coterie conflicts forget NODE`",
-                      "discarded changes saved on node %" PRIu64 " (%s): %" PRIu64, cli_number(holder, "node"), cli_text(holder, "name"),
-                      cli_number(holder, "records"));
+                if (json_is_true(json_object_get(holder, "save_failed")))
+                        found(d, LEVEL_FAULT, "conflicts", "run `coterie status` there; free space in, or repair, the directory it names",
+                              "node %" PRIu64 " (%s) cannot save its discarded changes and stays read-only", cli_number(holder, "node"),
+                              cli_text(holder, "name"));
+                else
+                        found(d, LEVEL_ADVICE, "conflicts",
+                              "run `coterie conflicts` there; if it is gone for good, `coterie conflicts forget NODE`",
+                              "discarded changes saved on node %" PRIu64 " (%s): %" PRIu64, cli_number(holder, "node"),
+                              cli_text(holder, "name"), cli_number(holder, "records"));
 }
 
 void check_clock(struct doctor *d) {

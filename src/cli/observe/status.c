@@ -101,8 +101,13 @@ static void print_status(const json_t *s) {
                 line(t, "conflicts", "%" PRIu64 ": discarded changes are saved on this node; run `coterie conflicts`", conflicts);
         const json_t *holder;
         for (size_t i = 0; (holder = json_array_get(json_object_get(s, "conflicts_elsewhere"), i)); i++)
-                line(t, "conflicts", "%" PRIu64 ": discarded changes are saved on node %" PRIu64 " (%s); run `coterie conflicts` there",
-                     cli_number(holder, "records"), cli_number(holder, "node"), cli_text(holder, "name"));
+                if (flag(holder, "save_failed"))
+                        line(t, "conflicts", "node %" PRIu64 " (%s) cannot save its discarded changes; run `coterie status` there",
+                             cli_number(holder, "node"), cli_text(holder, "name"));
+                else
+                        line(t, "conflicts",
+                             "%" PRIu64 ": discarded changes are saved on node %" PRIu64 " (%s); run `coterie conflicts` there",
+                             cli_number(holder, "records"), cli_number(holder, "node"), cli_text(holder, "name"));
         if (cli_text(s, "control_group")[0])
                 line(t, "may look", "the group %s", cli_text(s, "control_group"));
         line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));

@@ -10,6 +10,7 @@
 struct cluster {
         struct engine *engine;
         struct net *net;
+        const char *db;
         bool standalone; /* net is the loopback transport */
 };
 
