@@ -133,10 +133,13 @@ def replaced_versions_can_be_restored(t):
     refused(d, 'several records', 'apply', '7-1')
     for name in ('', '.', '/maybe'):
         refused(d, 'no such record', 'apply', name)
-    d.coterie('conflicts', 'apply', '/d')
+    eq(d.coterie('conflicts', 'apply', '/d').stdout,
+       'applied 2 paths, kept 2 replaced versions; see `coterie conflicts --kept`\n')
     eq(paths(d), ['/f'])
-    for _ in range(2):
-        d.coterie('conflicts', 'apply', '--all')
+    eq(d.coterie('conflicts', 'apply', '--all', '--keep', '--json').stdout, '')
+    for applied in ('1 path', '0 paths'):
+        eq(d.coterie('conflicts', 'apply', '--all').stdout,
+           'applied %s, kept 0 replaced versions\n' % applied)
     d.coterie('conflicts', 'drop', '--all')
     eq((list(states(d.mnt)), (d.mnt / 'f').stat().st_mtime_ns), ([b'/f'], 6_000_000_007))
     assert_quiet(d)

@@ -20,6 +20,7 @@ struct run {
         GHashTable *deferred;      /* entries that wait for a directory to be emptied */
         GHashTable *entries;       /* inode key or name key -> array of open entries */
         GHashTable *links;         /* inode key -> the path where this run restored it */
+        GHashTable *replaced;      /* set of paths whose previous version is kept */
         bool keep_failed;
         int exit;
 };
@@ -78,10 +79,12 @@ static struct conflict_record replaced_record(const struct run *run,
 static errint_t keep_one(void *ctx, const struct discarded_item *old) {
         struct run *run = ctx;
         struct conflict_record record = replaced_record(run, old);
+        errint_t r = 0;
 
-        if (conflict_dir_holds(run->kept, old, CONFLICT_REPLACED))
-                return 0;
-        errint_t r = conflict_dir_add(run->dir, &record, 1);
+        if (!conflict_dir_holds(run->kept, old, CONFLICT_REPLACED))
+                r = conflict_dir_add(run->dir, &record, 1);
+        if (r == 0)
+                g_hash_table_add(run->replaced, g_strdup(old->path));
         run->keep_failed = r < 0;
         return r;
 }
@@ -331,7 +334,7 @@ static void drop(void *record, void *value, void *ctx) {
 }
 
 int apply_records(const struct apply_target *target, const struct conflict_dir *dir,
-                  GHashTable *chosen, bool keep) {
+                  GHashTable *chosen, bool keep, struct apply_summary *summary) {
         g_autoptr(GPtrArray) records = g_ptr_array_new();
         g_autoptr(GHashTable) tried = g_hash_table_new(NULL, NULL);
         g_autoptr(GHashTable) deferred = g_hash_table_new(NULL, NULL);
@@ -339,6 +342,8 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
         g_autoptr(GHashTable) entries =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, array_free);
         g_autoptr(GHashTable) links = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        g_autoptr(GHashTable) replaced =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         CLEANUP(conflict_dir_freep) struct conflict_dir *kept = NULL;
         CLEANUP(ctl_result_done) struct ctl_result synced = {0};
         struct run run = {.target = target,
@@ -348,7 +353,8 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
                           .done = done,
                           .deferred = deferred,
                           .entries = entries,
-                          .links = links};
+                          .links = links,
+                          .replaced = replaced};
         errint_t r;
 
         for (size_t i = 0; i < dir->records->len; i++) {
@@ -375,6 +381,7 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
         if (g_hash_table_size(done) == 0)
                 return run.exit;
         int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, &synced);
+        *summary = (struct apply_summary){g_hash_table_size(done), g_hash_table_size(replaced)};
         if (exit == 0 && !keep)
                 g_hash_table_foreach(done, drop, NULL);
         return exit != 0 ? exit : run.exit;

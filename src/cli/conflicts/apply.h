@@ -12,11 +12,16 @@ struct apply_target {
         uint32_t node;
 };
 
+struct apply_summary {
+        unsigned applied, replaced; /* paths and settings */
+};
+
 /* The current state of the item's path or setting. -ENOKEY: the daemon has no such setting. */
 errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
                             struct discarded_item *ret);
 /* Applies the chosen records (a set of struct stored_conflict) of the locked directory, going on
  * after failures. Unless `keep`, those that are durably in the tree get CONFLICT_DROPPED, for the
- * caller to commit. Prints the errors and returns the exit code. */
+ * caller to commit. Prints the errors and returns the exit code. Fills in `summary` if anything was
+ * applied. */
 int apply_records(const struct apply_target *target, const struct conflict_dir *dir,
-                  GHashTable *chosen, bool keep);
+                  GHashTable *chosen, bool keep, struct apply_summary *summary);

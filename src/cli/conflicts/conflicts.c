@@ -24,6 +24,7 @@ struct command {
         struct conflict_dir *dir;
         size_t unreadable;
         GPtrArray *legacy, *rows, *selected;
+        struct apply_summary summary;
 };
 
 static void command_done(struct command *c) {
@@ -258,7 +259,7 @@ static int apply(struct command *c) {
 
         for (size_t i = 0; i < c->selected->len; i++)
                 g_hash_table_add(chosen, ((const struct row *)c->selected->pdata[i])->stored);
-        int exit = apply_records(&c->target, c->dir, chosen, c->keep);
+        int exit = apply_records(&c->target, c->dir, chosen, c->keep, &c->summary);
         return exit != 0 ? exit : converted;
 }
 
@@ -276,6 +277,12 @@ static int drop(const struct command *c) {
         return exit;
 }
 
+static void print_summary(const struct apply_summary *s) {
+        (void)printf("applied %u path%s, kept %u replaced version%s%s\n", s->applied,
+                     s->applied == 1 ? "" : "s", s->replaced, s->replaced == 1 ? "" : "s",
+                     s->replaced > 0 ? "; see `coterie conflicts --kept`" : "");
+}
+
 static int change(struct command *c) {
         int exit = c->verb == APPLY ? apply(c) : drop(c);
         errint_t r = conflict_dir_commit(c->dir);
@@ -286,6 +293,8 @@ static int change(struct command *c) {
         progress_end();
         if (r < 0)
                 return directory_failed(c, r);
+        if (c->verb == APPLY && exit == 0 && !c->cli->json)
+                print_summary(&c->summary);
         if (c->all)
                 (void)print_other_holders(c, stderr); /* only a reminder */
         return exit == 0 && c->verb == APPLY && c->all && c->unreadable > 0 ? CTL_FAILED : exit;
