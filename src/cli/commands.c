@@ -100,7 +100,8 @@ const struct cli_command cli_commands[] = {
         {"conflicts", "[list | show | diff | apply | drop | forget] [ID… | PATH… | --all] [--kept] [--db DATABASE] [--json]",
          "list and restore changes discarded after a partition",
          "Before a node takes over another history, it saves the final state of each path that it would lose in DATABASE-conflicts.\n"
-         "Name a record by its ID (EPOCH-SEQUENCE is enough if it is unique) or its PATH. For diff and apply, a PATH includes what is below it.\n\n"
+         "Name a record by its ID (EPOCH-SEQUENCE is enough if it is unique) or its PATH. For diff and apply, a PATH includes what is below it.\n"
+         "The NODE column of the list is the node that made the change, or - if that is unknown.\n\n"
          "  list                 the open records of this node, and other nodes that hold some (the default)\n"
          "  show ID [--content]  details of the saved version, or its content\n"
          "  diff ID              what apply would change\n"

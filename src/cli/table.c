@@ -4,6 +4,8 @@
 #include "base/text.h"
 #include <string.h>
 
+#define COLUMN_WIDTH_MAX 60u /* a wider cell shifts the rest of its own row only */
+
 struct table {
         size_t columns, rows;
         char **cells;
@@ -44,14 +46,15 @@ void table_print(struct table *t, FILE *f) {
         cleanup_free size_t *widths = xcalloc(t->columns, sizeof(*widths));
 
         for (size_t i = 0; i < t->rows * t->columns; i++)
-                widths[i % t->columns] = MAX_OF(widths[i % t->columns], width(t->cells[i]));
+                if (width(t->cells[i]) <= COLUMN_WIDTH_MAX)
+                        widths[i % t->columns] = MAX_OF(widths[i % t->columns], width(t->cells[i]));
         for (size_t r = 0; r < t->rows; r++) {
                 char *const *cells = t->cells + r * t->columns;
                 size_t last = t->columns - 1; /* no blanks at the end of a line */
                 while (last > 0 && !cells[last][0])
                         last--;
                 for (size_t i = 0; i < last; i++)
-                        (void)fprintf(f, "%s%*s", cells[i], (int)(widths[i] - width(cells[i]) + 2), "");
+                        (void)fprintf(f, "%s%*s", cells[i], (int)(widths[i] - MIN_OF(widths[i], width(cells[i])) + 2), "");
                 (void)fprintf(f, "%s\n", cells[last]);
         }
 }

@@ -121,6 +121,16 @@ def any_tree_becomes_any_other(t):
 
 
 @test
+def a_long_name_widens_only_its_own_row(t):
+    d = t.daemon()
+    save(d, item('/a'))
+    before = d.coterie('conflicts').stdout.splitlines()
+    save(d, item('/' + 'n' * 255), when=2)
+    *others, last = d.coterie('conflicts').stdout.splitlines()
+    eq((others, 'n' * 255 in last, '  file, mode' in last), (before, True, True))
+
+
+@test
 def replaced_versions_can_be_restored(t):
     d = t.daemon()
     run('sh', '-c', 'echo winner >f; chown 5:6 f; mkdir -m 750 d; echo x >d/x', cwd=d.mnt)
