@@ -121,6 +121,16 @@ def any_tree_becomes_any_other(t):
 
 
 @test
+def a_long_name_widens_only_its_own_row(t):
+    d = t.daemon()
+    save(d, item('/a'))
+    before = d.coterie('conflicts').stdout.splitlines()
+    save(d, item('/' + 'n' * 255), when=2)
+    *others, last = d.coterie('conflicts').stdout.splitlines()
+    eq((others, 'n' * 255 in last, '  file, mode' in last), (before, True, True))
+
+
+@test
 def replaced_versions_can_be_restored(t):
     d = t.daemon()
     run('sh', '-c', 'echo winner >f; chown 5:6 f; mkdir -m 750 d; echo x >d/x', cwd=d.mnt)
@@ -133,10 +143,13 @@ def replaced_versions_can_be_restored(t):
     refused(d, 'several records', 'apply', '7-1')
     for name in ('', '.', '/maybe'):
         refused(d, 'no such record', 'apply', name)
-    d.coterie('conflicts', 'apply', '/d')
+    eq(d.coterie('conflicts', 'apply', '/d').stdout,
+       'applied 2 paths, kept 2 replaced versions; see `coterie conflicts --kept`\n')
     eq(paths(d), ['/f'])
-    for _ in range(2):
-        d.coterie('conflicts', 'apply', '--all')
+    eq(d.coterie('conflicts', 'apply', '--all', '--keep', '--json').stdout, '')
+    for applied in ('1 path', '0 paths'):
+        eq(d.coterie('conflicts', 'apply', '--all').stdout,
+           'applied %s, kept 0 replaced versions\n' % applied)
     d.coterie('conflicts', 'drop', '--all')
     eq((list(states(d.mnt)), (d.mnt / 'f').stat().st_mtime_ns), ([b'/f'], 6_000_000_007))
     assert_quiet(d)

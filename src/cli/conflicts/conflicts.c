@@ -24,6 +24,7 @@ struct command {
         struct conflict_dir *dir;
         size_t unreadable;
         GPtrArray *legacy, *rows, *selected;
+        struct apply_summary summary;
 };
 
 static void command_done(struct command *c) {
@@ -148,20 +149,29 @@ static bool print_other_holders(const struct command *c, FILE *out) {
                 const json_t *h = json_array_get(holders, i);
                 cleanup_free char *name = cli_shown(cli_text(h, "name"));
                 uint64_t n = cli_number(h, "records");
+                const char *advice = json_is_true(json_object_get(h, "save_failed"))
+                                             ? " that it cannot save; run `coterie status`"
+                                             : "; run `coterie conflicts`";
                 (void)fprintf(out,
-                              "node %" PRIu64 " (%s) holds %" PRIu64
-                              " conflict record%s; run `coterie conflicts` there\n",
-                              cli_number(h, "node"), name, n, n == 1 ? "" : "s");
+                              "node %" PRIu64 " (%s) holds %" PRIu64 " conflict record%s%s there\n",
+                              cli_number(h, "node"), name, n, n == 1 ? "" : "s", advice);
         }
         return json_array_size(holders) > 0;
 }
 
 static int list(const struct command *c) {
+        FILE *notes = c->cli->json ? stderr : stdout;
         bool printed = c->cli->json || c->selected->len > 0;
 
         if (printed)
                 print_list(c->cli, c->selected);
-        if (!c->selection.kept && print_other_holders(c, c->cli->json ? stderr : stdout))
+        if (!c->selection.kept &&
+            json_is_true(json_object_get(c->status, "conflicts_save_failed"))) {
+                (void)fputs("this node cannot save its discarded changes; see `coterie status`\n",
+                            notes);
+                printed = true;
+        }
+        if (!c->selection.kept && print_other_holders(c, notes))
                 return 0;
         if (!printed && c->unreadable == 0)
                 (void)puts(c->selection.kept ? "no kept versions" : "no conflicts");
@@ -249,7 +259,7 @@ static int apply(struct command *c) {
 
         for (size_t i = 0; i < c->selected->len; i++)
                 g_hash_table_add(chosen, ((const struct row *)c->selected->pdata[i])->stored);
-        int exit = apply_records(&c->target, c->dir, chosen, c->keep);
+        int exit = apply_records(&c->target, c->dir, chosen, c->keep, &c->summary);
         return exit != 0 ? exit : converted;
 }
 
@@ -267,6 +277,12 @@ static int drop(const struct command *c) {
         return exit;
 }
 
+static void print_summary(const struct apply_summary *s) {
+        (void)printf("applied %u path%s, kept %u replaced version%s%s\n", s->applied,
+                     s->applied == 1 ? "" : "s", s->replaced, s->replaced == 1 ? "" : "s",
+                     s->replaced > 0 ? "; see `coterie conflicts --kept`" : "");
+}
+
 static int change(struct command *c) {
         int exit = c->verb == APPLY ? apply(c) : drop(c);
         errint_t r = conflict_dir_commit(c->dir);
@@ -277,6 +293,8 @@ static int change(struct command *c) {
         progress_end();
         if (r < 0)
                 return directory_failed(c, r);
+        if (c->verb == APPLY && exit == 0 && !c->cli->json)
+                print_summary(&c->summary);
         if (c->all)
                 (void)print_other_holders(c, stderr); /* only a reminder */
         return exit == 0 && c->verb == APPLY && c->all && c->unreadable > 0 ? CTL_FAILED : exit;
