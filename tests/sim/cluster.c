@@ -172,7 +172,8 @@ void cluster_lower_expected(struct sim *s, uint32_t nodes) {
 
 void cluster_weaken(struct sim *s, enum cluster_promise promise) {
         PRE(!cluster_is_plain(s));
-        s->cluster->promise = MAX_OF(s->cluster->promise, promise);
+        if (promise > s->cluster->promise)
+                s->cluster->promise = promise;
 }
 
 /* A node that is a quorum by itself may have had the only copy of a change. If it has a majority,

@@ -282,7 +282,7 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
 
 /* If that history was discarded too, its takeover was checked in turn. */
 static bool was_sent_again(const struct history *h, const struct record *change) {
-        for (guint k = h->all->len; k-- > 0 && h->all->pdata[k] != change;)
+        for (guint k = h->all->len - 1; h->all->pdata[k] != change; k--)
                 if (same_request(h->all->pdata[k], change))
                         return true;
         return false;
