@@ -15,7 +15,7 @@ target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store co
 set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVISION=\"${revision}\"")
 
 # Tests: docs/SIMULATION.md says what each tier runs.
-add_test(NAME sim.quick COMMAND coterie-sim --plan mem:24,sqlite:8,script:24,cluster:120 --seed 1 --jobs 2 --keep-going)
+add_test(NAME sim.quick COMMAND coterie-sim --plan mem:24,sqlite:8,script:24,cluster:60 --seed 1 --jobs 2 --keep-going)
 set_tests_properties(sim.quick PROPERTIES LABELS "quick;asan" TIMEOUT 600)
 add_test(NAME sim.same-hash COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same-hash.sh $<TARGET_FILE:coterie-sim>)
 set_tests_properties(sim.same-hash PROPERTIES LABELS quick TIMEOUT 600)

@@ -26,6 +26,7 @@ struct debt {
 struct takeovers {
         struct watched nodes[SIM_NODES_MAX];
         GArray *debts;
+        GHashTable *recorded; /* by change_key: what any node has saved */
         bool forked, saved;
 };
 
@@ -39,6 +40,7 @@ struct takeovers *takeovers_new(void) {
         struct takeovers *t = NEW(struct takeovers);
 
         t->debts = g_array_new(FALSE, FALSE, sizeof(struct debt));
+        t->recorded = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         return t;
 }
 
@@ -48,6 +50,7 @@ void takeovers_free(struct takeovers *t) {
         for (guint k = 0; k < t->debts->len; k++)
                 free(g_array_index(t->debts, struct debt, k).path);
         g_array_unref(t->debts);
+        g_hash_table_unref(t->recorded);
         free(t);
 }
 
@@ -148,6 +151,16 @@ static bool needs_record(const struct path_sides *sides, const char *path,
         return fate->now.ino ? !paths_only_carried(sides, path) : !winner_replaced(sides, path);
 }
 
+static char *change_key(const struct record *change, const char *path) {
+        return g_strdup_printf("%" PRIx64 "%s", change->hash.lo, path);
+}
+
+static void note_saved(struct sim *s, const char *path, const struct path_fate *fate) {
+        sim_probe(s, fate->now.ino ? PROBE_SAVED_ENTRY : PROBE_SAVED_REMOVAL);
+        for (guint k = 0; k < fate->changes->len; k++)
+                g_hash_table_add(s->takeovers->recorded, change_key(fate->changes->pdata[k], path));
+}
+
 static void check_unsaved(const struct takeover *t, const char *path,
                           const struct path_fate *fate) {
         struct sim *s = t->x->sim;
@@ -202,7 +215,7 @@ static void check_paths(const struct takeover *t) {
                 if (!needs_record(&sides, path, fate))
                         continue;
                 if (is_saved(t, path, fate->now.signature))
-                        sim_probe(s, fate->now.ino ? PROBE_SAVED_ENTRY : PROBE_SAVED_REMOVAL);
+                        note_saved(s, path, fate);
                 else
                         check_unsaved(t, path, fate);
                 check_alarm(t, path, fate);
@@ -298,10 +311,12 @@ void takeovers_final(struct sim *s, GHashTable *surviving) {
         for (guint k = 0; k < t->debts->len; k++) {
                 const struct debt *d = &g_array_index(t->debts, struct debt, k);
                 g_autofree char *key = history_request_key(&d->change->origin);
+                g_autofree char *change = change_key(d->change, d->path);
 
                 if (g_hash_table_contains(surviving, key) || was_sent_again(s->history, d->change))
                         sim_probe(s, PROBE_SENT_AGAIN);
-                else if (!g_hash_table_contains(s->history->conflicts, key))
+                else if (!g_hash_table_contains(s->history->conflicts, key) &&
+                         !g_hash_table_contains(t->recorded, change))
                         sim_violation(s, VERDICT_SAFETY, "conflicts",
                                       "node %u discarded request %s, %s of %s at %" PRIu64
                                       ", and it has no conflict record",
