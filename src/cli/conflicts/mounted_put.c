@@ -182,7 +182,9 @@ errint_t mounted_put(int root, const struct mounted_change *c) {
         (void)remove_name(parent, c->temporary); /* exists only after a run that was killed */
         uint64_t link = link_target(root, c);
         bool same = conflict_item_same(&old, x), exists = old.kind == DISCARDED_ENTRY;
-        if (same && (link == 0 || link == old.attr.ino))
+        bool separate =
+                !removal && x->attr.nlink == 1 && old.attr.nlink > 1 && x->operation == OP_LINK;
+        if (same && !separate && (link == 0 || link == old.attr.ino))
                 return removal ? 0 : set_times(parent, name, &x->attr);
 
         bool in_place = !removal && S_ISDIR(old.attr.mode) && S_ISDIR(x->attr.mode);
