@@ -147,6 +147,8 @@ def sanitizer_reports(directory):
 
 
 def set_sanitizer_options(directory):
+    # Before 2.76, GLib's slice allocator passes memory between threads under locks that ThreadSanitizer cannot see.
+    os.environ['G_SLICE'] = 'always-malloc'
     log = 'log_path=%s/sanitizer:halt_on_error=1' % directory
     for name, given in SANITIZER_OPTIONS.items():
         os.environ[name] = log + (':' + given if given else '') + (':print_stacktrace=1' if name == 'UBSAN_OPTIONS' else '')
