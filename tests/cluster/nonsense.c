@@ -163,7 +163,7 @@ int main(int argc, char **argv) {
         }
         liar.mode = argv[2];
         liar.random = strtoull(argv[3], NULL, 10);
-        uint8_t version = is_mode("version") ? 2 : 1;
+        uint8_t version = is_mode("version") ? UINT8_MAX : WIRE_VERSION_MAX;
         liar.next = (struct wire_header){.version = version, .lowest = version, .highest = version, .incarnation = 4711};
         name.length = (uint32_t)strlen(argv[1]);
         memcpy(name.value, argv[1], name.length);

@@ -125,13 +125,15 @@ def lengths(c):
 
 def member(c):
     """A member that is counted and then talks nonsense."""
+    before = log(c, 1).count('speaks protocol versions')
     nonsense(c, 'member')
+    eq(log(c, 1).count('speaks protocol versions'), before, 'set aside for its version')
 
 
 def another_version(c):
     """A member that speaks another protocol version is set aside by name."""
     nonsense(c, 'version')
-    eq('node 3 speaks protocol versions 2 to 2, this view speaks 1: set aside' in log(c, 1), True)
+    eq('node 3 speaks protocol versions 255 to 255, this view speaks 2: set aside' in log(c, 1), True)
 
 
 TESTS = [(two_with_one_id, 60), (no_rights, 60), (garbage, 120), (silent, 60), (lengths, 60), (member, 60), (another_version, 60)]
