@@ -238,7 +238,9 @@ static void mark_everything(struct sqlite_store *s, const struct tree *tree) {
         gpointer value;
         g_hash_table_iter_init(&it, s->files);
         while (g_hash_table_iter_next(&it, NULL, &value)) {
-                file_drop_pieces(s, value);
+                struct file *f = value;
+                reuse_offer(&s->reuse, f->ino, &f->pieces[0]);
+                file_drop_pieces(s, f);
                 g_hash_table_iter_remove(&it);
         }
         dirty_done(&s->dirty);

@@ -72,22 +72,25 @@ static errint_t store_data(struct sqlite_store *s, struct sparse *content, uint6
         return 0;
 }
 
-/* Holes are left out: the piece then has an edit that says where its data belongs. */
-errint_t store_make_base(struct sqlite_store *s, struct blob *blob, uint64_t seq, struct file_piece *ret, uint8_t **ret_inline) {
+/* A content as one base piece, from memory. Holes are left out: the piece then has an edit that says where its data belongs. */
+static errint_t make_base(struct sqlite_store *s, const struct captured_inode *in, uint64_t seq, struct captured_content *k) {
+        const struct blob *blob = in->blob;
         CLEANUP(sparse_done) struct sparse content = {0};
         CLEANUP(enc_done) struct enc edit;
-        struct file_piece p = {.seq = seq, .base = true, .form = FORM_RAW};
+        struct file_piece p = {.base = true, .form = FORM_RAW};
         enc_init(&edit, OP_HEAD_MAX);
         errint_t r = sparse_from_blob(blob, &content);
         if (r == 0 && content.len < blob_size(blob))
                 r = home_edit_encode(0, blob_size(blob), content.extents, content.n_extents, &edit);
-        if (r == 0 && content.len > 0)
-                r = store_data(s, &content, seq, &p, ret_inline);
+        k->reused = r == 0 && reuse_match(&s->reuse, s->content, in->ino, content.data, content.len, &p);
+        if (r == 0 && content.len > 0 && !k->reused)
+                r = store_data(s, &content, seq, &p, &k->inlined);
         if (r < 0)
                 return r;
         p.edit_len = (uint32_t)edit.len;
         p.edit = steal_pointer(&edit.data);
-        *ret = p;
+        p.seq = seq;
+        k->made = p;
         return 0;
 }
 
@@ -202,7 +205,7 @@ static errint_t make_rewrites(struct sqlite_store *s, struct capture *c) {
         for (size_t i = 0; i < c->n_contents; i++) {
                 struct captured_content *k = &c->contents[i];
                 struct blob *blob = c->inodes[k->at].blob;
-                errint_t r = k->rewrite && blob_size(blob) > 0 ? store_make_base(s, blob, c->meta.pos.seq, &k->made, &k->inlined) : 0;
+                errint_t r = k->rewrite && blob_size(blob) > 0 ? make_base(s, &c->inodes[k->at], c->meta.pos.seq, k) : 0;
                 if (r < 0)
                         return r;
         }
@@ -418,6 +421,8 @@ static void settle_pieces(struct sqlite_store *s, const struct capture *c, const
 
 static void after_success(struct sqlite_store *s, struct capture *c) {
         for (size_t i = 0; i < c->n_contents; i++) {
+                if (c->contents[i].reused)
+                        reuse_keep(&s->reuse, c->inodes[c->contents[i].at].ino);
                 if (c->contents[i].rewrite)
                         settle_rewrite(s, c, &c->contents[i]);
                 else
@@ -438,6 +443,7 @@ static void after_success(struct sqlite_store *s, struct capture *c) {
         oplog_drop_pending(s->log, c->meta.pos.seq);
         oplog_start(s->log, s->half, s->salt[s->half], 0, 0);
         s->replacing = false;
+        reuse_release(&s->reuse, s->content, c->tick);
         s->content_ok_seq = c->meta.pos.seq;
         if (s->pos.seq == c->meta.pos.seq)
                 s->trouble = 0; /* else what came meanwhile is in no log: it needs another one */
@@ -449,7 +455,7 @@ static void after_failure(struct sqlite_store *s, struct capture *c, errint_t er
                 struct captured_content *k = &c->contents[i];
                 uint64_t ino = c->inodes[k->at].ino;
                 struct file *f = file_find(s, ino);
-                if (k->made.n_extents > 0)
+                if (k->made.n_extents > 0 && !k->reused)
                         content_free_at(s->content, k->made.extents, k->made.n_extents, reusable ? 0 : s->tick);
                 if (k->rewrite && f && f->pieces[0].seq <= c->meta.pos.seq)
                         file_rewrite(s, ino);

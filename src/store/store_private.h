@@ -28,6 +28,7 @@
 #include "ballast.h"
 #include "home/home.h"
 #include "pool.h"
+#include "reuse.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -103,6 +104,7 @@ struct captured_content {
         size_t n;
         struct file_piece made; /* of a rewrite */
         uint8_t *inlined;       /* its stored form, if it is small */
+        bool reused;            /* its extents are those of the old history */
 };
 struct capture {
         enum store_checkpoint_kind kind;
@@ -164,6 +166,7 @@ struct sqlite_store {
         bool deferred;         /* opened without writing, and no checkpoint has succeeded since; protected by home_lock */
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* while deferred: the one that the first checkpoint writes; protected by home_lock */
         struct capture capture; /* built under lock by prepare, then the runner's (home_lock) until `active` falls */
+        struct reuse reuse;     /* while replacing; protected like `capture` */
 
         pthread_rwlock_t log_use;
         struct oplog *log;
@@ -260,8 +263,6 @@ bool store_wants_checkpoint(const struct store *base);
 errint_t store_checkpoint_run(struct store *base);
 errint_t store_fresh_home(struct sqlite_store *s); /* under home_lock: opens it again if it is doubtful */
 void store_fail_with(struct sqlite_store *s, const char *what, errint_t error);
-/* A content as one base piece, from memory: compressed, inline (ret_inline is malloc'ed) or in new extents. */
-errint_t store_make_base(struct sqlite_store *s, struct blob *blob, uint64_t seq, struct file_piece *ret, uint8_t **ret_inline);
 errint_t store_put_file_piece(struct sqlite_store *s, uint64_t ino, const struct file_piece *p, const void *inline_data);
 
 /* store_replace.c */

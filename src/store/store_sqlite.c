@@ -78,6 +78,7 @@ void sqlite_store_free(struct sqlite_store *s) {
         if (!s)
                 return;
         capture_done(&s->capture);
+        reuse_done(&s->reuse);
         oplog_close(s->log);
         content_close(s->content);
         home_close(s->home);

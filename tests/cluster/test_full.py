@@ -13,6 +13,14 @@ def disk(c, node):
     return c.mnt(node).parent / 'var/lib/coterie'
 
 
+def recycle_logs(c):
+    """The donors' logs no longer reach back, so node 3 has to catch up by difference."""
+    for i in range(3):
+        c.write(1, 'busy', str(i))
+        for node in (1, 2):
+            c.coterie(node, 'sync', '--checkpoint')
+
+
 def newcomer(c, busy):
     """The space that is freed holds the tree only once."""
     c.wait_primary(ALL, 30, synced=3)
@@ -23,10 +31,8 @@ def newcomer(c, busy):
     files = {'f%d' % i: os.urandom(MIB) for i in range(12)}
     for name, data in files.items():
         (c.mnt(1) / name).write_bytes(data)
-    for i in range(3 if busy else 0):  # the donors' logs no longer reach back
-        c.write(1, 'busy', str(i))
-        for node in (1, 2):
-            c.coterie(node, 'sync', '--checkpoint')
+    if busy:
+        recycle_logs(c)
     # Root's reserved blocks now take CAP_SYS_RESOURCE, for the filler as for the daemon.
     c.inside(3, 'mount', '-o', 'remount,resuid=65534', '/var/lib/coterie')
     filler = leave_free(disk(c, 3), 9 * MIB)
@@ -39,6 +45,7 @@ def newcomer(c, busy):
         return len(c.status(1)['members']) == 2
     if busy:
         c.wait(has_left, 60, 'node 3 stops queueing messages')
+        recycle_logs(c)
     eq(c.status(3)['store']['failed'], False)
     eq('is full' in c.reason(3), True, c.reason(3))
     release(filler, 9 * MIB)
@@ -57,7 +64,7 @@ def newcomer_in_a_quiet_cluster(c):
 
 
 def newcomer_in_a_busy_cluster(c):
-    """It receives the whole tree, and then more messages than it can keep."""
+    """It receives the whole tree, more messages than it can keep, and then a difference."""
     newcomer(c, busy=True)
 
 

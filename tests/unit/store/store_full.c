@@ -175,6 +175,14 @@ START_TEST(a_start_without_any_write) {
 }
 END_TEST
 
+/* Changes files in the state only, as a transfer does. Their sizes stay the same. */
+static void receive_changes(struct bed *b, unsigned files) {
+        struct store *store = steal_pointer(&b->r.store);
+        for (unsigned i = 0; i < files; i++)
+                OK(rig_write(&b->r, (char[]){(char)('a' + i), 0}, 5000, "changed", 7));
+        b->r.store = store;
+}
+
 /* Space returns little by little. Failed tries keep none of it, and hopeless ones write nothing. */
 START_TEST(a_received_tree_needs_space_once) {
         struct bed b;
@@ -184,6 +192,7 @@ START_TEST(a_received_tree_needs_space_once) {
         lose_all_spare_space(&b);
         uint64_t used = simdisk_used(b.disk);
         uint64_t extra = 3 * FILE_SIZE;
+        receive_changes(&b, FILES);
         leave_free(&b, extra);
         ck_assert_int_eq(b.r.store->ops->replace(b.r.store, &b.r.state, 9, NULL, NULL), -ENOSPC);
         uint64_t written = simdisk_bytes_written(b.disk, "-content");
@@ -200,6 +209,41 @@ START_TEST(a_received_tree_needs_space_once) {
 }
 END_TEST
 
+/* 0: the takeover succeeds at once. 1: its first try fails. 2: it follows a restart. */
+START_TEST(a_takeover_keeps_unchanged_contents) {
+        static uint8_t compressible[FILE_SIZE];
+        struct bed b;
+        bed_begin(&b, LOG_SIZE);
+        make_files(&b);
+        rig_bytes(&b.r, compressible, FILE_SIZE / 4);
+        memset(compressible + FILE_SIZE / 4, 'x', FILE_SIZE - FILE_SIZE / 4);
+        OK(rig_replace(&b.r, "c", compressible, FILE_SIZE));
+        OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
+        if (_i == 2)
+                bed_reopen(&b);
+        struct content *content = inside(b.r.store)->content;
+        uint64_t live = content_live_bytes(content);
+        uint64_t written = simdisk_bytes_written(b.disk, "-content");
+        unsigned changed = _i == 1 ? 0 : 1;
+        receive_changes(&b, changed);
+        simdisk_fail(b.disk, _i == 1 ? &no_writes : NULL);
+        errint_t r = b.r.store->ops->replace(b.r.store, &b.r.state, 9, NULL, NULL);
+        ck_assert_int_eq(r, _i == 1 ? -ENOSPC : 0);
+        simdisk_fail(b.disk, NULL);
+        if (r < 0)
+                OK(rig_checkpoint(&b.r, CHECKPOINT_RESCUE));
+        OK(b.r.store->ops->replace(b.r.store, &b.r.state, 10, NULL, NULL));
+        ck_assert_uint_eq(simdisk_bytes_written(b.disk, "-content") - written, changed * FILE_SIZE);
+        ck_assert_uint_eq(content_live_bytes(content), live);
+        ck_assert_uint_eq(content_dead_bytes(content), 0);
+        bed_file(&b, "later", FILE_SIZE);
+        OK(rig_write(&b.r, "b", 100, "edit", 4));
+        OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
+        survives_a_power_cut(&b);
+        bed_end(&b);
+}
+END_TEST
+
 static Suite *suite_full(void) {
         Suite *s = suite_create("full");
         TCase *t = tcase_create("all");
@@ -207,6 +251,7 @@ static Suite *suite_full(void) {
         tcase_add_loop_test(t, the_ballast_holds_real_space, 0, 3);
         tcase_add_loop_test(t, the_ballast_is_not_written_needlessly, 0, 2);
         tcase_add_loop_test(t, free_extents_are_returned, 0, 2);
+        tcase_add_loop_test(t, a_takeover_keeps_unchanged_contents, 0, 3);
         tcase_add_loop_test(t, a_start_without_any_write, 0, 2);
         tcase_add_loop_test(t, deleting_small_files_makes_room, 0, 2);
         tcase_add_test(t, a_received_tree_needs_space_once);
