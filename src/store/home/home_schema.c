@@ -18,11 +18,12 @@ static const char schema_1[] =
         " nlink INTEGER NOT NULL, size INTEGER NOT NULL, rdev INTEGER NOT NULL, atime INTEGER NOT NULL, atime_ns INTEGER NOT NULL,"
         " mtime INTEGER NOT NULL, mtime_ns INTEGER NOT NULL, ctime INTEGER NOT NULL, ctime_ns INTEGER NOT NULL, parent INTEGER NOT NULL,"
         " next_cookie INTEGER NOT NULL, content_check INTEGER NOT NULL, crc INTEGER NOT NULL);"
+        /* Right behind `inodes`: a changed file is written to both, and their root pages share a 4 KiB block. */
+        "CREATE TABLE contents(ino INTEGER PRIMARY KEY, sequence INTEGER NOT NULL, form INTEGER NOT NULL, raw_len INTEGER NOT NULL,"
+        " stored_len INTEGER NOT NULL, edit BLOB, data BLOB, crc INTEGER NOT NULL, row_crc INTEGER NOT NULL);"
         "CREATE TABLE xattrs(ino INTEGER PRIMARY KEY, data BLOB NOT NULL, crc INTEGER NOT NULL);"
         "CREATE TABLE entries(parent INTEGER NOT NULL, name TEXT NOT NULL, ino INTEGER NOT NULL, cookie INTEGER NOT NULL,"
         " crc INTEGER NOT NULL, PRIMARY KEY(parent, name)) WITHOUT ROWID;" /* unique, as names in a directory are */
-        "CREATE TABLE contents(ino INTEGER PRIMARY KEY, sequence INTEGER NOT NULL, form INTEGER NOT NULL, raw_len INTEGER NOT NULL,"
-        " stored_len INTEGER NOT NULL, edit BLOB, data BLOB, crc INTEGER NOT NULL, row_crc INTEGER NOT NULL);"
         "CREATE TABLE edits(sequence INTEGER PRIMARY KEY, ino INTEGER NOT NULL, form INTEGER NOT NULL, raw_len INTEGER NOT NULL,"
         " stored_len INTEGER NOT NULL, edit BLOB, data BLOB, crc INTEGER NOT NULL, row_crc INTEGER NOT NULL);"
         "CREATE INDEX edits_of_inode ON edits(ino);"
