@@ -8,7 +8,7 @@
 #include <glib.h>
 
 struct file_piece;
-struct reuse { /* all zeros is an empty set */
+struct reuse {              /* all zeros is an empty set */
         GHashTable *pieces; /* ino -> struct candidate */
 };
 
