@@ -184,6 +184,13 @@ static void write_content(struct writer *w, const struct blob *content) {
                 }
 }
 
+/* After a failed write, libarchive frees its buffer only if the archive is closed explicitly. */
+static void free_archive(struct archive *a) {
+        if (a)
+                (void)archive_write_close(a);
+        (void)archive_write_free(a);
+}
+
 static struct archive *open_archive(int fd, bool binary) {
         struct archive *a = archive_write_new();
 
@@ -314,8 +321,8 @@ errint_t tar_write(const struct tree *t, int fd, struct tar_counts *ret, char *f
         walk(&w);
         if (w.err == 0)
                 (void)failed(&w, archive_write_close(w.a));
-        (void)archive_write_free(w.text); /* the one that is still open adds a second end mark, which readers ignore */
-        (void)archive_write_free(w.binary);
+        free_archive(w.text); /* the one that is still open adds a second end mark, which readers ignore */
+        free_archive(w.binary);
         g_hash_table_destroy(w.first);
         free(w.path);
         *ret = w.counts;
