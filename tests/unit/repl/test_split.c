@@ -224,6 +224,23 @@ START_TEST(the_level_rises_when_all_can_follow_and_never_falls) {
 }
 END_TEST
 
+/* Every operation exists at the first level, so only a tree below it shows the gate. */
+START_TEST(an_operation_above_the_level_is_refused) {
+        struct hcluster c;
+        start_pair(&c, 0);
+        struct state *s = &c.nodes[0].state;
+        CLEANUP(change_set_done) struct change_set changes;
+        struct op op = {.kind = OP_UNLINK, .unlink = {.parent = INO_ROOT, .name = {"shared0", 7}}};
+        struct op_result result;
+        change_set_init(&changes);
+        ((struct settings *)tree_settings(s->tree))->feature_level = 0;
+        ck_assert_int_eq(state_apply(s, s->pos.epoch, &op, "", 0, &changes, &result), 0);
+        ck_assert_int_eq(result.error, -EOPNOTSUPP);
+        ck_assert(hc_has(&c, 0, "shared0"));
+        hc_done(&c);
+}
+END_TEST
+
 /* Where a word equals XXH3's secret, its upper half only adds to the sum, so it can be moved. */
 static void colliding(uint8_t ret[1024], int delta) {
         memset(ret, 'x', 1024);
@@ -287,6 +304,7 @@ Suite *suite_split(void) {
         tcase_add_test(t, the_level_rises_when_all_can_follow_and_never_falls);
         tcase_add_loop_test(t, colliding_contents_are_told_apart, 1, 3);
         tcase_add_test(t, synced_work_beats_a_rolled_back_majority);
+        tcase_add_test(t, an_operation_above_the_level_is_refused);
         tcase_add_test(t, a_failing_transfer_backs_off);
         suite_add_tcase(s, t);
         return s;
