@@ -119,15 +119,14 @@ static uint32_t missing_device_votes(const struct votes *v) {
         return MAX_OF(info.qdevice_votes, (unsigned)v->device_configured);
 }
 
-void votes_force(struct votes *v, cmap_handle_t cmap) {
+void votes_force(struct votes *v) {
         const struct net_quorum *q = &v->verdict;
 
         if (q->quorate || v->forced)
                 return;
         cs_error_t e = CS_OK;
-        if (q->total_votes >= q->quorum_votes)
-                e = cmap_set_uint8(cmap, "quorum.cancel_wait_for_all", 1);
-        else if (q->total_votes > missing_device_votes(v))
+        /* This also ends wait_for_all. Setting quorum.cancel_wait_for_all can crash corosync. */
+        if (q->total_votes > missing_device_votes(v))
                 e = votequorum_setexpected(v->handle, q->total_votes);
         else /* corosync keeps expecting the votes of a device that is gone */
                 v->forced = true;

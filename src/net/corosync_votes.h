@@ -8,7 +8,6 @@
 #pragma once
 
 #include "net/net.h"
-#include <corosync/cmap.h>
 #include <corosync/votequorum.h>
 
 struct votes {
@@ -31,4 +30,4 @@ void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uin
 /* Returns whether the verdict changed. */
 bool votes_recount(struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. */
-void votes_force(struct votes *v, cmap_handle_t cmap);
+void votes_force(struct votes *v);

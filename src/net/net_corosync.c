@@ -231,7 +231,7 @@ static errint_t serve(struct net_corosync *c) {
                 if (e < 0)
                         return e;
                 if (atomic_exchange(&c->force_quorum, false))
-                        votes_force(&c->link.votes, c->link.cmap);
+                        votes_force(&c->link.votes);
                 uint64_t now_ms = env_monotonic_ms(env_system());
                 if (now_ms >= recount_at_ms) {
                         recount_at_ms = now_ms + RECOUNT_MS;
