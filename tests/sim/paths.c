@@ -39,7 +39,7 @@ static struct path_state state_of(struct replay *p, const struct ref_file *f) {
                 *content = content_hash(f->bytes, f->size);
                 g_hash_table_insert(p->contents, g_memdup2(&f->ino, sizeof(f->ino)), content);
         }
-        return (struct path_state){f->ino, signature(f->mode, f->uid, f->gid, *content), f->ctime};
+        return (struct path_state){f->ino, signature(f->mode, f->uid, f->gid, *content)};
 }
 
 static void update(struct path_fate *fate, struct path_state now, struct record *cause) {
@@ -152,8 +152,7 @@ bool paths_only_carried(const struct path_sides *p, const char *path) {
         struct path_state was = entry_at_fork(p, path), now = paths_state(p->loser, path);
         cleanup_free char *dir = xstrdup(path);
 
-        if (was.signature != now.signature || was.ctime.sec != now.ctime.sec ||
-            was.ctime.nsec != now.ctime.nsec)
+        if (was.signature != now.signature)
                 return false;
         while (entry_at_fork(p, dir).ino == paths_state(p->loser, dir).ino) {
                 *strrchr(dir, '/') = '\0';

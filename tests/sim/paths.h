@@ -7,7 +7,6 @@
 struct path_state {
         uint64_t ino;       /* 0: the path does not exist */
         uint64_t signature; /* of type, mode, owner and content; 0: the path does not exist */
-        struct timestamp ctime;
 };
 
 struct path_fate {
