@@ -148,6 +148,13 @@ static struct path_state entry_at_fork(const struct path_sides *p, const char *p
         return fate ? fate->at_fork : (struct path_state){0};
 }
 
+bool paths_placed_by_winner(const struct path_sides *p, const char *path) {
+        g_autofree char *key = entry_key(p->winner, path);
+        const struct path_fate *fate = g_hash_table_lookup(p->entries, key);
+
+        return !fate || fate->at_fork.ino != paths_state(p->winner, path).ino;
+}
+
 bool paths_only_carried(const struct path_sides *p, const char *path) {
         struct path_state was = entry_at_fork(p, path), now = paths_state(p->loser, path);
         cleanup_free char *dir = xstrdup(path);

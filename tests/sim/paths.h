@@ -25,6 +25,8 @@ struct path_sides paths_compare(const struct sim *s, struct record *fork, struct
 void paths_done(struct path_sides *p);
 
 struct path_state paths_state(GHashTable *side, const char *path);
+/* Whether the winner's entry for this path was made after the fork. */
+bool paths_placed_by_winner(const struct path_sides *p, const char *path);
 /* Whether the loser did nothing to an existing path but move a directory above it, to where the
  * winner has that directory too. */
 bool paths_only_carried(const struct path_sides *p, const char *path);

@@ -130,13 +130,15 @@ static bool is_saved(const struct takeover *t, const char *path, uint64_t signat
         return false;
 }
 
-/* Whether the winner has put another inode at a removed path, or at a removed directory above. */
+/* Whether the winner has put an inode at a removed path, or at a removed directory above. */
 static bool winner_replaced(const struct path_sides *sides, const char *path) {
         cleanup_free char *at = xstrdup(path);
 
         for (; *at; *strrchr(at, '/') = '\0') {
                 const struct path_fate *fate = g_hash_table_lookup(sides->loser, at);
-                if (fate->now.ino == 0 && fate->at_fork.ino != paths_state(sides->winner, at).ino)
+                if (fate->now.ino == 0 &&
+                    (fate->at_fork.ino != paths_state(sides->winner, at).ino ||
+                     paths_placed_by_winner(sides, at)))
                         return true;
         }
         return false;
