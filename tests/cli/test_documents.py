@@ -211,7 +211,7 @@ OTHERS = (
     (r'systemctl (enable --now|reload) coterie$', 'package.units runs the units'),
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
     (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
-    (r'bench/', 'a benchmark takes minutes of a quiet machine'),
+    (r'bench/|(ninja -C build |build/bin/)hash_bench$', 'a benchmark takes minutes of a quiet machine'),
     (r'coterie-sim ', 'the entries sim.* run it'),
     (r'mkdir -p /var/lib/coterie /mnt/coterie$', 'the stage makes them in its own place'),
     (r'ln -s /mnt/coterie/.coterie/metrics ', 'another program looks there'),
