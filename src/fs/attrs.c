@@ -1,5 +1,6 @@
 /* attrs.c: stat, chmod, chown, utimensat, truncate, statfs. */
 #include "internal.h"
+#include "opening.h"
 
 void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct fs_reply *r) {
         (void)c;
@@ -31,13 +32,10 @@ static void finish_truncate(struct gate *g, errint_t error) {
                 reply_attr(g->fs, g->ino, r);
 }
 
-/* The new size is gathered like a write. Where the file is open, its close sends it, together with what is written next (open with
- * O_TRUNC arrives like this). Else nobody would: it is sent now and answered when it is stable. */
-static void truncate_alone(struct fs *fs, struct node *n, struct fs_reply *r) {
-        (void)pthread_mutex_lock(&n->lock);
-        bool open = n->open > 0;
-        (void)pthread_mutex_unlock(&n->lock);
-        if (open) {
+/* The new size is gathered like a write. After ftruncate(2) or open(O_TRUNC), the caller's close sends it together with what is written
+ * next. truncate(2) has no close: it is sent now and answered when it is stable. */
+static void truncate_alone(struct fs *fs, struct node *n, bool close_follows, struct fs_reply *r) {
+        if (close_follows) {
                 reply_attr(fs, n->ino, r);
                 return;
         }
@@ -161,7 +159,7 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         }
         PRE(n || !size);
         if (size && !more_than_size(s)) {
-                truncate_alone(fs, n, r);
+                truncate_alone(fs, n, fh != 0 || (s->size == 0 && opening_take(n, c->pid)), r);
                 return;
         }
         if (n)

@@ -1,5 +1,6 @@
 /* files.c: open files. */
 #include "internal.h"
+#include "opening.h"
 
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -79,6 +80,7 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 r->ops->err(r, error);
                 return;
         }
+        opening_begin(h);
         struct fs_open_out out = handle_out(h);
         r->ops->open(r, &out);
 }
@@ -166,6 +168,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                 virtual_write(fs, c, h, offset, p, n, flags, r);
                 return;
         }
+        if (!writeback)
+                opening_end(h);
         errint_t error = write_check(fs, h, writeback);
         if (error == 0 && n > 0) {
                 struct gather_args w = {.what = GATHER_WRITE,
@@ -274,6 +278,7 @@ void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         (void)c;
         (void)ino;
         fs_count(fs, METRIC_FLUSHES, 1);
+        opening_end(h);
         if (!writes && !unlocks) {
                 r->ops->err(r, 0);
                 return;

@@ -74,6 +74,7 @@ struct node {
         _Atomic bool gone; /* its number may be another file's: written under both locks, and under the state's. -ESTALE for whoever has it */
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         struct holders holders;
+        GSList *opening; /* see opening.h */
         struct gather g;
         /* The content as this node's processes see it: base, the tree's when it was made, with flights not yet applied and the
          * gathered edit laid over it. Valid if base is still the tree's. */

@@ -1,5 +1,6 @@
 /* node.c: inodes in use and handles: finding, counting, pinning. */
 #include "internal.h"
+#include "opening.h"
 
 #include "base/log.h"
 #include <fcntl.h>
@@ -189,6 +190,7 @@ void handle_unref(struct handle *h) {
         if (!h || atomic_fetch_sub(&h->refs, 1) != 1)
                 return;
         struct fs *fs = h->node->fs;
+        opening_end(h);
         (void)pthread_mutex_lock(&fs->handles_lock);
         *h->link = h->next;
         if (h->next)

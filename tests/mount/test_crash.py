@@ -113,6 +113,35 @@ STOP_MAX = 50
 
 
 @test
+def truncate_by_path_survives_a_kill_while_the_file_is_open(t):
+    d = t.daemon(options=SLOW_TIMERS)
+    holders, sizes = [], {}
+    for size in (0, 3):
+        for name, redirect in (('reader', '<'), ('writer', '>>')):
+            path = d.mnt / ('%s%d' % (name, size))
+            path.write_bytes(b'content')
+            holders.append(subprocess.Popen(['sh', '-c', 'exec 3%s"$0"; echo; read x' % redirect, path], stdin=subprocess.PIPE,
+                                            stdout=subprocess.PIPE))
+            holders[-1].stdout.readline()
+            sizes[path] = size
+    own = d.mnt / 'own'
+    own.write_bytes(b'content')
+    os.write(os.open(own, os.O_WRONLY), b'more')
+    sizes[own] = 0
+    for path, size in sizes.items():
+        os.truncate(path, size)
+    rewritten = d.mnt / 'rewritten'
+    rewritten.write_bytes(b'content')
+    os.open(rewritten, os.O_WRONLY | os.O_TRUNC)
+    sizes[rewritten] = 7  # O_TRUNC waits for the new content
+    d.kill()
+    for holder in holders:
+        holder.communicate()
+    d.start()
+    eq({path.name: path.stat().st_size for path in sizes}, {path.name: size for path, size in sizes.items()})
+
+
+@test
 def term_commits_unmounts_and_ends(t):
     d = t.daemon(options=SLOW_TIMERS)
     (d.mnt / 'f').write_bytes(b'x' * 100000)
