@@ -13,6 +13,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#define RESTART_TIMEOUT_MIN_MS 1000u
+#define RESTART_TIMEOUT_MAX_MS 3600000u
+
 static const struct command_targets *targets_of(const struct ctl_call *c) {
         return ctl_call_ctx(c);
 }
@@ -276,6 +279,17 @@ static void run_stop(struct ctl_call *c) {
         t->stop(t->stop_ctx);
 }
 
+static void run_restart(struct ctl_call *c) {
+        const struct command_targets *t = targets_of(c);
+        uint64_t timeout_ms = 0;
+
+        if (parse_duration(ctl_call_word(c, 0), &timeout_ms) < 0 || timeout_ms < RESTART_TIMEOUT_MIN_MS || timeout_ms > RESTART_TIMEOUT_MAX_MS) {
+                ctl_call_fail(c, CTL_USAGE, "the time limit of a restart is 1s to 1h");
+                return;
+        }
+        t->restart(t->stop_ctx, ctl_call_take(c), timeout_ms);
+}
+
 /* --- commands of other modules */
 
 static void run_log(struct ctl_call *c) {
@@ -322,6 +336,7 @@ const struct ctl_command daemon_commands[] = {
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
+        {"restart", 1, 1, "restart TIME-LIMIT", run_restart, NULL},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL},
         {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},

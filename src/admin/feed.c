@@ -39,6 +39,7 @@ struct feed_server {
         struct fs *fs;
         int wake; /* a waker */
         pthread_t thread;
+        bool running; /* the thread; for whoever starts and stops it */
         pthread_mutex_t lock;
         struct watcher *arrived; /* protected by lock, and what follows */
         unsigned n_watchers;
@@ -190,9 +191,18 @@ static void *server_main(void *arg) {
                 if (fds[0].revents)
                         waker_clear(s->wake); /* what it stands for is looked at in any case */
         }
-        while (s->watchers)
-                drop(s, &s->watchers);
         return NULL;
+}
+
+errint_t feed_server_continue(struct feed_server *s) {
+        if (s->running)
+                return 0;
+        (void)pthread_mutex_lock(&s->lock);
+        s->ending = false;
+        (void)pthread_mutex_unlock(&s->lock);
+        errint_t error = -pthread_create(&s->thread, NULL, server_main, s);
+        s->running = error == 0;
+        return error;
 }
 
 errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server **ret) {
@@ -203,7 +213,7 @@ errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server 
         (void)pthread_mutex_init(&s->lock, NULL);
         errint_t error = waker_open(&s->wake);
         if (error == 0)
-                error = -pthread_create(&s->thread, NULL, server_main, s);
+                error = feed_server_continue(s);
         if (error < 0) {
                 cleanup_fdp_(&s->wake);
                 (void)pthread_mutex_destroy(&s->lock);
@@ -215,14 +225,23 @@ errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server 
         return 0;
 }
 
-void feed_server_stop(struct feed_server *s) {
-        if (!s)
+void feed_server_pause(struct feed_server *s) {
+        if (!s->running)
                 return;
         (void)pthread_mutex_lock(&s->lock);
         s->ending = true;
         (void)pthread_mutex_unlock(&s->lock);
         wake(s);
         (void)pthread_join(s->thread, NULL);
+        s->running = false;
+}
+
+void feed_server_stop(struct feed_server *s) {
+        if (!s)
+                return;
+        feed_server_pause(s);
+        while (s->watchers)
+                drop(s, &s->watchers);
         feed_on_wake(s->feed, NULL, NULL);
         cleanup_fdp_(&s->wake);
         (void)pthread_mutex_destroy(&s->lock);
@@ -292,4 +311,50 @@ void feed_command(struct feed_server *s, struct ctl_call *c) {
                 feed_since(s->feed, since, &w->cursor);
         w->fd = ctl_call_take(c);
         admit(s, steal_pointer(&w));
+}
+
+/* --- restarts */
+
+void feed_server_save(struct feed_server *s, struct enc *e, struct fdlist *fds) {
+        PRE(!s->running && !s->arrived);
+        for (const struct watcher *w = s->watchers; w; w = w->next) {
+                enc_fd(e, fds, w->fd);
+                feed_cursor_save(&w->cursor, e);
+                enc_bytes(e, w->at < w->out.len ? w->out.data + w->at : NULL, w->out.len - w->at);
+                enc_varint(e, w->n_filters);
+                for (size_t i = 0; i < w->n_filters; i++)
+                        enc_bytes(e, w->filters[i].text, w->filters[i].len);
+        }
+}
+
+static void load_filters(struct watcher *w, struct dec *d) {
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
+                size_t len = 0;
+                const char *path = (const char *)dec_bytes(d, CTL_REQUEST_MAX, &len);
+                if (d->err || w->n_filters == FEED_FILTERS_MAX || feed_filter_check(path, len) < 0)
+                        dec_fail(d);
+                else
+                        w->filters[w->n_filters++] = (struct feed_text){memcpy(xcalloc(len + 1, 1), path, len), len};
+        }
+}
+
+void feed_server_load(struct feed_server *s, struct dec *d, const struct fdlist *fds) {
+        PRE(!s->running);
+        while (!d->err && dec_left(d) > 0) {
+                size_t len = 0;
+                if (!reserve(s)) {
+                        dec_fail(d);
+                        return;
+                }
+                struct watcher *w = watcher_new();
+                w->next = s->watchers;
+                s->watchers = w;
+                w->fd = dec_fd(d, fds);
+                feed_cursor_load(s->feed, d, &w->cursor);
+                w->told = w->cursor.seen;
+                const uint8_t *unsent = dec_bytes(d, w->out.max, &len);
+                if (!d->err)
+                        enc_raw(&w->out, unsent, len);
+                load_filters(w, d);
+        }
 }

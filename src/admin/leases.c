@@ -7,7 +7,7 @@
  *
  * What became of a request that was queued is looked up in the table; whoever waits no longer asks once more: who holds a lease already
  * gets its token, in an answer that is as stable as any. */
-#include "admin/leases.h"
+#include "lease_internal.h"
 
 #include "admin/caller.h"
 #include "base/altstack.h"
@@ -23,51 +23,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LEASES_MAX      256u
 #define LEASE_TELL_MS   1000u /* between two signs of life to who waits */
 #define LEASE_LOOK_MS   1000u /* a history that was taken over tells no events */
 #define LEASE_RETRY_MS  500u  /* giving up what could not be given up */
-#define LEASE_WORDS_MAX 64u   /* bytes of a request of a connection that has its lease */
 #define FOREVER         UINT64_MAX
-
-enum phase {
-        TAKING,  /* LEASE_TAKE is under way */
-        WAITING, /* it is queued */
-        HELD,
-        KEEPING,     /* LEASE_KEEP is under way */
-        WITHDRAWING, /* of those that leave: WITHDRAW, */
-        DROPPING,    /* LEASE_DROP is under way */
-        GONE
-};
-struct lease {
-        struct lease *next;
-        struct lease_server *server;
-        int fd; /* -1: its client is gone */
-        enum phase phase;
-        char name[LIMIT_NAME + 1];
-        uint64_t owner, ttl_ms, until_ms /* of the wait; 0: none */, wait_ms, retry_ms, told_ms, looked_ms;
-        uint64_t token; /* 0: not known */
-        struct op_caller caller;
-        bool fresh; /* nothing was asked yet */
-        bool leaving, keep_wanted;
-        uint8_t in[LEASE_WORDS_MAX];
-        size_t in_len;
-        bool asked;    /* an operation is under way */
-        bool answered; /* protected by the server's lock, as the result */
-        struct op_result result;
-};
-struct lease_server {
-        const struct cluster *cluster;
-        struct shared_state *state;
-        int wake; /* a waker */
-        pthread_t thread;
-        pthread_mutex_t lock;
-        struct lease *arrived; /* protected by lock, and what follows */
-        unsigned n;
-        bool ending, moved;   /* moved: something happened to locks */
-        struct lease *leases; /* the thread's own, and what follows */
-        uint64_t next_owner;
-};
 
 /* --- what the client is told */
 
@@ -451,6 +410,17 @@ static void *server_main(void *arg) {
         return NULL;
 }
 
+errint_t lease_server_continue(struct lease_server *s) {
+        if (s->running)
+                return 0;
+        (void)pthread_mutex_lock(&s->lock);
+        s->ending = false;
+        (void)pthread_mutex_unlock(&s->lock);
+        errint_t error = -pthread_create(&s->thread, NULL, server_main, s);
+        s->running = error == 0;
+        return error;
+}
+
 errint_t lease_server_start(const struct cluster *cluster, struct shared_state *state, struct lease_server **ret) {
         struct lease_server *s = NEW(struct lease_server);
 
@@ -459,7 +429,7 @@ errint_t lease_server_start(const struct cluster *cluster, struct shared_state *
         (void)pthread_mutex_init(&s->lock, NULL);
         errint_t error = waker_open(&s->wake);
         if (error == 0)
-                error = -pthread_create(&s->thread, NULL, server_main, s);
+                error = lease_server_continue(s);
         if (error < 0) {
                 cleanup_fdp_(&s->wake);
                 (void)pthread_mutex_destroy(&s->lock);
@@ -470,14 +440,21 @@ errint_t lease_server_start(const struct cluster *cluster, struct shared_state *
         return 0;
 }
 
-void lease_server_stop(struct lease_server *s) {
-        if (!s)
+void lease_server_pause(struct lease_server *s) {
+        if (!s->running)
                 return;
         (void)pthread_mutex_lock(&s->lock);
         s->ending = true;
         (void)pthread_mutex_unlock(&s->lock);
         waker_wake(s->wake);
         (void)pthread_join(s->thread, NULL);
+        s->running = false;
+}
+
+void lease_server_stop(struct lease_server *s) {
+        if (!s)
+                return;
+        lease_server_pause(s);
         for (struct lease *l = s->leases; l; l = l->next)
                 leave(l);
 }

@@ -63,6 +63,23 @@ errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e) {
         return e->err;
 }
 
+void nodekeys_save(struct nodekeys *k, struct enc *e) {
+        (void)pthread_mutex_lock(&k->lock);
+        enc_bytes(e, k->own.data, k->own.len);
+        (void)pthread_mutex_unlock(&k->lock);
+}
+
+void nodekeys_load(struct nodekeys *k, struct dec *d) {
+        uint64_t generation;
+        size_t len = 0;
+        const uint8_t *set = dec_bytes(d, NODESTATUS_MAX, &len);
+
+        if (d->err || nodestatus_check(set, len, &generation) < 0)
+                dec_fail(d);
+        else
+                enc_raw(&k->own, set, len); /* published with the next nodekeys_set */
+}
+
 /* A name that can stand in a path, else the number. */
 static void member_name(struct nodekeys *k, struct fs_member *m) {
         char name[256];

@@ -162,6 +162,11 @@ const struct cli_command cli_commands[] = {
          "Time, in seconds of the monotonic clock, and event. With --crash what a daemon has left in its run directory that crashed: what it died of, and\n"
          "its last events.\n\n  coterie trace | tail\n  coterie trace --crash\n",
          cli_trace},
+        {"restart", "[--within SECONDS]", "replace the daemon with the installed binary; the mount stays",
+         "Open files, mounts, watches and locks go on after a short pause. The configuration file is read again.\n"
+         "If the new daemon cannot start, or has not taken over --within 30 seconds, the old one goes on.\n"
+         "  coterie restart\n",
+         cli_restart},
         {"stop", "", "stop the daemon and wait until it has ended", "  coterie stop\n", cli_stop},
         {"completion", "bash | zsh | fish", "a completion script for the shell",
          "  source <(coterie completion bash)\n  coterie completion fish > coterie.fish\n", cli_completion},

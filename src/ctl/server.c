@@ -52,6 +52,7 @@ struct ctl_server {
         struct ctl_call *answered; /* protected by lock */
         bool stopping, ending;     /* protected by lock */
         bool quiet;                /* protected by lock: the thread has seen `stopping` and runs no command any more */
+        bool paused, drained;      /* protected by lock */
         pthread_cond_t changed;
         _Atomic uint64_t turns;
         _Atomic uint32_t group; /* CTL_NO_GROUP: none */
@@ -371,11 +372,28 @@ static bool may_accept(struct ctl_server *s, struct poll_set *p, uint64_t now) {
         return now >= until;
 }
 
+/* True: it is paused. */
+static bool drain(struct ctl_server *s, struct poll_set *p, uint64_t now) {
+        (void)pthread_mutex_lock(&s->lock);
+        bool paused = s->drained = s->paused;
+        for (struct client *c = s->clients; paused && c < s->clients + CTL_CLIENTS_MAX; c++) {
+                bool idle = c->fd >= 0 && !c->busy && c->begun_ms == 0;
+                if (idle && now >= c->idle_ms + CTL_PAUSED_MS)
+                        client_close(c);
+                else if (idle)
+                        wake_after(p, c->idle_ms + CTL_PAUSED_MS - now);
+                s->drained = s->drained && c->fd < 0;
+        }
+        (void)pthread_mutex_unlock(&s->lock);
+        return paused;
+}
+
 static void gather(struct ctl_server *s, struct poll_set *p, bool stopping) {
         uint64_t now = env_monotonic_ms(env_system());
 
         p->n = 0;
         p->timeout_ms = -1;
+        bool accepts = !drain(s, p, now) && !stopping;
         p->fds[p->n++] = (struct pollfd){.fd = s->wake, .events = POLLIN};
         for (size_t i = 0; i < CTL_CLIENTS_MAX; i++) {
                 struct client *c = &s->clients[i];
@@ -393,7 +411,7 @@ static void gather(struct ctl_server *s, struct poll_set *p, bool stopping) {
                 p->fds[p->n++] = (struct pollfd){.fd = c->fd, .events = (short)(c->out ? POLLOUT : c->busy || stopping ? 0 : POLLIN)};
         }
         p->of[p->n] = NULL;
-        p->fds[p->n++] = (struct pollfd){.fd = !stopping && may_accept(s, p, now) ? s->listener : -1, .events = POLLIN};
+        p->fds[p->n++] = (struct pollfd){.fd = accepts && may_accept(s, p, now) ? s->listener : -1, .events = POLLIN};
 }
 
 static void serve(struct ctl_server *s, struct poll_set *p) {
@@ -466,18 +484,23 @@ errint_t ctl_server_try(const char *path) {
 }
 
 errint_t ctl_server_start(const struct ctl_server_config *config, struct ctl_server **ret) {
+        return ctl_server_adopt(config, -1, ret);
+}
+
+errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, struct ctl_server **ret) {
         struct ctl_server *s = NEW(struct ctl_server);
         errint_t error;
 
         s->config = *config;
         s->path = xstrdup(config->path);
-        s->listener = s->wake = -1;
+        s->listener = listener;
+        s->wake = -1;
         atomic_store(&s->group, CTL_NO_GROUP);
         for (size_t i = 0; i < CTL_CLIENTS_MAX; i++)
                 s->clients[i].fd = -1;
         (void)pthread_mutex_init(&s->lock, NULL);
         (void)pthread_cond_init(&s->changed, NULL);
-        error = bind_at(s->path, &s->listener);
+        error = listener < 0 ? bind_at(s->path, &s->listener) : 0;
         if (error == 0 && listen(s->listener, (int)CTL_CLIENTS_MAX) < 0)
                 error = -errno;
         if (error == 0)
@@ -503,6 +526,25 @@ errint_t ctl_server_set_group(struct ctl_server *s, uint32_t gid) {
         if (error == 0)
                 atomic_store(&s->group, gid);
         return error;
+}
+
+int ctl_server_listener(const struct ctl_server *s) {
+        return s->listener;
+}
+
+void ctl_server_pause(struct ctl_server *s, bool on) {
+        (void)pthread_mutex_lock(&s->lock);
+        s->paused = on;
+        s->drained = false;
+        (void)pthread_mutex_unlock(&s->lock);
+        waker_wake(s->wake);
+}
+
+bool ctl_server_is_drained(struct ctl_server *s) {
+        (void)pthread_mutex_lock(&s->lock);
+        bool drained = s->drained;
+        (void)pthread_mutex_unlock(&s->lock);
+        return drained;
 }
 
 uint64_t ctl_server_turns(struct ctl_server *s) {

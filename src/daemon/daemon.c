@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/waker.h"
+#include "completion.h"
 #include "engine/note.h"
 #include "guardian/crash.h"
 #include "logging.h"
@@ -175,13 +176,14 @@ static bool may_have_forgotten(const struct daemon *d) {
         return d->loaded.forgetful && !(d->loaded.fresh && d->options->standalone.number);
 }
 
-static void make_engine(struct daemon *d) {
+static void make_engine(struct daemon *d, struct repl_continuation continuation) {
         const struct options *o = d->options;
         struct engine_config config = {
                 .state = d->state,
                 .store = d->store,
                 .repl = {.node = o->standalone.number ? (uint32_t)o->node.number : 0 /* corosync knows */,
-                         .incarnation = env_random64(env_system()),
+                         .incarnation = d->incarnation,
+                         .continuation = continuation,
                          .promised = d->loaded.promised,
                          .adopted = d->loaded.adopted,
                          .forgetful = may_have_forgotten(d),
@@ -212,11 +214,11 @@ static struct net *cluster_net_new(struct daemon *d) {
         struct net_handler handler = engine_net_handler(d->engine);
         struct net_corosync_config config = {.group = d->options->group.text};
 
-        cleanup_fd int network = service_take_network();
-
         if (d->options->standalone.number)
                 return net_loop_new((uint32_t)d->options->node.number, &handler);
-        config.network = steal_fd(&network);
+        config.network = d->network < 0 ? -1 : fcntl(d->network, F_DUPFD_CLOEXEC, 0);
+        d->intake = intake_new(&handler);
+        handler = intake_handler(d->intake);
         return net_corosync_new(&config, &handler);
 }
 
@@ -234,7 +236,7 @@ static void make_fs(struct daemon *d) {
         d->fs = fs_new(&config);
 }
 
-static errint_t start_engine(struct daemon *d, struct fault *f) {
+errint_t daemon_start_engine(struct daemon *d, struct fault *f) {
         struct timespec until;
 
         errint_t error = engine_start(d->engine, d->net);
@@ -286,10 +288,8 @@ static void daemon_set_patience(void *ctx, uint64_t ack_timeout_ms) {
                 fuse_edge_set_patience(edge, ack_timeout_ms / 10);
 }
 
-static errint_t start_edge(struct daemon *d, struct fault *f) {
+struct fuse_edge_config daemon_edge_config(struct daemon *d) {
         const struct options *o = d->options;
-        struct fuse_edge *edge = NULL;
-        char reason[sizeof(f->text)] = "";
         struct fuse_edge_config config = {.fs = d->fs,
                                           .metrics = d->metrics,
                                           .mountpoint = o->mountpoint,
@@ -307,22 +307,35 @@ static errint_t start_edge(struct daemon *d, struct fault *f) {
                                           .order = order_of_edge,
                                           .ended = edge_ended,
                                           .ctx = d};
+
+        return config;
+}
+
+void daemon_guard_mount(struct daemon *d) {
+        cleanup_fd int abort_file = -1; /* without one the guardian has another way */
+
+        daemon_set_patience(d, d->options->ack_timeout.number);
+        (void)fuse_edge_abort_file(atomic_load(&d->edge), &abort_file);
+        guardian_mounted(d->guardian, abort_file);
+}
+
+static errint_t start_edge(struct daemon *d, struct fault *f) {
+        struct fuse_edge *edge = NULL;
+        char reason[sizeof(f->text)] = "";
+        struct fuse_edge_config config = daemon_edge_config(d);
         errint_t error = fuse_edge_start(&config, &edge, reason, sizeof(reason));
 
         if (error < 0)
                 return fault_set(f, 1, error, "%s", reason[0] ? reason : strerror(-error));
         atomic_store(&d->edge, edge);
-        daemon_set_patience(d, o->ack_timeout.number);
-        cleanup_fd int abort_file = -1; /* without one the guardian has another way */
-        (void)fuse_edge_abort_file(edge, &abort_file);
-        guardian_mounted(d->guardian, abort_file);
+        daemon_guard_mount(d);
         /* What was asked between the first request and this line is not known to hook_invalidate. */
         fuse_edge_invalidate_all(edge, nothing_invalidated, NULL);
         return 0;
 }
 
 /* One node alone has no others, and on a read-only mount no call succeeds that would be told. */
-static errint_t start_herald(struct daemon *d, struct fault *f) {
+errint_t daemon_start_herald(struct daemon *d, struct fault *f) {
         const struct options *o = d->options;
         struct herald_config config = {.state = d->state,
                                        .metrics = d->metrics,
@@ -385,6 +398,7 @@ static void make_admin(struct daemon *d) {
                                             .nodekeys = nodekeys,
                                             .images = images_new(&images),
                                             .stop = stop_asked,
+                                            .restart = daemon_request_restart,
                                             .stop_ctx = d};
         d->report = (struct report_sources){.cluster = &d->cluster,
                                             .options = d->options,
@@ -401,17 +415,21 @@ static void make_admin(struct daemon *d) {
 
 /* only_look: could it be opened? Asked before the database is touched: one that a standalone start takes out of its cluster
  * does not come back. */
-static errint_t start_ctl(struct daemon *d, bool only_look, struct fault *f) {
+static errint_t open_ctl(struct daemon *d, bool only_look, int listener, struct fault *f) {
         cleanup_free char *path = xmalloc(strlen(rundir_path(d->rundir)) + sizeof("/" CTL_SOCKET));
         struct ctl_server_config config = {.path = path, .commands = daemon_commands, .n_commands = daemon_commands_n, .ctx = &d->admin};
 
         (void)sprintf(path, "%s/" CTL_SOCKET, rundir_path(d->rundir));
-        errint_t error = only_look ? ctl_server_try(path) : ctl_server_start(&config, &d->ctl);
+        errint_t error = only_look ? ctl_server_try(path) : ctl_server_adopt(&config, listener, &d->ctl);
         if (error < 0)
                 return fault_set(f, 1, error, "cannot open the control socket %s: %s", path, strerror(-error));
         if (!only_look)
                 daemon_admit_group(d);
         return 0;
+}
+
+errint_t daemon_start_ctl(struct daemon *d, int listener, struct fault *f) {
+        return open_ctl(d, false, listener, f);
 }
 
 /* Before a log file is made where the mount would hide it; the dead mount of an earlier daemon is no reason to refuse. */
@@ -460,69 +478,51 @@ static errint_t start_guardian(struct daemon *d, struct fault *f) {
         return 0;
 }
 
-errint_t daemon_start(struct daemon *d, struct fault *f) {
+errint_t daemon_open_store(struct daemon *d, struct fault *f) {
+        errint_t error = start_guardian(d, f);
+
+        return error < 0 ? error : open_store(d, f);
+}
+
+errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuation, struct fault *f) {
         errint_t error;
 
-        d->started_ms = env_monotonic_ns(env_system()) / 1000000u;
-        if ((error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d->options, f)) < 0 ||
-            (error = start_ctl(d, true, f)) < 0)
-                return error;
-        mountpoint_warn_hidden(d->options->mountpoint);
-        if ((error = start_guardian(d, f)) < 0 || (error = open_store(d, f)) < 0 || (error = found_cluster(d, f)) < 0)
-                return error;
         d->conflicts = conflicts_new(d->options->db.text);
-        make_engine(d);
+        make_engine(d, continuation);
         d->net = cluster_net_new(d);
         make_fs(d);
         make_admin(d);
         if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
             (error = lease_server_start(&d->cluster, d->state, &d->admin.leases)) < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
-        if ((error = start_engine(d, f)) < 0 || (error = start_ctl(d, false, f)) < 0 || (error = start_edge(d, f)) < 0)
+        return 0;
+}
+
+errint_t daemon_start(struct daemon *d, struct fault *f) {
+        errint_t error;
+
+        if ((error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d->options, f)) < 0 ||
+            (error = open_ctl(d, true, -1, f)) < 0)
                 return error;
-        return start_herald(d, f);
+        mountpoint_warn_hidden(d->options->mountpoint);
+        if ((error = daemon_open_store(d, f)) < 0 || (error = found_cluster(d, f)) < 0)
+                return error;
+        d->network = service_take_network();
+        d->incarnation = env_random64(env_system());
+        if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0 || (error = daemon_start_engine(d, f)) < 0 ||
+            (error = daemon_start_ctl(d, -1, f)) < 0 || (error = start_edge(d, f)) < 0)
+                return error;
+        return daemon_start_herald(d, f);
 }
 
 /* --- stopping */
 
-struct waited {
-        pthread_mutex_t lock;
-        pthread_cond_t cond;
-        bool done;
-        unsigned refs; /* the callback may come after we gave up */
-};
-
-static void waited_unref(struct waited *w) { /* lock held */
-        bool last = --w->refs == 0;
-        (void)pthread_mutex_unlock(&w->lock);
-        if (last)
-                free(w);
-}
-
-static void waited_done(void *ctx) {
-        struct waited *w = ctx;
-        (void)pthread_mutex_lock(&w->lock);
-        w->done = true;
-        (void)pthread_cond_signal(&w->cond);
-        waited_unref(w);
-}
-
 static void flush_gathered(struct daemon *d) {
-        struct waited *w = NEW(struct waited);
-        struct timespec until;
+        CLEANUP(completion_releasep) struct completion *flushed = completion_new();
 
-        (void)pthread_mutex_init(&w->lock, NULL);
-        (void)pthread_cond_init(&w->cond, NULL);
-        w->refs = 2;
-        fs_shutdown(d->fs, waited_done, w);
-        (void)clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec += STOP_FLUSH_MS / 1000u;
-        (void)pthread_mutex_lock(&w->lock);
-        while (!w->done && pthread_cond_clockwait(&w->cond, &w->lock, CLOCK_MONOTONIC, &until) != ETIMEDOUT)
-                ;
-        if (!w->done)
+        fs_shutdown(d->fs, completion_signal, flushed);
+        if (!completion_wait(flushed, STOP_FLUSH_MS))
                 log_error("stopping without everything that was written: not flushed in %u ms", STOP_FLUSH_MS);
-        waited_unref(w);
 }
 
 /* The kernel's own dirty pages come as writes while the mount ends: so what is gathered is flushed again after it. */
@@ -556,6 +556,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
 
         atomic_store(&d->stopping, true);
         service_notify("STOPPING=1");
+        (void)daemon_resume_finish(d);
         if (d->guardian)
                 guardian_rest(d->guardian);
         if (d->ctl)
@@ -576,6 +577,8 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         free(d->loaded.damaged);
         if (d->net)
                 d->net->ops->close(d->net);
+        intake_free(d->intake);
+        cleanup_fdp_(&d->network);
         if (d->engine)
                 engine_free(d->engine);
         lease_server_free(d->admin.leases);

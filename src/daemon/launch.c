@@ -8,6 +8,7 @@
 #include "base/waker.h"
 #include "guardian/crash.h"
 #include "service.h"
+#include "standby.h"
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
@@ -43,11 +44,13 @@ static void run(struct daemon *d, int signals) {
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
                 int due_ms = sooner(images_expire(d->admin.images), conflict_alarm_tick(d->admin.alarm));
+                due_ms = sooner(due_ms, daemon_resume_finish(d));
                 int n = poll(fds, ARRAY_LEN(fds), sooner(due_ms, liveness_beat(&d->liveness)));
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);
                 if (n > 0 && fds[1].revents)
                         waker_clear(d->wake); /* only the flags count */
+                daemon_restart(d);
         }
 }
 
@@ -63,10 +66,23 @@ static int block_signals(void) {
         return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-static void init(struct daemon *d, struct options *o) {
+/* What a daemon is started with. */
+struct launch {
+        struct options *options;
+        struct origin origin;
+        struct resume *resume; /* NULL: it mounts anew */
+};
+
+static void init(struct daemon *d, const struct launch *l) {
+        struct options *o = l->options;
         pthread_condattr_t attr;
 
         *d = (struct daemon){.options = o,
+                             .origin = &l->origin,
+                             .resume = l->resume,
+                             .network = -1,
+                             .restart.client = -1,
+                             .started_ms = env_monotonic_ms(env_system()),
                              .metrics = NEW(struct metrics),
                              .trace = trace_ring_new(),
                              .state = shared_state_new(env_random64(env_system()))};
@@ -107,15 +123,15 @@ static void log_mounted(struct daemon *d) {
 }
 
 /* announce: tells whoever started us, once: "" when the mount answers, else why not. */
-static int run_daemon(struct options *o, void (*announce)(void *ctx, int exit, const char *text), void *ctx) {
+static int run_daemon(const struct launch *l, void (*announce)(void *ctx, int exit, const char *text), void *ctx) {
         struct fault f = {.exit = 1};
         struct daemon d;
         int signals = block_signals(), status;
 
-        init(&d, o);
-        errint_t error = daemon_start(&d, &f);
+        init(&d, l);
+        errint_t error = l->resume ? daemon_resume(&d, &f) : daemon_start(&d, &f);
         if (error < 0) {
-                (void)daemon_stop(&d, true);
+                (void)daemon_stop(&d, !l->resume);
                 announce(ctx, f.exit, f.text);
                 done(&d);
                 return f.exit;
@@ -140,6 +156,12 @@ static void announce_stderr(void *ctx, int exit, const char *text) {
         (void)ctx;
         if (exit != 0)
                 (void)fprintf(stderr, "coteried: %s\n", text);
+}
+
+static void announce_log(void *ctx, int exit, const char *text) {
+        (void)ctx;
+        if (exit != 0)
+                log_error("cannot take over the mount: %s", text);
 }
 
 struct background {
@@ -190,7 +212,7 @@ static void close_inherited_but(int fd) {
         (void)close_range((unsigned)fd + 1, UINT_MAX, 0);
 }
 
-static int run_in_background(struct options *o) {
+static int run_in_background(const struct launch *l) {
         int fds[2];
         pid_t pid;
 
@@ -207,40 +229,52 @@ static int run_in_background(struct options *o) {
         (void)setsid();
         if (chdir("/") < 0)
                 return 1;
-        return run_daemon(o, announce_parent, &b);
+        return run_daemon(l, announce_parent, &b);
 }
 
-static char *absolute(const char *path) {
-        char here[4096];
-
-        if (path[0] == '/' || path[0] == '\0' || !getcwd(here, sizeof(here)))
-                return xstrdup(path);
-        char *full = xmalloc(strlen(here) + strlen(path) + 2);
-        (void)sprintf(full, "%s/%s", here, path);
-        return full;
-}
-
-static void make_absolute(char **path) {
-        char *full;
-
-        if (!*path)
-                return;
-        full = absolute(*path);
-        free(*path);
-        *path = full;
-}
-
-int daemon_main(struct options *o) {
+static bool set_failpoints(void) {
         const char *failpoints = getenv("COTERIE_FAILPOINTS");
 
-        if (failpoints && failpoint_set(failpoints) < 0) {
-                (void)fprintf(stderr, "coteried: COTERIE_FAILPOINTS is not understood; it is name=ERRNO@N[+];…\n");
+        if (!failpoints || failpoint_set(failpoints) == 0)
+                return true;
+        (void)fprintf(stderr, "coteried: COTERIE_FAILPOINTS is not understood; it is name=ERRNO@N[+];…\n");
+        return false;
+}
+
+int daemon_main(struct options *o, char **argv) {
+        struct launch l = {.options = o};
+
+        if (!set_failpoints())
                 return 2;
-        }
-        make_absolute(&o->mountpoint);
-        make_absolute(&o->db.text);
-        make_absolute(&o->run_dir.text);
-        make_absolute(&o->log_file.text);
-        make_absolute(&o->config_file);
-        return o->foreground ? run_daemon(o, announce_stderr, NULL) : run_in_background(o);
+        origin_init(&l.origin, argv);
+        origin_make_absolute(&l.origin, o);
+        int status = o->foreground ? run_daemon(&l, announce_stderr, NULL) : run_in_background(&l);
+        origin_done(&l.origin);
+        return status;
+}
+
+static int run_successor(const struct successor_link *link, char **argv) {
+        CLEANUP(options_done) struct options o = {0};
+        struct launch l = {.options = &o};
+
+        if (!set_failpoints())
+                return 2;
+        l.resume = resume_open(link, argv, &l.origin, &o);
+        int status = run_daemon(&l, announce_log, NULL);
+        origin_done(&l.origin);
+        return status;
+}
+
+bool daemon_restart_main(int argc, char **argv, int *ret_status) {
+        struct successor_link link;
+
+        if (argc == 3 && strcmp(argv[1], PROBE_ARGUMENT) == 0)
+                *ret_status = daemon_can_resume(argv[2]);
+        else if (successor_link_take(ENV_STANDBY, &link))
+                *ret_status = standby_main(&link, argv);
+        else if (successor_link_take(ENV_RESUME, &link))
+                *ret_status = run_successor(&link, argv);
+        else
+                return false;
+        return true;
 }

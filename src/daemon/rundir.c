@@ -123,13 +123,18 @@ static errint_t lock_pid_file(struct rundir *r, struct fault *f) {
         }
 }
 
-errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f) {
+static struct rundir *rundir_new(const char *path) {
         struct rundir *r = NEW(struct rundir);
 
         r->pid_fd = -1;
         r->path = xstrdup(path);
         r->pid_path = xmalloc(strlen(path) + sizeof("/" PID_FILE));
         (void)sprintf(r->pid_path, "%s/" PID_FILE, path);
+        return r;
+}
+
+errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f) {
+        struct rundir *r = rundir_new(path);
         errint_t error = lock_pid_file(r, f);
         if (error == 0 && (fchmod(r->pid_fd, 0600) < 0 || ftruncate(r->pid_fd, 0) < 0 || dprintf(r->pid_fd, "%ld\n", (long)getpid()) < 0))
                 error = fault_set(f, 1, -errno, "cannot write %s; free space there", r->pid_path);
@@ -139,6 +144,27 @@ errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f) {
         }
         *ret = r;
         return 0;
+}
+
+/* The process id differs only if a standby has taken over. */
+errint_t rundir_adopt(const char *path, int pid_file, bool made, struct rundir **ret, struct fault *f) {
+        char text[32];
+        int len = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
+
+        if (read_pid(pid_file) != getpid() && (pwrite(pid_file, text, (size_t)len, 0) != len || ftruncate(pid_file, len) < 0))
+                return fault_set(f, 1, -errno, "cannot write %s/" PID_FILE "; free space there", path);
+        *ret = rundir_new(path);
+        (*ret)->pid_fd = pid_file;
+        (*ret)->made = made;
+        return 0;
+}
+
+int rundir_fd(const struct rundir *r) {
+        return r->pid_fd;
+}
+
+bool rundir_was_made(const struct rundir *r) {
+        return r->made;
 }
 
 void rundir_close(struct rundir *r) {

@@ -9,6 +9,11 @@ struct rundir;
 
 /* Creates the directory if needed and locks it. Returns -EBUSY if another daemon holds it. */
 errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f);
+/* The same in a restart: takes the predecessor's pid file, which is locked already. */
+errint_t rundir_adopt(const char *path, int pid_file, bool made, struct rundir **ret,
+                      struct fault *f);
+int rundir_fd(const struct rundir *r); /* the pid file; borrowed */
+bool rundir_was_made(const struct rundir *r);
 /* Removes the pid file, and the directory if it is empty and rundir_open created it. */
 void rundir_close(struct rundir *r);
 const char *rundir_path(const struct rundir *r);

@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <systemd/sd-daemon.h>
+#include <unistd.h>
 
 #define NETWORK_NAME "network"
+#define BARRIER_US   UINT64_C(2000000)
 
 void service_notify(const char *fmt, ...) {
         char text[1024];
@@ -19,6 +21,19 @@ void service_notify(const char *fmt, ...) {
         va_end(ap);
         if (n >= 0)
                 (void)sd_notify(0, text); /* a manager that does not listen is no reason to fail */
+}
+
+void service_pass_main(pid_t pid) {
+        service_notify("MAINPID=%ld", (long)pid);
+        (void)sd_notify_barrier(0, BARRIER_US); /* a busy manager still reads it before anything later */
+}
+
+void service_become_main(void) {
+        char pid[24];
+
+        (void)snprintf(pid, sizeof(pid), "%ld", (long)getpid());
+        if (getenv("WATCHDOG_PID"))
+                (void)setenv("WATCHDOG_PID", pid, 1); /* fails only without memory */
 }
 
 int daemon_keep_network(void) {

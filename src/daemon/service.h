@@ -5,8 +5,13 @@
 #pragma once
 
 #include <stdint.h>
+#include <sys/types.h>
 
 void service_notify(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* In the main process: makes another one the main process, and waits until the manager knows. */
+void service_pass_main(pid_t pid);
+/* In a process that was made the main one: the watchdog is now its to feed. */
+void service_become_main(void);
 /* How often to send WATCHDOG=1, or 0 if there is no watchdog. */
 uint64_t service_watchdog_ms(void);
 /* PrivateNetwork= cuts the daemon off from corosync's sockets, so `coteried --keep-network` puts

@@ -1,18 +1,22 @@
 /* wiring.h: the parts of a running daemon, for the code that creates and connects them.
  *
- * Only launch.c, daemon.c and daemon_hooks.c may include this; a module is handed what it needs
- * instead. The main thread creates and frees the parts, and hooks use them from any thread. The
- * struct owns all of them except the options. */
+ * Only launch.c, daemon.c, daemon_hooks.c, restart.c and resume.c may include this; a module is
+ * handed what it needs instead. The main thread creates and frees the parts, and hooks use them
+ * from any thread. The struct owns all of them except the options and the origin. */
 #pragma once
 
 #include "admin/commands.h"
 #include "fault.h"
+#include "intake.h"
 #include "liveness.h"
+#include "origin.h"
+#include "successor.h"
 #include <pthread.h>
 #include <stdatomic.h>
 
 struct daemon {
         struct options *options;
+        const struct origin *origin;
         struct liveness liveness;
         struct guardian *guardian;
         struct rundir *rundir;
@@ -25,6 +29,9 @@ struct daemon {
         bool looks;         /* standalone and read-only: the database is intact but never written */
         unsigned new_files; /* bit mask of the database files that this start created */
         struct net *net;
+        int network;           /* see service_take_network; -1: none */
+        struct intake *intake; /* NULL if standalone */
+        uint64_t incarnation;
         struct engine *engine;
         bool engine_started;
         struct conflicts *conflicts;
@@ -39,6 +46,13 @@ struct daemon {
         struct cluster cluster;
         struct report_sources report;
         struct command_targets admin;
+
+        struct {
+                _Atomic bool busy;  /* from the request to the reply */
+                _Atomic int client; /* has asked, and the main loop has not begun; else -1 */
+                uint64_t timeout_ms;
+        } restart;
+        struct resume *resume; /* until the restart that started this daemon is answered */
 
         int wake; /* waker of the main loop */
         _Atomic bool stop, stopping;
@@ -56,6 +70,33 @@ errint_t daemon_start(struct daemon *d, struct fault *f);
 errint_t daemon_stop(struct daemon *d, bool failed);
 /* Any thread. The first nonzero status becomes the exit code. */
 void daemon_request_stop(struct daemon *d, int exit_status);
+
+/* The steps of a start that daemon_resume shares. */
+errint_t daemon_open_store(struct daemon *d, struct fault *f); /* starts the guardian first */
+errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuation,
+                           struct fault *f);
+errint_t daemon_start_engine(struct daemon *d, struct fault *f);
+errint_t daemon_start_ctl(struct daemon *d, int listener, struct fault *f); /* -1: a new one */
+struct fuse_edge_config daemon_edge_config(struct daemon *d);
+void daemon_guard_mount(struct daemon *d);
+errint_t daemon_start_herald(struct daemon *d, struct fault *f);
+
+/* restart.c */
+#define RESTART_FAILED "not restarted, the old daemon goes on: %s"
+void daemon_request_restart(void *daemon, int client, uint64_t timeout_ms); /* any thread */
+/* Carries out a restart if one was requested. Does not return if that succeeds. */
+void daemon_restart(struct daemon *d);
+void daemon_restart_reply(int client, enum ctl_status status, const char *message); /* closes it */
+
+/* resume.c. Reads the origin and the options from the handed-over state. Like daemon_resume, it
+ * does not return from a failure that the old program can recover from. */
+struct resume *resume_open(const struct successor_link *link, char **argv, struct origin *origin,
+                           struct options *options);
+int daemon_can_resume(const char *file); /* see PROBE_ARGUMENT; returns the exit code */
+errint_t daemon_resume(struct daemon *d, struct fault *f); /* in place of daemon_start */
+/* Answers the restart once the node can write again. Returns the milliseconds until the next call
+ * is due, or -1 for never. */
+int daemon_resume_finish(struct daemon *d);
 
 /* Installs the engine's hooks. Call before the engine starts. */
 void daemon_set_hooks(struct daemon *d);

@@ -306,3 +306,40 @@ bool feed_lines(struct feed *f, struct feed_cursor *c, const struct feed_text *f
         }
         return true;
 }
+
+/* --- restarts */
+
+void feed_save(const struct feed *f, struct enc *e) {
+        struct feed_room room;
+        size_t bytes = 0;
+        enc_varint(e, atomic_load(&f->stable_seq));
+        for (uint64_t at = tail_of(f); at < f->head && copy_record(f, at, sizeof(room.words), room.words, &bytes); at += words_of(bytes))
+                enc_bytes(e, room.words, bytes);
+}
+
+errint_t feed_load(struct feed *f, struct dec *d) {
+        uint64_t stable = dec_varint(d);
+        do {
+                struct feed_event ev;
+                size_t len = 0;
+                const uint8_t *record = dec_bytes(d, FEED_EVENT_MAX, &len);
+                if (d->err || feed_event_decode(record, len, &ev) < 0)
+                        return -EBADMSG;
+                if (!f->begun)
+                        feed_begin(f, ev.prev);
+                append(f, &ev, ev.prev);
+        } while (dec_left(d) > 0);
+        (void)feed_stable(f, stable); /* nobody waits yet */
+        return 0;
+}
+
+void feed_cursor_save(const struct feed_cursor *c, struct enc *e) {
+        enc_varint(e, c->seen.epoch);
+        enc_varint(e, c->seen.seq);
+}
+
+void feed_cursor_load(struct feed *f, struct dec *d, struct feed_cursor *ret) {
+        struct position seen = {.epoch = dec_varint(d)};
+        seen.seq = dec_varint(d);
+        feed_since(f, seen, ret);
+}

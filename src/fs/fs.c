@@ -109,6 +109,8 @@ void fs_free(struct fs *fs) {
         }
         flight_spare_drop(fs);
         g_hash_table_destroy(fs->waiting);
+        if (fs->resumed_waits)
+                g_hash_table_destroy(fs->resumed_waits);
         past_done(fs);
         history_done(fs);
         events_done(fs);

@@ -120,6 +120,29 @@ static void inode_is_gone(struct fs *fs, uint64_t ino) {
         (void)pthread_mutex_unlock(&fs->gone.lock);
 }
 
+void history_save(struct fs *fs, struct enc *e) {
+        GHashTableIter iter;
+        gpointer ino = NULL;
+        enc_varint(e, fs->gone.n_ranges);
+        for (unsigned i = 0; i < fs->gone.n_ranges; i++) {
+                enc_varint(e, fs->gone.ranges[i].first);
+                enc_varint(e, fs->gone.ranges[i].end);
+        }
+        enc_varint(e, g_hash_table_size(fs->gone.inodes));
+        g_hash_table_iter_init(&iter, fs->gone.inodes);
+        while (g_hash_table_iter_next(&iter, &ino, NULL))
+                enc_varint(e, (uintptr_t)ino);
+}
+
+void history_load(struct fs *fs, struct dec *d) {
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
+                uint64_t first = dec_varint(d);
+                range_is_gone(fs, first, dec_varint(d));
+        }
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--)
+                inode_is_gone(fs, dec_varint(d));
+}
+
 static void carry_over(struct node *n, struct tree *now, const struct tree *from, uint64_t lost_ino) {
         if (n->ino >= lost_ino && !fs_is_virtual(n->ino)) {
                 node_gone(n);

@@ -14,6 +14,7 @@
 
 #include "edit.h"
 #include "fs/fs.h"
+#include "handle_table.h"
 #include "lock_budget.h"
 #include "unlinked.h"
 
@@ -104,6 +105,7 @@ struct node *node_ref(struct node *n);
 void node_unref(struct node *n); /* with no lock held but the state's */
 DEFINE_FREEP(node_unref, struct node)
 void node_gone(struct node *n); /* state's write lock held */
+struct node *node_new_gone(struct fs *fs, uint64_t ino); /* opened once; for a handle whose inode is gone */
 GPtrArray *node_all(struct fs *fs); /* references to all there are now, given back with the array */
 void flush_all_behind(struct fs *fs, struct gate *g); /* all of them; g waits for everything under way */
 /* The first handle pins the inode in the tree. -ENOENT. */
@@ -249,6 +251,7 @@ struct handle_owner { /* who locked through a handle */
 enum handle_kind { HANDLE_FILE, HANDLE_DIR, HANDLE_VIRTUAL };
 struct handle {
         _Atomic unsigned refs;
+        uint64_t fh; /* see handle_table.h */
         enum handle_kind kind;
         struct node *node;
         int flags;
@@ -267,10 +270,10 @@ struct handle {
         struct handle *lost_next; /* of a flight */
 };
 struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c); /* takes a reference of n */
+struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c, uint64_t fh);
 struct handle *handle_ref(struct handle *h);
 void handle_unref(struct handle *h);
-static inline struct handle *handle_of(uint64_t fh) { return (struct handle *)(uintptr_t)fh; }
-static inline uint64_t handle_fh(const struct handle *h) { return (uint64_t)(uintptr_t)h; }
+static inline uint64_t handle_fh(const struct handle *h) { return h->fh; }
 bool handle_writes(const struct handle *h);
 struct op_caller handle_caller(struct handle *h, const struct fs_caller *c);
 struct fs_open_out handle_out(const struct handle *h);
@@ -298,6 +301,7 @@ struct fs {
         _Atomic unsigned n_owners;   /* of all handles */
         pthread_mutex_t locks_lock;  /* a leaf */
         struct lock_request *lock_requests; /* that are not answered; protected by locks_lock */
+        GHashTable *resumed_waits;   /* unique -> a wait that the previous daemon had queued; protected by locks_lock. NULL: none */
         _Atomic uint64_t unlocks;    /* handed over */
         _Atomic bool locks_doubt;    /* the cluster may have locks for this node of which nobody here knows */
         _Atomic(struct room *) spare; /* for the next large payload; NULL: none */
@@ -333,6 +337,12 @@ void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq
 void locks_replaced(struct fs *fs); /* state's write lock held */
 void locks_tick(struct fs *fs);
 void locks_shutdown(struct fs *fs); /* whoever waits is interrupted */
+bool locks_are_quiet(struct fs *fs); /* all requests are queued in the cluster, and none is interrupted */
+void locks_save(struct fs *fs, struct enc *e);
+void locks_load(struct fs *fs, struct dec *d);
+uint64_t locks_take_resumed(struct fs *fs, uint64_t unique); /* the number under which the request is queued; 0: it is new */
+void history_save(struct fs *fs, struct enc *e);
+void history_load(struct fs *fs, struct dec *d);
 void history_init(struct fs *fs);
 void history_done(struct fs *fs);
 /* past.c. state's lock held (to follow: for writing) */
@@ -412,6 +422,8 @@ void events_init(struct fs *fs);
 void events_done(struct fs *fs);
 errint_t events_open(struct fs *fs, struct stream **ret);
 void events_close(struct fs *fs, struct stream *s);
+void events_save(const struct stream *s, struct enc *e);
+errint_t events_load(struct fs *fs, struct dec *d, struct stream **ret);
 void events_read(struct fs *fs, struct stream *s, size_t n, bool wait, struct fs_reply *r);
 void events_poll(struct fs *fs, struct stream *s, struct fs_waker *waker, struct fs_reply *r); /* takes the waker */
 bool events_interrupt(struct fs *fs, uint64_t unique); /* false: no read of it waits */

@@ -181,3 +181,33 @@ void lock_budget_recount_all(struct lock_budget *l, const struct state *s) {
         }
         (void)pthread_mutex_unlock(&l->lock);
 }
+
+void lock_budget_save(struct lock_budget *l, struct enc *e) {
+        GHashTableIter iter;
+        gpointer key = NULL;
+        enc_varint(e, g_hash_table_size(l->accounts));
+        g_hash_table_iter_init(&iter, l->accounts);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                const struct lock_account *a = key;
+                enc_varint(e, a->ino);
+                enc_u32(e, a->owner.node);
+                enc_u64(e, a->owner.incarnation);
+                enc_u64(e, a->owner.owner);
+                enc_u8(e, a->flock);
+                enc_u32(e, a->uid);
+        }
+}
+
+void lock_budget_load(struct lock_budget *l, const struct state *s, struct dec *d) {
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
+                struct lock_account *a = NEW(struct lock_account);
+                a->ino = dec_varint(d);
+                a->owner.node = dec_u32(d);
+                a->owner.incarnation = dec_u64(d);
+                a->owner.owner = dec_u64(d);
+                a->flock = dec_u8(d) != 0;
+                a->uid = dec_u32(d);
+                (void)g_hash_table_add(l->accounts, a); /* nothing is charged yet */
+        }
+        lock_budget_recount_all(l, s);
+}

@@ -31,6 +31,10 @@ errint_t lock_budget_admit(struct lock_budget *l, const struct state *s,
 void lock_budget_finish(struct lock_budget *l, const struct state *s, const struct op *op,
                         const struct lock_ticket *ticket);
 
+/* The user behind each owner, for a restart. */
+void lock_budget_save(struct lock_budget *l, struct enc *e);
+void lock_budget_load(struct lock_budget *l, const struct state *s, struct dec *d);
+
 /* For locks that changed without a request: those of one owner, or all. */
 void lock_budget_recount(struct lock_budget *l, const struct state *s, uint64_t ino, uint64_t owner,
                          bool flock);

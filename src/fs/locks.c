@@ -11,26 +11,11 @@
 #include "internal.h"
 
 #include "lock_owners.h"
+#include "lock_request.h"
 #include <fcntl.h>
 
 #define RETRIES   16u
 #define SETTLE_MS 1000u
-
-struct lock_request {
-        struct waiting w;
-        _Atomic unsigned refs;
-        struct fs *fs;
-        struct handle *handle; /* a reference */
-        struct op op;
-        uint64_t unlocks; /* fs->unlocks when it was handed over */
-        unsigned tries;
-        struct lock_ticket ticket;
-        /* Protected by fs->locks_lock: */
-        struct lock_request *next, **link;
-        bool in_flight, interrupted, withdrawing, lost;
-        uint64_t number;      /* of the request that is queued; 0: none */
-        uint64_t granted_seq; /* 0: not yet */
-};
 
 static struct lock_owner self(struct fs *fs, uint64_t owner) {
         struct lock_owner o = {.owner = owner};
@@ -329,6 +314,17 @@ static void request_go(struct lock_request *q) {
         flight_go(f);
 }
 
+/* The previous daemon queued this request: it keeps its place. */
+static void request_resume(struct lock_request *q, uint64_t number) {
+        struct lock_owner o = self(q->fs, q->op.lock.owner);
+        const struct state *s = shared_state_read(q->fs->config.state);
+        (void)pthread_mutex_lock(&q->fs->locks_lock);
+        q->number = number;
+        request_look(q, s, &o);
+        (void)pthread_mutex_unlock(&q->fs->locks_lock);
+        shared_state_done_read(q->fs->config.state);
+}
+
 static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, uint64_t owner, uint32_t flags, uint64_t start,
                     uint64_t end, struct fs_reply *r) {
         struct lock_request *q = NEW(struct lock_request);
@@ -342,8 +338,11 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         q->op.lock.flags = flags;
         q->op.lock.start = start;
         q->op.lock.end = end;
+        uint64_t queued = locks_take_resumed(fs, r->unique);
         errint_t error = admit(fs, &q->op, &q->ticket);
         if (error < 0) {
+                if (queued != 0)
+                        doubt(fs);
                 request_unref(q);
                 r->ops->err(r, error);
                 return;
@@ -363,7 +362,10 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         (void)pthread_mutex_unlock(&fs->locks_lock);
         request_ref(q);
         waiting_add(fs, &q->w);
-        request_go(q);
+        if (queued != 0)
+                request_resume(q, queued);
+        else
+                request_go(q);
         request_unref(q);
 }
 

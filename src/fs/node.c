@@ -86,6 +86,13 @@ void node_gone(struct node *n) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+struct node *node_new_gone(struct fs *fs, uint64_t ino) {
+        struct node *n = node_new(fs, ino);
+        n->open = 1;
+        atomic_store(&n->gone, true);
+        return n;
+}
+
 static void unref_node(gpointer n) {
         node_unref(n);
 }
@@ -158,8 +165,13 @@ void node_close(struct node *n) {
 /* --- handles */
 
 struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c) {
+        return handle_new_numbered(n, kind, flags, c, 0);
+}
+
+struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c, uint64_t fh) {
         struct fs *fs = n->fs;
         struct handle *h = NEW(struct handle);
+        h->fh = handle_table_add(h, fh);
         atomic_init(&h->refs, 1);
         h->kind = kind;
         h->node = n;
@@ -190,6 +202,7 @@ void handle_unref(struct handle *h) {
         if (!h || atomic_fetch_sub(&h->refs, 1) != 1)
                 return;
         struct fs *fs = h->node->fs;
+        handle_table_remove(h->fh);
         opening_end(h);
         (void)pthread_mutex_lock(&fs->handles_lock);
         *h->link = h->next;

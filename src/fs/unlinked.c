@@ -159,6 +159,10 @@ struct unlinked *unlinked_new(void) {
         return u;
 }
 
+bool unlinked_is_kept(const struct unlinked *u, uint64_t ino) {
+        return g_hash_table_contains(u->kept, &ino);
+}
+
 void unlinked_clear(struct unlinked *u) {
         g_hash_table_remove_all(u->kept);
         atomic_store(&u->n_kept, 0);

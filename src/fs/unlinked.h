@@ -52,5 +52,6 @@ void unlinked_forgotten(struct fs *fs, uint64_t ino);
 
 /* The orphans that are kept for the kernel. */
 struct unlinked *unlinked_new(void);
+bool unlinked_is_kept(const struct unlinked *u, uint64_t ino); /* with the state's lock */
 void unlinked_clear(struct unlinked *u); /* their tree was replaced; state's write lock held */
 void unlinked_free(struct unlinked *u);

@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "notify.h"
+#include "pause.h"
 #include "replay.h"
 
 #include <limits.h>
@@ -21,9 +22,14 @@
 
 static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata) {
         const struct fuse_in_header *in = worker_self ? worker_self->raw : NULL;
+        struct fuse_edge *e = userdata;
+        const struct fuse_out_header *out = iov[0].iov_base;
         if (in && in->opcode == FUSE_INIT && count == 2)
-                edge_init_patch(userdata, (const struct fuse_init_in *)(const void *)(in + 1), in->len - sizeof(*in), iov[1].iov_base,
+                edge_init_patch(e, (const struct fuse_init_in *)(const void *)(in + 1), in->len - sizeof(*in), iov[1].iov_base,
                                 iov[1].iov_len);
+        if (in && in->opcode == FUSE_INIT && e->adopted)
+                return out->len;
+        pause_answered(e->pause, out->unique);
         return writev(fd, iov, count);
 }
 
@@ -86,7 +92,7 @@ static errint_t worker_start(struct worker *w) {
 }
 
 static errint_t workers_new(struct fuse_edge *e) {
-        e->n_workers = thread_count(&e->config);
+        e->n_workers = thread_count(&e->config) + 1;
         e->workers = aligned_alloc(_Alignof(struct worker), e->n_workers * sizeof(struct worker));
         if (!e->workers)
                 return -ENOMEM;
@@ -113,34 +119,71 @@ static errint_t wait_ready(struct fuse_edge *e) {
         return error;
 }
 
-/* The first worker alone answers INIT: what it settles there is published to the others by starting them. */
-static errint_t threads_start(struct fuse_edge *e, char *reason, size_t reason_size) {
+/* Signals are the program's business, not that of the threads started after this. */
+static sigset_t block_signals(void) {
         sigset_t all, was;
-        sigfillset(&all); /* signals are the program's business, not its workers' */
+        sigfillset(&all);
         for (size_t i = 0; i < ARRAY_LEN(own_faults); i++)
                 sigdelset(&all, own_faults[i]);
         (void)pthread_sigmask(SIG_SETMASK, &all, &was);
+        return was;
+}
+
+static errint_t notifier_start(struct fuse_edge *e) {
+        sigset_t was = block_signals();
         e->notify = notify_start(e);
-        crew_start(&e->crew, e->fd, e->n_workers, e->config.quick_wakeup);
-        errint_t r = e->notify ? worker_start(&e->workers[0]) : -EAGAIN;
-        const char *what = "cannot start threads for the mount";
-        if (r == 0) {
-                r = wait_ready(e);
-                what = "the kernel and libfuse do not agree on a FUSE protocol";
-        }
-        for (unsigned i = 1; r == 0 && i < e->n_workers; i++) {
-                r = worker_start(&e->workers[i]);
-                what = "cannot start threads for the mount";
-        }
         (void)pthread_sigmask(SIG_SETMASK, &was, NULL);
+        crew_start(&e->crew, e->fd, e->n_workers - 1, e->config.quick_wakeup);
+        return e->notify ? 0 : -EAGAIN;
+}
+
+static errint_t workers_start(struct fuse_edge *e, unsigned count) {
+        sigset_t was = block_signals();
+        errint_t r = 0;
+        for (unsigned i = 0; r == 0 && i < count; i++)
+                if (!e->workers[i].started)
+                        r = worker_start(&e->workers[i]);
+        (void)pthread_sigmask(SIG_SETMASK, &was, NULL);
+        return r;
+}
+
+errint_t edge_workers_start(struct fuse_edge *e) {
+        return workers_start(e, e->n_workers - 1);
+}
+
+/* The first worker alone answers INIT: what it settles there is published to the others by starting them. */
+static errint_t threads_start(struct fuse_edge *e, char *reason, size_t reason_size) {
+        errint_t r = notifier_start(e);
+        if (r == 0)
+                r = workers_start(e, 1);
+        const char *what = "cannot start threads for the mount";
+        if (r == 0 && (r = wait_ready(e)) < 0)
+                what = "the kernel and libfuse do not agree on a FUSE protocol";
+        if (r == 0)
+                r = edge_workers_start(e);
         if (r < 0)
                 (void)snprintf(reason, reason_size, "%s: %s", what, strerror(-r));
         return r;
 }
 
+/* libfuse serves nothing before it has seen INIT. Its reply is dropped in io_writev. */
+errint_t edge_session_adopt(struct fuse_edge *e) {
+        e->adopted = true;
+        errint_t r = workers_new(e);
+        if (r == 0)
+                r = session_new(e);
+        if (r == 0)
+                r = notifier_start(e);
+        if (r < 0)
+                return r;
+        worker_feed(e, e->init.data, e->init.len);
+        e->ready = true;
+        return fuse_session_exited(e->session) ? -EPROTO : 0;
+}
+
 /* --- start and stop --- */
 
-static struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
+struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         struct fuse_edge *e = NEW(struct fuse_edge);
         e->config = *config;
         e->config.source = xstrdup(config->source ? config->source : "coterie");
@@ -154,6 +197,8 @@ static struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_mutex_init(&e->lock, NULL);
         replay_init(&e->replay);
         crew_init(&e->crew);
+        e->pause = pause_new();
+        enc_init(&e->init, EDGE_REQUEST_HEAD);
         return e;
 }
 
@@ -176,6 +221,8 @@ void fuse_edge_free(struct fuse_edge *e) {
         if (e->notify)
                 notify_free(e->notify);
         crew_done(&e->crew);
+        pause_free(e->pause);
+        enc_done(&e->init);
         (void)pthread_cond_destroy(&e->changed);
         (void)pthread_mutex_destroy(&e->lock);
         (void)pthread_cond_destroy(&e->replay.idle);
@@ -244,6 +291,30 @@ static void workers_stop(struct fuse_edge *e, bool unmounted) {
                         (void)pthread_cancel(w->thread); /* ESRCH: it has just ended */
                 if (w->started)
                         (void)pthread_join(w->thread, NULL);
+        }
+}
+
+static void on_worker_signal(int number) {
+        (void)number;
+}
+
+/* Not by cancellation, which can strike just after read(2) has taken a request. */
+void edge_workers_dismiss(struct fuse_edge *e) {
+        (void)sigaction(WORKER_SIGNAL, &(struct sigaction){.sa_handler = on_worker_signal}, NULL);
+        (void)pthread_mutex_lock(&e->lock);
+        e->stopping = true;
+        (void)pthread_mutex_unlock(&e->lock);
+        atomic_store(&e->dismissed, true);
+        crew_end(&e->crew);
+        do {
+                for (unsigned i = 0; i < e->n_workers; i++)
+                        if (e->workers[i].started)
+                                (void)pthread_kill(e->workers[i].thread, WORKER_SIGNAL); /* it may have ended */
+        } while (!workers_ended(e, 1));
+        for (unsigned i = 0; i < e->n_workers; i++) {
+                if (e->workers[i].started)
+                        (void)pthread_join(e->workers[i].thread, NULL);
+                e->workers[i].started = false;
         }
 }
 

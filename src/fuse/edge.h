@@ -28,6 +28,7 @@
 #define EDGE_FOREVER_S UINT64_C(1000000000)
 
 struct notify;
+struct pause;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
 };
@@ -111,10 +112,15 @@ struct fuse_edge {
         uint64_t entry_valid_s, attr_valid_s;
 
         struct worker *workers;
-        unsigned n_workers;
+        unsigned n_workers; /* the last one has no thread: see worker_feed */
+        _Atomic bool dismissed; /* the workers are to end */
         struct crew crew;
         struct notify *notify;
         struct replay replay;
+        struct pause *pause;
+        struct enc init; /* the kernel's INIT request, for a successor */
+        bool adopted;    /* an earlier daemon has answered it */
+        bool caches_stale; /* a notification was dropped during a restart */
 
         pthread_mutex_t lock;
         pthread_cond_t changed;
@@ -142,7 +148,16 @@ errint_t edge_abort(int session_fd, struct mount_id id); /* session_fd -1: the c
 void edge_init(void *userdata, struct fuse_conn_info *conn); /* fuse_lowlevel_ops.init */
 void edge_init_patch(struct fuse_edge *e, const struct fuse_init_in *in, size_t in_len, struct fuse_init_out *out, size_t out_len);
 
+/* edge.c */
+struct fuse_edge *edge_new(const struct fuse_edge_config *config);
+errint_t edge_session_adopt(struct fuse_edge *e); /* for e->fd and e->init; starts no worker */
+errint_t edge_workers_start(struct fuse_edge *e);
+void edge_workers_dismiss(struct fuse_edge *e); /* ends them; the connection stays, and no request is lost */
+
 /* worker.c */
+#define WORKER_SIGNAL SIGURG /* interrupts a worker's read(2) */
+/* Handles a request that was read earlier, on the calling thread. One thread at a time. */
+void worker_feed(struct fuse_edge *e, const void *request, size_t n);
 void *worker_main(void *worker);
 void worker_end(struct fuse_edge *e, errint_t error);
 

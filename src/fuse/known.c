@@ -69,7 +69,7 @@ static void resize(struct part *p, size_t n_slots) {
         free(old);
 }
 
-void known_add(struct known *k, uint64_t ino) {
+static void add(struct known *k, uint64_t ino, uint64_t count) {
         struct part *p = part_of(k, ino);
         (void)pthread_mutex_lock(&p->lock);
         struct slot *s = find(p, ino);
@@ -81,8 +81,12 @@ void known_add(struct known *k, uint64_t ino) {
                 s->ino = ino;
                 p->used++;
         }
-        s->count++;
+        s->count += count;
         (void)pthread_mutex_unlock(&p->lock);
+}
+
+void known_add(struct known *k, uint64_t ino) {
+        add(k, ino, 1);
 }
 
 /* Empties a slot and moves up what was pushed past it. */
@@ -137,5 +141,25 @@ void known_each(struct known *k, void (*fn)(void *ctx, uint64_t ino), void *ctx)
                 cleanup_free uint64_t *inos = copy_part(&k->parts[i], &n);
                 for (size_t j = 0; j < n; j++)
                         fn(ctx, inos[j]);
+        }
+}
+
+void known_save(const struct known *k, struct enc *e) {
+        for (const struct part *p = k->parts; p < k->parts + PARTS; p++)
+                for (const struct slot *s = p->slots; s < p->slots + p->n_slots; s++)
+                        if (s->count != 0) {
+                                enc_varint(e, s->count);
+                                enc_varint(e, s->ino);
+                        }
+        enc_varint(e, 0);
+}
+
+void known_load(struct known *k, struct dec *d) {
+        for (uint64_t count = dec_varint(d); count != 0; count = dec_varint(d)) {
+                uint64_t ino = dec_varint(d);
+                if (known_has(k, ino))
+                        dec_fail(d);
+                else
+                        add(k, ino, count);
         }
 }

@@ -2,7 +2,7 @@
  * kernel counts alike. Any thread; a lock per part of the numbers. Private to src/fuse. */
 #pragma once
 
-#include "base/base.h"
+#include "base/codec.h"
 
 struct known;
 struct known *known_new(void);
@@ -12,3 +12,6 @@ void known_forget(struct known *k, uint64_t ino, uint64_t n);
 bool known_has(struct known *k, uint64_t ino);
 /* Calls fn for each that is known when its part is looked at; without locks. */
 void known_each(struct known *k, void (*fn)(void *ctx, uint64_t ino), void *ctx);
+/* For a restart, while no other thread uses the table. Loading adds to an empty one. */
+void known_save(const struct known *k, struct enc *e);
+void known_load(struct known *k, struct dec *d);

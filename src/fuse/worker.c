@@ -3,10 +3,13 @@
 #include "edge.h"
 
 #include "base/altstack.h"
+#include "base/env.h"
 #include "base/log.h"
 #include "base/usdt.h"
+#include "pause.h"
 #include "replay.h"
 
+#include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -71,7 +74,38 @@ static bool is_about_gone(const struct fuse_edge *e, const struct fuse_in_header
         }
 }
 
-/* False: it was no request that anybody waits for. */
+static void process(struct worker *w, struct fuse_in_header *in) {
+        struct fuse_edge *e = w->edge;
+        if (in->opcode == FUSE_INTERRUPT) {
+                interrupt(e, in);
+                return;
+        }
+        pause_track(e->pause, in);
+        w->tmpfile = in->opcode == FUSE_TMPFILE;
+        w->setxattr_flags = 0;
+        if (w->tmpfile) {
+                in->opcode = FUSE_CREATE;
+        } else if (in->opcode == FUSE_SETXATTR && e->setxattr_ext) {
+                in = shorten_setxattr(in, &w->setxattr_flags);
+        } else if (in->opcode == FUSE_INIT && !e->adopted) {
+                enc_raw(&e->init, in, in->len);
+        }
+        w->raw = in;
+        struct fuse_buf buf = {.mem = in, .size = in->len};
+        fuse_session_process_buf(e->session, &buf);
+        w->raw = NULL;
+        atomic_store_explicit(&w->active, 0, memory_order_release);
+}
+
+static bool refuse_gone(const struct fuse_edge *e, const struct fuse_in_header *in) {
+        if (in->opcode == FUSE_INTERRUPT || !is_about_gone(e, in))
+                return false;
+        metric_error(e->config.metrics, -ESTALE);
+        refuse(e, in, -ESTALE);
+        return true;
+}
+
+/* False: it was no request that anybody waits for, or it is held for a restart. */
 static bool handle(struct worker *w, size_t n) {
         struct fuse_edge *e = w->edge;
         struct fuse_in_header *in = (struct fuse_in_header *)(void *)(w->memory + EDGE_HEADROOM);
@@ -83,32 +117,30 @@ static bool handle(struct worker *w, size_t n) {
         w->kind = edge_request_kind(in->opcode);
         w->elsewhere = false;
         USDT4(request_in, in->unique, in->opcode, in->nodeid, in->pid);
-        if (in->opcode == FUSE_INTERRUPT) {
-                interrupt(e, in);
+        if (refuse_gone(e, in))
                 return true;
-        }
-        if (is_about_gone(e, in)) {
-                metric_error(e->config.metrics, -ESTALE);
-                refuse(e, in, -ESTALE);
-                return true;
-        }
-        if (replay_takes(e, in)) {
+        if (in->opcode != FUSE_INTERRUPT && replay_takes(e, in)) {
                 atomic_store_explicit(&w->active, 0, memory_order_release);
                 return false;
         }
-        w->tmpfile = in->opcode == FUSE_TMPFILE;
-        w->setxattr_flags = 0;
-        if (w->tmpfile) {
-                in->opcode = FUSE_CREATE;
-        } else if (in->opcode == FUSE_SETXATTR && e->setxattr_ext) {
-                in = shorten_setxattr(in, &w->setxattr_flags);
-        }
-        w->raw = in;
-        struct fuse_buf buf = {.mem = in, .size = in->len};
-        fuse_session_process_buf(e->session, &buf);
-        w->raw = NULL;
-        atomic_store_explicit(&w->active, 0, memory_order_release);
+        enum pause_verdict verdict = pause_admit(e->pause, in);
+        if (verdict == PAUSE_HELD)
+                return false;
+        process(w, in);
+        pause_leave(e->pause, verdict);
         return true;
+}
+
+void worker_feed(struct fuse_edge *e, const void *request, size_t n) {
+        struct worker *w = &e->workers[e->n_workers - 1];
+        PRE(!worker_self && n >= sizeof(struct fuse_in_header) && n <= w->size);
+        struct fuse_in_header *in = memcpy(w->memory + EDGE_HEADROOM, request, n);
+        worker_self = w;
+        w->kind = edge_request_kind(in->opcode);
+        w->taken_ns = env_monotonic_ns(env_system());
+        if (!refuse_gone(e, in))
+                process(w, in);
+        worker_self = NULL;
 }
 
 /* Returns 0 to go on, 1 when the mount is gone, or what is wrong with the device. */
@@ -163,8 +195,12 @@ void *worker_main(void *arg) {
         (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
         altstack_set();
         worker_self = w;
+        sigset_t wakeup;
+        (void)sigemptyset(&wakeup);
+        (void)sigaddset(&wakeup, WORKER_SIGNAL);
+        (void)pthread_sigmask(SIG_UNBLOCK, &wakeup, NULL);
         errint_t r = 0;
-        while (r == 0) {
+        while (r == 0 && !atomic_load_explicit(&w->edge->dismissed, memory_order_relaxed)) {
                 size_t n = 0;
                 r = receive(w, &n);
                 if (r != 0 || n == 0)

@@ -363,7 +363,7 @@ static void *herald_main(void *arg) {
 
         altstack_set();
         while (!atomic_load(&h->stop))
-                if (!work(h))
+                if (!herald_pauses(h) && !work(h))
                         rest(h);
         if (h->caller.pid != 0)
                 bury(h);

@@ -19,6 +19,7 @@ struct herald {
         pthread_mutex_t lock;
         struct herald_queue queue;   /* protected by lock */
         bool lost;                   /* protected by lock: something was dropped since the last resync */
+        bool pause_wanted, paused;   /* protected by lock; see inotify/handover.h */
         struct herald_status status; /* protected by lock */
         struct herald_caller caller; /* written by the thread under lock */
         /* The thread's own: */
@@ -43,6 +44,9 @@ static inline uint64_t herald_ino(gconstpointer key) {
 bool herald_is_watched(const struct herald *h, uint64_t ino); /* as of the last look */
 /* One command and its one answer; on failure the caller has been ended. */
 errint_t herald_ask(struct herald *h, const struct herald_command *command, struct herald_answer *ret, unsigned timeout_ms);
+
+/* herald_handover.c. For the thread: true after it has slept because of a pause. */
+bool herald_pauses(struct herald *h);
 
 /* herald_replay.c */
 enum herald_interest { INTEREST_NONE, INTEREST_UNSURE, INTEREST_SURE };

@@ -1,5 +1,6 @@
 /* corosync_link.c: see corosync_link.h. CS_OK is 1: every code is compared with it by name. */
 #include "corosync_link.h"
+#include "net/placeholder.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -79,7 +80,7 @@ static void on_confchg(cpg_handle_t handle, const struct cpg_name *group, const 
                 bool mine = members[i].nodeid == l->node;
                 l->members[i] = (struct net_member){.node = members[i].nodeid, .pid = members[i].pid};
                 l->joined |= mine && members[i].pid == (uint32_t)getpid();
-                l->twice |= mine && members[i].pid != (uint32_t)getpid() && !was_in; /* who was there first stays */
+                l->twice |= mine && members[i].pid != (uint32_t)getpid() && !placeholder_is_expected(members[i].pid) && !was_in; /* who was there first stays */
         }
         qsort(l->members, l->n_members, sizeof l->members[0], member_cmp);
         l->has_members = true;
@@ -219,7 +220,7 @@ static bool is_taken(struct corosync_link *l, struct cpg_name *group) {
         if (cpg_membership_get(l->cpg, group, members, &n) != CS_OK) /* then joining will tell */
                 return false;
         for (int i = 0; i < n; i++)
-                if (members[i].nodeid == l->node && members[i].pid != (uint32_t)getpid())
+                if (members[i].nodeid == l->node && members[i].pid != (uint32_t)getpid() && !placeholder_is_expected(members[i].pid))
                         return true;
         return false;
 }

@@ -5,7 +5,7 @@
 #define NOTE_VERSION 1u
 #define NOTE_BODY    (REPL_NOTE_SIZE - 4u)
 
-enum { CLAIM_SURVIVOR = 1, CLAIM_EMPTY = 2 };
+enum { CLAIM_SURVIVOR = 1, CLAIM_EMPTY = 2, CLAIM_RESTARTED = 128 };
 
 bool peers_has(const struct peers *p, uint32_t node) {
         for (size_t i = 0; i < p->n; i++)
@@ -32,7 +32,7 @@ static struct peers peers_decode(struct dec *d) {
 }
 
 void claim_encode(const struct claim *c, struct enc *e) {
-        enc_u8(e, (uint8_t)((c->survivor ? CLAIM_SURVIVOR : 0) | (c->empty ? CLAIM_EMPTY : 0)));
+        enc_u8(e, (uint8_t)((c->survivor ? CLAIM_SURVIVOR : 0) | (c->empty ? CLAIM_EMPTY : 0) | (c->restarted ? CLAIM_RESTARTED : 0)));
         peers_encode(&c->peers, e);
         change_id_encode(&c->acked, e);
         lineage_encode_brief(&c->lineage, e);
@@ -44,6 +44,7 @@ errint_t claim_decode(const void *p, size_t n, struct claim *ret) {
         dec_init(&d, p, n);
         unsigned flags = dec_u8(&d);
         struct claim c = {.survivor = flags & CLAIM_SURVIVOR, .empty = flags & CLAIM_EMPTY};
+        c.restarted = flags & CLAIM_RESTARTED;
         c.peers = peers_decode(&d);
         c.acked = change_id_decode(&d);
         errint_t r = lineage_decode_brief(&d, &c.lineage);

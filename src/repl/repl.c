@@ -1,4 +1,5 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
+#include "continuation.h"
 #include "standing.h"
 
 #include <stdarg.h>
@@ -198,6 +199,7 @@ static void trace_move(struct repl *r, const char *fmt, ...) {
 void repl_move(struct repl *r, enum phase to, const char *reason) {
         bool was_active = repl_phase(r) == PHASE_ACTIVE;
         standing_moved(r, repl_phase(r), to);
+        continuation_moved(r, to);
         const char *from = state_move(&r->phase, to, phase_invariant, r);
         r->reason = reason;
         trace_move(r, "%s -> %s, ring %u.%llu round %u, epoch %llu, at %llu%s%s", from, state_text(&r->phase), r->ring.node,
@@ -349,6 +351,7 @@ static void on_found(struct repl *r, const uint8_t *cluster_id) {
 static void dispatch(struct repl *r, const struct repl_event *ev) {
         switch (ev->kind) {
         case REPL_START:
+                continuation_start(r);
                 r->random = ev->start.random;
                 r->lost_at = r->now;
                 break;

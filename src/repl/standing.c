@@ -22,6 +22,7 @@ static struct change_id acked_and_held(const struct change_id *acked, const stru
 struct standing *standing_new(const struct repl_config *config, const struct state *state) {
         struct standing *s = NEW(struct standing);
 
+        s->survivor = config->continuation.in_place;
         if (claim_note_decode(config->note, &s->note) < 0)
                 return s;
         /* A node that is alone in its epoch acknowledges whatever it has written. */
@@ -122,6 +123,7 @@ void standing_encode_claim(const struct repl *r, struct enc *e) {
 
         tree_usage(r->state->tree, &usage);
         struct claim c = {.survivor = s->survivor,
+                          .restarted = r->config.continuation.in_place,
                           .empty = usage.next_ino == INO_ROOT + 1,
                           .acked = acked_and_held(&s->note.acked, &r->state->lineage),
                           .lineage = r->state->lineage};

@@ -33,6 +33,14 @@ add_test(NAME cluster.votes_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} votes)
 set_tests_properties(cluster.votes_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200 ENVIRONMENT COTERIE_LONG=1)
 
+# Restarts that keep the mount: a few, and nightly 100, under load from all nodes.
+foreach(entry restart restart_long)
+  add_test(NAME cluster.${entry}
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} restart)
+endforeach()
+set_tests_properties(cluster.restart PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
+set_tests_properties(cluster.restart_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_RESTARTS=100)
+
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} nemesis)

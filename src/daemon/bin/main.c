@@ -29,6 +29,8 @@ int main(int argc, char **argv) {
          * from the threads' caches, without the heap's lock. */
         (void)mallopt(M_ARENA_MAX, 1);
         open_standard_files();
+        if (daemon_restart_main(argc, argv, &status))
+                return status;
         options_init(&o);
         if (options_parse(&o, argc, argv, reason) < 0) {
                 (void)fprintf(stderr, "coteried: %s\n", reason);
@@ -42,7 +44,7 @@ int main(int argc, char **argv) {
         } else if (o.keep_network) {
                 status = daemon_keep_network();
         } else {
-                status = daemon_main(&o);
+                status = daemon_main(&o, argv);
         }
         options_done(&o);
         return status;

@@ -3,6 +3,7 @@
  * no thread of the kernel's edge waits. Only root may read it: it names what lies in directories that are closed to others.
  *
  * One lock guards all streams: nothing that changes the tree ever takes it. */
+#include "fs/handover.h"
 #include "internal.h"
 
 #include <fcntl.h>
@@ -77,6 +78,24 @@ void events_close(struct fs *fs, struct stream *s) {
                 waker->drop(waker);
         enc_done(&s->lines);
         free(s);
+}
+
+void events_save(const struct stream *s, struct enc *e) {
+        feed_cursor_save(&s->cursor, e);
+        enc_bytes(e, s->at < s->lines.len ? s->lines.data + s->at : NULL, s->lines.len - s->at);
+}
+
+errint_t events_load(struct fs *fs, struct dec *d, struct stream **ret) {
+        size_t len = 0;
+        errint_t r = events_open(fs, ret);
+        if (r < 0)
+                return r;
+        feed_cursor_load(fs->config.feed, d, &(*ret)->cursor);
+        const uint8_t *unread = dec_bytes(d, (*ret)->lines.max, &len);
+        if (d->err)
+                return d->err;
+        enc_raw(&(*ret)->lines, unread, len);
+        return (*ret)->lines.err;
 }
 
 /* --- with the lock held */
@@ -233,6 +252,18 @@ void fs_events_serve(struct fs *fs) {
                 serve(fs, s, round);
         unlock(fs);
         (void)pthread_mutex_unlock(&fs->events.serving);
+}
+
+void fs_wake_pollers(struct fs *fs) {
+        GSList *wakers = NULL;
+        lock(fs);
+        for (struct stream *s = fs->events.streams; s; s = s->next)
+                if (s->waker)
+                        wakers = g_slist_prepend(wakers, steal_pointer(&s->waker));
+        unlock(fs);
+        for (GSList *l = wakers; l; l = l->next)
+                ((struct fs_waker *)l->data)->wake(l->data);
+        g_slist_free(wakers);
 }
 
 void fs_events_end(struct fs *fs) {

@@ -26,7 +26,9 @@ struct command_targets {
         struct lease_server *leases;
         struct images *images;
         void (*stop)(void *ctx); /* requests a shutdown; must not block */
-        void *stop_ctx;
+        /* Requests a restart; must not block. Takes the client's connection, and answers there. */
+        void (*restart)(void *ctx, int client, uint64_t timeout_ms);
+        void *stop_ctx; /* for both */
 };
 
 extern const struct ctl_command daemon_commands[];

@@ -4,6 +4,7 @@
  * owns one thread and its client connections, and borrows the feed and the request layer. */
 #pragma once
 
+#include "base/fdlist.h"
 #include "ctl/server.h"
 #include "fs/fs.h"
 
@@ -14,3 +15,10 @@ errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server 
 /* Call after the engine has stopped. Sends the remaining events and frees s, which may be NULL. */
 void feed_server_stop(struct feed_server *s);
 void feed_command(struct feed_server *s, struct ctl_call *c);
+
+/* For a restart, while no command runs. A paused server answers nobody. */
+void feed_server_pause(struct feed_server *s);
+errint_t feed_server_continue(struct feed_server *s);
+/* The connections of `coterie watch`. Both need a paused server. Loading takes the descriptors. */
+void feed_server_save(struct feed_server *s, struct enc *e, struct fdlist *fds);
+void feed_server_load(struct feed_server *s, struct dec *d, const struct fdlist *fds);

@@ -10,6 +10,7 @@
 #define CTL_CLIENTS_MAX 64u
 #define CTL_READERS_MAX 8u    /* places of these that readers may have at a time: the others are root's whatever they do */
 #define CTL_CROWDED_MS  1000u  /* when all places are taken, a client that was idle for so long loses its place to a newcomer */
+#define CTL_PAUSED_MS   1000u
 #define CTL_WAIT_MS     1000u  /* between two signs of life to a client whose command runs */
 #define CTL_IDLE_MS     30000u /* a client that has begun a request and does not finish it is closed */
 
@@ -46,6 +47,12 @@ struct ctl_server_config {
 };
 struct ctl_server;
 errint_t ctl_server_start(const struct ctl_server_config *config, struct ctl_server **ret);
+/* The same with a socket that listens at that path already. Takes the descriptor. */
+errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, struct ctl_server **ret);
+int ctl_server_listener(const struct ctl_server *s); /* borrowed */
+/* While it is paused, new clients wait in the socket's backlog, and idle ones are closed after CTL_PAUSED_MS. Any one thread. */
+void ctl_server_pause(struct ctl_server *s, bool on);
+bool ctl_server_is_drained(struct ctl_server *s); /* it is paused and has no clients */
 /* Why it would find no place for its socket there; 0: it would. Leaves nothing behind. */
 errint_t ctl_server_try(const char *path);
 #define CTL_NO_GROUP UINT32_MAX

@@ -98,6 +98,7 @@ errint_t engine_start(struct engine *e, struct net *net);
 bool engine_quiesce(struct engine *e, uint64_t timeout_ms);
 /* Answers what waits, leaves the group, ends the threads, brings everything home and marks the store clean. Call once; free afterwards. */
 errint_t engine_stop(struct engine *e);
+struct repl_continuation engine_continuation(const struct engine *e); /* after engine_stop */
 void engine_free(struct engine *e); /* never started, or stopped */
 DEFINE_FREEP(engine_free, struct engine)
 

@@ -50,3 +50,9 @@ struct feed_room { /* what an event that was read points into */
 bool feed_next(struct feed *f, struct feed_cursor *c, struct feed_room *room, struct feed_event *ret);
 /* Lines of JSON for the events that match, until there are `enough` bytes; false: all is read. True may also come with nothing: call again. */
 bool feed_lines(struct feed *f, struct feed_cursor *c, const struct feed_text *filters, size_t n, struct enc *e, size_t enough);
+
+/* --- restarts. Nothing else uses the feed meanwhile. */
+void feed_save(const struct feed *f, struct enc *e);
+errint_t feed_load(struct feed *f, struct dec *d); /* in place of feed_begin; -EBADMSG */
+void feed_cursor_save(const struct feed_cursor *c, struct enc *e);
+void feed_cursor_load(struct feed *f, struct dec *d, struct feed_cursor *ret);

@@ -158,9 +158,16 @@ struct repl_effects {
 #define REPL_WINDOW_DEFAULT     (8u * 1024u * 1024u)
 #define REPL_PORTION_DEFAULT    (512u * 1024u)
 
+/* For a machine that keeps the incarnation of its predecessor (rule 19). All zeros: it is new. */
+struct repl_continuation {
+        uint64_t next_number; /* of requests */
+        uint32_t instance;    /* views that were begun */
+        bool in_place;        /* the predecessor was primary, and nobody can have gone on without it since */
+};
 struct repl_config {
         uint32_t node;
         uint64_t incarnation; /* 64 random bits, new per start */
+        struct repl_continuation continuation;
         uint8_t cluster_id[16];     /* zeros: none yet. Such a node founds nothing: it joins a cluster whose id another member brings. Standalone makes one first */
         uint64_t promised, adopted; /* as stored */
         bool forgetful;             /* may have forgotten acknowledged operations (rule 5) */
@@ -184,6 +191,9 @@ struct repl_bounds {
         uint64_t ack_timeout_ms, forgetful_wait_ms, read_only_grace_ms, window_bytes;
 };
 void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds);
+
+/* For the successor of a machine that has stopped with no request waiting. in_place is left false. */
+struct repl_continuation repl_continuation(const struct repl *r);
 
 /* The origin for the next request: number it, encode the head with it, then give it in REPL_REQUEST, in this order and under the same lock. */
 struct op_origin repl_next_origin(struct repl *r);

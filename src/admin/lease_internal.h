@@ -1,0 +1,50 @@
+/* lease_internal.h: what leases.c and lease_handover.c share. */
+#pragma once
+
+#include "admin/leases.h"
+
+#include <pthread.h>
+
+#define LEASES_MAX      256u
+#define LEASE_WORDS_MAX 64u /* bytes of a request of a connection that has its lease */
+
+/* The numbers of the phases are part of the handed-over state. */
+enum phase {
+        TAKING,  /* LEASE_TAKE is under way */
+        WAITING, /* it is queued */
+        HELD,
+        KEEPING,     /* LEASE_KEEP is under way */
+        WITHDRAWING, /* of those that leave: WITHDRAW, */
+        DROPPING,    /* LEASE_DROP is under way */
+        GONE
+};
+struct lease {
+        struct lease *next;
+        struct lease_server *server;
+        int fd; /* -1: its client is gone */
+        enum phase phase;
+        char name[LIMIT_NAME + 1];
+        uint64_t owner, ttl_ms, until_ms /* of the wait; 0: none */, wait_ms, retry_ms, told_ms, looked_ms;
+        uint64_t token; /* 0: not known */
+        struct op_caller caller;
+        bool fresh; /* nothing was asked yet */
+        bool leaving, keep_wanted;
+        uint8_t in[LEASE_WORDS_MAX];
+        size_t in_len;
+        bool asked;    /* an operation is under way */
+        bool answered; /* protected by the server's lock, as the result */
+        struct op_result result;
+};
+struct lease_server {
+        const struct cluster *cluster;
+        struct shared_state *state;
+        int wake; /* a waker */
+        pthread_t thread;
+        bool running; /* the thread; for whoever starts and stops it */
+        pthread_mutex_t lock;
+        struct lease *arrived; /* protected by lock, and what follows */
+        unsigned n;
+        bool ending, moved;   /* moved: something happened to locks */
+        struct lease *leases; /* the thread's own, and what follows */
+        uint64_t next_owner;
+};

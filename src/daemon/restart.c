@@ -1,0 +1,275 @@
+/* restart.c: the old daemon's half of `coterie restart`; resume.c is the new one's.
+ *
+ * 1. The installed program is asked whether it could take over. The mount is served meanwhile.
+ * 2. The daemon gets quiet (quiesce.h) and starts a standby (standby.h). Up to here, a failure is
+ *    undone in place.
+ * 3. It closes the store, saves its state (handover.h) and executes the installed program. After a
+ *    failure from here on, the old program is executed with that same state. */
+#include "wiring.h"
+
+#include "base/env.h"
+#include "base/log.h"
+#include "base/waker.h"
+#include "completion.h"
+#include "fs/handover.h"
+#include "fuse/handover.h"
+#include "handover.h"
+#include "inotify/handover.h"
+#include "quiesce.h"
+#include "records.h"
+#include "rundir.h"
+#include "service.h"
+#include "standby.h"
+
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define BEAT_MS 20u
+
+struct restart {
+        struct daemon *daemon;
+        struct quiesce quiesce;
+        struct handover_writer state;
+        struct process_record process;
+        struct successor_call call;
+        bool placed;
+};
+
+void daemon_restart_reply(int client, enum ctl_status status, const char *message) {
+        CLEANUP(enc_done) struct enc e;
+        char line[CTL_MESSAGE_MAX];
+
+        (void)snprintf(line, sizeof(line), "%s", message);
+        enc_init(&e, CTL_MESSAGE_MAX + 64);
+        if (ctl_reply_encode(&e, status, line, NULL, 0) == 0)
+                (void)send(client, e.data, e.len, MSG_NOSIGNAL); /* the client may have left */
+        (void)close(client);
+}
+
+void daemon_request_restart(void *daemon, int client, uint64_t timeout_ms) {
+        struct daemon *d = daemon;
+
+        if (atomic_exchange(&d->restart.busy, true)) {
+                daemon_restart_reply(client, CTL_FAILED, "a restart is already under way");
+                return;
+        }
+        d->restart.timeout_ms = timeout_ms;
+        atomic_store(&d->restart.client, client);
+        waker_wake(d->wake);
+}
+
+static void beat(void *daemon) {
+        (void)liveness_beat(&((struct daemon *)daemon)->liveness); /* it is called often enough */
+}
+
+/* --- while the mount is served */
+
+static errint_t check_ready(struct daemon *d, struct fault *f) {
+        struct engine_status status;
+
+        engine_status(d->engine, &status);
+        if (status.store_reason[0] && !d->loaded.read_only)
+                return fault_set(f, 1, -EROFS, "the database cannot be written: %s",
+                                 status.store_reason);
+        if (images_expire(d->admin.images) >= 0)
+                return fault_set(f, 1, -EBUSY, "a backup or dump is running; try again later");
+        return 0;
+}
+
+static void checkpoint_done(void *completion, errint_t error) {
+        (void)error; /* check_ready finds a store that has failed */
+        completion_signal(completion);
+}
+
+/* Closing the store ends with a checkpoint. After this one, that has little left to do. */
+static void checkpoint(struct daemon *d) {
+        CLEANUP(completion_releasep) struct completion *done = completion_new();
+        uint64_t deadline_ms = env_monotonic_ms(env_system()) + (d->restart.timeout_ms / 2);
+
+        engine_checkpoint(d->engine, checkpoint_done, done);
+        while (!completion_wait(done, BEAT_MS) && env_monotonic_ms(env_system()) < deadline_ms)
+                beat(d);
+}
+
+static errint_t cannot_save(errint_t error, struct fault *f) {
+        return fault_set(f, 1, error, "cannot save the state: %s", strerror(-error));
+}
+
+static errint_t probe(struct restart *r, struct fault *f) {
+        struct daemon *d = r->daemon;
+        errint_t error = handover_create(&r->state);
+
+        if (error < 0)
+                return cannot_save(error, f);
+        origin_encode(d->origin, d->options, &r->state.body);
+        handover_put(&r->state, SECTION_ORIGIN);
+        if (r->state.error < 0)
+                return cannot_save(r->state.error, f);
+        return successor_probe(d->origin->program, r->state.file, d->restart.timeout_ms, beat, d,
+                               f);
+}
+
+/* --- when the daemon is quiet */
+
+static void describe_process(struct restart *r) {
+        struct daemon *d = r->daemon;
+        struct net_cluster_info cluster = {0};
+
+        if (!d->options->standalone.number)
+                net_corosync_info(d->net, &cluster);
+        r->process.mount = fuse_edge_fd(r->quiesce.edge);
+        r->process.pid_file = rundir_fd(d->rundir);
+        r->process.listener = ctl_server_listener(d->ctl);
+        r->process.network = d->network;
+        r->process.made_run_dir = rundir_was_made(d->rundir);
+        r->process.connected = cluster.connected;
+        r->process.primary = engine_primary_epoch(d->engine) != 0;
+        r->process.timeout_ms = d->restart.timeout_ms;
+        r->process.paused_at_ms = r->quiesce.paused_at_ms;
+        r->process.silent_at_ms = r->quiesce.silent_at_ms;
+}
+
+static errint_t start_standby(struct restart *r, struct fault *f) {
+        struct daemon *d = r->daemon;
+        struct handover_writer *w = &r->state;
+
+        r->process.old_program = open("/proc/self/exe", O_PATH | O_CLOEXEC);
+        if (r->process.old_program < 0)
+                return cannot_save(-errno, f);
+        describe_process(r);
+        process_record_encode(&r->process, &w->body, &w->fds);
+        handover_put(w, SECTION_PROCESS);
+        lease_server_save(d->admin.leases, &w->body, &w->fds);
+        handover_put(w, SECTION_LEASES);
+        feed_server_save(d->admin.feed, &w->body, &w->fds);
+        handover_put(w, SECTION_WATCHERS);
+        herald_save(r->quiesce.herald, &w->body);
+        handover_put(w, SECTION_HERALD);
+        handover_put_descriptors(w);
+        if (w->error < 0)
+                return cannot_save(w->error, f);
+        r->call = (struct successor_call){
+                .argv = d->origin->argv, .link = {.file = w->file}, .fds = &w->fds};
+        errint_t error = standby_start(&r->call, &r->placed);
+        if (error < 0)
+                return fault_set(f, 1, error, "cannot start the standby process: %s",
+                                 strerror(-error));
+        return 0;
+}
+
+static errint_t prepare(struct restart *r, struct fault *f) {
+        errint_t error = check_ready(r->daemon, f);
+
+        if (error == 0 && !r->daemon->loaded.read_only)
+                checkpoint(r->daemon);
+        if (error == 0)
+                error = quiesce_commands(&r->quiesce, f);
+        if (error == 0)
+                error = probe(r, f);
+        if (error == 0)
+                error = quiesce_mount(&r->quiesce, f);
+        if (error == 0)
+                error = check_ready(r->daemon, f);
+        if (error == 0 && atomic_load(&r->daemon->stop))
+                error = fault_set(f, 1, -ESHUTDOWN, "the daemon is stopping");
+        return error < 0 ? error : start_standby(r, f);
+}
+
+/* --- past the point of no return */
+
+static void shut_down(struct restart *r) {
+        struct daemon *d = r->daemon;
+
+        atomic_store(&d->stopping, true);
+        guardian_rest(d->guardian);
+        intake_set(d->intake, INTAKE_DISCARD);
+        herald_free(atomic_exchange(&d->herald, NULL));
+        fuse_edge_detach(r->quiesce.edge);
+        fs_wake_pollers(d->fs);
+        errint_t error = engine_stop(d->engine);
+        if (error < 0 && !d->loaded.read_only)
+                log_error("the database could not be closed properly: %s; the next start replays "
+                          "the log",
+                          strerror(-error));
+        d->net->ops->close(d->net);
+        conflicts_write(d->conflicts);
+        d->store->ops->close(d->store);
+}
+
+static errint_t save(struct restart *r) {
+        struct daemon *d = r->daemon;
+        struct handover_writer *w = &r->state;
+        struct machine_record machine = {.incarnation = d->incarnation,
+                                         .continuation = engine_continuation(d->engine),
+                                         .position = engine_position(d->engine)};
+
+        machine.continuation.in_place = r->placed && r->process.primary;
+        feed_save(d->feed, &w->body);
+        handover_put(w, SECTION_FEED);
+        nodekeys_save(d->admin.nodekeys, &w->body);
+        handover_put(w, SECTION_NODE_KEYS);
+        fuse_edge_save(r->quiesce.edge, &w->body);
+        handover_put(w, SECTION_MOUNT);
+        fs_save(d->fs, &w->body);
+        handover_put(w, SECTION_FILES);
+        machine_record_encode(&machine, &w->body);
+        handover_put(w, SECTION_MACHINE);
+        return w->error;
+}
+
+static _Noreturn void hand_over(struct restart *r, struct fault *f) {
+        struct daemon *d = r->daemon;
+
+        log_info("restarting with %s", d->origin->program);
+        shut_down(r);
+        errint_t error = save(r);
+        if (error == 0) {
+                standby_arm(&r->call.link);
+                service_pass_main(r->call.link.peer);
+                guardian_stop(d->guardian);
+                error = successor_exec(d->origin->program, &r->call);
+                (void)fault_set(f, 1, error, "cannot run %s: %s", d->origin->program,
+                                strerror(-error));
+                r->call.failure = f->text;
+                error = successor_exec_old(r->process.old_program, &r->call);
+        }
+        log_error("cannot hand over the mount: %s", strerror(-error));
+        _exit(1);
+}
+
+void daemon_restart(struct daemon *d) {
+        int client = atomic_exchange(&d->restart.client, -1);
+        struct fault f = {0};
+        char message[sizeof(f.text) + 64];
+
+        if (client < 0)
+                return;
+        struct restart r = {.daemon = d,
+                            .quiesce = {.engine = d->engine,
+                                        .fs = d->fs,
+                                        .edge = atomic_load(&d->edge),
+                                        .herald = atomic_load(&d->herald),
+                                        .intake = d->intake,
+                                        .ctl = d->ctl,
+                                        .leases = d->admin.leases,
+                                        .feed = d->admin.feed,
+                                        .timeout_ms = d->restart.timeout_ms,
+                                        .beat = beat,
+                                        .ctx = d},
+                            .state.file = -1,
+                            .process = {.client = client, .old_program = -1}};
+        if (prepare(&r, &f) == 0)
+                hand_over(&r, &f);
+        handover_writer_done(&r.state);
+        cleanup_fdp_(&r.process.old_program);
+        errint_t error = quiesce_undo(&r.quiesce);
+        if (error < 0) {
+                log_error("cannot start: %s", strerror(-error));
+                daemon_request_stop(d, 1);
+        }
+        (void)snprintf(message, sizeof(message), RESTART_FAILED, f.text);
+        log_warning("%s", message);
+        atomic_store(&d->restart.busy, false);
+        daemon_restart_reply(client, CTL_FAILED, message);
+}

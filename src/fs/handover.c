@@ -1,0 +1,274 @@
+/* handover.c: see fs/handover.h. */
+#include "fs/handover.h"
+
+#include "core/orphans.h"
+#include "internal.h"
+#include "lock_owners.h"
+#include "opening.h"
+
+enum {
+        SAVED_GONE = 1,       /* the inode belongs to a lost history, or was revoked */
+        SAVED_TMPFILE = 2,    /* O_TMPFILE, not linked yet */
+        SAVED_ERROR_SEEN = 4, /* the inode's late error was reported to somebody */
+        SAVED_OPENING = 8,    /* see opening.h */
+        SAVED_STREAM = 16,    /* a reader of the change feed */
+};
+
+#define ERRNO_MAX 511 /* the kernel refuses larger ones in a reply */
+
+/* --- getting quiet */
+
+void fs_flush_gathered(struct fs *fs) {
+        if (atomic_load(&fs->overlays) == 0)
+                return;
+        GPtrArray *all = node_all(fs);
+        for (guint i = 0; i < all->len; i++)
+                (void)node_flush(g_ptr_array_index(all, i)); /* else fs is not quiet */
+        g_ptr_array_unref(all);
+}
+
+static bool nodes_are_quiet(struct fs *fs) {
+        GPtrArray *all = node_all(fs);
+        bool quiet = true;
+
+        for (guint i = 0; i < all->len && quiet; i++) {
+                struct node *n = g_ptr_array_index(all, i);
+                (void)pthread_mutex_lock(&n->lock);
+                quiet = !n->queue && !n->g.dirty;
+                (void)pthread_mutex_unlock(&n->lock);
+        }
+        g_ptr_array_unref(all);
+        return quiet;
+}
+
+static gboolean waits_briefly(gpointer unique, gpointer waiting, gpointer ctx) {
+        const struct waiting *w = waiting;
+
+        (void)unique, (void)ctx;
+        return !w->is_lock || w->due_ms != 0;
+}
+
+bool fs_is_quiet(struct fs *fs) {
+        (void)pthread_mutex_lock(&fs->waiting_lock);
+        bool busy = g_hash_table_find(fs->waiting, waits_briefly, NULL) != NULL;
+        (void)pthread_mutex_unlock(&fs->waiting_lock);
+        return !busy && locks_are_quiet(fs) && nodes_are_quiet(fs);
+}
+
+/* --- saving */
+
+static void save_orphans(struct fs *fs, struct enc *e) {
+        const struct tree *t = shared_state_read(fs->config.state)->tree;
+        cleanup_free uint64_t *inos = NULL;
+        size_t n = orphans_list(t, &inos);
+
+        enc_varint(e, n);
+        for (size_t i = 0; i < n; i++) {
+                enc_u8(e, unlinked_is_kept(fs->unlinked, inos[i]));
+                orphan_encode(t, inos[i], e);
+        }
+        shared_state_done_read(fs->config.state);
+}
+
+static uint8_t flags_of(const struct handle *h) {
+        const struct node *n = h->node;
+
+        return (uint8_t)((atomic_load(&n->gone) ? SAVED_GONE : 0) |
+                         (n->tmpfile ? SAVED_TMPFILE : 0) | (n->error_seen ? SAVED_ERROR_SEEN : 0) |
+                         (g_slist_find(n->opening, h) ? SAVED_OPENING : 0) |
+                         (h->stream ? SAVED_STREAM : 0));
+}
+
+static void save_handle(const struct handle *h, struct enc *e) {
+        enc_varint(e, handle_fh(h));
+        enc_varint(e, h->node->ino);
+        enc_u8(e, (uint8_t)h->kind);
+        enc_u8(e, flags_of(h));
+        enc_u32(e, (uint32_t)h->flags);
+        enc_u32(e, h->opener.uid);
+        enc_u32(e, h->opener.gid);
+        enc_u32(e, (uint32_t)h->opener.pid);
+        enc_bytes(e, h->caller.program, h->caller_known ? sizeof(h->caller.program) : 0);
+        enc_varint(e, (uint64_t)-h->node->error);
+        enc_varint(e, h->node->error_seq);
+        enc_varint(e, h->error_seen);
+        enc_varint(e, h->n_owners);
+        for (size_t i = 0; i < h->n_owners; i++) {
+                enc_u64(e, h->owners[i].owner);
+                enc_u8(e, h->owners[i].flock);
+                enc_u8(e, (uint8_t)h->owners[i].state);
+        }
+        if (h->stream)
+                events_save(h->stream, e);
+        else if (h->kind == HANDLE_VIRTUAL)
+                enc_bytes(e, h->text.data, h->text.len);
+}
+
+static void save_handles(struct fs *fs, struct enc *e) {
+        GPtrArray *all = g_ptr_array_new();
+
+        for (struct handle *h = fs->handles; h; h = h->next)
+                g_ptr_array_add(all, h);
+        enc_varint(e, all->len);
+        for (guint i = all->len; i-- > 0;) /* oldest first */
+                save_handle(g_ptr_array_index(all, i), e);
+        g_ptr_array_unref(all);
+}
+
+void fs_save(struct fs *fs, struct enc *e) {
+        save_orphans(fs, e);
+        save_handles(fs, e);
+        history_save(fs, e);
+        locks_save(fs, e);
+        lock_budget_save(fs->lock_budget, e);
+}
+
+/* --- loading */
+
+struct loaded_orphan {
+        uint64_t ino;
+        bool kept;
+};
+
+static errint_t load_orphans(struct fs *fs, struct dec *d, GArray *orphans) {
+        struct tree *t = shared_state_write(fs->config.state)->tree;
+        errint_t r = 0;
+
+        for (uint64_t left = dec_varint(d); left > 0 && r == 0; left--) {
+                struct loaded_orphan o = {.kept = dec_u8(d) != 0};
+                r = orphan_decode(t, d, &o.ino);
+                if (r == 0)
+                        g_array_append_val(orphans, o);
+        }
+        shared_state_done_write(fs->config.state);
+        return r;
+}
+
+/* Each orphan came with one pin. It stays if the kernel refers to the orphan by number. */
+static void settle_orphan(struct fs *fs, const struct loaded_orphan *o) {
+        if (o->kept) {
+                unlinked_removed(fs, o->ino);
+                return;
+        }
+        struct tree *t = shared_state_write(fs->config.state)->tree;
+        tree_unpin(t, o->ino);
+        unlinked_review(fs, t, o->ino);
+        shared_state_done_write(fs->config.state);
+}
+
+/* Returns a reference. A file that the tree lacks is stale from now on. */
+static struct node *reopen_node(struct fs *fs, uint64_t ino, enum handle_kind kind, bool gone) {
+        if (kind == HANDLE_VIRTUAL)
+                return node_get(fs, ino);
+        if (!gone) {
+                struct node *n = node_get(fs, ino);
+                if (node_open(n) == 0)
+                        return n;
+                node_unref(n);
+        }
+        return node_new_gone(fs, ino);
+}
+
+static void load_caller(struct handle *h, struct dec *d) {
+        size_t len = 0;
+        const uint8_t *program = dec_bytes(d, sizeof(h->caller.program), &len);
+
+        if (d->err || len == 0)
+                return;
+        h->caller = (struct op_caller){
+                .uid = h->opener.uid, .gid = h->opener.gid, .pid = h->opener.pid};
+        memcpy(h->caller.program, program, len);
+        h->caller_known = true;
+}
+
+static void load_errors(struct handle *h, struct dec *d) {
+        uint64_t error = dec_varint(d);
+
+        if (error > ERRNO_MAX)
+                dec_fail(d);
+        h->node->error = d->err ? 0 : -(errint_t)error;
+        h->node->error_seq = dec_varint(d);
+        h->error_seen = dec_varint(d);
+}
+
+static void load_owners(struct handle *h, struct dec *d) {
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
+                uint64_t owner = dec_u64(d);
+                bool flock = dec_u8(d) != 0;
+                unsigned state = dec_u8(d);
+                if (state > OWNER_LOST) {
+                        dec_fail(d);
+                        break;
+                }
+                owner_add(h, owner, flock);
+                h->owners[h->n_owners - 1].state = (enum owner_state)state;
+        }
+        owners_update_lost(h);
+}
+
+static void load_text(struct fs *fs, struct handle *h, struct dec *d) {
+        size_t len = 0;
+        const uint8_t *text = dec_bytes(d, VIRTUAL_TEXT_MAX, &len);
+
+        if (d->err || len == 0)
+                return;
+        enc_init(&h->text, len);
+        enc_raw(&h->text, text, len);
+        h->text_charge = sizeof(*h) + len;
+        budget_adjust(fs->budget, BUDGET_TEXT, h->opener.uid, 0, h->text_charge);
+}
+
+static errint_t load_handle(struct fs *fs, struct dec *d) {
+        uint64_t fh = dec_varint(d);
+        uint64_t ino = dec_varint(d);
+        unsigned kind = dec_u8(d);
+        unsigned saved = dec_u8(d);
+        int flags = (int)dec_u32(d);
+        struct fs_caller opener = {.uid = dec_u32(d)};
+
+        opener.gid = dec_u32(d);
+        opener.pid = (int32_t)dec_u32(d);
+        if (d->err || kind > HANDLE_VIRTUAL || (kind == HANDLE_VIRTUAL) != fs_is_virtual(ino) ||
+            !handle_table_is_free(fh))
+                return -EBADMSG;
+        struct node *n = reopen_node(fs, ino, (enum handle_kind)kind, saved & SAVED_GONE);
+        struct handle *h = handle_new_numbered(n, (enum handle_kind)kind, flags, &opener, fh);
+        n->tmpfile = saved & SAVED_TMPFILE;
+        n->error_seen = saved & SAVED_ERROR_SEEN;
+        if (saved & SAVED_OPENING)
+                opening_begin(h);
+        load_caller(h, d);
+        load_errors(h, d);
+        load_owners(h, d);
+        if (saved & SAVED_STREAM)
+                return kind == HANDLE_VIRTUAL ? events_load(fs, d, &h->stream) : -EBADMSG;
+        if (kind == HANDLE_VIRTUAL)
+                load_text(fs, h, d);
+        return d->err < 0 ? d->err : h->text.err;
+}
+
+static errint_t load_handles(struct fs *fs, struct dec *d) {
+        errint_t r = 0;
+
+        for (uint64_t left = dec_varint(d); left > 0 && r == 0; left--)
+                r = load_handle(fs, d);
+        return r;
+}
+
+errint_t fs_load(struct fs *fs, struct dec *d) {
+        GArray *orphans = g_array_new(false, false, sizeof(struct loaded_orphan));
+        errint_t r = load_orphans(fs, d, orphans);
+
+        if (r == 0)
+                r = load_handles(fs, d);
+        for (guint i = 0; i < orphans->len; i++)
+                settle_orphan(fs, &g_array_index(orphans, struct loaded_orphan, i));
+        g_array_unref(orphans);
+        if (r < 0)
+                return r;
+        history_load(fs, d);
+        locks_load(fs, d);
+        lock_budget_load(fs->lock_budget, shared_state_read(fs->config.state), d);
+        shared_state_done_read(fs->config.state);
+        return d->err;
+}

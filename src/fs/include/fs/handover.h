@@ -1,0 +1,21 @@
+/* handover.h: what the request layer passes to the next daemon in a restart: orphans, open files,
+ * lock owners and waits, and the inode numbers of lost histories. docs/FORMAT.md has the layout.
+ *
+ * For the thread that carries out the restart. */
+#pragma once
+
+#include "fs/fs.h"
+
+/* Turns all gathered writes into operations. Does not wait for them. */
+void fs_flush_gathered(struct fs *fs);
+/* True if no write is gathered, no operation is under way, and only lock requests and readers of
+ * the change feed wait. The successor repeats those requests. */
+bool fs_is_quiet(struct fs *fs);
+/* Makes everyone who polls the change feed ask again. */
+void fs_wake_pollers(struct fs *fs);
+
+/* Call when fs is quiet and no other thread uses it. */
+void fs_save(struct fs *fs, struct enc *e);
+/* Call on a new fs, before any request or operation. -EBADMSG, -ENOMEM; fs can only be freed
+ * then. */
+errint_t fs_load(struct fs *fs, struct dec *d);

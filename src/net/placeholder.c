@@ -1,0 +1,139 @@
+/* placeholder.c: see net/placeholder.h. */
+#include "net/placeholder.h"
+
+#include "base/env.h"
+#include "base/waker.h"
+
+#include <corosync/cpg.h>
+#include <poll.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <unistd.h>
+
+#define JOIN_MS  2000
+#define RETRY_MS 2 /* after TRY_AGAIN */
+
+struct placeholder {
+        struct cpg_name group;
+        int network;
+        int joined, left, stop; /* wakers */
+        pthread_t thread;
+        /* The thread's own: */
+        cpg_handle_t cpg;
+        unsigned node;
+        bool member, replaced;
+};
+
+static _Atomic uint32_t expected_pid;
+
+void placeholder_expect(pid_t pid) {
+        atomic_store(&expected_pid, (uint32_t)pid);
+}
+
+bool placeholder_is_expected(uint32_t pid) {
+        return pid != 0 && pid == atomic_load(&expected_pid);
+}
+
+static void on_confchg(cpg_handle_t handle, const struct cpg_name *group,
+                       const struct cpg_address *members, size_t n_members,
+                       const struct cpg_address *left, size_t n_left,
+                       const struct cpg_address *joined, size_t n_joined) {
+        void *context = NULL;
+
+        (void)group, (void)members, (void)n_members, (void)left, (void)n_left;
+        if (cpg_context_get(handle, &context) != CS_OK)
+                return;
+        struct placeholder *p = context;
+        for (size_t i = 0; i < n_joined; i++) {
+                if (joined[i].nodeid != p->node)
+                        continue;
+                if (joined[i].pid == (uint32_t)getpid()) {
+                        p->member = true;
+                        waker_wake(p->joined);
+                } else if (p->member) {
+                        p->replaced = true;
+                }
+        }
+}
+
+static bool is_stopped(const struct placeholder *p, int wait_ms) {
+        struct pollfd stop = {.fd = p->stop, .events = POLLIN};
+
+        return poll(&stop, 1, wait_ms) > 0;
+}
+
+static void keep_place(struct placeholder *p) {
+        struct pollfd fds[2] = {{.events = POLLIN}, {.fd = p->stop, .events = POLLIN}};
+        cs_error_t r = CS_ERR_TRY_AGAIN;
+
+        if (cpg_local_get(p->cpg, &p->node) != CS_OK || cpg_fd_get(p->cpg, &fds[0].fd) != CS_OK)
+                return;
+        do
+                r = cpg_join(p->cpg, &p->group);
+        while (r == CS_ERR_TRY_AGAIN && !is_stopped(p, RETRY_MS));
+        while ((r == CS_OK || r == CS_ERR_TRY_AGAIN) && !p->replaced && !is_stopped(p, 0)) {
+                (void)poll(fds, ARRAY_LEN(fds), -1); /* either way, look at both */
+                r = cpg_dispatch(p->cpg, CS_DISPATCH_ALL);
+        }
+}
+
+static void *placeholder_main(void *arg) {
+        struct placeholder *p = arg;
+        cpg_model_v1_data_t model = {.model = CPG_MODEL_V1, .cpg_confchg_fn = on_confchg};
+
+        if ((p->network < 0 || setns(p->network, CLONE_NEWNET) == 0) &&
+            cpg_model_initialize(&p->cpg, CPG_MODEL_V1, (cpg_model_data_t *)&model, p) == CS_OK) {
+                keep_place(p);
+                (void)cpg_finalize(p->cpg); /* leaves; fails only if corosync is gone */
+        }
+        waker_wake(p->left);
+        return NULL;
+}
+
+static void placeholder_free(struct placeholder *p) {
+        cleanup_fdp_(&p->joined);
+        cleanup_fdp_(&p->left);
+        cleanup_fdp_(&p->stop);
+        free(p);
+}
+
+errint_t placeholder_start(const char *group, int network, struct placeholder **ret) {
+        struct placeholder *p = NEW(struct placeholder);
+
+        *p = (struct placeholder){.network = network, .joined = -1, .left = -1, .stop = -1};
+        p->group.length = (uint32_t)MIN_OF(strlen(group), sizeof(p->group.value));
+        memcpy(p->group.value, group, p->group.length);
+        errint_t r = waker_open(&p->joined);
+        if (r == 0)
+                r = waker_open(&p->left);
+        if (r == 0)
+                r = waker_open(&p->stop);
+        if (r == 0)
+                r = -pthread_create(&p->thread, NULL, placeholder_main, p);
+        if (r < 0) {
+                placeholder_free(p);
+                return r;
+        }
+        struct pollfd fds[2] = {{.fd = p->joined, .events = POLLIN},
+                                {.fd = p->left, .events = POLLIN}};
+        if (poll(fds, ARRAY_LEN(fds), JOIN_MS) <= 0 || fds[1].revents) {
+                placeholder_stop(p);
+                return -ENOTCONN;
+        }
+        *ret = p;
+        return 0;
+}
+
+int placeholder_fd(const struct placeholder *p) {
+        return p->left;
+}
+
+void placeholder_stop(struct placeholder *p) {
+        if (!p)
+                return;
+        waker_wake(p->stop);
+        (void)pthread_join(p->thread, NULL);
+        placeholder_free(p);
+}

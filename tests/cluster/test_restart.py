@@ -1,0 +1,160 @@
+"""`coterie restart` in a cluster. COTERIE_RESTARTS is the number of restarts under load;
+COTERIE_SEED repeats a run."""
+import fcntl
+import json
+import os
+import random
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import restart_load
+from cluster import TWO_NODE, on
+from harness import eq
+from inotify_watch import IN_CREATE, Watch
+
+# A restart that a loaded machine drags out must not count as a failure of the node.
+OPTIONS = ('--ack-timeout', '60s', '--read-only-grace', '120s')
+RESTARTS = int(os.environ.get('COTERIE_RESTARTS', '6'))
+
+
+def nodes(c):
+    return range(1, c.count + 1)
+
+
+def restart(c, *which):
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda node: c.coterie(node, 'restart', '--within', 120), which))
+
+
+def directory(c, name):
+    c.wait_primary(nodes(c), 60, c.count)
+    (c.mnt(1) / name).mkdir()
+    return [c.mnt(n) / name for n in nodes(c)]
+
+
+def under_load(c, restarts):
+    seed = int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32))
+    c.notes.append('seed %d' % seed)
+    choose = random.Random(seed)
+    trees = directory(c, 'load')
+    load = restart_load.everything(trees, seed)
+    try:
+        for i in range(restarts):
+            before = load.steps()
+            c.wait(lambda: all(a > b for a, b in zip(load.steps(), before)), 60, 'all clients work')
+            restart(c, *(nodes(c) if i % 5 == 4 else [choose.choice(nodes(c))]))
+    finally:
+        steps = load.end()
+    c.wait_equal()
+    for client in load.clients:
+        for tree in trees:
+            client.verify(tree)
+    eq([c.status(n)['conflicts']['records'] for n in nodes(c)], [0] * c.count)
+    c.notes.append('%d restarts, %d steps of clients' % (restarts, steps))
+
+
+def restarts_under_load_match_the_model(c):
+    under_load(c, RESTARTS)
+
+
+def is_locked(path):
+    return subprocess.run(['flock', '-n', path, 'true']).returncode != 0
+
+
+def lock_order(c):
+    return [(lock['node'], lock['state']) for lock in
+            json.loads(c.coterie(2, 'locks', '--json').stdout)]
+
+
+def locks_and_waiters_keep_their_place(c):
+    trees = directory(c, 'locks')
+    with open(trees[0] / 'file', 'w') as f:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        waiters = []
+        for n in 1, 3:
+            waiters.append(subprocess.Popen(['flock', trees[n - 1] / 'file', 'sh', '-c',
+                                             'echo %d >>%s/order' % (n, trees[n - 1])]))
+            c.wait(lambda: len(lock_order(c)) == len(waiters) + 1, 30, 'the request is queued')
+        before = lock_order(c)
+        for n in 1, 3, 1:
+            restart(c, n)
+            eq(lock_order(c), before)
+        assert is_locked(trees[1] / 'file')
+        f.write('the lock was not lost')
+    eq([c.wait_ended(w, 'a waiter gets the lock') for w in waiters], [0, 0])
+    eq((trees[1] / 'order').read_text(), '1\n3\n')
+
+
+def watchers_hear_of_every_remote_change(c):
+    trees = directory(c, 'watched')
+    watch = Watch(trees[0], IN_CREATE)
+    names = []
+    with ThreadPoolExecutor() as pool:
+        for _ in range(2):
+            restarted = pool.submit(restart, c, 1)
+            for _ in range(500):  # far fewer than the queue holds
+                names.append('d%d' % len(names))
+                (trees[1] / names[-1]).mkdir()
+                if restarted.done():
+                    break
+            restarted.result()
+    c.wait(lambda: len(watch.read()) >= len(names), 30,
+           lambda: 'events for %s' % sorted(set(names) - set(watch.names)))
+    eq(sorted(watch.names), sorted(names))
+    watch.close()
+
+
+def a_successor_that_dies_costs_no_lock_and_no_write(c):
+    trees = directory(c, 'fallback')
+    real, c.bin = c.bin, c.dir / 'installed'
+    c.bin.mkdir()
+    try:
+        for name in 'coterie', 'coteried':
+            (c.bin / name).symlink_to(real / name)
+        c.coterie(1, 'stop')
+        c.boot(1)
+        c.wait_primary(nodes(c), 60, c.count)
+        trees[0] = c.mnt(1) / 'fallback'
+        (c.bin / 'coteried').unlink()
+        (c.bin / 'coteried').write_text(
+            '#!/bin/sh\n[ "$1" != --can-resume ] || exec %s/coteried "$@"\nexit 1\n' % real)
+        (c.bin / 'coteried').chmod(0o755)
+    finally:
+        c.bin = real
+    load = restart_load.everything(trees, 1)
+    with open(trees[0] / 'held', 'w') as f:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        done = c.coterie(1, 'restart', '--within', 120, check=False)
+        load.end()
+        assert done.returncode == 1 and 'died before it took over' in done.stderr, done.stderr
+        assert is_locked(trees[1] / 'held')
+        f.write('the lock was not lost')
+    for client in load.clients:
+        client.verify(trees[0])
+    c.coterie(1, 'stop')
+    c.boot(1)
+
+
+@on(TWO_NODE)
+def two_nodes_restart_in_turn_and_together(c):
+    under_load(c, max(5, RESTARTS // 5))
+
+
+@on(TWO_NODE)
+def the_last_of_two_nodes_stays_writable(c):
+    c.wait_primary(nodes(c), 60, c.count)
+    c.coterie(2, 'stop')
+    c.write(1, 'alone', 'before')
+    restart(c, 1)
+    c.write(1, 'alone', 'after')
+    c.boot(2)
+    c.wait_primary(nodes(c), 60, c.count)
+    eq(c.read(2, 'alone'), 'after')
+
+
+TESTS = [(restarts_under_load_match_the_model, 120 + 5 * RESTARTS),
+         (locks_and_waiters_keep_their_place, 120),
+         (watchers_hear_of_every_remote_change, 120),
+         (a_successor_that_dies_costs_no_lock_and_no_write, 120),
+         (two_nodes_restart_in_turn_and_together, 120 + RESTARTS),
+         (the_last_of_two_nodes_stays_writable, 120)]
