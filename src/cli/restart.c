@@ -33,9 +33,7 @@ static int ask(struct cli *cli, uint64_t within_s) {
         if (error < 0)
                 return cli_fail_asking(cli, error);
         if (r.status == CTL_USAGE) /* the time limit is valid, so it is the command */
-                return cli_fail(cli, CTL_USAGE,
-                                "the running daemon is too old to hand over its mount; stop and "
-                                "start it instead");
+                return cli_fail(cli, CTL_USAGE, CTL_RESTART_TOO_OLD);
         return r.status == CTL_OK ? 0 : cli_fail(cli, (int)r.status, "%s", r.message);
 }
 

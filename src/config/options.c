@@ -416,6 +416,7 @@ void options_usage(int fd) {
                     "      --config FILE    read options from FILE (name = value); the command line wins\n"
                     "      --check-config   check the options and the file, do nothing else\n"
                     "      --keep-network   for the unit file: hand the system's network to the service manager, for the daemon\n"
+                    "      --restart DIR    for package scripts, by itself: as `coterie --run-dir DIR restart`\n"
                     "  -o NAME=VALUE,…      options as for mount(8)\n"
                     "  -h, --help           this text\n"
                     "  -V, --version        the version\n\n"

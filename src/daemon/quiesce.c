@@ -63,7 +63,9 @@ static bool freeze(struct quiesce *q) {
         q->silent_at_ms = now_ms();
         intake_set(q->intake, INTAKE_WAIT);
         do {
-                if (engine_is_idle(q) && operations_have_ended(q) && fuse_edge_freeze(q->edge))
+                herald_pause(q->herald, !fuse_edge_is_notifying(q->edge)); /* it may need a replay */
+                if (herald_is_paused(q->herald) && engine_is_idle(q) && operations_have_ended(q) &&
+                    fuse_edge_freeze(q->edge))
                         return true;
         } while (wait_a_moment(q) && now_ms() <= q->silent_at_ms + BLOCKED_MS);
         intake_set(q->intake, INTAKE_OPEN);
@@ -86,8 +88,11 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
         fuse_edge_hold(q->edge);
         q->paused_at_ms = now_ms();
         uint64_t clear_at_ms = q->paused_at_ms;
-        while (!operations_have_ended(q) || !freeze(q)) {
-                if (!fuse_edge_is_notifying(q->edge)) {
+        for (;;) {
+                bool ended = operations_have_ended(q);
+                if (ended && freeze(q))
+                        break;
+                if (!ended && !fuse_edge_is_notifying(q->edge)) {
                         clear_at_ms = now_ms();
                 } else if (now_ms() > clear_at_ms + BLOCKED_MS) {
                         fuse_edge_release(q->edge);

@@ -4,7 +4,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "notify.h"
-#include "pause.h"
+#include "hold.h"
 #include "replay.h"
 
 #include <limits.h>
@@ -29,7 +29,7 @@ static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata) {
                                 iov[1].iov_len);
         if (in && in->opcode == FUSE_INIT && e->adopted)
                 return out->len;
-        pause_answered(e->pause, out->unique);
+        hold_answered(e->hold, out->unique);
         return writev(fd, iov, count);
 }
 
@@ -197,7 +197,7 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_mutex_init(&e->lock, NULL);
         replay_init(&e->replay);
         crew_init(&e->crew);
-        e->pause = pause_new();
+        e->hold = hold_new();
         enc_init(&e->init, EDGE_REQUEST_HEAD);
         return e;
 }
@@ -221,7 +221,7 @@ void fuse_edge_free(struct fuse_edge *e) {
         if (e->notify)
                 notify_free(e->notify);
         crew_done(&e->crew);
-        pause_free(e->pause);
+        hold_free(e->hold);
         enc_done(&e->init);
         (void)pthread_cond_destroy(&e->changed);
         (void)pthread_mutex_destroy(&e->lock);

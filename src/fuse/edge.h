@@ -28,7 +28,7 @@
 #define EDGE_FOREVER_S UINT64_C(1000000000)
 
 struct notify;
-struct pause;
+struct hold;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
 };
@@ -117,7 +117,7 @@ struct fuse_edge {
         struct crew crew;
         struct notify *notify;
         struct replay replay;
-        struct pause *pause;
+        struct hold *hold;
         struct enc init; /* the kernel's INIT request, for a successor */
         bool adopted;    /* an earlier daemon has answered it */
         bool caches_stale; /* a notification was dropped during a restart */

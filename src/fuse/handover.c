@@ -2,7 +2,7 @@
 #include "fuse/handover.h"
 
 #include "notify_internal.h"
-#include "pause.h"
+#include "hold.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -11,11 +11,11 @@
 /* --- the old daemon */
 
 void fuse_edge_hold(struct fuse_edge *e) {
-        pause_hold(e->pause, true);
+        hold_set(e->hold, true);
 }
 
 void fuse_edge_release(struct fuse_edge *e) {
-        GPtrArray *held = pause_take(e->pause);
+        GPtrArray *held = hold_take(e->hold);
 
         for (guint i = 0; i < held->len; i++) {
                 gsize len = 0;
@@ -26,7 +26,7 @@ void fuse_edge_release(struct fuse_edge *e) {
 }
 
 bool fuse_edge_is_handling(struct fuse_edge *e) {
-        return pause_is_handling(e->pause);
+        return hold_is_handling(e->hold);
 }
 
 bool fuse_edge_is_notifying(struct fuse_edge *e) {
@@ -35,16 +35,16 @@ bool fuse_edge_is_notifying(struct fuse_edge *e) {
         (void)pthread_mutex_lock(&n->lock);
         bool queued = n->first || n->inodes.head || n->names.head || n->doubts.head;
         (void)pthread_mutex_unlock(&n->lock);
-        return queued || pause_is_notifying(e->pause);
+        return queued || hold_is_notifying(e->hold);
 }
 
 bool fuse_edge_freeze(struct fuse_edge *e) {
-        return !fuse_edge_is_notifying(e) && pause_close_gate(e->pause);
+        return !fuse_edge_is_notifying(e) && hold_close_gate(e->hold);
 }
 
 void fuse_edge_continue(struct fuse_edge *e) {
-        pause_open_gate(e->pause);
-        pause_hold(e->pause, false);
+        hold_open_gate(e->hold);
+        hold_set(e->hold, false);
         fuse_edge_release(e);
 }
 
@@ -55,10 +55,10 @@ int fuse_edge_fd(const struct fuse_edge *e) {
 void fuse_edge_detach(struct fuse_edge *e) {
         bool queued = fuse_edge_is_notifying(e);
 
-        pause_end(e->pause);
+        hold_end(e->hold);
         edge_workers_dismiss(e);
         notify_stop(e->notify);
-        e->caches_stale = queued || pause_lost_notification(e->pause);
+        e->caches_stale = queued || hold_lost_notification(e->hold);
 }
 
 void fuse_edge_save(struct fuse_edge *e, struct enc *out) {
@@ -69,7 +69,7 @@ void fuse_edge_save(struct fuse_edge *e, struct enc *out) {
         enc_varint(out, e->replay.decoys);
         enc_u8(out, e->caches_stale);
         known_save(e->notify->known, out);
-        pause_save(e->pause, out);
+        hold_save(e->hold, out);
 }
 
 /* --- the new daemon */
@@ -101,7 +101,7 @@ static errint_t load(struct fuse_edge *e, struct dec *d) {
         if (r < 0)
                 return r;
         known_load(e->notify->known, d);
-        pause_load(e->pause, d, EDGE_MAX_WRITE + EDGE_REQUEST_HEAD);
+        hold_load(e->hold, d, EDGE_MAX_WRITE + EDGE_REQUEST_HEAD);
         return d->err;
 }
 

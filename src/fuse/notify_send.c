@@ -1,7 +1,7 @@
 /* notify_send.c: the messages themselves, as include/uapi/linux/fuse.h of the kernel has them. ENOENT means that the kernel does not know
  * the inode or the name: nothing to forget. */
 #include "notify.h"
-#include "pause.h"
+#include "hold.h"
 
 #include <string.h>
 #include <sys/uio.h>
@@ -14,7 +14,7 @@ static errint_t send(struct fuse_edge *e, int32_t code, struct iovec *iov, int n
                 total += iov[i].iov_len;
         head.len = (uint32_t)total;
         metric_add(e->config.metrics, METRIC_INVALIDATIONS, 1);
-        return pause_notify(e->pause, e->fd, iov, n);
+        return hold_notify(e->hold, e->fd, iov, n);
 }
 
 errint_t notify_send_inode(struct fuse_edge *e, uint64_t ino, int64_t offset, int64_t length) {

@@ -6,7 +6,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "base/usdt.h"
-#include "pause.h"
+#include "hold.h"
 #include "replay.h"
 
 #include <signal.h>
@@ -80,7 +80,7 @@ static void process(struct worker *w, struct fuse_in_header *in) {
                 interrupt(e, in);
                 return;
         }
-        pause_track(e->pause, in);
+        hold_track(e->hold, in);
         w->tmpfile = in->opcode == FUSE_TMPFILE;
         w->setxattr_flags = 0;
         if (w->tmpfile) {
@@ -123,11 +123,11 @@ static bool handle(struct worker *w, size_t n) {
                 atomic_store_explicit(&w->active, 0, memory_order_release);
                 return false;
         }
-        enum pause_verdict verdict = pause_admit(e->pause, in);
-        if (verdict == PAUSE_HELD)
+        enum hold_verdict verdict = hold_admit(e->hold, in);
+        if (verdict == HOLD_HELD)
                 return false;
         process(w, in);
-        pause_leave(e->pause, verdict);
+        hold_leave(e->hold, verdict);
         return true;
 }
 

@@ -11,16 +11,18 @@ void herald_pause(struct herald *h, bool on) {
         if (!h)
                 return;
         (void)pthread_mutex_lock(&h->lock);
+        bool changed = h->pause_wanted != on;
         h->pause_wanted = on;
         (void)pthread_mutex_unlock(&h->lock);
-        waker_wake(h->wake);
+        if (changed)
+                waker_wake(h->wake);
 }
 
 bool herald_is_paused(struct herald *h) {
         if (!h)
                 return true;
         (void)pthread_mutex_lock(&h->lock);
-        bool paused = h->paused;
+        bool paused = h->paused && h->pause_wanted;
         (void)pthread_mutex_unlock(&h->lock);
         return paused;
 }

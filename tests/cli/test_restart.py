@@ -140,7 +140,7 @@ def everything_in_use_goes_on(t):
         held.check()
         counts.append(descriptors(d.pid))
     assert max(counts) <= counts[0] + 1, 'descriptors leak: %s' % counts  # one: quick_wakeup
-    eq((d.mnt / '.coterie/local/role').read_text().strip(), 'kept')
+    eq((d.mnt / '.coterie/self/role').read_text().strip(), 'kept')
     held.close()
     d.stop()
     eq(installed.process.wait(), 0, 'the supervised process')

@@ -10,7 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 import restart_load
 from cluster import TWO_NODE, on
 from harness import eq
-from inotify_watch import IN_CREATE, Watch
+from inotify_watch import IN_CREATE
+from test_inotify import Watcher
 
 # A restart that a loaded machine drags out must not count as a failure of the node.
 OPTIONS = ('--ack-timeout', '60s', '--read-only-grace', '120s')
@@ -87,9 +88,11 @@ def locks_and_waiters_keep_their_place(c):
 
 def watchers_hear_of_every_remote_change(c):
     trees = directory(c, 'watched')
-    watch = Watch(trees[0], IN_CREATE)
     names = []
-    with ThreadPoolExecutor() as pool:
+    with Watcher(c, 1, 'watched', mask=IN_CREATE) as watcher, ThreadPoolExecutor() as pool:
+        def heard():
+            return sorted(event[2] for event in watcher.look())
+
         for _ in range(2):
             restarted = pool.submit(restart, c, 1)
             for _ in range(500):  # far fewer than the queue holds
@@ -98,10 +101,9 @@ def watchers_hear_of_every_remote_change(c):
                 if restarted.done():
                     break
             restarted.result()
-    c.wait(lambda: len(watch.read()) >= len(names), 30,
-           lambda: 'events for %s' % sorted(set(names) - set(watch.names)))
-    eq(sorted(watch.names), sorted(names))
-    watch.close()
+        c.wait(lambda: len(heard()) >= len(names), 10,
+               lambda: 'events for %s' % sorted(set(names) - set(heard())))
+        eq(heard(), sorted(names))
 
 
 def a_successor_that_dies_costs_no_lock_and_no_write(c):

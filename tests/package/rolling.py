@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster of three with packages installed on each node is upgraded to a later version, node after node, while programs on the other nodes write
+"""A cluster of three with packages installed on each node is upgraded to a later version, node after node, while programs on all nodes write
 without trying anything twice: no call fails, nothing is lost, and all end with the same digest.
 
 usage: rolling.py PACKAGES      PACKAGES/now and PACKAGES/next; exit status 77: nothing to test with
@@ -28,7 +28,7 @@ for d in usr etc var/lib/dpkg; do
         mount -t overlay overlay -o lowerdir=/$d,upperdir=/run/over/upper/$d,workdir=/run/over/spare/$d /$d
 done
 mount --bind "$1/etc" /etc/corosync
-rm -rf /etc/coterie
+rm -rf /etc/coterie /usr/sbin/policy-rc.d
 '''
 
 
@@ -106,17 +106,12 @@ def upgraded_one_after_the_other_no_write_fails(cluster, packages):
         writer.start()
     seen, during = [], []
     for node in NODES:
-        writers[node].rest()
         others = [writers[n] for n in NODES if n != node]
         written = [w.count for w in others]
-        cluster.coterie(node, 'stop')
         install(cluster, node, packages)
-        start(cluster, node)
         cluster.wait_primary([node], 60, synced=len(NODES))
         during += [w.count - n for w, n in zip(others, written)]
         seen.append(versions(cluster))
-        writers[node].place = cluster.mnt(node) / ('by-%d' % node)
-        writers[node].go.set()
         time.sleep(0.5)
     for writer in writers.values():
         writer.rest()
@@ -134,7 +129,7 @@ def upgraded_one_after_the_other_no_write_fails(cluster, packages):
             for i in range(max(writer.count - 50, 0), writer.count):
                 text = (cluster.mnt(node) / ('by-%d/f%d' % (n, i % 50))).read_text()
                 assert text == 'write %d' % i, (node, n, i, text)
-    return '%s -> %s; %d writes, %s of them while a node was down, none failed, the slowest took %.2f s' % (
+    return '%s -> %s; %d writes, %s of them while a node was upgraded, none failed, the slowest took %.2f s' % (
         before[0], after[0], sum(w.count for w in writers.values()), sum(during), max(w.slowest for w in writers.values()))
 
 

@@ -365,12 +365,67 @@ def stop_leaves_nothing(m):
     assert m.sh('cat %s/kept' % CLUSTER) == 'kept\n'
 
 
-def upgrade_restarts_what_runs(m):
-    before = m.show('coterie.service', 'MainPID'), m.show('coterie@solo.service', 'MainPID')
-    m.sh('dpkg -i /packages/coteried_*.deb', timeout=300)
-    after = m.show('coterie.service', 'MainPID'), m.show('coterie@solo.service', 'MainPID')
-    assert not set(before) & set(after) and '0' not in after, (before, after)
+TREES = {CLUSTER: '/run/coterie', '/srv/solo': '/run/coterie-solo', '/srv/table': '/run/coterie-table', '/srv/unit': '/run/coterie-unit'}
+
+
+def while_in_use(m, script):
+    """Runs the script while an unlinked file is open and another is locked in each tree."""
+    before = ''.join('exec %d<>%s/gone %d>%s/lock; rm %s/gone; echo a >&%d; flock %d; ' % (10 + i, t, 20 + i, t, t, 10 + i, 20 + i)
+                     for i, t in enumerate(TREES))
+    after = ''.join('; echo b >&%d; [ "$(cat /proc/self/fd/%d | xargs)" = "a b" ]; echo x >&%d; if flock -n %s/lock true; then exit 9; fi'
+                    % (10 + i, 10 + i, 20 + i, t) for i, t in enumerate(TREES))
+    return m.sh(before + script + after, timeout=300)
+
+
+def runs_the_installed_program(m, run_dir):
+    return m.inside('sh', '-c', '[ /proc/$(cat %s/coteried.pid)/exe -ef /usr/sbin/coteried ]' % run_dir, check=False).returncode == 0
+
+
+def lives_of_services(m):
+    return [m.show(unit, name) for unit in ('coterie.service', 'coterie@solo.service') for name in ('InvocationID', 'NRestarts', 'ActiveState')]
+
+
+def upgrade_keeps_the_mounts(m):
+    lives, pid = lives_of_services(m), m.show('coterie.service', 'MainPID')
+    while_in_use(m, 'dpkg -i /packages/coteried_*.deb')
+    assert [run_dir for run_dir in TREES.values() if not runs_the_installed_program(m, run_dir)] == []
+    time.sleep(3)  # the watchdog would have struck by now
+    assert (lives_of_services(m), m.show('coterie.service', 'MainPID')) == (lives, pid)
     assert m.sh('cat %s/kept /srv/solo/file' % CLUSTER) == 'kept\nhello\n'
+    wait(lambda: herald_is(m)['service'], 20, 'the herald service is back')
+    has_no_network_but_for_corosync(m)
+
+
+def a_successor_that_dies_leaves_the_service_running(m):
+    lives = lives_of_services(m)
+    m.sh('mv /usr/sbin/coteried /usr/sbin/coteried.real')
+    m.path('/usr/sbin/coteried').write_text('#!/bin/sh\n[ "$1" != --can-resume ] || exec /usr/sbin/coteried.real "$@"\nsleep 3\nexit 1\n')
+    m.path('/usr/sbin/coteried').chmod(0o755)
+    try:
+        said = while_in_use(m, 'for d in /run/coterie /run/coterie-solo; do coterie --run-dir $d restart 2>&1 || true; done')
+    finally:
+        m.sh('mv /usr/sbin/coteried.real /usr/sbin/coteried')
+    assert said.count('died before it took over') == 2, said
+    time.sleep(3)
+    assert lives_of_services(m) == lives
+    assert m.show('coterie.service', 'MainPID') == m.sh('cat /run/coterie/coteried.pid').strip()
+    while_in_use(m, 'coterie restart')
+    m.systemctl('restart', 'coterie')
+    assert m.show('coterie.service', 'Result') == 'success'
+
+
+def upgrade_from_the_first_release_restarts_the_service(m):
+    directory = Path(sys.argv[1]).resolve().parents[1] / 'first-release'
+    built = run(HERE.parent / 'cluster/build-release.sh', directory, check=False, timeout=1800)
+    if built.returncode == 77:
+        raise Skip('needs a clone with the full git history')
+    assert built.returncode == 0, built.stdout[-3000:]
+    m.sh('printf "standalone = yes\\ndb = /var/lib/coterie/old.db\\nmountpoint = /srv/old\\n" >/etc/coterie/old.conf; mkdir /srv/old; rm /usr/sbin/coteried')
+    shutil.copy(directory / 'build/bin/coteried', m.path('/usr/sbin/coteried'))
+    m.systemctl('start', 'coterie@old')
+    m.sh('echo old >/srv/old/file; dpkg -i /packages/coteried_*.deb', timeout=300)
+    assert runs_the_installed_program(m, '/run/coterie-old')
+    assert m.sh('cat /srv/old/file') == 'old\n'
 
 
 def purge_stops_and_keeps_databases(m):
@@ -384,7 +439,8 @@ def purge_stops_and_keeps_databases(m):
 
 TESTS = (starts_with_the_system, begins_after_corosync, has_no_network_but_for_corosync, is_fenced, a_group_may_look, herald_is_a_service, killed_is_back, killed_standalone_is_back,
          watchdog_ends_one_that_hangs, journal_has_fields, reload_reads_the_file_again, path_unit_sees_the_tree, mount_units_stop_and_start,
-         stop_leaves_nothing, upgrade_restarts_what_runs, purge_stops_and_keeps_databases)
+         stop_leaves_nothing, upgrade_keeps_the_mounts, a_successor_that_dies_leaves_the_service_running,
+         upgrade_from_the_first_release_restarts_the_service, purge_stops_and_keeps_databases)
 
 
 def main():

@@ -29,6 +29,8 @@ int main(int argc, char **argv) {
          * from the threads' caches, without the heap's lock. */
         (void)mallopt(M_ARENA_MAX, 1);
         open_standard_files();
+        if (argc == 3 && strcmp(argv[1], "--restart") == 0)
+                return daemon_ask_restart(argv[2]);
         if (daemon_restart_main(argc, argv, &status))
                 return status;
         options_init(&o);

@@ -10,5 +10,8 @@ int daemon_main(struct options *o, char **argv);
 /* If this process was started by a daemon that restarts, does its part in that and returns true. Call before the options are parsed. */
 bool daemon_restart_main(int argc, char **argv, int *ret_status);
 
+/* What `coteried --restart RUN-DIR` does; the return value is the exit code. */
+int daemon_ask_restart(const char *run_dir);
+
 /* What `coteried --keep-network` does; the return value is the exit code. */
 int daemon_keep_network(void);

@@ -1,0 +1,238 @@
+/* hold.c: see hold.h. */
+#include "hold.h"
+
+#include "fs/fs.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum gate { GATE_OPEN, GATE_CLOSED, GATE_ENDED };
+
+struct hold {
+        _Atomic bool holding; /* written under lock */
+        _Atomic unsigned handling;
+        _Atomic unsigned n_waiting; /* written under lock */
+        pthread_mutex_t lock;       /* guards the rest */
+        pthread_cond_t opened;
+        GPtrArray *held;
+        GTree *waiting; /* copies of requests, by their number */
+        enum gate gate;
+        unsigned notifying;
+        bool lost;
+};
+
+static gint compare_unique(gconstpointer a, gconstpointer b, gpointer ctx) {
+        uint64_t x = *(const uint64_t *)a;
+        uint64_t y = *(const uint64_t *)b;
+
+        (void)ctx;
+        return (x > y) - (x < y);
+}
+
+static GPtrArray *requests_new(void) {
+        return g_ptr_array_new_with_free_func((GDestroyNotify)g_bytes_unref);
+}
+
+struct hold *hold_new(void) {
+        struct hold *h = NEW(struct hold);
+
+        (void)pthread_mutex_init(&h->lock, NULL);
+        (void)pthread_cond_init(&h->opened, NULL);
+        h->held = requests_new();
+        h->waiting = g_tree_new_full(compare_unique, NULL, NULL, free);
+        return h;
+}
+
+void hold_free(struct hold *h) {
+        if (!h)
+                return;
+        g_ptr_array_unref(h->held);
+        g_tree_destroy(h->waiting);
+        (void)pthread_cond_destroy(&h->opened);
+        (void)pthread_mutex_destroy(&h->lock);
+        free(h);
+}
+
+static void lock(struct hold *h) {
+        (void)pthread_mutex_lock(&h->lock);
+}
+
+static void unlock(struct hold *h) {
+        (void)pthread_mutex_unlock(&h->lock);
+}
+
+/* --- requests */
+
+static bool only_reads(const struct fuse_in_header *in) {
+        switch (in->opcode) {
+        case FUSE_LOOKUP:
+        case FUSE_FORGET:
+        case FUSE_BATCH_FORGET:
+        case FUSE_GETATTR:
+        case FUSE_READLINK:
+        case FUSE_GETXATTR:
+        case FUSE_LISTXATTR:
+        case FUSE_STATFS:
+        case FUSE_READDIR:
+        case FUSE_READDIRPLUS:
+                return true;
+        case FUSE_READ:
+                return !fs_is_virtual(in->nodeid);
+        default:
+                return false;
+        }
+}
+
+enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in) {
+        if (only_reads(in))
+                return HOLD_READS;
+        /* Counted first: whoever sets `holding` and then finds none being handled can rely on
+         * it. */
+        (void)atomic_fetch_add(&h->handling, 1);
+        if (!atomic_load(&h->holding))
+                return HOLD_COUNTED;
+        lock(h);
+        bool held = atomic_load(&h->holding);
+        if (held)
+                g_ptr_array_add(h->held, g_bytes_new(in, in->len));
+        unlock(h);
+        if (!held)
+                return HOLD_COUNTED;
+        (void)atomic_fetch_sub(&h->handling, 1);
+        return HOLD_HELD;
+}
+
+void hold_leave(struct hold *h, enum hold_verdict verdict) {
+        if (verdict == HOLD_COUNTED)
+                (void)atomic_fetch_sub(&h->handling, 1);
+}
+
+void hold_track(struct hold *h, const struct fuse_in_header *in) {
+        if (in->opcode != FUSE_SETLKW && !(in->opcode == FUSE_READ && fs_is_virtual(in->nodeid)))
+                return;
+        struct fuse_in_header *copy = memcpy(xmalloc(in->len), in, in->len);
+        lock(h);
+        g_tree_replace(h->waiting, &copy->unique, copy);
+        (void)atomic_fetch_add(&h->n_waiting, 1);
+        unlock(h);
+}
+
+void hold_answered(struct hold *h, uint64_t unique) {
+        if (atomic_load(&h->n_waiting) == 0)
+                return;
+        lock(h);
+        if (g_tree_remove(h->waiting, &unique))
+                (void)atomic_fetch_sub(&h->n_waiting, 1);
+        unlock(h);
+}
+
+void hold_set(struct hold *h, bool on) {
+        lock(h);
+        atomic_store(&h->holding, on);
+        unlock(h);
+}
+
+GPtrArray *hold_take(struct hold *h) {
+        lock(h);
+        GPtrArray *held = h->held;
+        h->held = requests_new();
+        unlock(h);
+        return held;
+}
+
+bool hold_is_handling(struct hold *h) {
+        return atomic_load(&h->handling) > 0;
+}
+
+/* --- notifications */
+
+errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n) {
+        lock(h);
+        while (h->gate == GATE_CLOSED)
+                (void)pthread_cond_wait(&h->opened, &h->lock);
+        bool open = h->gate == GATE_OPEN;
+        h->notifying += open;
+        h->lost = h->lost || !open;
+        unlock(h);
+        if (!open)
+                return -ENODEV;
+        errint_t r = writev(fd, iov, n) < 0 ? -errno : 0;
+        lock(h);
+        h->notifying--;
+        unlock(h);
+        return r;
+}
+
+bool hold_is_notifying(struct hold *h) {
+        lock(h);
+        bool any = h->notifying > 0;
+        unlock(h);
+        return any;
+}
+
+bool hold_close_gate(struct hold *h) {
+        lock(h);
+        bool idle = h->notifying == 0;
+        if (idle)
+                h->gate = GATE_CLOSED;
+        unlock(h);
+        return idle;
+}
+
+static void set_gate(struct hold *h, enum gate gate) {
+        lock(h);
+        h->gate = gate;
+        (void)pthread_cond_broadcast(&h->opened);
+        unlock(h);
+}
+
+void hold_open_gate(struct hold *h) {
+        set_gate(h, GATE_OPEN);
+}
+
+void hold_end(struct hold *h) {
+        set_gate(h, GATE_ENDED);
+}
+
+bool hold_lost_notification(struct hold *h) {
+        lock(h);
+        bool lost = h->lost;
+        unlock(h);
+        return lost;
+}
+
+/* --- handing over */
+
+static gboolean save_waiting(gpointer unique, gpointer request, gpointer e) {
+        const struct fuse_in_header *in = request;
+
+        (void)unique;
+        enc_bytes(e, in, in->len);
+        return false; /* go on */
+}
+
+void hold_save(struct hold *h, struct enc *e) {
+        lock(h);
+        enc_varint(e, (uint64_t)g_tree_nnodes(h->waiting) + h->held->len);
+        g_tree_foreach(h->waiting, save_waiting, e);
+        for (guint i = 0; i < h->held->len; i++) {
+                gsize len = 0;
+                const void *request = g_bytes_get_data(g_ptr_array_index(h->held, i), &len);
+                enc_bytes(e, request, len);
+        }
+        unlock(h);
+}
+
+void hold_load(struct hold *h, struct dec *d, size_t request_max) {
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
+                struct fuse_in_header in = {0};
+                size_t len = 0;
+                const uint8_t *request = dec_bytes(d, request_max, &len);
+                if (!d->err && len >= sizeof(in))
+                        memcpy(&in, request, sizeof(in));
+                if (in.len != len || len == 0)
+                        dec_fail(d);
+                else
+                        g_ptr_array_add(h->held, g_bytes_new(request, len));
+        }
+}

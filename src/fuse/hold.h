@@ -1,0 +1,48 @@
+/* hold.h: brings the traffic with the kernel to a halt for a restart. Private to src/fuse.
+ *
+ * Requests that can start an operation are held as the kernel sent them. Those that only read are
+ * still answered. Requests that can wait for ever (locks, the change feed) are copied until they
+ * are answered. A successor handles both kinds anew; the kernel matches replies by their number.
+ *
+ * A thread that is blocked in a notification would keep the process from executing another
+ * program, so notifications pass a gate that closes only while none is in the kernel.
+ *
+ * Any thread may call. The object's lock is a leaf. */
+#pragma once
+
+#include "base/codec.h"
+
+#include <glib.h>
+#include <linux/fuse.h>
+#include <sys/uio.h>
+
+struct hold;
+struct hold *hold_new(void);
+void hold_free(struct hold *h);
+
+/* --- for workers and those who reply or notify */
+
+enum hold_verdict { HOLD_HELD, HOLD_READS, HOLD_COUNTED };
+/* Unless the request is held, call hold_leave after handling it. */
+enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in);
+void hold_leave(struct hold *h, enum hold_verdict verdict);
+void hold_track(struct hold *h, const struct fuse_in_header *in);
+void hold_answered(struct hold *h, uint64_t unique);
+/* Writes a notification. Waits while the gate is closed; -ENODEV after hold_end. */
+errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n);
+
+/* --- for the thread that restarts */
+
+void hold_set(struct hold *h, bool on);
+/* The held requests as GBytes, oldest first. The caller owns the array. */
+GPtrArray *hold_take(struct hold *h);
+bool hold_is_handling(struct hold *h); /* a request of a kind that is held is being handled */
+bool hold_is_notifying(struct hold *h);
+bool hold_close_gate(struct hold *h); /* false: a notification is in the kernel */
+void hold_open_gate(struct hold *h);
+void hold_end(struct hold *h);
+bool hold_lost_notification(struct hold *h);
+
+/* The waiting requests, then the held ones. Loading makes them all held. */
+void hold_save(struct hold *h, struct enc *e);
+void hold_load(struct hold *h, struct dec *d, size_t request_max);
