@@ -38,7 +38,7 @@ coterie_unit(inotify inotify)
 coterie_unit(guardian guardian)
 coterie_unit(admin admin memstore)
 target_sources(unit_admin PRIVATE unit/engine/engine_rig.c)
-coterie_unit(daemon daemon)
+coterie_unit(daemon daemon handover_rig)
 if(TARGET unit_daemon)
   target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c
 endif()

@@ -74,7 +74,7 @@ static bool freeze(struct quiesce *q) {
 
 static errint_t too_busy(struct fault *f) {
         return fault_set(f, 1, -EBUSY,
-                         "operations under way did not end in time; see `coterie status`");
+                         "operations under way did not end in time; try again later");
 }
 
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {

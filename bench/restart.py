@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""Measures the pause that callers see during `coterie restart`. Needs root.
+
+The tree has 10,000 files of 1 KiB, all known to the kernel and 1,000 of them open. One thread
+writes and one reads without a break; the pause of a restart is their longest call. Fails if the
+median pause is 500 ms or more."""
+import argparse
+import contextlib
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+from typing import Callable, Iterator, NamedTuple
+
+PAUSE_MAX_S = 0.5
+CLUSTER_SH = Path(__file__).resolve().parents[1] / 'tools/cluster.sh'
+
+
+class Target(NamedTuple):
+    mounts: list[Path]  # the first one restarts
+    restart: list[str]
+
+
+@contextlib.contextmanager
+def standalone(programs: Path, work: Path) -> Iterator[Target]:
+    coterie = [str(programs / 'coterie'), '--run-dir', str(work / 'run')]
+    (work / 'mnt').mkdir()
+    subprocess.run([programs / 'coteried', '--standalone', '--db', work / 'tree.db',
+                    '--run-dir', work / 'run', work / 'mnt'], check=True)
+    try:
+        yield Target([work / 'mnt'], [*coterie, 'restart'])
+    finally:
+        subprocess.run([*coterie, 'stop'], check=True)
+
+
+@contextlib.contextmanager
+def cluster(programs: Path, work: Path) -> Iterator[Target]:
+    script = [str(CLUSTER_SH), '--dir', str(work / 'cluster')]
+    os.environ['COTERIE_BIN'] = str(programs)
+    try:
+        subprocess.run([*script, 'up', '3'], check=True, stdout=subprocess.DEVNULL)
+        inits = [int((work / f'cluster/node{n}/init.pid').read_text()) for n in (1, 2)]
+        yield Target([Path(f'/proc/{pid}/root/mnt') for pid in inits],
+                     [*script, 'exec', '1', str(programs / 'coterie'), 'restart'])
+    finally:
+        subprocess.run([*script, 'down'], check=True, stdout=subprocess.DEVNULL)
+
+
+def longest_call(calls: list[Callable[[], object]], restart: list[str]) -> float:
+    """Repeats each call in a thread of its own for as long as the restart takes."""
+    stop = threading.Event()
+    longest: list[float] = []
+
+    def repeat(call: Callable[[], object]) -> None:
+        seconds = 0.0
+        while not stop.wait(0.001):
+            began = time.monotonic()
+            call()
+            seconds = max(seconds, time.monotonic() - began)
+        longest.append(seconds)
+
+    threads = [threading.Thread(target=repeat, args=(call,)) for call in calls]
+    for thread in threads:
+        thread.start()
+    try:
+        subprocess.run(restart, check=True)
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+    if len(longest) < len(calls):
+        sys.exit('restart.py: a call failed during the restart')
+    return max(longest)
+
+
+def writer(path: Path) -> Callable[[], object]:
+    return lambda: path.write_bytes(os.urandom(100))
+
+
+def measure(target: Target, files: int, restarts: int) -> list[float]:
+    tree = target.mounts[0]
+    paths = [tree / f'd{i // 100}' / f'f{i}' for i in range(files)]
+    for path in paths:
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(os.urandom(1024))
+    calls = [writer(mount / f'written{i}') for i, mount in enumerate(target.mounts)]
+    with contextlib.ExitStack() as held:
+        for path in paths[:1000]:
+            held.enter_context(open(path, 'rb'))
+        # A child process would close its copies of these, and each close is a request.
+        with subprocess.Popen(['sleep', 'infinity'], pass_fds=open_files(tree)) as holder:
+            held.close()
+            try:
+                return [longest_call([*calls, paths[-1].read_bytes], target.restart)
+                        for _ in range(restarts)]
+            finally:
+                holder.kill()
+
+
+def open_files(tree: Path) -> list[int]:
+    device = tree.stat().st_dev
+    links = [link for link in Path('/proc/self/fd').iterdir() if link.exists()]
+    return [int(link.name) for link in links if link.stat().st_dev == device]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
+    parser.add_argument('--cluster', action='store_true',
+                        help='three nodes, with a writer on a second one too')
+    parser.add_argument('--files', type=int, default=10000)
+    parser.add_argument('--restarts', type=int, default=20)
+    args = parser.parse_args()
+    if args.files < 1 or args.restarts < 1:
+        parser.error('--files and --restarts must be at least 1')
+    if not (args.bin / 'coteried').exists():
+        parser.error(f'no coteried in {args.bin}; build it, or give --bin')
+    with tempfile.TemporaryDirectory(dir='/var/tmp') as work:
+        with (cluster if args.cluster else standalone)(args.bin.resolve(), Path(work)) as target:
+            pauses = measure(target, args.files, args.restarts)
+    median = statistics.median(pauses)
+    print(f'{args.files} files, {args.restarts} restarts: pause {median * 1e3:.0f} ms (median), '
+          f'{min(pauses) * 1e3:.0f} to {max(pauses) * 1e3:.0f} ms')
+    return 0 if median < PAUSE_MAX_S else 1
+
+
+if __name__ == '__main__':
+    sys.exit(main())
