@@ -79,6 +79,36 @@ bool fs_acl_mode(const uint8_t *value, size_t len, uint32_t *mode) {
         return all;
 }
 
+bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid) {
+        for (size_t i = 0; i < c->n_groups; i++)
+                if (c->groups[i] == gid)
+                        return true;
+        return c->gid == gid;
+}
+
+bool fs_acl_permits(const uint8_t *value, size_t len, uint32_t gid, const struct fs_credentials *c, unsigned want) {
+        struct dec d;
+        bool named = false, matched = false, granted = false;
+        dec_init(&d, value, len);
+        (void)dec_u32(&d);
+        while (dec_left(&d) > 0) {
+                struct entry e = next(&d);
+                bool enough = (e.perm & want) == want;
+                if (e.tag == USER && e.id == c->uid && !named) {
+                        named = matched = true;
+                        granted = enough;
+                } else if ((e.tag == GROUP_OBJ || e.tag == GROUP) && !named && fs_credentials_in_group(c, e.tag == GROUP ? e.id : gid)) {
+                        matched = true;
+                        granted |= enough;
+                } else if (e.tag == MASK) {
+                        granted &= enough;
+                } else if (e.tag == OTHER && !matched) {
+                        granted = enough;
+                }
+        }
+        return granted;
+}
+
 static void put_perm(uint8_t *value, size_t at, unsigned perm) {
         value[at + 2] = (uint8_t)perm;
         value[at + 3] = 0;

@@ -19,3 +19,11 @@ uint64_t fs_name_now(struct fs *fs, uint64_t dir, const char *name, size_t len, 
         }
         return ino;
 }
+
+bool fs_is_linked(struct fs *fs, uint64_t ino) {
+        struct attr a;
+        const struct state *s = shared_state_read(fs->config.state);
+        bool linked = tree_getattr(s->tree, ino, &a) == 0 && !tree_is_orphan(s->tree, ino);
+        shared_state_done_read(fs->config.state);
+        return linked;
+}

@@ -1,5 +1,6 @@
 /* names.c: looking names up, making them, taking them away. Permissions are the kernel's (default_permissions); what is checked here is
  * what it leaves to filesystems: inheritance of groups and ACLs, and our reserved name. */
+#include "create_race.h"
 #include "internal.h"
 
 #include <fcntl.h>
@@ -185,27 +186,56 @@ static void drop_lost(struct flight *f) {
         }
 }
 
+static bool opens_existing(const struct flight *f, errint_t error) {
+        return error == -EEXIST && f->op.kind == OP_CREATE && !(f->flags & O_EXCL);
+}
+
+/* The regular file that another node has made under the name since the kernel looked; 0: there is none. */
+static uint64_t existing_file(const struct flight *f, const struct tree *t) {
+        uint64_t ino = 0;
+        struct attr a;
+        bool found = tree_lookup(t, f->op.create.parent, f->op.create.name.text, f->op.create.name.len, &ino) == 0 &&
+                     tree_getattr(t, ino, &a) == 0;
+        return found && S_ISREG(a.mode) ? ino : 0;
+}
+
 static void created(struct flight *f, struct state *s, const struct op_result *r) {
-        if (r->error < 0)
-                return;
-        if (f->handle && f->handle->node->ino == r->ino && f->handle->node->pinned) /* changes under the state's lock alone */
+        uint64_t ino = opens_existing(f, r->error) ? existing_file(f, s->tree) : r->error == 0 ? r->ino : 0;
+        if (f->handle && f->handle->node->ino == ino && f->handle->node->pinned) /* changes under the state's lock alone */
                 return;
         if (f->handle)
                 lose_handle(f);
-        (void)open_new(f, s->tree, r->ino);
+        if (ino != 0)
+                (void)open_new(f, s->tree, ino);
+}
+
+/* ESTALE makes the kernel look again, and treat what it finds like anything that exists. */
+static errint_t open_existing(struct flight *f, const struct fs_caller *c, uint64_t *ret_ino) {
+        if (!f->handle || atomic_load(&f->handle->node->gone))
+                return -ESTALE;
+        uint64_t ino = f->handle->node->ino;
+        errint_t error = create_race_permit(f->fs, c, f->w.reply, f->op.create.parent, ino, f->flags);
+        if (error == 0 && (f->flags & O_TRUNC))
+                error = create_race_truncate(f->fs, c, ino, handle_fh(f->handle));
+        if (error == 0)
+                *ret_ino = ino;
+        return error;
 }
 
 static void finish_create(struct flight *f, const struct op_result *r) {
         struct fs *fs = f->fs;
+        struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
         errint_t error = r->error;
+        uint64_t ino = r->ino;
         struct fs_entry e;
         drop_lost(f);
-        bool other = f->handle && (f->handle->node->ino != r->ino || atomic_load(&f->handle->node->gone));
+        if (opens_existing(f, error))
+                error = open_existing(f, &c, &ino);
+        bool other = f->handle && (f->handle->node->ino != ino || atomic_load(&f->handle->node->gone));
         if (error == 0 && other) /* found in a history where another number was given, or this one to somebody else before */
                 handle_unref(steal_pointer(&f->handle));
         if (error == 0 && !f->handle) {
-                struct node *n = node_get(fs, r->ino); /* the answer to a request that was applied before a restart of the view */
-                struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
+                struct node *n = node_get(fs, ino); /* the answer to a request that was applied before a restart of the view */
                 error = node_open(n);
                 if (error == 0)
                         f->handle = handle_new(n, HANDLE_FILE, f->flags, &c);
@@ -213,16 +243,13 @@ static void finish_create(struct flight *f, const struct op_result *r) {
                         node_unref(n);
         }
         if (error == 0)
-                error = entry_of(fs, r->ino, &e);
-        /* Somebody else made it since the kernel looked. Not for us to open: nobody checked the permissions of what is there now.
-         * ESTALE makes the kernel look again, and open it like any file that exists. */
-        if (error == -EEXIST && !(f->flags & O_EXCL))
-                error = -ESTALE;
+                error = entry_of(fs, ino, &e);
         if (error < 0) {
                 handle_unref(steal_pointer(&f->handle));
                 reply_err(f->w.reply, error);
                 return;
         }
+        e.cacheable = r->error == 0; /* the kernel may have newer attributes of an existing file, and would overwrite them */
         struct fs_open_out out = handle_out(f->handle);
         f->handle = NULL; /* the kernel's now */
         f->w.reply->ops->create(f->w.reply, &e, &out);

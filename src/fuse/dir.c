@@ -9,7 +9,7 @@
 
 struct listing {
         struct fuse_edge *edge;
-        uint64_t dir;
+        uint64_t dir, since;
         char *out;
         size_t used, size;
         bool plus;
@@ -25,10 +25,12 @@ static bool fill(void *ctx, const char *name, size_t len, uint64_t cookie, uint3
         char *at = l->out + l->used;
         if (l->plus) {
                 struct fuse_entry_out out = {0}; /* node 0: a name without attributes, which the kernel does not count as looked up */
-                if (entry && entry->ino != 0)
-                        edge_entry_out(l->edge, entry, &out);
-                if (replay_holds(l->edge, l->dir, name, len))
-                        out.entry_valid = 0;
+                if (entry && entry->ino != 0) {
+                        struct dentry_name dentry = {.dir = l->dir, .text = name, .len = len};
+                        bool cache = entry->cacheable && !replay_holds(l->edge, l->dir, name, len) &&
+                                     dentries_grant(l->edge->dentries, dentry, edge_dentry_value(entry), l->since);
+                        edge_entry_out(l->edge, entry, cache, &out);
+                }
                 memcpy(at, &out, sizeof(out));
         }
         struct fuse_dirent d = {.ino = ino, .off = cookie, .namelen = (uint32_t)len, .type = (mode & S_IFMT) >> 12};
@@ -57,10 +59,13 @@ static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, uint64_
         /* The request itself lies at the buffer's beginning; the answer is built behind it. */
         struct listing l = {.edge = e,
                             .dir = ino,
+                            .since = dentries_clock(e->dentries),
                             .out = w->memory + EDGE_HEADROOM + EDGE_REQUEST_HEAD,
                             .size = MIN_OF(size, w->size - EDGE_REQUEST_HEAD),
                             .plus = plus};
         atomic_store(&w->active, notify_generation(e->notify));
+        if (!fs_is_virtual(ino))
+                dentries_readdir(e->dentries, ino, fh);
         errint_t r = fs_readdir(e->config.fs, ino, fh, (uint64_t)off, plus, fill, &l);
         if (r < 0) {
                 metric_error(e->config.metrics, r);
@@ -69,6 +74,7 @@ static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, uint64_
         }
         if (fuse_reply_buf(req, l.out, l.used) < 0 && plus)
                 undo_lookups(&l);
+        notify_trim(e->notify);
 }
 
 void edge_op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi) {

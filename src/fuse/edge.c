@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "notify.h"
+#include "pause.h"
 #include "replay.h"
 
 #include <limits.h>
@@ -152,6 +153,8 @@ static struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_cond_init(&e->changed, &attr);
         (void)pthread_condattr_destroy(&attr);
         (void)pthread_mutex_init(&e->lock, NULL);
+        e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX);
+        e->pauses = pauses_new();
         replay_init(&e->replay);
         crew_init(&e->crew);
         return e;
@@ -175,6 +178,8 @@ void fuse_edge_free(struct fuse_edge *e) {
         free(e->workers);
         if (e->notify)
                 notify_free(e->notify);
+        pauses_free(e->pauses);
+        dentries_free(e->dentries);
         crew_done(&e->crew);
         (void)pthread_cond_destroy(&e->changed);
         (void)pthread_mutex_destroy(&e->lock);

@@ -2,10 +2,11 @@
  *
  * Threads: workers block in read(2) of /dev/fuse and run one request each; replies come from them or from whoever finishes an
  * operation; the notification pool (notify.h) talks to the kernel on its own. Lock order: under the pool's lock those of
- * known.h and of the request layer's past (fs_told), which are leaves; else none is taken under another. */
+ * known.h, dentries.h, pause.h, parking and the request layer's past (fs_told), and under parking that of dentries.h; else none is taken under another. */
 #pragma once
 
 #include "crew.h"
+#include "dentries.h"
 #include "fuse/replay.h"
 
 #define FUSE_USE_VERSION 314
@@ -15,8 +16,8 @@
 #include <stdatomic.h>
 
 /* What linux/fuse.h of protocol 7.38 does not know yet. */
-#define NOTIFY_INC_EPOCH 8
-#define NOTIFY_INC_EPOCH_MINOR 44u
+#define INIT2_HAS_EXPIRE_ONLY (1u << 3)
+#define EXPIRE_ONLY_MINOR 38u
 #define NOTIFY_PRUNE 9
 #define NOTIFY_PRUNE_MINOR 45u
 
@@ -28,6 +29,7 @@
 #define EDGE_FOREVER_S UINT64_C(1000000000)
 
 struct notify;
+struct pauses;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
 };
@@ -42,7 +44,10 @@ struct edge_req {
         uint64_t ino;           /* of the request */
         bool is_dir;            /* an OPENDIR: what to undo when nobody waits for the answer any more */
         bool loses_setuid;      /* a WRITE that changes the mode */
-        bool fleeting;          /* a LOOKUP whose answer the kernel must not keep */
+        bool fleeting;          /* a LOOKUP or GETATTR whose answer the kernel must not keep */
+        const char *name;       /* of a LOOKUP */
+        uint64_t since;         /* of a LOOKUP: dentries_clock before it began */
+        struct dentry_op *op;   /* the change of a name that it asks for; NULL: none */
         bool waits;             /* may be answered later: on the heap */
         bool answered;          /* parking */
         bool parked;            /* parking: in edge->parked, answered from another thread */
@@ -106,7 +111,7 @@ struct fuse_edge {
 
         /* Settled while INIT is answered, before any other request. */
         unsigned kernel_minor, max_write;
-        bool epoch, setxattr_ext;
+        bool setxattr_ext;
         bool expire, prune; /* names can be expired, not only dropped; what nobody uses can be dropped */
         uint64_t entry_valid_s, attr_valid_s;
 
@@ -114,6 +119,8 @@ struct fuse_edge {
         unsigned n_workers;
         struct crew crew;
         struct notify *notify;
+        struct dentries *dentries;
+        struct pauses *pauses;
         struct replay replay;
 
         pthread_mutex_t lock;
@@ -166,5 +173,8 @@ void edge_req_wait_all(struct fuse_edge *e, const struct timespec *until); /* CL
 /* Whether a request that keeps this directory's lock, or keeps any and has waited since then, may be answered only when the kernel was told
  * of the change set. */
 bool edge_req_needs(struct fuse_edge *e, uint64_t seq, uint64_t dir, uint64_t since_ns);
+bool edge_req_holds(struct fuse_edge *e, uint64_t dir); /* a waiting request holds this directory's lock; 0: any lock */
 void edge_req_orphan_all(struct fuse_edge *e);            /* answers EIO to all that wait, and waits for answers under way */
-void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, struct fuse_entry_out *out);
+/* `cache_name`: the name was granted by the table of names. */
+void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, bool cache_name, struct fuse_entry_out *out);
+struct dentry_value edge_dentry_value(const struct fs_entry *entry);

@@ -18,7 +18,6 @@ void edge_init(void *userdata, struct fuse_conn_info *conn) {
         struct fuse_edge *e = userdata;
         unsigned locks = e->config.posix_locks_local ? 0 : FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS;
         conn->want = conn->capable & (WANTED | locks);
-        e->expire = conn->capable & FUSE_CAP_EXPIRE_ONLY;
         unsigned most = e->config.max_write ? MIN_OF(e->config.max_write, EDGE_MAX_WRITE) : EDGE_MAX_WRITE;
         conn->max_write = MAX_OF(most, 4096u);
         conn->max_background = 128; /* RELEASE and readahead travel in the background: the default of 12 makes closes queue up */
@@ -56,8 +55,10 @@ void edge_init_patch(struct fuse_edge *e, const struct fuse_init_in *in, size_t 
         else
                 most = (unsigned)MIN_OF((uint64_t)most, (uint64_t)MIN_OF(pages_limit(), (unsigned)out->max_pages) * page);
         e->max_write = most;
-        e->prune = e->expire && in->minor >= NOTIFY_PRUNE_MINOR;
-        e->epoch = in->minor >= NOTIFY_INC_EPOCH_MINOR && !e->config.no_epoch;
+        /* Stable updates of Linux 6.1 announce FUSE_EXPIRE_ONLY by a flag that libfuse 3.14 ignores. */
+        bool flags2 = (offered & FUSE_INIT_EXT) && in_len >= offsetof(struct fuse_init_in, unused);
+        e->expire = (in->minor >= EXPIRE_ONLY_MINOR || (flags2 && (in->flags2 & INIT2_HAS_EXPIRE_ONLY))) && !e->config.no_expire;
+        e->prune = e->expire && in->minor >= NOTIFY_PRUNE_MINOR && !e->config.no_prune;
         e->attr_valid_s = e->config.cache ? EDGE_FOREVER_S : 0;
-        e->entry_valid_s = e->config.cache && e->epoch ? EDGE_FOREVER_S : 0;
+        e->entry_valid_s = e->config.cache ? EDGE_FOREVER_S : 0;
 }

@@ -79,10 +79,11 @@ void batch_settle(struct notify *n, struct batch *b) {
                 b->ready = true;
 }
 
-void monitor_wake(struct notify *n) {
-        if (!n->monitor_sleeps)
+void monitor_wake(struct notify *n, bool hurry) {
+        if (!n->monitor_sleeps && !hurry)
                 return;
-        if (n->woken_ns == 0)
+        n->monitor_hurries |= hurry;
+        if (n->monitor_sleeps && n->woken_ns == 0)
                 n->woken_ns = notify_now_ns();
         (void)pthread_cond_signal(&n->monitor_work);
 }
@@ -119,40 +120,14 @@ static bool is_entry(const struct change *c) {
         return c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL;
 }
 
-/* Whether all of the inode is notified because of an earlier item: an operation changes few things, often one directory twice. */
-static bool listed_before(const struct change_set *s, size_t i, uint64_t ino) {
-        for (size_t j = i < 8 ? 0 : i - 8; j < i; j++)
-                if (is_entry(&s->items[j]) && s->items[j].parent == ino)
-                        return true;
-        return false;
+static void want_directory(struct batch *b, uint64_t dir) {
+        for (const struct task *t = b->inodes.head; t; t = t->next)
+                if (t->ino == dir && t->offset == 0)
+                        return;
+        (void)want_inode(b, dir, 0, 0);
 }
 
-static bool goes_away(const struct change_set *s, const struct change *c) {
-        if (c->kind != CHANGE_ENTRY_DEL || !c->is_dir)
-                return c->kind == CHANGE_ENTRY_DEL;
-        for (size_t i = 0; i < s->n; i++)
-                if (s->items[i].kind == CHANGE_INODE_GONE && s->items[i].ino == c->ino)
-                        return true;
-        return false;
-}
-
-static void want_entry(struct notify *n, struct batch *b, const struct change_set *s, size_t i) {
-        const struct change *c = &s->items[i];
-        if (n->edge->entry_valid_s == 0) { /* the kernel asks for names each time */
-                if (!listed_before(s, i, c->parent))
-                        (void)want_inode(b, c->parent, 0, 0);
-                return;
-        }
-        PRE(c->name_len <= LIMIT_NAME);
-        struct task *t = task_new(c->parent, b, c->name, c->name_len);
-        t->drop = goes_away(s, c);
-        t->queued_ns = notify_watched_ns(n);
-        queue_add(&n->names, t); /* and the directory after it */
-        (void)pthread_cond_signal(&n->name_work);
-}
-
-static void want_change(struct notify *n, struct batch *b, const struct change_set *s, size_t i) {
-        const struct change *c = &s->items[i];
+static void want_change(struct batch *b, const struct change *c) {
         switch (c->kind) {
         case CHANGE_CONTENT:
                 want_inode(b, c->ino, (int64_t)c->offset, c->length > INT64_MAX ? 0 : (int64_t)c->length)->content = true;
@@ -164,7 +139,7 @@ static void want_change(struct notify *n, struct batch *b, const struct change_s
                 break;
         case CHANGE_ENTRY_ADD:
         case CHANGE_ENTRY_DEL:
-                want_entry(n, b, s, i);
+                want_directory(b, c->parent);
                 break;
         case CHANGE_INODE_NEW: /* numbers are never reused: the kernel cannot know it */
         case CHANGE_SETTING:
@@ -187,9 +162,15 @@ static bool was_shown(const struct notify *n, const struct change *c, uint64_t s
 
 static void want_changes(struct notify *n, struct batch *b, const struct change_set *s) {
         bool passed = workers_passed(n->edge, b->generation);
-        for (size_t i = 0; i < s->n; i++)
-                if (!passed || !kernel_lacks(n, &s->items[i]) || was_shown(n, &s->items[i], b->seq))
-                        want_change(n, b, s, i);
+        for (size_t i = 0; i < s->n; i++) {
+                const struct change *c = &s->items[i];
+                if (c->kind == CHANGE_INODE_NEW)
+                        dentries_inode_created(n->edge->dentries, c->ino);
+                if (is_entry(c) && plan_entry(n, b, s, c))
+                        continue;
+                if (!passed || !kernel_lacks(n, c) || was_shown(n, c, b->seq))
+                        want_change(b, c);
+        }
 }
 
 static struct batch *batch_new(struct notify *n, uint64_t seq, void (*done)(void *ctx, uint64_t seq), void *ctx) {
@@ -240,6 +221,31 @@ void notify_all(struct notify *n, void (*done)(void *ctx, uint64_t seq), void *c
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+void notify_renaming(struct notify *n, struct dentry_name from, struct dentry_name to) {
+        (void)pthread_mutex_lock(&n->lock);
+        if (!n->stopping && lane_find(n, from.dir)) {
+                struct batch *b = batch_new(n, notify_seq(n), NULL, NULL);
+                plan_rename(n, b, from, to);
+                batch_add(n, b);
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+void notify_replays(struct notify *n, bool enabled) {
+        (void)pthread_mutex_lock(&n->lock);
+        n->replays = enabled;
+        (void)pthread_mutex_unlock(&n->lock);
+        notify_replayed(n, enabled ? 0 : UINT64_MAX);
+}
+
+void notify_replayed(struct notify *n, uint64_t seq) {
+        (void)pthread_mutex_lock(&n->lock);
+        n->replayed_seq = seq;
+        if (n->lane_order.head)
+                (void)pthread_cond_broadcast(&n->name_work);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
 void notify_known(struct notify *n, uint64_t ino) {
         known_add(n->known, ino);
 }
@@ -273,7 +279,7 @@ struct notify *notify_start(struct fuse_edge *e) {
         (void)pthread_cond_init(&n->name_work, NULL);
         (void)pthread_cond_init(&n->monitor_work, NULL);
         queue_init(&n->inodes);
-        queue_init(&n->names);
+        n->lanes = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, free);
         queue_init(&n->doubts);
         n->last = &n->first;
         for (unsigned i = 0; i < NAME_THREADS; i++)
@@ -308,7 +314,7 @@ void notify_stop(struct notify *n) {
                         (void)close(n->slots[i].stat_fd);
         (void)pthread_mutex_lock(&n->lock);
         queue_clear(&n->inodes);
-        queue_clear(&n->names);
+        names_clear(n);
         for (struct batch *b = n->first; b; b = b->next) {
                 queue_clear(&b->inodes);
                 b->ready = true;
@@ -320,6 +326,7 @@ void notify_stop(struct notify *n) {
 void notify_free(struct notify *n) {
         queue_clear(&n->doubts);
         known_free(n->known);
+        g_hash_table_destroy(n->lanes);
         (void)pthread_mutex_destroy(&n->lock);
         (void)pthread_cond_destroy(&n->inode_work);
         (void)pthread_cond_destroy(&n->name_work);

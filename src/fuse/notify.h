@@ -3,16 +3,14 @@
  * Two kinds of threads, because they wait for different things. Inode notifications (attributes, pages, listings) wait at most for a
  * READ or WRITE, and those are answered from memory. Expiring a name takes the lock of its directory, which a local operation holds
  * until it is answered, and that answer may wait for this very notification: so names have threads of their own, at most one per
- * directory, and a monitor that raises the epoch where a name may be held up for ever. The epoch makes the kernel ask again for
- * every name, so it settles all names that were waiting then. It never blocks. But it detaches what is mounted in the tree, so it is no
- * remedy for what ends by itself (docs/decisions/0015-epochs.md has the argument). A name is held up for ever only if
- * - it has been late for NOTIFY_NAME_WAIT_NS, and its thread sleeps in the kernel; one that has a processor, or waits for one, goes on;
- * - a request is under way for which the kernel keeps that directory's lock (edge_req.locks). Whoever else keeps it runs, or will. He may
- *   wait for a lock that another request keeps: what the name waits for is not seen then, so any request that keeps a lock will do, if
- *   both have waited for NOTIFY_ROUNDABOUT_NS;
- * - the answer to that request needs the name: it has no place in the order of operations yet, or a later one (edge_req.placed_*). One with
- *   an earlier place needs earlier names only, here and on the other nodes.
- * Whatever was not thought of ends when patience does (NOTIFY_PATIENCE_NS, or less), and is not waited for again within NOTIFY_VEXED_NS.
+ * directory, and only names that the kernel may have cached are sent (dentries.h). Where one is blocked, a monitor pauses path walks
+ * through its directory (pause.h), and the change set waits for it no longer. The monitor does that
+ * - after NOTIFY_NAME_WAIT_NS, if a request holds the directory's lock (edge_req.locks) and its answer needs the name: it has no place in
+ *   the order of operations yet, or a later one (edge_req.placed_*);
+ * - after NOTIFY_ROUNDABOUT_NS, if such a request holds any lock, because a chain of locks cannot be seen;
+ * - when patience ends (NOTIFY_PATIENCE_NS, or less), and then without waiting for NOTIFY_VEXED_NS;
+ * - at once for a moved directory, whose names stay as they are until a replay has moved it in the kernel, with its mounts.
+ * docs/decisions/0015-name-cache.md has the argument.
  *
  * An answer that the kernel keeps takes three steps: it is built from the tree, written, and put into the kernel's caches by the
  * process that asked, when it runs again. A change between the first and the last is notified of an inode that the kernel does not
@@ -23,16 +21,13 @@
  * - of an inode that was not answered, or was forgotten, when no such worker is left, nothing is notified: the kernel keeps nothing of it,
  *   nor of the names in it. On a node where nobody looks at a directory its changes cost no thread anything;
  * - an inode that was answered and not forgotten (known.h), and that the kernel says not to know, is in doubt: it is notified again until it
- *   is known or its FORGET comes, and when patience ends, the epoch is raised, so that whoever comes by its name asks again. What it waits
+ *   is known or its FORGET comes, and when patience ends, its names are expired, so that whoever comes by them asks again. What it waits
  *   for is a processor for the process that asked, or for a worker;
  * - listings, and names that the kernel did not know, need none of this: they are put in under the directory's lock, which notifying a
- *   name takes. The listing is dropped after that. Where names are not notified (no epochs), listings are not cached.
- *
- * A name that the kernel knows and asks for again is confirmed without that lock, so that expiring it may come too early. Hence a name
- * that goes away is not expired but dropped: what is confirmed afterwards is no longer found. That would take mounts below it along, so a
- * directory that lives on under another name is expired only; whoever asks for the other name makes the kernel move it. */
+ *   name takes. The listing is dropped after that. */
 #pragma once
 
+#include "dentries.h"
 #include "edge.h"
 
 struct notify *notify_start(struct fuse_edge *e);
@@ -44,12 +39,16 @@ uint64_t notify_seq(const struct notify *n);        /* of the last change set */
 void notify_changes(struct notify *n, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq), void *ctx);
 void notify_inode(struct notify *n, uint64_t ino, int64_t offset); /* offset: as below, to the end */
 void notify_all(struct notify *n, void (*done)(void *ctx, uint64_t seq), void *ctx);
+/* The kernel renames a name whose invalidation may be pending. After dentries_op_begin, before the operation is submitted. */
+void notify_renaming(struct notify *n, struct dentry_name from, struct dentry_name to);
+void notify_trim(struct notify *n); /* evicts names if their table is too large */
+void notify_replays(struct notify *n, bool enabled);
+void notify_replayed(struct notify *n, uint64_t seq);
 void notify_known(struct notify *n, uint64_t ino);               /* is about to be answered as an entry */
 void notify_forgotten(struct notify *n, uint64_t ino, uint64_t count); /* a FORGET came, or the answer did not arrive */
 bool notify_knows(const struct notify *n, uint64_t ino);
 /* The messages of the kernel's interface; offset -1: attributes alone; length 0: to the end. */
 errint_t notify_send_inode(struct fuse_edge *e, uint64_t ino, int64_t offset, int64_t length);
 errint_t notify_send_name(struct fuse_edge *e, uint64_t parent, const char *name, size_t len, bool drop);
-errint_t notify_send_epoch(struct fuse_edge *e);
 #define NOTIFY_PRUNE_MAX 4u
 errint_t notify_send_prune(struct fuse_edge *e, const uint64_t *inos, size_t n); /* what of them nobody uses is forgotten */

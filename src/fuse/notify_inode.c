@@ -28,7 +28,7 @@ static void doubt(struct notify *n, uint64_t ino, int64_t offset, int64_t length
         t->length = length;
         (void)pthread_mutex_lock(&n->lock);
         queue_add(&n->doubts, t);
-        monitor_wake(n);
+        monitor_wake(n, false);
         (void)pthread_mutex_unlock(&n->lock);
 }
 
@@ -37,7 +37,7 @@ void notify_inode_once(struct notify *n, uint64_t ino, int64_t offset, int64_t l
                 doubt(n, ino, offset, length);
 }
 
-void notify_inode_surely(struct notify *n, uint64_t ino, int64_t offset, int64_t length) {
+void notify_inode_surely(struct notify *n, struct batch *b, uint64_t ino, int64_t offset, int64_t length) {
         uint64_t waited = 0, last = notify_now_ns();
         for (;;) {
                 if (!in_doubt(n, ino, notify_send_inode(n->edge, ino, offset, length)))
@@ -51,8 +51,7 @@ void notify_inode_surely(struct notify *n, uint64_t ino, int64_t offset, int64_t
                 }
                 pause_ns(waited < DOUBT_WAIT_NS ? PAUSE_NS : LONG_PAUSE_NS);
         }
-        if (n->edge->epoch)
-                (void)notify_send_epoch(n->edge); /* fails only when the session is ending */
+        plan_inode(n, b, ino);
         doubt(n, ino, offset, length);
 }
 
@@ -75,13 +74,12 @@ void notify_doubts(struct notify *n) {
 /* --- everything: another history was taken over --- */
 
 static void forget_one(void *ctx, uint64_t ino) {
-        notify_inode_surely(ctx, ino, 0, 0);
+        notify_inode_surely(ctx, NULL, ino, 0, 0);
 }
 
-static void forget_all(struct notify *n) {
-        if (n->edge->epoch)
-                (void)notify_send_epoch(n->edge); /* fails only when the session is ending */
-        forget_one(n, INO_ROOT);                  /* which is known without having been answered */
+static void forget_all(struct notify *n, struct batch *b) {
+        plan_all(n, b);
+        forget_one(n, INO_ROOT); /* which is known without having been answered */
         known_each(n->known, forget_one, n);
 }
 
@@ -103,14 +101,14 @@ static void fence(const struct notify *n, uint64_t generation) {
 }
 
 /* Somebody who reads all the time may be shown old content at each try: the last one is made with the new. */
-static void forget_content(struct notify *n, const struct batch *b, const struct task *t) {
+static void forget_content(struct notify *n, struct batch *b, const struct task *t) {
         struct fs *fs = n->edge->config.fs;
         int64_t offset = t->offset, length = t->length;
         for (int i = 1;; i++) {
                 /* An answer with what was before that began behind the batch's own fence. */
                 if (fs_telling(fs, t->ino, b->seq) || i > 1)
                         fence(n, atomic_fetch_add(&n->generation, 1) + 1);
-                notify_inode_surely(n, t->ino, offset, length);
+                notify_inode_surely(n, b, t->ino, offset, length);
                 if (fs_told(fs, t->ino, b->seq, i >= CONTENT_TRIES))
                         return;
                 offset = length = 0;
@@ -120,12 +118,12 @@ static void forget_content(struct notify *n, const struct batch *b, const struct
 static void run_batch(struct notify *n, struct batch *b) {
         fence(n, b->generation);
         if (b->everything)
-                forget_all(n);
+                forget_all(n, b);
         for (struct task *t; (t = queue_take(&b->inodes, &b->inodes.head)); free(t))
                 if (t->content)
                         forget_content(n, b, t);
                 else
-                        notify_inode_surely(n, t->ino, t->offset, t->length);
+                        notify_inode_surely(n, b, t->ino, t->offset, t->length);
 }
 
 void *notify_inode_main(void *arg) {
@@ -142,7 +140,7 @@ void *notify_inode_main(void *arg) {
                 if (t->batch)
                         run_batch(n, t->batch);
                 else
-                        notify_inode_surely(n, t->ino, t->offset, t->length);
+                        notify_inode_surely(n, NULL, t->ino, t->offset, t->length);
                 (void)pthread_mutex_lock(&n->lock);
                 batch_settle(n, t->batch);
                 free(t);

@@ -31,12 +31,6 @@ errint_t notify_send_name(struct fuse_edge *e, uint64_t parent, const char *name
         return send(e, FUSE_NOTIFY_INVAL_ENTRY, iov, 3);
 }
 
-errint_t notify_send_epoch(struct fuse_edge *e) {
-        struct iovec iov[1];
-        metric_add(e->config.metrics, METRIC_EPOCHS, 1);
-        return send(e, NOTIFY_INC_EPOCH, iov, 1);
-}
-
 errint_t notify_send_prune(struct fuse_edge *e, const uint64_t *inos, size_t n) {
         struct {
                 uint32_t count, padding;

@@ -2,6 +2,7 @@
 #include "replay.h"
 
 #include "notify.h"
+#include "pause.h"
 
 #include <poll.h>
 #include <string.h>
@@ -170,8 +171,8 @@ static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, u
                 (void)answer(e, in, -ENOENT, NULL, 0);
                 return;
         }
-        edge_entry_out(e, &entry, &out);
-        out.entry_valid = out.attr_valid = 0;
+        edge_entry_out(e, &entry, false, &out);
+        out.attr_valid = 0;
         if (answer(e, in, 0, &out, sizeof(out)))
                 return;
         notify_forgotten(e->notify, ino, 1);
@@ -239,6 +240,10 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (ours && (in->opcode == FUSE_MKNOD || in->opcode == FUSE_MKDIR))
                 decoy = r->made = DECOYS + ++r->decoys;
         (void)pthread_mutex_unlock(&r->lock);
+        if (ours && w.n == 2) {
+                struct dentry_name from = dentry_name(w.dir[0], w.name[0]), to = dentry_name(w.dir[1], w.name[1]);
+                dentries_op_end(dentries_op_begin(e->dentries, DENTRY_RENAME, from, to), 0);
+        }
         if (!ours)
                 (void)answer(e, in, -ECANCELED, NULL, 0);
         else if (decoy)
@@ -309,11 +314,14 @@ static bool caller_lives(struct replay *r) {
         return lives;
 }
 
+bool replay_is_caller(struct fuse_edge *e, int32_t pid) {
+        return pid != 0 && pid == atomic_load_explicit(&e->replay.caller, memory_order_acquire) && caller_lives(&e->replay);
+}
+
 bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in) {
         struct replay *r = &e->replay;
-        int32_t caller = atomic_load_explicit(&r->caller, memory_order_acquire);
 
-        if (caller != 0 && (int32_t)in->pid == caller && caller_lives(r))
+        if (replay_is_caller(e, (int32_t)in->pid))
                 return caller_asks(e, in);
         if (in->opcode == FUSE_RELEASE && ((const struct fuse_release_in *)(const void *)(in + 1))->fh == HANDLE) {
                 (void)answer(e, in, 0, NULL, 0);
@@ -333,6 +341,14 @@ void fuse_replay_caller(struct fuse_edge *e, pid_t pid, int pidfd) {
         r->caller_pidfd = pidfd;
         atomic_store(&r->caller, (int32_t)pid);
         (void)pthread_mutex_unlock(&r->lock);
+}
+
+void fuse_replay_enable(struct fuse_edge *e, bool enabled) {
+        notify_replays(e->notify, enabled);
+}
+
+void fuse_replay_reached(struct fuse_edge *e, uint64_t seq) {
+        notify_replayed(e->notify, seq);
 }
 
 uint32_t fuse_edge_device(const struct fuse_edge *e) {
@@ -364,22 +380,34 @@ static bool is_news(struct fuse_edge *e, size_t i, uint64_t ino) {
         return !asked && !notify_knows(e->notify, ino);
 }
 
+/* Without FUSE_EXPIRE_ONLY this only waits for the directory's lock. */
 static errint_t expire(struct fuse_edge *e, const struct replay_name *name) {
-        return e->expire ? notify_send_name(e, name->dir, name->name, name->len, false) : -ENOSYS;
+        if (e->expire)
+                return notify_send_name(e, name->dir, name->name, name->len, false);
+        struct dentry_name none = dentry_listing(name->dir);
+        (void)notify_send_name(e, none.dir, none.text, none.len, true); /* always ENOENT */
+        return -ENOSYS;
+}
+
+static void forget_asked(struct replay *r, size_t i) {
+        (void)pthread_mutex_lock(&r->lock);
+        r->names[i].asked = false;
+        (void)pthread_mutex_unlock(&r->lock);
+}
+
+static void drop(struct fuse_edge *e, const struct replay_name *name, size_t i) {
+        forget_asked(&e->replay, i);
+        (void)notify_send_name(e, name->dir, name->name, name->len, true); /* ENOENT: not cached */
 }
 
 /* Drops what nobody uses: true: nothing of it is cached any more under this name. */
 static bool prune(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t ino) {
-        struct replay *r = &e->replay;
-        if (!e->prune)
-                return false;
-        (void)notify_send_prune(e, &ino, 1);
-        (void)pthread_mutex_lock(&r->lock);
-        r->names[i].asked = false;
-        (void)pthread_mutex_unlock(&r->lock);
+        if (e->prune)
+                (void)notify_send_prune(e, &ino, 1);
+        forget_asked(&e->replay, i);
         if (expire(e, name) == -ENOENT)
                 return true;
-        for (int tries = 0; tries < FORGET_TRIES; tries++) { /* what is cached may be that there was no such name: then a FORGET comes */
+        for (int tries = 0; e->prune && tries < FORGET_TRIES; tries++) { /* what is cached may be that there was no such name: then a FORGET comes */
                 if (is_news(e, i, ino))
                         return true;
                 (void)nanosleep(&(struct timespec){.tv_nsec = FORGET_PAUSE_NS}, NULL);
@@ -387,16 +415,34 @@ static bool prune(struct fuse_edge *e, const struct replay_name *name, size_t i,
         return false;
 }
 
-/* Not in the kernel's cache when this returns true, and whoever puts it there later is noticed. A name that is not there is not cached
- * either, but for that of a directory that has moved away while it was in use: the kernel moves it with all that is below when it is shown
- * as what it is. */
-static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i) {
-        bool is_dir, is_open;
-        (void)expire(e, name); /* takes the directory's lock: whoever asked before has his answer */
+/* The directory that the kernel still has under this name although it has moved on, or 0. */
+static uint64_t moved_away(struct fuse_edge *e, const struct replay_name *name, uint64_t now) {
+        struct dentry_value cached;
+        if (!dentries_get(e->dentries, (struct dentry_name){name->dir, name->name, name->len}, &cached))
+                return 0;
+        return cached.is_dir && cached.ino != now && fs_is_linked(e->config.fs, cached.ino) && pause_active(e->pauses, name->dir) ? cached.ino : 0;
+}
+
+/* True: the caller can use the name without taking it from anybody, and whoever caches it later is noticed. `moving`: the inode that is renamed
+ * by this replay, or 0. */
+static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
+        bool is_dir = false, is_open = false;
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
-        if (ino == 0 || (name->face == REPLAY_INODE && ino == name->ino))
+        uint64_t moved = moved_away(e, name, ino);
+        if (moved != 0) /* expiring it would let the next lookup detach its mounts */
+                return moved == moving;
+        (void)expire(e, name); /* takes the directory's lock: whoever asked before has his answer */
+        ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
+        if (ino == 0 && !e->expire && !(i == 0 && moving != 0))
+                drop(e, name, i);
+        if (ino == 0 || (name->face == REPLAY_INODE && ino == name->ino) || (is_dir && ino == moving))
                 return true;
-        return is_news(e, i, ino) || prune(e, name, i, ino);
+        if (is_news(e, i, ino) || prune(e, name, i, ino))
+                return true;
+        if (e->prune || is_dir || is_open)
+                return false;
+        drop(e, name, i); /* this kernel cannot tell whether the name is in use; the file is not open, at least */
+        return true;
 }
 
 static void stop_telling(struct replay *r) {
@@ -422,7 +468,7 @@ errint_t fuse_replay_begin(struct fuse_edge *e, const struct replay_name *names,
         atomic_store(&r->active, true);
         (void)pthread_mutex_unlock(&r->lock);
         for (size_t i = 0; i < n && error == 0; i++)
-                if (!clear(e, &names[i], i)) {
+                if (!clear(e, &names[i], i, n == 2 && names[0].face == REPLAY_INODE ? names[0].ino : 0)) {
                         *ret_busy = i;
                         error = -EBUSY;
                 }

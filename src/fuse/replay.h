@@ -8,5 +8,6 @@
 bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in);
 /* A name that is being replayed: what is answered of it now must not be kept by the kernel. */
 bool replay_holds(struct fuse_edge *e, uint64_t dir, const char *name, size_t len);
+bool replay_is_caller(struct fuse_edge *e, int32_t pid);
 void replay_init(struct replay *r);
 void replay_stop(struct fuse_edge *e); /* waits until no thread tells the kernel something for a replay; none begins any more */

@@ -2,10 +2,13 @@
 #include "edge.h"
 
 #include "base/env.h"
+#include "credentials.h"
 #include "notify.h"
+#include "pause.h"
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* --- the life of a request --- */
 
@@ -37,6 +40,7 @@ void edge_sync_begin(struct edge_req *q, fuse_req_t req) {
 /* What Linux keeps locked while it waits for an answer (fs/namei.c, fs/attr.c, fs/xattr.c and fs/fuse of its source). */
 static void note_locks(struct edge_req *q, const struct fuse_in_header *raw) {
         switch (raw->opcode) {
+        case FUSE_GETATTR:
         case FUSE_OPEN:
         case FUSE_READ:
         case FUSE_FLUSH:
@@ -93,6 +97,7 @@ static void unpark(struct fuse_edge *e, struct edge_req *q) {
 
 /* Whoever finishes the request later only frees it. */
 static fuse_req_t orphan(struct edge_req *q) {
+        dentries_op_end(steal_pointer(&q->op), -EIO);
         q->edge = NULL;
         return steal_pointer(&q->req);
 }
@@ -185,6 +190,15 @@ bool edge_req_needs(struct fuse_edge *e, uint64_t seq, uint64_t dir, uint64_t si
         return found;
 }
 
+bool edge_req_holds(struct fuse_edge *e, uint64_t dir) {
+        bool found = false;
+        (void)pthread_mutex_lock(&parking);
+        for (const struct edge_req *q = e->parked; q && !found; q = q->next)
+                found = q->locks[0] != 0 && (dir == 0 || q->locks[0] == dir || q->locks[1] == dir);
+        (void)pthread_mutex_unlock(&parking);
+        return found;
+}
+
 void edge_req_wait_all(struct fuse_edge *e, const struct timespec *until) {
         int r = 0;
         (void)pthread_mutex_lock(&parking);
@@ -224,6 +238,8 @@ static void undo_entry(const struct edge_req *q, uint64_t ino) {
 }
 
 static void undo_open(const struct edge_req *q, uint64_t ino, uint64_t fh) {
+        if (q->is_dir && q->edge)
+                dentries_releasedir(q->edge->dentries, fh);
         if (q->is_dir)
                 fs_releasedir(q->fs, ino, fh, &nothing);
         else
@@ -252,12 +268,25 @@ static void attr_out(const struct attr *a, struct fuse_attr *out) {
         };
 }
 
-void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, struct fuse_entry_out *out) {
-        *out = (struct fuse_entry_out){.nodeid = entry->ino};
-        if (entry->cacheable) {
-                out->entry_valid = e->entry_valid_s;
-                out->attr_valid = e->attr_valid_s;
-        }
+static uint64_t attr_lifetime(const struct fuse_edge *e, const struct fs_entry *entry) {
+        return entry->cacheable && !pause_active(e->pauses, entry->ino) ? e->attr_valid_s : 0;
+}
+
+struct dentry_value edge_dentry_value(const struct fs_entry *entry) {
+        return (struct dentry_value){.ino = entry->ino, .is_dir = entry->ino != 0 && S_ISDIR(entry->attr.mode)};
+}
+
+/* Whether the kernel may cache the name that the request is about. Ends its dentry_op. */
+static bool grant_name(struct edge_req *q, const struct fs_entry *entry) {
+        if (q->op && entry->cacheable)
+                return dentries_op_grant(steal_pointer(&q->op), edge_dentry_value(entry));
+        dentries_op_end(steal_pointer(&q->op), 0);
+        return q->name && !q->fleeting && entry->cacheable &&
+               dentries_grant(q->edge->dentries, dentry_name(q->ino, q->name), edge_dentry_value(entry), q->since);
+}
+
+void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, bool cache_name, struct fuse_entry_out *out) {
+        *out = (struct fuse_entry_out){.nodeid = entry->ino, .entry_valid = cache_name ? e->entry_valid_s : 0, .attr_valid = attr_lifetime(e, entry)};
         if (entry->ino != 0) {
                 attr_out(&entry->attr, &out->attr);
                 out->generation = fs_generation(e->config.fs, entry->ino);
@@ -267,8 +296,9 @@ void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, str
         }
 }
 
-static struct fuse_open_out open_out(const struct fuse_edge *e, const struct fs_open_out *o) {
-        bool cache_dir = o->cache_readdir && e->entry_valid_s != 0; /* notify.h says why not otherwise */
+static struct fuse_open_out open_out(const struct edge_req *q, const struct fs_open_out *o) {
+        const struct fuse_edge *e = q->edge;
+        bool cache_dir = o->cache_readdir && e->entry_valid_s != 0 && dentries_opendir(e->dentries, q->ino, o->fh);
         if (o->keep_cache || cache_dir)
                 metric_add(e->config.metrics, METRIC_OPENS_KEPT, 1);
         return (struct fuse_open_out){
@@ -291,6 +321,7 @@ static void recheck(struct fuse_edge *e, uint64_t ino, uint64_t seq) {
 
 static void reply_err(struct fs_reply *r, int error) {
         CLEANUP(answered) struct edge_req q = take(r);
+        dentries_op_end(q.op, error);
         if (q.edge)
                 metric_error(q.edge->config.metrics, error);
         if (q.req)
@@ -301,9 +332,7 @@ static void reply_entry(struct fs_reply *r, const struct fs_entry *entry) {
         CLEANUP(answered) struct edge_req q = take(r);
         struct fuse_entry_out out = {0};
         if (q.req)
-                edge_entry_out(q.edge, entry, &out);
-        if (q.fleeting)
-                out.entry_valid = 0;
+                edge_entry_out(q.edge, entry, grant_name(&q, entry), &out);
         if (q.req && fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0) {
                 if (out.attr_valid != 0 && out.nodeid != 0)
                         recheck(q.edge, entry->ino, entry->seq);
@@ -316,7 +345,7 @@ static void reply_attr(struct fs_reply *r, const struct fs_entry *entry) {
         CLEANUP(answered) struct edge_req q = take(r);
         if (!q.req)
                 return;
-        struct fuse_attr_out out = {.attr_valid = entry->cacheable ? q.edge->attr_valid_s : 0};
+        struct fuse_attr_out out = {.attr_valid = q.fleeting ? 0 : attr_lifetime(q.edge, entry)};
         attr_out(&entry->attr, &out.attr);
         if (fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0 && out.attr_valid != 0)
                 recheck(q.edge, entry->ino, entry->seq);
@@ -326,7 +355,7 @@ static void reply_open(struct fs_reply *r, const struct fs_open_out *o) {
         CLEANUP(answered) struct edge_req q = take(r);
         struct fuse_open_out out = {0};
         if (q.req)
-                out = open_out(q.edge, o);
+                out = open_out(&q, o);
         if (!q.req || fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) < 0)
                 undo_open(&q, q.ino, o->fh);
 }
@@ -338,8 +367,8 @@ static void reply_create(struct fs_reply *r, const struct fs_entry *entry, const
                 struct fuse_open_out open;
         } out = {0};
         if (q.req) {
-                out.open = open_out(q.edge, o);
-                edge_entry_out(q.edge, entry, &out.entry);
+                out.open = open_out(&q, o);
+                edge_entry_out(q.edge, entry, grant_name(&q, entry), &out.entry);
         }
         if (q.req && fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0) {
                 if (out.entry.attr_valid != 0)
@@ -423,6 +452,7 @@ const struct fs_reply_ops edge_reply_ops = {
         .lock = reply_lock,
         .poll = reply_poll,
         .placed = reply_placed,
+        .credentials = edge_credentials,
 };
 
 /* A file handle is turned into an inode by a LOOKUP of "." in it, whatever its type: attributes answered as an entry. One without a name is

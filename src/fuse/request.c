@@ -2,9 +2,11 @@
 #include "edge.h"
 
 #include "notify.h"
+#include "pause.h"
 #include "replay.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -82,8 +84,18 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
                 fs_getattr(fs_of(req), &c, parent, &q.reply);
                 return;
         }
-        q.fleeting = replay_holds(fuse_req_userdata(req), parent, name, strlen(name));
+        q.fleeting = replay_holds(q.edge, parent, name, strlen(name));
+        q.name = strlen(name) <= LIMIT_NAME && strcmp(name, "..") != 0 ? name : NULL;
+        q.since = dentries_clock(q.edge->dentries);
         fs_lookup(fs_of(req), &c, parent, name, &q.reply);
+        notify_trim(q.edge->notify);
+}
+
+static struct edge_req *name_req_begin(fuse_req_t req, enum dentry_op_kind kind, uint64_t parent, const char *name) {
+        struct edge_req *q = edge_req_begin(req);
+        if (strlen(name) <= LIMIT_NAME) /* a longer one is refused */
+                q->op = dentries_op_begin(q->edge->dentries, kind, dentry_name(parent, name), (struct dentry_name){0});
+        return q;
 }
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n) {
@@ -104,7 +116,7 @@ static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_dat
 
 static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi) {
         bool tmpfile = worker_self->tmpfile;
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = tmpfile ? edge_req_begin(req) : name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         if (tmpfile)
                 fs_tmpfile(fs_of(req), &c, parent, mode, fi->flags, &q->reply);
@@ -114,42 +126,42 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 }
 
 static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev) {
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         fs_mknod(fs_of(req), &c, parent, name, mode, (uint32_t)rdev, &q->reply);
         edge_req_end(q);
 }
 
 static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode) {
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         fs_mkdir(fs_of(req), &c, parent, name, mode, &q->reply);
         edge_req_end(q);
 }
 
 static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name) {
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         fs_symlink(fs_of(req), &c, parent, name, target, &q->reply);
         edge_req_end(q);
 }
 
 static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name) {
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         fs_link(fs_of(req), &c, ino, parent, name, &q->reply);
         edge_req_end(q);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name) {
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = name_req_begin(req, DENTRY_REMOVE, parent, name);
         struct fs_caller c = caller_of(req);
         fs_unlink(fs_of(req), &c, parent, name, &q->reply);
         edge_req_end(q);
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name) {
-        struct edge_req *q = edge_req_begin(req);
+        struct edge_req *q = name_req_begin(req, DENTRY_REMOVE, parent, name);
         struct fs_caller c = caller_of(req);
         fs_rmdir(fs_of(req), &c, parent, name, &q->reply);
         edge_req_end(q);
@@ -158,6 +170,14 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name) {
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent, const char *new_name, unsigned flags) {
         struct edge_req *q = edge_req_begin(req);
         struct fs_caller c = caller_of(req);
+        struct dentry_name from = dentry_name(parent, name), to = dentry_name(new_parent, new_name);
+        if (from.len <= LIMIT_NAME && to.len <= LIMIT_NAME) {
+                bool exchange = flags & RENAME_EXCHANGE;
+                q->op = dentries_op_begin(q->edge->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to);
+                notify_renaming(q->edge->notify, from, to);
+                if (exchange)
+                        notify_renaming(q->edge->notify, to, from);
+        }
         fs_rename(fs_of(req), &c, parent, name, new_parent, new_name, flags, &q->reply);
         edge_req_end(q);
 }
@@ -171,11 +191,23 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino) {
 
 /* --- attributes --- */
 
+static void getattr_paused(fuse_req_t req, fuse_ino_t ino, const struct fs_caller *c) {
+        struct edge_req *q = edge_req_begin(req);
+        q->fleeting = true;
+        if (!pause_hold(q->edge->pauses, q, c->pid, edge_req_holds(q->edge, ino)))
+                fs_getattr(fs_of(req), c, ino, &q->reply);
+        edge_req_end(q);
+}
+
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi) {
         (void)fi;
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
+        if (pause_active(q.edge->pauses, ino) && !replay_is_caller(q.edge, c.pid)) {
+                getattr_paused(req, ino, &c);
+                return;
+        }
         track(req);
         fs_getattr(fs_of(req), &c, ino, &q.reply);
 }
@@ -408,6 +440,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 static void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi) {
         struct edge_req *q = edge_req_begin(req);
+        dentries_releasedir(q->edge->dentries, fi->fh);
         fs_releasedir(fs_of(req), ino, fi->fh, &q->reply);
         edge_req_end(q);
 }

@@ -353,18 +353,33 @@ static bool work(struct herald *h) {
                         consider_again(h);
         }
         e = h->caller.pid != 0 ? take_due(h) : NULL;
-        if (e)
-                consider(h, e);
-        return e != NULL;
+        if (!e)
+                return false;
+        uint64_t moved_seq = e->kind == HERALD_MOVE && e->is_dir ? e->seq : 0;
+        consider(h, e);
+        if (moved_seq != 0)
+                fuse_replay_reached(h->config.edge, moved_seq);
+        return true;
+}
+
+/* No move is replayed soon: the queue is empty, or there is no process to do it. */
+static void report_idle(struct herald *h) {
+        uint64_t told = atomic_load(&h->told_seq);
+        if (h->caller.pid == 0 || atomic_load(&h->queue.n) == 0)
+                fuse_replay_reached(h->config.edge, told);
 }
 
 static void *herald_main(void *arg) {
         struct herald *h = arg;
 
         altstack_set();
-        while (!atomic_load(&h->stop))
-                if (!work(h))
-                        rest(h);
+        while (!atomic_load(&h->stop)) {
+                if (work(h))
+                        continue;
+                report_idle(h);
+                rest(h);
+        }
+        fuse_replay_enable(h->config.edge, false);
         if (h->caller.pid != 0)
                 bury(h);
         return NULL;
@@ -393,6 +408,7 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret) {
                 herald_free(h);
                 return error;
         }
+        fuse_replay_enable(config->edge, true);
         *ret = h;
         return 0;
 }

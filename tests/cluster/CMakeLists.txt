@@ -16,7 +16,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 
 foreach(group stale_nodes upgrade conflicts both_sides
         net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        recover cut votes full)
+        mounts recover cut votes full)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -32,6 +32,17 @@ set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
 add_test(NAME cluster.votes_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} votes)
 set_tests_properties(cluster.votes_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200 ENVIRONMENT COTERIE_LONG=1)
+
+# 10,000 contended replaces, 20,000 racing creates.
+add_test(NAME cluster.mounts_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} mounts)
+set_tests_properties(cluster.mounts_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 RUN_SERIAL ON ENVIRONMENT COTERIE_LONG=1)
+
+# Debian's kernels under qemu.
+foreach(series 6.1 6.12)
+  add_test(NAME kernel.${series} COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh ${series} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+  set_tests_properties(kernel.${series} PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
+endforeach()
 
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis

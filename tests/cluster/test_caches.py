@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from cluster import Running
-from harness import at_least, at_most, eq
+from harness import at_least, eq
 from hostile import LOOKERS, ROLES, Shared
 from machine import need_program
 
@@ -37,33 +37,8 @@ def reclaimed():
 
 
 def views(c):
-    """Grows when a member is lost or comes: who waits may be told by the epoch then, whatever he waits for."""
+    """Grows when a member is lost or comes."""
     return sum(counters(c, n)['view_changes'] for n in ALL)
-
-
-def slow(c, node, ms):
-    """How many changes took the node at least so long to tell its kernel of, or half as long where the step of the histogram, a power of two, has both."""
-    buckets = c.status(node)['latency'].get('replication', {}).get('invalidate', {'buckets': []})['buckets']
-    return sum(n for i, n in enumerate(buckets) if (1 << i) >= ms * 1000)
-
-
-def without_an_epoch(c, attempt):
-    """attempt(i) raises no epoch on node 2, where nobody keeps the lock of a directory that is changed elsewhere while he waits for the cluster. On a machine
-    so busy that changes wait for 100 ms and more the epoch may be raised, once for each (docs/decisions/0015-epochs.md), and takes mounts along: another
-    attempt then. After patience has ended there is less of it for a while."""
-    def state():
-        return [counters(c, 2)['invalidation_epochs'], slow(c, 2, 100), slow(c, 2, 500), views(c)]
-    before = state()
-
-    def and_no_epoch(i):
-        epochs = counters(c, 2)['invalidation_epochs']
-        attempt(i)
-        eq(counters(c, 2)['invalidation_epochs'] - epochs, 0, 'epochs')
-    but_for(c, lambda: slow(c, 2, 100) + views(c), and_no_epoch, 5)
-    epochs, late, lost_patience, changed = (a - b for a, b in zip(state(), before))
-    c.notes.append('%d changes were slow to tell of' % late)
-    if not lost_patience and not changed:
-        at_most(epochs, late, 'epochs, beside changes that were slow to tell of')
 
 
 class Stale(Exception):
@@ -179,13 +154,12 @@ def hostile(c, rounds, watched=False):
     looks = {role: r[0] for role, r in results.items()}
     stale = {role: r[1:] for role, r in results.items() if r[1]}
     c.notes.append('%d changes and more in %.0f s; looks: %s; %d stale' % (rounds, time.monotonic() - began, looks, sum(r[0] for r in stale.values())))
-    c.notes.append('on the reading node: %d notifications, %d epochs; a thread was seen in state D %d times, for a moment' % (
-        after['invalidations'] - before['invalidations'], after['invalidation_epochs'] - before['invalidation_epochs'], sleeps))
+    c.notes.append('on the reading node: %d notifications, %d pauses; a thread was seen in state D %d times, for a moment' % (
+        after['invalidations'] - before['invalidations'], after['lookup_pauses'] - before['lookup_pauses'], sleeps))
     eq(stale, {}, 'stale')
     for role in LOOKERS:
         at_least(looks[role], rounds, 'looks of ' + role)
     c.wait_equal(seconds=HANGS)
-    return after['invalidation_epochs'] - before['invalidation_epochs']
 
 
 def nothing_is_stale_under_hostile_load(c):
@@ -198,12 +172,13 @@ def nothing_is_stale_beside_repeated_events(c):
     hostile(c, ROUNDS // 2, watched=True)
 
 
-def nothing_is_stale_without_epochs(c):
-    """As on a kernel that has none: names are not cached, all else is."""
+def nothing_is_stale_on_old_kernels(c):
+    """Names can only be dropped there, neither expired nor pruned."""
+    need_program('inotifywait')
     c.down()
-    c.up('--epoch=no')
+    c.up('--expire=no')
     try:
-        eq(hostile(c, ROUNDS // 3), 0, 'epochs')
+        hostile(c, ROUNDS // 3, watched=True)
     finally:
         c.down()
 
@@ -288,12 +263,10 @@ def what_is_known_is_not_asked_for(c):
         os.makedirs(elsewhere / 'd')
         os.listdir(there / 'elsewhere' / str(i) / 'd')
         learn(b'cached')
-        before = counters(c, 2)['invalidation_epochs']
         (elsewhere / 'd' / 'a').write_text('x')
         os.rename(elsewhere / 'd' / 'a', elsewhere / 'd' / 'b')
         os.rename(elsewhere / 'd', elsewhere / 'moved')
         os.mkdir(elsewhere / 'd')
-        eq(counters(c, 2)['invalidation_epochs'] - before, 0, 'epochs')
         measure(' after unrelated changes elsewhere')
 
     def after_a_change_in_place(i):
@@ -308,7 +281,7 @@ def what_is_known_is_not_asked_for(c):
 def mounts_and_directories_in_use_stay(c):
     """A bind mount inside the tree and a working directory survive what other nodes do around them."""
     c.wait_primary(ALL, HANGS, synced=3)
-    without_an_epoch(c, lambda i: in_use(c, 'used-%d' % i, 'new-%d' % i))
+    in_use(c, 'used', 'new')
 
 
 def in_use(c, old, new):
@@ -384,11 +357,11 @@ class Busy:
             hog.wait()
 
 
-def a_busy_machine_raises_no_epoch(c):
+def a_busy_machine_detaches_nothing(c):
     """Threads that wait for a processor are not blocked, nor is who waits for a lock that a process keeps which waits for one: nothing is dropped for that.
     On node 2 somebody sits in the directory, somebody looks at everything in it and somebody works beside it, while node 1 changes it."""
     c.wait_primary(ALL, HANGS, synced=3)
-    without_an_epoch(c, lambda i: busy(c, 'busy-%d' % i, 'beside-%d' % i))
+    busy(c, 'busy', 'beside')
 
 
 def busy(c, name, beside):
@@ -426,28 +399,28 @@ def keeps_its_directory(pid):
     return 'fuse_mkdir' in Path('/proc/%d/stack' % pid).read_text()
 
 
-def a_name_that_is_held_up_raises_the_epoch(c):
-    """A call on node 2 keeps its directory locked while it waits for node 3, which is stopped; a name that node 1 makes there is told by the epoch, when
+def a_name_that_is_held_up_pauses_its_directory(c):
+    """A call on node 2 keeps its directory locked while it waits for node 3, which is stopped; a name that node 1 makes there pauses the directory, when
     patience ends: the call may be answered before. (Where it may not, nothing_is_stale_under_hostile_load could not go on.)"""
     c.wait_primary(ALL, HANGS, synced=3)
     os.mkdir(c.mnt(1) / 'held')
     eq(os.path.exists(c.mnt(2) / 'held' / 'remote'), False)
-    before = counters(c, 2)['invalidation_epochs']
+    before = counters(c, 2)['lookup_pauses']
     c.script('stop', 3, 'daemon')
     makers = [subprocess.Popen(['mkdir', str(c.mnt(2) / 'held' / 'local')])]
     c.wait(lambda: keeps_its_directory(makers[0].pid), HANGS, 'the call is under way')
     makers.append(subprocess.Popen(['mkdir', str(c.mnt(1) / 'held' / 'remote')]))
-    c.wait(lambda: counters(c, 2)['invalidation_epochs'] > before, HANGS / 2, 'an epoch')
+    c.wait(lambda: counters(c, 2)['lookup_pauses'] > before, HANGS / 2, 'a pause')
     eq([m.poll() for m in makers], [None, None], 'both wait')
     c.script('cont', 3, 'daemon')
     eq([m.wait(HANGS) for m in makers], [0, 0])
     for n in ALL:
         eq(list_names(c.mnt(n) / 'held'), ['local', 'remote'])
         eq(os.path.exists(c.mnt(n) / 'held' / 'remote'), True)
-    at_most(counters(c, 2)['invalidation_epochs'] - before, 3, 'epochs for one name')
+    eq(counters(c, 2)['lookup_pauses'] - before, 1, 'pauses')
 
 
 TESTS = [(what_is_known_is_not_asked_for, LIMIT), (mounts_and_directories_in_use_stay, LIMIT), (moved_on_without_a_look, LIMIT),
-         (a_busy_machine_raises_no_epoch, LIMIT), (a_name_that_is_held_up_raises_the_epoch, LIMIT),
+         (a_busy_machine_detaches_nothing, LIMIT), (a_name_that_is_held_up_pauses_its_directory, LIMIT),
          (nothing_is_stale_under_hostile_load, LIMIT + ROUNDS // 10),
-         (nothing_is_stale_beside_repeated_events, LIMIT + ROUNDS // 10), (nothing_is_stale_without_epochs, LIMIT + ROUNDS // 10)]
+         (nothing_is_stale_beside_repeated_events, LIMIT + ROUNDS // 10), (nothing_is_stale_on_old_kernels, LIMIT + ROUNDS // 10)]

@@ -87,10 +87,6 @@ def churn(d, i):
     return 12
 
 
-def epochs_of(c, node):
-    return c.status(node)['counters']['invalidation_epochs']
-
-
 def nothing_else_changes(c):
     """While a node works in a directory that is watched on another one, in which a process looks at everything all the time, and one sits and has a file
     open, and something is mounted: no name is missing, no count or size is wrong, and nothing of what is told is an operation. The first half without
@@ -105,15 +101,12 @@ def nothing_else_changes(c):
     beholder = subprocess.Popen([*enter(c, 2), sys.executable, str(HERE / 'beholder.py'), path], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     try:
         eq(beholder.stdout.readline(), 'ready\n')
-        epochs = [epochs_of(c, 2)]
         operations = sum(churn(d, i) for i in range(ROUNDS // 2))
-        epochs.append(epochs_of(c, 2))
         with Watcher(c, 2, directory, directory + '/stay1', directory + '/linked', directory + '/dir', directory + '/swap', mask=0xfce) as w:  # not who reads
             before = counters(c, 2)
             operations += sum(churn(d, i) for i in range(ROUNDS // 2))
             (d / 'last').write_text('x')
             w.wait_for('CLOSE_WRITE', 'last', 60)
-            epochs.append(epochs_of(c, 2))
             after = counters(c, 2)
             for name in ('swap', 'm2'):
                 at_least(len([e for e in w.events if 'MOVED_TO' in e[1] and e[2] == name]), 1, 'told of ' + name)
@@ -125,10 +118,8 @@ def nothing_else_changes(c):
         c.inside(2, 'umount', path + '/mounted', check=False)
         seen = sitter.leave()
     grown = {k: after[k] - before[k] for k in after}
-    alone, watched = epochs[1] - epochs[0], epochs[2] - epochs[1]
-    c.notes.append('%d operations; %s; %d epochs without and %d with a watcher; %d looks' % (operations, grown, alone, watched, looks))
+    c.notes.append('%d operations; %s; %d looks' % (operations, grown, looks))
     eq(wrong, [], 'wrong')
-    eq((alone, watched), (0, 0), 'epochs')
     eq(mounted, [path + '/mounted'])
     eq(len(set(seen)), 1, 'what the process sees that sits there: %s' % seen)
     c.wait_equal()

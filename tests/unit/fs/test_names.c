@@ -106,8 +106,13 @@ START_TEST(create_of_what_exists) {
         uint64_t fh, ino = do_create(k, INO_ROOT, "f", 0600, &fh);
         do_release(k, ino, fh);
         struct answer a;
-        answer_init(k, &a); /* the kernel thought it was not there: it shall look again, and check permissions */
+        answer_init(k, &a); /* the kernel thought it was not there: its owner opens it */
         fs_create(k->fs, &root_caller, INO_ROOT, "f", 0600, O_CREAT | O_WRONLY, &a.reply);
+        ck_assert_int_eq(a.error, 0);
+        ck_assert_uint_eq(a.entry.ino, ino);
+        do_release(k, ino, a.open.fh);
+        answer_init(k, &a); /* the groups of another user are unknown here: the kernel shall look again, and check permissions */
+        fs_create(k->fs, &(struct fs_caller){.uid = 1000}, INO_ROOT, "f", 0600, O_CREAT | O_WRONLY, &a.reply);
         ck_assert_int_eq(a.error, -ESTALE);
         answer_init(k, &a);
         fs_create(k->fs, &root_caller, INO_ROOT, "f", 0600, O_CREAT | O_EXCL | O_WRONLY, &a.reply);

@@ -406,9 +406,9 @@ struct op_result fixture_remote(struct fixture *f, struct op *op) {
         return r;
 }
 
-bool fixture_no_epochs(struct fixture *f) {
-        uint64_t n = fixture_metric(f, METRIC_EPOCHS);
-        ck_assert_msg(n == 0 || f->slowest_ns >= NOTIFY_PATIENCE_NS, "%" PRIu64 " epochs, and nothing took long", n);
+bool fixture_no_pauses(struct fixture *f) {
+        uint64_t n = fixture_metric(f, METRIC_LOOKUP_PAUSES);
+        ck_assert_msg(n == 0 || f->slowest_ns >= NOTIFY_PATIENCE_NS, "%" PRIu64 " pauses, and nothing took long", n);
         return n == 0;
 }
 

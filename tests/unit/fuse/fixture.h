@@ -68,9 +68,9 @@ void fixture_remote_write(struct fixture *f, uint64_t ino, const char *text);
 uint64_t fixture_remote_write_async(struct fixture *f, uint64_t ino, const char *text); /* returns its seq */
 struct op_result fixture_remote_unlink(struct fixture *f, uint64_t parent, const char *name);
 struct op_result fixture_remote_rename(struct fixture *f, uint64_t parent, const char *name, uint64_t new_parent, const char *new_name);
-/* Where no request is held, an epoch is raised only when patience ends, which takes a machine that is busy beyond measure. True: none was.
- * Fails the test if one was raised though no operation took that long. */
-bool fixture_no_epochs(struct fixture *f);
+/* Where no request is held, a directory is paused only when patience ends, which takes a machine that is busy beyond measure. True: none was.
+ * Fails the test if one was paused though no operation took that long. */
+bool fixture_no_pauses(struct fixture *f);
 uint64_t fixture_remote_create(struct fixture *f, uint64_t parent, const char *name, uint32_t mode);
 void fixture_hold(struct fixture *f);
 void fixture_wait_held(struct fixture *f, unsigned n);
@@ -103,6 +103,9 @@ Suite *suite_known(void);
 Suite *suite_mount(void);
 Suite *suite_requests(void);
 Suite *suite_notify(void);
+Suite *suite_dentries(void);
+Suite *suite_pause(void);
+Suite *suite_create_race(void);
 Suite *suite_late(void);
 Suite *suite_starved(void);
 Suite *suite_local(void);

@@ -29,7 +29,8 @@ int main(void) {
                 return skip("no mount namespace of our own can be made");
         log_set_level(LOG_LEVEL_WARNING);
         Suite *(*const suites[])(void) = {suite_mount,   suite_known, suite_crew,  suite_requests, suite_notify,
-                                          suite_starved, suite_late,  suite_local, suite_history};
+                                          suite_starved, suite_late,  suite_local, suite_history, suite_dentries,
+                                          suite_pause,   suite_create_race};
         for (size_t i = 0; i < ARRAY_LEN(suites); i++)
                 unit_add(suites[i]);
         return unit_run();

@@ -254,7 +254,7 @@ START_TEST(a_client_without_a_processor_is_waited_for) {
                 ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 0);
                 expect_new(name);
         }
-        (void)fixture_no_epochs(&f);
+        (void)fixture_no_pauses(&f);
 }
 END_TEST
 
@@ -282,7 +282,7 @@ START_TEST(a_client_without_a_processor_does_not_go_stale) {
                 starved += starve_for_long(name);
         }
         if (starved > 0)
-                ck_assert_uint_ge(fixture_metric(&f, METRIC_EPOCHS), 1);
+                ck_assert_uint_ge(fixture_metric(&f, METRIC_LOOKUP_PAUSES), 1);
 }
 END_TEST
 

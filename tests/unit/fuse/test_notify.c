@@ -19,9 +19,9 @@ static struct fixture f;
 static void setup(void) {
         fixture_start(&f, NULL);
 }
-static void setup_without_epoch(void) {
+static void setup_old_kernel(void) {
         struct fuse_edge_config c = fixture_config();
-        c.no_epoch = true;
+        c.no_prune = c.no_expire = true;
         fixture_start(&f, &c);
 }
 static void teardown(void) {
@@ -52,7 +52,7 @@ START_TEST(names_come_and_go) {
         ck_assert_int_eq(fixture_remote_unlink(&f, INO_ROOT, "b").error, 0);
         ck_assert(!fixture_exists(&f, "b"));
         ck_assert_uint_eq(list(f.mountpoint), 2);
-        (void)fixture_no_epochs(&f);
+        (void)fixture_no_pauses(&f);
 }
 END_TEST
 
@@ -98,16 +98,14 @@ START_TEST(open_files_see_changes_in_place) {
 }
 END_TEST
 
-/* Neither a mount inside the tree nor a working directory notices; nothing unrelated is asked for again. An epoch has neither property: the
- * names of a round in which one was raised, for the machine was busy beyond patience, prove nothing. False: it was such a round. */
-static bool stays_in_use(pid_t *ret_sitter) {
+/* Neither a mount inside the tree nor a working directory notices; nothing unrelated is asked for again. */
+START_TEST(what_is_in_use_stays) {
         uint64_t d = fixture_remote_create(&f, INO_ROOT, "d", S_IFDIR | 0755);
         uint64_t under = fixture_remote_create(&f, d, "under", S_IFDIR | 0755);
         fixture_remote_write(&f, fixture_remote_create(&f, INO_ROOT, "other", S_IFREG | 0644), "cached");
         ck_assert_int_eq(mount("/etc", fixture_path(&f, "d/under"), NULL, MS_BIND, NULL), 0);
-        pid_t sitter = *ret_sitter =
-                SH("cd \"$1/d\" && : > sits && while [ ! -e stop ]; do sleep 0.01; done; [ \"$(pwd -P)\" = \"$1/moved\" ]", "sh",
-                   f.mountpoint);
+        pid_t sitter = SH("cd \"$1/d\" && : > sits && while [ ! -e stop ]; do sleep 0.01; done; [ \"$(pwd -P)\" = \"$1/moved\" ]", "sh",
+                          f.mountpoint);
         while (!fixture_exists(&f, "d/sits"))
                 usleep(1000);
         fixture_expect(&f, "other", "cached");
@@ -117,67 +115,42 @@ static bool stays_in_use(pid_t *ret_sitter) {
                 ck_assert_int_eq(fixture_remote_unlink(&f, d, "x").error, 0);
                 fixture_remote_create(&f, under, i % 2 ? "even" : "odd", S_IFREG | 0644);
                 ck_assert_int_eq(fixture_remote_unlink(&f, under, i % 2 ? "even" : "odd").error, 0);
-                bool is_there = fixture_exists(&f, "d/under/passwd");
-                if (!fixture_no_epochs(&f))
-                        return false;
-                ck_assert(is_there);
+                ck_assert(fixture_exists(&f, "d/under/passwd"));
         }
         uint64_t lookups = fixture_metric(&f, METRIC_LOOKUPS);
         fixture_remote_create(&f, under, "unrelated", S_IFREG | 0644);
         fixture_expect(&f, "other", "cached");
-        uint64_t lookups_now = fixture_metric(&f, METRIC_LOOKUPS);
-        if (!fixture_no_epochs(&f))
-                return false;
-        ck_assert_uint_eq(lookups_now, lookups);
+        ck_assert_uint_eq(fixture_metric(&f, METRIC_LOOKUPS), lookups);
         ck_assert_uint_eq(fixture_metric(&f, METRIC_READS), reads);
         ck_assert_int_eq(fixture_remote_rename(&f, INO_ROOT, "d", INO_ROOT, "moved").error, 0);
-        bool is_there = fixture_exists(&f, "moved/sits");
-        if (!fixture_no_epochs(&f))
-                return false;
-        ck_assert(is_there); /* first: who asks for the old name first makes the kernel detach what is mounted below it */
+        ck_assert(fixture_exists(&f, "moved/sits")); /* first: without a herald, a lookup of the old name detaches what is mounted below it */
         ck_assert(fixture_exists(&f, "moved/under/passwd"));
         ck_assert(!fixture_exists(&f, "d"));
         ck_assert_int_eq(umount2(fixture_path(&f, "moved/under"), 0), 0);
         fixture_remote_create(&f, d, "stop", S_IFREG | 0644);
         ck_assert_int_eq(fixture_wait_exit(sitter, HANGS_MS), 0);
-        return true;
-}
-
-START_TEST(what_is_in_use_stays) {
-        pid_t sitter = 0;
-        bool calm = stays_in_use(&sitter);
-        for (int i = 0; i < 5 && !calm; i++) {
-                (void)umount2(fixture_path(&f, "d/under"), MNT_DETACH); /* one of the two, or none: the epoch may have detached it */
-                (void)umount2(fixture_path(&f, "moved/under"), MNT_DETACH);
-                (void)kill(sitter, SIGKILL);
-                ck_assert_int_eq(fixture_wait_exit(sitter, HANGS_MS), 128 + SIGKILL);
-                teardown();
-                setup();
-                calm = stays_in_use(&sitter);
-        }
-        if (!calm && kill(sitter, SIGKILL) == 0)
-                printf("what_is_in_use_stays: told nothing: the machine is too busy\n");
 }
 END_TEST
 
 /* A local operation holds the directory's lock until it is answered, and it is answered only after the remote change is clear. */
-START_TEST(a_held_up_name_raises_the_epoch) {
+START_TEST(a_held_up_name_pauses_its_directory) {
         uint64_t d = fixture_remote_create(&f, INO_ROOT, "d", S_IFDIR | 0755), seq = 0;
         ck_assert(!fixture_exists(&f, "d/remote"));
+        ck_assert(!fixture_exists(&f, "d/second"));
         fixture_hold(&f);
         pid_t client = SH("mkdir \"$1/d/local\"", "sh", f.mountpoint);
         fixture_wait_held(&f, 1);
         struct op op = {.kind = OP_CREATE, .create = {.parent = d, .name = op_name_of("remote"), .mode = S_IFREG | 0644}};
         ck_assert_int_eq(fixture_remote_async(&f, &op, &seq).error, 0);
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
-        ck_assert_uint_ge(fixture_metric(&f, METRIC_EPOCHS), 1);
+        ck_assert_uint_ge(fixture_metric(&f, METRIC_LOOKUP_PAUSES), 1);
         ck_assert_int_eq(fixture_wait_exit(client, 0), -1); /* still waits */
         op.create.name = op_name_of("second");              /* behind one that is still stuck */
         ck_assert_int_eq(fixture_remote_async(&f, &op, &seq).error, 0);
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
-        uint64_t epochs = fixture_metric(&f, METRIC_EPOCHS);
+        uint64_t pauses = fixture_metric(&f, METRIC_LOOKUP_PAUSES);
         fixture_remote_create(&f, INO_ROOT, "elsewhere", S_IFREG | 0644); /* another directory is not held up */
-        ck_assert(fixture_metric(&f, METRIC_EPOCHS) == epochs || f.slowest_ns >= NOTIFY_ROUNDABOUT_NS);
+        ck_assert(fixture_metric(&f, METRIC_LOOKUP_PAUSES) == pauses || f.slowest_ns >= NOTIFY_ROUNDABOUT_NS);
         ck_assert(fixture_exists(&f, "elsewhere"));
         fixture_let_go(&f);
         ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 0);
@@ -194,6 +167,8 @@ START_TEST(many_held_up_directories) {
         for (unsigned i = 0; i < 8; i++) {
                 (void)snprintf(name, sizeof(name), "d%u", i);
                 dirs[i] = fixture_remote_create(&f, INO_ROOT, name, S_IFDIR | 0755);
+                (void)snprintf(name, sizeof(name), "d%u/remote", i);
+                ck_assert(!fixture_exists(&f, name));
         }
         fixture_hold(&f);
         for (unsigned i = 0; i < 8; i++) {
@@ -267,29 +242,6 @@ START_TEST(another_history_is_taken_over) {
 }
 END_TEST
 
-START_TEST(without_epochs_names_are_asked_for) {
-        ck_assert(!fixture_exists(&f, "a"));
-        uint64_t lookups = fixture_metric(&f, METRIC_LOOKUPS);
-        ck_assert(!fixture_exists(&f, "a"));
-        ck_assert_uint_gt(fixture_metric(&f, METRIC_LOOKUPS), lookups);
-        uint64_t d = fixture_remote_create(&f, INO_ROOT, "d", S_IFDIR | 0755), seq = 0;
-        ck_assert(fixture_exists(&f, "d"));
-        fixture_hold(&f);
-        pid_t client = SH("mkdir \"$1/d/local\"", "sh", f.mountpoint);
-        fixture_wait_held(&f, 1);
-        struct op op = {.kind = OP_CREATE, .create = {.parent = d, .name = op_name_of("remote"), .mode = S_IFREG | 0644}};
-        ck_assert_int_eq(fixture_remote_async(&f, &op, &seq).error, 0);
-        ck_assert(fixture_wait_clear(&f, seq, HANGS_MS)); /* nothing takes the directory's lock */
-        fixture_let_go(&f);
-        ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 0);
-        ck_assert(fixture_exists(&f, "d/remote"));
-        ck_assert_int_eq(fixture_remote_rename(&f, INO_ROOT, "d", INO_ROOT, "e").error, 0);
-        ck_assert(!fixture_exists(&f, "d"));
-        ck_assert(fixture_exists(&f, "e/remote"));
-        ck_assert_uint_eq(fixture_metric(&f, METRIC_EPOCHS), 0);
-}
-END_TEST
-
 /* Readers of every kind while other nodes rewrite, rename and remove: after the edge has said clear, nobody sees anything older. */
 struct race {
         _Atomic unsigned current; /* what the file held when a change was last called clear */
@@ -355,15 +307,17 @@ Suite *suite_notify(void) {
         tcase_add_test(c, attributes_follow);
         tcase_add_test(c, open_files_see_changes_in_place);
         tcase_add_test(c, what_is_in_use_stays);
-        tcase_add_test(c, a_held_up_name_raises_the_epoch);
+        tcase_add_test(c, a_held_up_name_pauses_its_directory);
         tcase_add_test(c, many_held_up_directories);
         tcase_add_test(c, what_the_kernel_does_not_know_is_clear_at_once);
         tcase_add_test(c, another_history_is_taken_over);
         tcase_add_test(c, nothing_stale_after_clear);
         suite_add_tcase(s, c);
-        TCase *old = tcase_create("without epochs");
-        tcase_add_checked_fixture(old, setup_without_epoch, teardown);
-        tcase_add_test(old, without_epochs_names_are_asked_for);
+        TCase *old = tcase_create("old kernel");
+        tcase_add_checked_fixture(old, setup_old_kernel, teardown);
+        tcase_add_test(old, a_held_up_name_pauses_its_directory);
+        tcase_add_test(old, many_held_up_directories);
+        tcase_add_test(old, another_history_is_taken_over);
         tcase_add_test(old, names_come_and_go);
         tcase_add_test(old, attributes_follow);
         tcase_add_test(old, open_files_see_changes_in_place);

@@ -1,5 +1,5 @@
 /* A name that is late is held up by somebody who waits for it, or by somebody who does not: a process without a processor, a request that
- * is answered without it. Only the first is a reason to raise the epoch. */
+ * is answered without it. Only the first is a reason to pause its directory. */
 #include "fixture.h"
 
 #include "notify_internal.h"
@@ -24,6 +24,15 @@ static void teardown(void) {
         fixture_stop(&f);
 }
 
+/* Names are invalidated only if the kernel may have cached them. */
+static void look_up(const char *prefix, unsigned n) {
+        char name[32];
+        for (unsigned i = 0; i < n; i++) {
+                (void)snprintf(name, sizeof(name), "d/%s%u", prefix, i);
+                ck_assert(!fixture_exists(&f, name));
+        }
+}
+
 static uint64_t remote_file(const char *name) {
         uint64_t seq = 0;
         struct op op = {.kind = OP_CREATE, .create = {.parent = d, .name = op_name_of(name), .mode = S_IFREG | 0644}};
@@ -31,15 +40,15 @@ static uint64_t remote_file(const char *name) {
         return seq;
 }
 
-static uint64_t epochs(void) {
-        return fixture_metric(&f, METRIC_EPOCHS);
+static uint64_t pauses(void) {
+        return fixture_metric(&f, METRIC_LOOKUP_PAUSES);
 }
 
-/* Clear at last, and nothing but patience can have raised an epoch. */
-static void clear_without_epoch(uint64_t seq, uint64_t began_ns) {
+/* Clear at last, and nothing but patience can have caused a pause. */
+static void clear_without_pause(uint64_t seq, uint64_t began_ns) {
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
         f.slowest_ns = MAX_OF(f.slowest_ns, notify_now_ns() - began_ns);
-        (void)fixture_no_epochs(&f);
+        (void)fixture_no_pauses(&f);
 }
 
 /* Which ones: as notify_start begins them. */
@@ -58,13 +67,14 @@ static bool in_the_kernel(void) {
         return false;
 }
 
-/* It has got its directory's lock, and cannot go on. That a request waits as well, elsewhere, is no reason for an epoch. */
+/* It has got its directory's lock, and cannot go on. That a request waits as well, elsewhere, is no reason for a pause. */
 START_TEST(a_thread_without_a_processor_is_not_held_up) {
         unsigned starved = 0;
         char name[32];
         if (!fixture_can_hog())
                 return;
         threads_on_first(INODE_THREADS, INODE_THREADS + NAME_THREADS);
+        look_up("remote", 10);
         for (unsigned i = 0; i < 10 && starved < 2; i++) {
                 fixture_hold(&f);
                 (void)snprintf(name, sizeof(name), "d/local%u", i);
@@ -85,7 +95,7 @@ START_TEST(a_thread_without_a_processor_is_not_held_up) {
                 fixture_wait_held(&f, 1);
                 starved += !fixture_wait_clear(&f, seq, STARVED_MS); /* else the scheduler let it run */
                 fixture_hog_no_more(&f);
-                clear_without_epoch(seq, began);
+                clear_without_pause(seq, began);
                 fixture_let_go(&f);
                 ck_assert_int_eq(fixture_wait_exit(another, HANGS_MS), 0);
         }
@@ -98,6 +108,7 @@ START_TEST(a_holder_without_a_processor_is_waited_for) {
         char name[32];
         if (!fixture_can_hog())
                 return;
+        look_up("remote", 10);
         for (unsigned i = 0; i < 10 && starved < 2; i++) {
                 fixture_hold(&f);
                 (void)snprintf(name, sizeof(name), "d/local%u", i);
@@ -109,7 +120,7 @@ START_TEST(a_holder_without_a_processor_is_waited_for) {
                 uint64_t began = notify_now_ns(), seq = remote_file(name);
                 starved += !fixture_wait_clear(&f, seq, STARVED_MS);
                 fixture_hog_no_more(&f);
-                clear_without_epoch(seq, began);
+                clear_without_pause(seq, began);
                 ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 0);
         }
 }
@@ -131,7 +142,7 @@ START_TEST(a_request_that_is_answered_first_is_waited_for) {
         bool waits = !fixture_wait_clear(&f, seq, STARVED_MS);
         ck_assert(waits || notify_now_ns() - began >= NOTIFY_PATIENCE_NS);
         fixture_let_go(&f);
-        clear_without_epoch(seq, began);
+        clear_without_pause(seq, began);
         ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 0);
         ck_assert(fixture_exists(&f, "d/remote"));
 }
@@ -144,7 +155,7 @@ START_TEST(patience_is_what_the_cluster_has) {
         uint64_t began = notify_now_ns(), seq = remote_file("remote");
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
         ck_assert_uint_ge(notify_now_ns() - began, 60000000u);
-        ck_assert_uint_ge(epochs(), 1);
+        ck_assert_uint_ge(pauses(), 1);
         fixture_let_go(&f);
         ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 0);
 }
@@ -165,7 +176,7 @@ START_TEST(a_monitor_without_a_processor_blames_nobody) {
         stopped = notify_now_ns() - stopped;
         fixture_hog_no_more(&f);
         usleep(20000); /* now it looks */
-        uint64_t raised = epochs();
+        uint64_t raised = pauses();
         ck_assert(raised == 0 || notify_now_ns() - began - stopped >= NOTIFY_PATIENCE_NS / 2); /* the test itself was held up */
         fixture_let_go(&f);
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
@@ -175,12 +186,12 @@ END_TEST
 
 /* While members change, an answer waits for whatever was applied. */
 START_TEST(without_an_order_no_request_is_answered_first) {
+        ck_assert(!fixture_exists(&f, "d/later"));
         pid_t client = held_and_applied();
         for (uint64_t order = 0; order <= 2; order += 2) { /* none; another one than that in which it was applied */
                 atomic_store(&f.order, order);
-                uint64_t before = epochs(), seq = remote_file(order ? "later" : "remote");
-                ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
-                ck_assert_uint_gt(epochs(), before);
+                ck_assert(fixture_wait_clear(&f, remote_file(order ? "later" : "remote"), HANGS_MS));
+                ck_assert(pause_active(f.edge->pauses, d));
         }
         ck_assert_uint_eq(atomic_load(&f.edge->notify->vexed_ns), 0); /* known, not out of impatience */
         fixture_let_go(&f);
@@ -201,7 +212,7 @@ START_TEST(a_request_may_hold_up_by_way_of_others) {
         fixture_wait_blocked(removes, SYS_unlinkat);
         uint64_t seq = remote_file("remote");
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
-        ck_assert_uint_ge(epochs(), 1);
+        ck_assert_uint_ge(pauses(), 1);
         ck_assert_uint_eq(atomic_load(&f.edge->notify->vexed_ns), 0);
         ck_assert_int_eq(fixture_wait_exit(chmods, 0), -1);
         ck_assert_uint_eq(fixture_ino(&f, d, "file"), file);
@@ -215,10 +226,11 @@ END_TEST
 
 /* Whatever the reason: nothing is held up for ever, nor again and again. */
 START_TEST(patience_ends) {
+        look_up("more", 3);
         pid_t client = held_and_applied();
         uint64_t seq = remote_file("remote");
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));
-        ck_assert_uint_eq(epochs(), 1);
+        ck_assert_uint_eq(pauses(), 1);
         uint64_t vexed = atomic_load(&f.edge->notify->vexed_ns);
         ck_assert_uint_gt(vexed, 0);
         for (unsigned i = 0; i < 3; i++) {

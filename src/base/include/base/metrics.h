@@ -26,7 +26,8 @@
         X(READDIRS, "readdirs", "READDIR and READDIRPLUS requests received")                                                               \
         X(FLUSHES, "fuse_flushes", "FLUSH requests received")                                                                              \
         X(INVALIDATIONS, "invalidations", "notifications sent to the kernel")                                                              \
-        X(EPOCHS, "invalidation_epochs", "FUSE_NOTIFY_INC_EPOCH sent")                                                                     \
+        X(EPOCHS, "invalidation_epochs", "resets of the kernel's whole name cache; always 0")                                              \
+        X(LOOKUP_PAUSES, "lookup_pauses", "times that path walks through a directory waited for its names to be invalidated")              \
         X(NOTIFY_EVENTS, "notify_events", "changes of other nodes that were told to who watches files here")                               \
         X(NOTIFY_INSTEAD, "notify_instead", "of these, told by another event, for the name was in use already")                            \
         X(NOTIFY_COALESCED, "notify_coalesced", "changes of other nodes that were told together with a later one")                         \

@@ -36,7 +36,8 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(threads, OPTION_NUMBER, "threads", "0", 0, 64, NULL, "threads that serve the kernel; 0: by the number of processors")            \
         X(max_write, OPTION_BYTES, "max_write", "0", 0, MIB, NULL, "largest write request; 0: what the kernel gives, at most 1M")          \
         X(cache, OPTION_BOOL, "cache", "yes", 0, 1, NULL, "the kernel may cache names, attributes and pages")                              \
-        X(epoch, OPTION_BOOL, "epoch", "yes", 0, 1, NULL, "use the kernel's epoch notification where it has it")                           \
+        X(epoch, OPTION_BOOL, "epoch", "yes", 0, 1, NULL, "for tests; no: use only the cache notifications that Linux 6.12 has")           \
+        X(expire, OPTION_BOOL, "expire", "yes", 0, 1, NULL, "for tests; no: use only the cache notifications that Linux 6.1.0 has")        \
         X(notify, OPTION_BOOL, "notify", "yes", 0, 1, NULL, "who watches files with inotify(7) hears of what other nodes change")              \
         X(dev, OPTION_BOOL, "dev", "no", 0, 1, NULL, "device nodes on the mount can be opened")                                            \
         X(suid, OPTION_BOOL, "suid", "no", 0, 1, NULL, "setuid bits on the mount count")                                                   \

@@ -37,6 +37,14 @@ struct fs_caller {
         bool kill_sgid; /* what it writes takes setgid away also where the group may not execute: it is not of the group */
 };
 
+/* Who a caller is, for a permission check that the kernel leaves out. */
+struct fs_credentials {
+        uint32_t uid, gid;
+        uint32_t *groups; /* supplementary; malloc'ed */
+        size_t n_groups;
+        bool overrides; /* has CAP_DAC_OVERRIDE */
+};
+
 /* Attributes and how long the kernel may keep them. `seq`: the change_seq seen when this was built, for the check after the reply is written. */
 struct fs_entry {
         uint64_t ino; /* 0: negative entry */
@@ -75,6 +83,7 @@ struct fs_reply_ops {
         /* NULL: nobody wants to know. Before one of the others, and perhaps several times, of which the last counts: its operation was applied as
          * one of those up to `pos`, and in that epoch the answer waits for nothing that comes after it. Locks are held. */
         void (*placed)(struct fs_reply *r, struct position pos);
+        bool (*credentials)(const struct fs_caller *c, struct fs_credentials *ret); /* false or NULL: unknown. Not a reply; no lock is held */
 };
 /* Somebody polls a file that has nothing for him. One of the two is called, once, from any thread; the waker is gone then. */
 struct fs_waker {
@@ -245,5 +254,6 @@ errint_t fs_readdir(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, b
 void fs_interrupt(struct fs *fs, uint64_t unique);
 /* After the reply was written to the kernel: true when the inode changed since it was built (seq), so that it must be invalidated again. */
 bool fs_changed_since(struct fs *fs, uint64_t ino, uint64_t seq);
+bool fs_is_linked(struct fs *fs, uint64_t ino); /* the inode has a name in the tree */
 /* What a name leads to right now; 0: it is not there. Open: by a process of this node. */
 uint64_t fs_name_now(struct fs *fs, uint64_t dir, const char *name, size_t len, bool *ret_is_dir, bool *ret_is_open);

@@ -16,7 +16,8 @@ struct fuse_edge_config {
         bool posix_locks_local;   /* FLUSH is not wanted where nothing was written */
         bool quick_wakeup;        /* processors may be kept from sleeping while requests come densely */
         bool cache;               /* false: all timeouts 0 (for tests) */
-        bool no_epoch;            /* behave as on a kernel without FUSE_NOTIFY_INC_EPOCH: entry timeout 0 */
+        bool standalone;          /* no other node changes the tree */
+        bool no_prune, no_expire; /* behave as on a kernel without FUSE_NOTIFY_PRUNE; without FUSE_EXPIRE_ONLY */
         unsigned max_write;       /* 0: what the kernel gives, at most 1 MiB */
         /* The epoch in whose order operations are being acknowledged: the answer to one needs that the kernel was told of those before it, and
          * of no others. 0: answers may need anything, as while the members of a cluster change. From any thread; NULL: always 0. */

@@ -12,8 +12,8 @@
  * A name that the kernel has cached would be dropped from its cache on the way, and with it mounts below, and working directories and open
  * files would have no path any more. So it is expired first, which drops what nobody uses, and expired again, which tells whether it is
  * still there: then it is in use and nothing is replayed. What is asked for by others after that is noticed until the caller holds the
- * directory's lock; then the caller is told to try again. On kernels before 6.2, which cannot expire names, only what the kernel has never heard
- * of is replayed.
+ * directory's lock; then the caller is told to try again. Before Linux 6.18 the kernel cannot drop only what nobody uses: there a
+ * cached directory or an open file counts as in use, and any other name is dropped.
  *
  * Threads: one replays at a time; begin may wait for a directory's lock, which a local operation holds until it is answered. */
 #pragma once
@@ -43,4 +43,8 @@ errint_t fuse_replay_begin(struct fuse_edge *e, const struct replay_name *names,
 /* 0: what the caller asked for was answered; -EAGAIN: a name was looked at meanwhile, try again; -ECANCELED: it never asked, or for something
  * else. */
 errint_t fuse_replay_end(struct fuse_edge *e);
+/* While replays are enabled, the names of a directory that another node has moved stay as they are, and path walks wait, until
+ * fuse_replay_reached says that the moves up to its `seq` were replayed or given up. So the kernel moves it with its mounts. */
+void fuse_replay_enable(struct fuse_edge *e, bool enabled);
+void fuse_replay_reached(struct fuse_edge *e, uint64_t seq);
 uint32_t fuse_edge_device(const struct fuse_edge *e); /* as fdinfo's sdev: major << 20 | minor */

@@ -1,0 +1,435 @@
+/* dentries.c: see dentries.h. */
+#include "dentries.h"
+
+#include "base/env.h"
+
+#include <glib.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define CHANGE_SLOTS     4096u
+#define CONTENTION_SLOTS 251u
+#define ENTRY_OVERHEAD   32u /* of the allocator and the hash table */
+#define TRIM_MAX         64u /* names per call */
+
+enum { SAVED_DIR = 1, SAVED_UNSURE = 2 };
+
+struct key {
+        struct dentry_name name;
+        guint hash;
+};
+struct entry {
+        struct key key;
+        struct dentry_value value;
+        GList link; /* in `oldest`, unless it is a directory */
+        char text[];
+};
+struct contention {
+        uint64_t dir, until_ms;
+        uint64_t established; /* directories up to this number are cached */
+        uint64_t next_established, next_ms;
+};
+struct dentry_op {
+        struct dentries *table;
+        enum dentry_op_kind kind;
+        struct key from, to;
+        uint64_t since;
+        GList link; /* in `renames` */
+        char text[];
+};
+struct dentries {
+        bool shared;
+        size_t bytes_max;
+        uint64_t seed;
+        _Atomic uint64_t clock; /* written under the lock, as is */
+        _Atomic size_t bytes;   /* of the entries in `oldest` */
+        pthread_mutex_t lock;   /* guards all that follows */
+        GHashTable *entries;
+        GQueue oldest, renames;
+        GHashTable *uncached_handles;
+        uint64_t stamps, highest_ino;
+        /* The clock at the last change of any name with this hash, and of all names. */
+        uint64_t changed[CHANGE_SLOTS], all_changed;
+        struct contention contention[CONTENTION_SLOTS];
+};
+
+static guint key_hash(gconstpointer key) {
+        return ((const struct key *)key)->hash;
+}
+
+static gboolean key_equal(gconstpointer a, gconstpointer b) {
+        return dentry_name_equal(((const struct key *)a)->name, ((const struct key *)b)->name);
+}
+
+static struct key key_of(const struct dentries *d, struct dentry_name name) {
+        struct hash128 h = hash128_chain((struct hash128){d->seed, name.dir}, name.text, name.len);
+        return (struct key){.name = name, .hash = (guint)h.lo};
+}
+
+struct dentries *dentries_new(bool shared, size_t bytes_max) {
+        struct dentries *d = NEW(struct dentries);
+        d->shared = shared;
+        d->bytes_max = bytes_max;
+        d->seed = (uint64_t)g_random_int() << 32 | g_random_int();
+        (void)pthread_mutex_init(&d->lock, NULL);
+        d->entries = g_hash_table_new_full(key_hash, key_equal, free, NULL);
+        d->uncached_handles = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
+        return d;
+}
+
+void dentries_free(struct dentries *d) {
+        if (!d)
+                return;
+        g_hash_table_destroy(d->entries);
+        g_hash_table_destroy(d->uncached_handles);
+        (void)pthread_mutex_destroy(&d->lock);
+        free(d);
+}
+
+static struct dentries *lock(struct dentries *d) {
+        (void)pthread_mutex_lock(&d->lock);
+        return d;
+}
+
+static void unlock(struct dentries **d) {
+        (void)pthread_mutex_unlock(&(*d)->lock);
+}
+#define LOCK_SCOPE(d) CLEANUP(unlock) __attribute__((unused)) struct dentries *locked = lock(d)
+
+/* --- entries; the lock is held --- */
+
+static struct entry *find(const struct dentries *d, const struct key *key) {
+        return g_hash_table_lookup(d->entries, key);
+}
+
+static size_t size_of(const struct entry *e) {
+        return sizeof(*e) + e->key.name.len + ENTRY_OVERHEAD;
+}
+
+static void unlist(struct dentries *d, struct entry *e) {
+        if (e->value.is_dir)
+                return;
+        g_queue_unlink(&d->oldest, &e->link);
+        d->bytes -= size_of(e);
+}
+
+static void put(struct dentries *d, const struct key *key, struct dentry_value value) {
+        struct entry *e = find(d, key);
+        if (e) {
+                unlist(d, e);
+        } else {
+                e = xmalloc(sizeof(*e) + key->name.len);
+                *e = (struct entry){.key = *key, .link.data = e};
+                e->key.name.text = memcpy(e->text, key->name.text, key->name.len);
+                (void)g_hash_table_add(d->entries, e);
+        }
+        e->value = value;
+        e->value.stamp = ++d->stamps;
+        if (!value.is_dir) {
+                g_queue_push_tail_link(&d->oldest, &e->link);
+                d->bytes += size_of(e);
+        }
+}
+
+static void put_unsure(struct dentries *d, const struct key *key) {
+        const struct entry *e = find(d, key);
+        struct dentry_value value = e ? e->value : (struct dentry_value){0};
+        value.unsure = true;
+        put(d, key, value);
+}
+
+static void erase(struct dentries *d, struct entry *e) {
+        if (!e)
+                return;
+        unlist(d, e);
+        (void)g_hash_table_remove(d->entries, e);
+}
+
+static void note_change(struct dentries *d, const struct key *key) {
+        d->changed[key->hash % CHANGE_SLOTS] = ++d->clock;
+}
+
+/* The name that a local rename gives to the kernel's entry for `key`; NULL if there is none. */
+static const struct key *renamed_to(const struct dentries *d, const struct key *key) {
+        for (const GList *l = d->renames.head; l; l = l->next) {
+                const struct dentry_op *op = l->data;
+                if (key_equal(&op->from, key))
+                        return &op->to;
+                if (op->kind == DENTRY_EXCHANGE && key_equal(&op->to, key))
+                        return &op->from;
+        }
+        return NULL;
+}
+
+/* --- contention --- */
+
+static const struct contention *contention_of(const struct dentries *d, uint64_t dir) {
+        const struct contention *c = &d->contention[dir % CONTENTION_SLOTS];
+        return c->dir == dir && env_monotonic_ms(env_system()) < c->until_ms ? c : NULL;
+}
+
+void dentries_collided(struct dentries *d, uint64_t dir) {
+        uint64_t now = env_monotonic_ms(env_system());
+        LOCK_SCOPE(d);
+        struct contention *c = &d->contention[dir % CONTENTION_SLOTS];
+        if (!contention_of(d, dir))
+                *c = (struct contention){.dir = dir, .next_established = d->highest_ino};
+        if (now >= c->next_ms) {
+                c->established = c->next_established;
+                c->next_established = d->highest_ino;
+                c->next_ms = now + DENTRIES_CONTENDED_MS;
+        }
+        c->until_ms = now + DENTRIES_CONTENDED_MS;
+}
+
+bool dentries_contended(struct dentries *d, uint64_t dir) {
+        LOCK_SCOPE(d);
+        return contention_of(d, dir) != NULL;
+}
+
+void dentries_inode_created(struct dentries *d, uint64_t ino) {
+        LOCK_SCOPE(d);
+        d->highest_ino = MAX_OF(d->highest_ino, ino);
+}
+
+/* --- replies --- */
+
+uint64_t dentries_clock(const struct dentries *d) {
+        return d->clock;
+}
+
+static bool may_cache(const struct dentries *d, const struct key *key, struct dentry_value value,
+                      uint64_t since) {
+        if (MAX_OF(d->changed[key->hash % CHANGE_SLOTS], d->all_changed) > since)
+                return false;
+        if (renamed_to(d, key) && !find(d, key))
+                return false;
+        const struct contention *c = contention_of(d, key->name.dir);
+        if (value.is_dir)
+                return !c || value.ino <= c->established;
+        return !c && d->bytes < d->bytes_max + d->bytes_max / 4;
+}
+
+/* `replaces`: the kernel holds the directory's lock, and overwrites what it had. */
+static bool grant(struct dentries *d, const struct key *key, struct dentry_value value,
+                  uint64_t since, bool replaces) {
+        const struct entry *old = find(d, key);
+        d->highest_ino = MAX_OF(d->highest_ino, value.ino);
+        bool cached = may_cache(d, key, value, since);
+        value.unsure = old && !replaces && (old->value.unsure || old->value.ino != value.ino);
+        if (cached || old)
+                put(d, key, value);
+        return cached;
+}
+
+bool dentries_grant(struct dentries *d, struct dentry_name name, struct dentry_value value,
+                    uint64_t since) {
+        if (!d->shared)
+                return true;
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        return grant(d, &key, value, since, false);
+}
+
+bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret) {
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        const struct entry *e = find(d, &key);
+        if (e)
+                *ret = e->value;
+        return e != NULL;
+}
+
+void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp) {
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        struct entry *e = find(d, &key);
+        if (e && e->value.stamp == stamp)
+                erase(d, e);
+}
+
+/* --- changes --- */
+
+static void report(const struct entry *e, dentries_fn fn, void *ctx) {
+        if (e)
+                fn(ctx, e->key.name, e->value);
+}
+
+static void report_all(const struct dentries *d, dentries_fn fn, void *ctx) {
+        GHashTableIter at;
+        gpointer e = NULL;
+        g_hash_table_iter_init(&at, d->entries);
+        while (g_hash_table_iter_next(&at, &e, NULL))
+                report(e, fn, ctx);
+}
+
+void dentries_changed(struct dentries *d, struct dentry_name name, dentries_fn stale, void *ctx) {
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        note_change(d, &key);
+        const struct entry *e = find(d, &key);
+        const struct key *to = e ? renamed_to(d, &key) : NULL;
+        report(e, stale, ctx);
+        if (to)
+                report(find(d, to), stale, ctx);
+}
+
+void dentries_changed_all(struct dentries *d, dentries_fn stale, void *ctx) {
+        LOCK_SCOPE(d);
+        d->all_changed = ++d->clock;
+        report_all(d, stale, ctx);
+}
+
+void dentries_each(struct dentries *d, dentries_fn fn, void *ctx) {
+        LOCK_SCOPE(d);
+        report_all(d, fn, ctx);
+}
+
+bool dentries_over_limit(const struct dentries *d) {
+        return d->bytes > d->bytes_max;
+}
+
+void dentries_trim(struct dentries *d, dentries_fn evict, void *ctx) {
+        LOCK_SCOPE(d);
+        unsigned n = dentries_over_limit(d) ? MIN_OF(TRIM_MAX, d->oldest.length) : 0;
+        for (unsigned i = 0; i < n; i++) {
+                GList *l = g_queue_pop_head_link(&d->oldest);
+                g_queue_push_tail_link(&d->oldest, l);
+                report(l->data, evict, ctx);
+        }
+}
+
+/* --- local requests --- */
+
+static bool is_rename(const struct dentry_op *op) {
+        return op->kind == DENTRY_RENAME || op->kind == DENTRY_EXCHANGE;
+}
+
+/* A renamed entry keeps its lifetime, so the new name counts as cached from the start. */
+static void rename_begin(struct dentries *d, struct dentry_op *op) {
+        LOCK_SCOPE(d);
+        g_queue_push_tail_link(&d->renames, &op->link);
+        if (find(d, &op->from))
+                put_unsure(d, &op->to);
+        if (op->kind == DENTRY_EXCHANGE && find(d, &op->to))
+                put_unsure(d, &op->from);
+}
+
+struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
+                                    struct dentry_name name, struct dentry_name to) {
+        struct dentry_op *op = xmalloc(sizeof(*op) + name.len + to.len);
+        *op = (struct dentry_op){.table = d, .kind = kind, .since = d->clock, .link.data = op};
+        name.text = memcpy(op->text, name.text, name.len);
+        op->from = key_of(d, name);
+        if (is_rename(op)) {
+                to.text = memcpy(op->text + name.len, to.text, to.len);
+                op->to = key_of(d, to);
+                rename_begin(d, op);
+        }
+        return op;
+}
+
+/* Gives `key` the value of an entry, or none. Lookups under way are about the old entry. */
+static void assign(struct dentries *d, const struct key *key, const struct dentry_value *value) {
+        note_change(d, key);
+        if (value)
+                put(d, key, *value);
+        else
+                erase(d, find(d, key));
+}
+
+static void rename_done(struct dentries *d, const struct dentry_op *op) {
+        const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
+        struct dentry_value moved = from ? from->value : (struct dentry_value){0};
+        struct dentry_value other = to ? to->value : (struct dentry_value){0};
+        assign(d, &op->to, from ? &moved : NULL);
+        assign(d, &op->from, to && op->kind == DENTRY_EXCHANGE ? &other : NULL);
+}
+
+void dentries_op_end(struct dentry_op *op, errint_t error) {
+        if (!op)
+                return;
+        struct dentries *d = op->table;
+        LOCK_SCOPE(d);
+        if (is_rename(op))
+                g_queue_unlink(&d->renames, &op->link);
+        if (error == -EIO) { /* the outcome is unknown, and the kernel assumes failure */
+                put_unsure(d, &op->from);
+                if (is_rename(op))
+                        put_unsure(d, &op->to);
+        } else if (error == 0 && is_rename(op)) {
+                rename_done(d, op);
+        } else if (error == 0 && op->kind == DENTRY_REMOVE) {
+                erase(d, find(d, &op->from));
+        }
+        free(op);
+}
+
+bool dentries_op_grant(struct dentry_op *op, struct dentry_value value) {
+        struct dentries *d = op->table;
+        LOCK_SCOPE(d);
+        bool cached = !d->shared || grant(d, &op->from, value, op->since, true);
+        free(op);
+        return cached;
+}
+
+/* --- listings --- */
+
+bool dentries_opendir(struct dentries *d, uint64_t dir, uint64_t fh) {
+        LOCK_SCOPE(d);
+        if (!contention_of(d, dir))
+                return true;
+        uint64_t *key = NEW(uint64_t);
+        *key = fh;
+        (void)g_hash_table_add(d->uncached_handles, key);
+        return false;
+}
+
+void dentries_releasedir(struct dentries *d, uint64_t fh) {
+        LOCK_SCOPE(d);
+        (void)g_hash_table_remove(d->uncached_handles, &fh);
+}
+
+void dentries_readdir(struct dentries *d, uint64_t dir, uint64_t fh) {
+        if (!d->shared)
+                return;
+        struct key key = key_of(d, dentry_listing(dir));
+        LOCK_SCOPE(d);
+        if (!g_hash_table_contains(d->uncached_handles, &fh))
+                put(d, &key, (struct dentry_value){.unsure = true});
+}
+
+/* --- handover --- */
+
+static void save_one(void *e, struct dentry_name name, struct dentry_value value) {
+        enc_varint(e, name.dir);
+        enc_bytes(e, name.text, name.len);
+        enc_varint(e, value.ino);
+        enc_u8(e, (uint8_t)((value.is_dir ? SAVED_DIR : 0) | (value.unsure ? SAVED_UNSURE : 0)));
+}
+
+void dentries_save(struct dentries *d, struct enc *e) {
+        LOCK_SCOPE(d);
+        enc_varint(e, g_hash_table_size(d->entries));
+        report_all(d, save_one, e);
+}
+
+errint_t dentries_load(struct dentries *d, struct dec *in) {
+        LOCK_SCOPE(d);
+        for (uint64_t left = dec_varint(in); left > 0; left--) {
+                struct dentry_name name = {.dir = dec_varint(in)};
+                name.text = (const char *)dec_bytes(in, LIMIT_NAME, &name.len);
+                struct dentry_value value = {.ino = dec_varint(in)};
+                unsigned flags = dec_u8(in);
+                if (name.len == 0 || flags > (SAVED_DIR | SAVED_UNSURE))
+                        dec_fail(in);
+                if (in->err < 0)
+                        break;
+                value.is_dir = (flags & SAVED_DIR) != 0;
+                value.unsure = (flags & SAVED_UNSURE) != 0;
+                struct key key = key_of(d, name);
+                put(d, &key, value);
+                d->highest_ino = MAX_OF(d->highest_ino, value.ino);
+        }
+        return in->err;
+}

@@ -1,0 +1,101 @@
+/* dentries.h: the names that the kernel may use without asking, and which names it may cache.
+ *
+ * The kernel caches a name, or its absence, until it is invalidated. Invalidation takes the
+ * directory's lock, so it is sent only for names in this table. Every reply with a lifetime goes
+ * through dentries_grant, and every change by another node through dentries_changed. One lock
+ * orders the two: either the change finds the name here, or the reply gets no lifetime.
+ *
+ * In a contended directory, where local and remote changes collide, only established
+ * subdirectories are cached. They need it: revalidating a directory that is being renamed makes
+ * the kernel detach the mounts below it.
+ *
+ * Private to src/fuse. Any thread; the lock is a leaf. */
+#pragma once
+
+#include "base/codec.h"
+#include "core/limits.h"
+
+#include <string.h>
+
+/* Names other than directories are evicted, oldest first, when they take more memory than this. */
+#define DENTRIES_BYTES_MAX ((size_t)16 * MIB)
+/* How long after the last collision a directory counts as contended. */
+#define DENTRIES_CONTENDED_MS 2000u
+
+struct dentry_name {
+        uint64_t dir;
+        const char *text;
+        size_t len;
+};
+static inline struct dentry_name dentry_name(uint64_t dir, const char *text) {
+        return (struct dentry_name){.dir = dir, .text = text, .len = strlen(text)};
+}
+/* Stands for a listing that the kernel may be putting into its cache. No file has this name, so
+ * invalidating it only waits for the directory's lock. */
+static inline struct dentry_name dentry_listing(uint64_t dir) {
+        return dentry_name(dir, "/");
+}
+static inline bool dentry_name_equal(struct dentry_name a, struct dentry_name b) {
+        return a.dir == b.dir && a.len == b.len && memcmp(a.text, b.text, a.len) == 0;
+}
+
+struct dentry_value {
+        uint64_t ino; /* 0: the name does not exist */
+        bool is_dir;
+        bool unsure;    /* the kernel may have another inode under this name */
+        uint64_t stamp; /* changes with every update */
+};
+
+struct dentries;
+/* `shared`: other nodes change the tree. Without it, only failed requests are recorded. */
+struct dentries *dentries_new(bool shared, size_t bytes_max);
+void dentries_free(struct dentries *d);
+
+/* Read this before the tree, and pass it to dentries_grant as `since`. */
+uint64_t dentries_clock(const struct dentries *d);
+/* A reply is about to be written. Returns whether the kernel may cache the name. */
+bool dentries_grant(struct dentries *d, struct dentry_name name, struct dentry_value value,
+                    uint64_t since);
+bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret);
+/* The name was invalidated, as it was at `stamp`. */
+void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp);
+
+/* Callbacks run under the table's lock. */
+typedef void (*dentries_fn)(void *ctx, struct dentry_name name, struct dentry_value value);
+/* The tree has changed without the kernel. Calls `stale` for each name that may be wrong now: this
+ * one, and the other name of a local rename that it is part of. */
+void dentries_changed(struct dentries *d, struct dentry_name name, dentries_fn stale, void *ctx);
+/* Any name may have changed. Calls `stale` for all of them. */
+void dentries_changed_all(struct dentries *d, dentries_fn stale, void *ctx);
+void dentries_each(struct dentries *d, dentries_fn fn, void *ctx);
+/* Calls `evict` for the oldest names while the table is over its size. The caller invalidates and
+ * removes each; one that it leaves is offered again later. */
+void dentries_trim(struct dentries *d, dentries_fn evict, void *ctx);
+bool dentries_over_limit(const struct dentries *d);
+
+/* A request of the kernel's that adds, removes or renames a name. The kernel updates its own cache
+ * when it succeeds. */
+enum dentry_op_kind { DENTRY_ADD, DENTRY_REMOVE, DENTRY_RENAME, DENTRY_EXCHANGE };
+struct dentry_op;
+/* `to` is used by the last two kinds. The names are copied. */
+struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
+                                    struct dentry_name name, struct dentry_name to);
+/* Both end the request, before its reply is written, and free `op`. */
+void dentries_op_end(struct dentry_op *op, errint_t error);
+bool dentries_op_grant(struct dentry_op *op, struct dentry_value value);
+
+/* Returns whether this handle of a directory may cache the listing. */
+bool dentries_opendir(struct dentries *d, uint64_t dir, uint64_t fh);
+void dentries_releasedir(struct dentries *d, uint64_t fh);
+/* Before the tree is read for a listing. */
+void dentries_readdir(struct dentries *d, uint64_t dir, uint64_t fh);
+
+/* A local request and another node's change have met in this directory. */
+void dentries_collided(struct dentries *d, uint64_t dir);
+bool dentries_contended(struct dentries *d, uint64_t dir);
+void dentries_inode_created(struct dentries *d, uint64_t ino);
+
+/* For the next daemon on the same connection: a varint count, then per name a varint directory,
+ * the name as bytes, a varint inode and a byte of flags (1: directory, 2: unsure). */
+void dentries_save(struct dentries *d, struct enc *e);
+errint_t dentries_load(struct dentries *d, struct dec *in);

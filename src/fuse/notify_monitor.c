@@ -1,0 +1,181 @@
+/* notify_monitor.c: pauses directories whose names cannot be invalidated now, and keeps paused
+ * requests from blocking that invalidation. See notify.h and pause.h. */
+#include "notify_internal.h"
+
+#include "base/altstack.h"
+#include "base/env.h"
+
+#include <unistd.h>
+
+#define MONITOR_NS     UINT64_C(2000000)
+#define MONITOR_MAX_NS UINT64_C(50000000)   /* a longer gap between two looks counts as this much */
+#define SUSPECT_NS     UINT64_C(10000000)   /* a paused request may be what blocks the directory */
+#define PAUSED_MAX_NS  UINT64_C(5000000000) /* any paused request is restarted after this */
+
+/* What the monitor knows of a lane while it does not hold the lock. */
+struct view {
+        uint64_t dir;
+        const struct slot *slot;
+        uint64_t running_ns;     /* for how long the slot has been at its task */
+        uint64_t seq, waited_ns; /* of the oldest change set that waits for the lane */
+        bool awaited, paused, wants_pause;
+};
+
+static struct view view_of(const struct lane *lane, uint64_t now) {
+        struct view v = {.dir = lane->dir,
+                         .slot = lane->slot,
+                         .running_ns = lane->slot ? now - lane->slot->started_ns : 0,
+                         .awaited = lane->awaited > 0,
+                         .paused = lane->paused > 0,
+                         .wants_pause = lane->wants_pause};
+        const struct task *t = v.awaited ? lane->tasks.head : NULL;
+        while (t && !t->batch)
+                t = t->next;
+        if (t) {
+                v.seq = t->batch->seq;
+                v.waited_ns = now > t->queued_ns ? now - t->queued_ns : 0;
+        }
+        return v;
+}
+
+/* False if the thread is running or runnable: "4711 (coteried) R 1 ...". */
+static bool is_blocked(const struct slot *s) {
+        char text[128];
+        if (!s || !atomic_load(&s->sending))
+                return false;
+        ssize_t len = pread(s->stat_fd, text, sizeof(text) - 1, 0);
+        text[MAX_OF(len, 0)] = '\0';
+        const char *end = strrchr(text, ')');
+        return !end || end[1] == '\0' || end[2] != 'R';
+}
+
+static bool needs_pause(struct notify *n, const struct view *v) {
+        if (!v->awaited || v->wants_pause || v->waited_ns < NOTIFY_NAME_WAIT_NS)
+                return v->awaited && v->wants_pause;
+        if (v->waited_ns >= notify_patience_ns(n, NOTIFY_NAME_WAIT_NS)) {
+                notify_vexed(n, v->waited_ns);
+                return true;
+        }
+        if (v->slot && !is_blocked(v->slot))
+                return false;
+        bool indirect = v->waited_ns >= NOTIFY_ROUNDABOUT_NS;
+        uint64_t since_ns = indirect ? notify_now_ns() - NOTIFY_ROUNDABOUT_NS : 0;
+        if (!edge_req_needs(n->edge, v->seq, v->dir, since_ns))
+                return false;
+        dentries_collided(n->edge->dentries, v->dir);
+        return true;
+}
+
+/* Change sets stop waiting for the lane's tasks; path walks wait for them instead. */
+static void pause_lane(struct notify *n, uint64_t dir) {
+        g_autoptr(GPtrArray) batches = g_ptr_array_new();
+        (void)pthread_mutex_lock(&n->lock);
+        struct lane *lane = lane_find(n, dir);
+        if (lane && lane->awaited > 0 && lane->paused == 0)
+                metric_add(n->edge->config.metrics, METRIC_LOOKUP_PAUSES, 1);
+        for (struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next) {
+                if (!t->batch)
+                        continue;
+                g_ptr_array_add(batches, steal_pointer(&t->batch));
+                t->paused = true;
+                lane->awaited--;
+                lane->paused++;
+                pause_begin(n->edge->pauses, dir);
+        }
+        if (lane)
+                lane->wants_pause = false;
+        (void)pthread_mutex_unlock(&n->lock);
+        if (batches->len == 0)
+                return;
+        notify_inode_once(n, dir, 0, 0);
+        (void)pthread_mutex_lock(&n->lock);
+        for (guint i = 0; i < batches->len; i++)
+                batch_settle(n, batches->pdata[i]);
+        batches_drain(n);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+/* While a lane waits for a replay, none of its threads shows whether the directory is locked. */
+static void probe_lane(struct notify *n, uint64_t dir) {
+        (void)pthread_mutex_lock(&n->lock);
+        struct lane *lane = lane_find(n, dir);
+        if (lane) {
+                lane->probe = true;
+                (void)pthread_cond_signal(&n->name_work);
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+static void check_paused(struct notify *n, const struct view *v) {
+        struct pauses *p = n->edge->pauses;
+        uint64_t now = notify_now_ns(), since = pause_suspect_since(p, v->dir);
+        bool suspect = since != 0 && since + SUSPECT_NS <= now;
+        if (edge_req_holds(n->edge, 0))
+                n->request_seen_ns = now;
+        if (edge_req_holds(n->edge, v->dir))
+                pause_clear_suspects(p, v->dir, now);
+        else if (suspect && !v->slot)
+                probe_lane(n, v->dir);
+        else if (suspect && v->running_ns >= SUSPECT_NS && is_blocked(v->slot))
+                pause_restart(p, v->dir, now - SUSPECT_NS, false);
+        else if (now - n->request_seen_ns >= PAUSED_MAX_NS)
+                pause_restart(p, v->dir, now - PAUSED_MAX_NS, true);
+}
+
+/* The lock is held, and released while the kernel and the requests are looked at. */
+static void check_lanes(struct notify *n) {
+        g_autoptr(GArray) views = g_array_new(FALSE, FALSE, sizeof(struct view));
+        uint64_t now = notify_watched_ns(n);
+        for (const GList *l = n->lane_order.head; l; l = l->next) {
+                const struct lane *lane = l->data;
+                struct view v = view_of(lane, now);
+                if (v.awaited || v.paused)
+                        g_array_append_val(views, v);
+                if (!lane->slot && name_is_ready(n, lane->tasks.head))
+                        (void)pthread_cond_signal(&n->name_work); /* a replay may have timed out */
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        for (guint i = 0; i < views->len; i++) {
+                const struct view *v = &g_array_index(views, struct view, i);
+                if (needs_pause(n, v))
+                        pause_lane(n, v->dir);
+                if (v->paused)
+                        check_paused(n, v);
+        }
+        (void)pthread_mutex_lock(&n->lock);
+}
+
+/* Nothing counts as late because the whole machine did not run. */
+static uint64_t look(struct notify *n, uint64_t last) {
+        uint64_t now = notify_now_ns();
+        if (last != 0 && now - last > MONITOR_MAX_NS)
+                (void)atomic_fetch_add(&n->lost_ns, now - last - MONITOR_MAX_NS);
+        return now;
+}
+
+void *notify_monitor_main(void *arg) {
+        struct notify *n = arg;
+        uint64_t last = 0;
+        altstack_set();
+        (void)pthread_mutex_lock(&n->lock);
+        while (!n->stopping) {
+                if (!n->lane_order.head && !n->doubts.head) {
+                        n->monitor_sleeps = true;
+                        n->woken_ns = 0;
+                        (void)pthread_cond_wait(&n->monitor_work, &n->lock);
+                        n->monitor_sleeps = false;
+                        last = n->woken_ns;
+                        continue;
+                }
+                last = look(n, last);
+                n->monitor_hurries = false;
+                check_lanes(n);
+                notify_doubts(n);
+                struct timespec until = env_until(notify_now_ns() + MONITOR_NS);
+                if (!n->monitor_hurries && !n->stopping)
+                        (void)pthread_cond_clockwait(&n->monitor_work, &n->lock, CLOCK_MONOTONIC,
+                                                     &until);
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        return NULL;
+}

@@ -1,0 +1,157 @@
+/* notify_plan.c: decides which names a change makes stale, and queues their tasks. */
+#include "notify_internal.h"
+
+struct plan {
+        struct notify *n;
+        struct batch *batch;
+        const struct change *change;
+        enum name_job job;
+        uint64_t ino;  /* collect only names of this inode; 0: all */
+        bool replayed; /* the change's own name gets its task in any case */
+        bool queued;   /* a task for the change's own name */
+        struct queue found;
+};
+
+static struct dentry_name name_of(const struct change *c) {
+        return (struct dentry_name){.dir = c->parent, .text = c->name, .len = c->name_len};
+}
+
+static struct task *change_task(struct batch *b, const struct change *c) {
+        struct task *t = name_task(name_of(c), b, NAME_CHANGED);
+        t->removed = c->kind == CHANGE_ENTRY_DEL ? c->ino : 0;
+        return t;
+}
+
+static void queue_stale(void *ctx, struct dentry_name name, struct dentry_value value) {
+        struct plan *p = ctx;
+        bool own = dentry_name_equal(name, name_of(p->change));
+        (void)value;
+        p->queued |= own;
+        if (!own || !p->replayed)
+                name_queue(p->n, own ? change_task(p->batch, p->change)
+                                     : name_task(name, p->batch, NAME_COMPARE));
+}
+
+static bool has_change(const struct change_set *s, enum change_kind kind, uint64_t ino) {
+        for (size_t i = 0; i < s->n; i++)
+                if (s->items[i].kind == kind && s->items[i].ino == ino)
+                        return true;
+        return false;
+}
+
+/* The name of a directory that the kernel has, and that a replay will move. */
+static bool awaits_replay(const struct notify *n, const struct change_set *s,
+                          const struct change *c) {
+        if (!n->replays)
+                return false;
+        for (size_t i = 0; i < s->n; i++) {
+                const struct change *m = &s->items[i];
+                if (m->kind == CHANGE_ENTRY_ADD && m->is_dir &&
+                    (m->ino == c->ino || dentry_name_equal(name_of(m), name_of(c))) &&
+                    has_change(s, CHANGE_ENTRY_DEL, m->ino) && known_has(n->known, m->ino))
+                        return true;
+        }
+        return false;
+}
+
+/* An expired name keeps its inode in the kernel, and with it the content in the daemon. */
+static void release_removed(struct notify *n, const struct change_set *s, const struct change *c) {
+        if (c->kind != CHANGE_ENTRY_DEL || !has_change(s, CHANGE_INODE_GONE, c->ino) ||
+            !known_has(n->known, c->ino))
+                return;
+        struct task *t = name_task(name_of(c), NULL, NAME_RELEASE);
+        t->removed = c->ino;
+        name_queue(n, t);
+}
+
+bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
+                const struct change *c) {
+        struct dentries *d = n->edge->dentries;
+        bool replay = awaits_replay(n, s, c);
+        struct plan p = {.n = n, .batch = b, .change = c, .replayed = replay};
+        struct dentry_value listing;
+
+        PRE(c->name_len <= LIMIT_NAME);
+        if (dentries_contended(d, c->parent) && edge_req_holds(n->edge, c->parent))
+                dentries_collided(d, c->parent);
+        dentries_changed(d, name_of(c), queue_stale, &p);
+        if (replay) {
+                struct task *t = change_task(b, c);
+                t->replay_seq = b->seq;
+                n->replayed_seq = MIN_OF(n->replayed_seq, b->seq - 1); /* after a takeover */
+                t->pauses = true;
+                name_queue(n, t);
+        } else if (!p.queued) {
+                release_removed(n, s, c);
+        }
+        if (!dentries_get(d, dentry_listing(c->parent), &listing))
+                return replay || p.queued;
+        name_queue(n, name_task(dentry_listing(c->parent), b, NAME_COMPARE));
+        return true;
+}
+
+static void collect(void *ctx, struct dentry_name name, struct dentry_value value) {
+        struct plan *p = ctx;
+        if (p->ino == 0 || p->ino == value.ino)
+                queue_add(&p->found, name_task(name, NULL, p->job));
+}
+
+static void queue_found(struct plan *p) {
+        for (struct task *t; (t = queue_take(&p->found, &p->found.head));) {
+                t->batch = p->batch;
+                t->pauses = t->job == NAME_EXPIRE;
+                if (p->batch)
+                        p->batch->remaining++;
+                p->n->evicting += t->job == NAME_EVICT;
+                name_queue(p->n, t);
+        }
+}
+
+void plan_all(struct notify *n, struct batch *b) {
+        struct plan p = {.n = n, .batch = b, .job = NAME_COMPARE};
+        queue_init(&p.found);
+        dentries_changed_all(n->edge->dentries, collect, &p);
+        for (struct task **link = &p.found.head; *link;) {
+                struct dentry_name name = task_name(*link);
+                struct dentry_value cached;
+                if (dentries_get(n->edge->dentries, name, &cached) &&
+                    !name_is_current(n->edge->config.fs, name, cached))
+                        link = &(*link)->next;
+                else
+                        free(queue_take(&p.found, link));
+        }
+        (void)pthread_mutex_lock(&n->lock);
+        queue_found(&p);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+void plan_inode(struct notify *n, struct batch *b, uint64_t ino) {
+        struct plan p = {.n = n, .batch = b, .job = NAME_EXPIRE, .ino = ino};
+        queue_init(&p.found);
+        dentries_each(n->edge->dentries, collect, &p);
+        (void)pthread_mutex_lock(&n->lock);
+        queue_found(&p);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+void notify_trim(struct notify *n) {
+        struct plan p = {.n = n, .job = NAME_EVICT};
+        if (!dentries_over_limit(n->edge->dentries))
+                return;
+        queue_init(&p.found);
+        (void)pthread_mutex_lock(&n->lock);
+        if (n->evicting == 0 && !n->stopping)
+                dentries_trim(n->edge->dentries, collect, &p);
+        queue_found(&p);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+void plan_rename(struct notify *n, struct batch *b, struct dentry_name from,
+                 struct dentry_name to) {
+        const struct lane *lane = lane_find(n, from.dir);
+        for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
+                if (t->job != NAME_EVICT && dentry_name_equal(task_name(t), from)) {
+                        name_queue(n, name_task(to, b, NAME_COMPARE));
+                        return;
+                }
+}

@@ -1,0 +1,178 @@
+/* pause.c: see pause.h. */
+#include "pause.h"
+
+#include "base/env.h"
+
+#include <glib.h>
+
+#define RESTARTED_MAX 64u
+#define RESTARTED_NS  UINT64_C(1000000000) /* how long a thread is taken to be in its second try */
+
+struct held {
+        struct edge_req *q;
+        int32_t pid;
+        uint64_t after; /* released when so many pauses have ended */
+        uint64_t since_ns;
+        bool suspect;
+        errint_t error;
+};
+struct paused {
+        uint64_t dir, begun, ended;
+        GQueue held;
+};
+struct restarted {
+        int32_t pid;
+        uint64_t at_ns;
+        bool returned; /* its second try has reached the pause */
+};
+struct pauses {
+        _Atomic unsigned n;   /* of dirs; read without the lock */
+        pthread_mutex_t lock; /* guards all that follows */
+        GHashTable *dirs;
+        struct restarted restarted[RESTARTED_MAX];
+        unsigned next_restarted;
+};
+
+struct pauses *pauses_new(void) {
+        struct pauses *p = NEW(struct pauses);
+        (void)pthread_mutex_init(&p->lock, NULL);
+        p->dirs = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, free);
+        return p;
+}
+
+void pauses_free(struct pauses *p) {
+        if (!p)
+                return;
+        PRE(p->n == 0);
+        g_hash_table_destroy(p->dirs);
+        (void)pthread_mutex_destroy(&p->lock);
+        free(p);
+}
+
+static void answer_all(GQueue *ready) {
+        for (struct held *h; (h = g_queue_pop_head(ready)); free(h)) {
+                struct fs_reply *reply = &h->q->reply;
+                if (h->error < 0)
+                        reply->ops->err(reply, h->error);
+                else
+                        fs_getattr(h->q->fs, &(struct fs_caller){0}, h->q->ino, reply);
+        }
+}
+
+void pause_begin(struct pauses *p, uint64_t dir) {
+        (void)pthread_mutex_lock(&p->lock);
+        struct paused *d = g_hash_table_lookup(p->dirs, &dir);
+        if (!d) {
+                d = NEW(struct paused);
+                d->dir = dir;
+                (void)g_hash_table_insert(p->dirs, &d->dir, d);
+                p->n++;
+        }
+        d->begun++;
+        (void)pthread_mutex_unlock(&p->lock);
+}
+
+void pause_end(struct pauses *p, uint64_t dir) {
+        GQueue ready = G_QUEUE_INIT;
+        (void)pthread_mutex_lock(&p->lock);
+        struct paused *d = g_hash_table_lookup(p->dirs, &dir);
+        PRE(d);
+        d->ended++;
+        while (d->held.head && ((struct held *)d->held.head->data)->after <= d->ended)
+                g_queue_push_tail(&ready, g_queue_pop_head(&d->held));
+        if (d->ended == d->begun) {
+                (void)g_hash_table_remove(p->dirs, &dir);
+                p->n--;
+        }
+        (void)pthread_mutex_unlock(&p->lock);
+        answer_all(&ready);
+}
+
+bool pause_active(struct pauses *p, uint64_t dir) {
+        if (p->n == 0)
+                return false;
+        (void)pthread_mutex_lock(&p->lock);
+        bool active = g_hash_table_contains(p->dirs, &dir);
+        (void)pthread_mutex_unlock(&p->lock);
+        return active;
+}
+
+static struct restarted *restarted_of(struct pauses *p, int32_t pid, uint64_t now_ns) {
+        for (unsigned i = 0; i < RESTARTED_MAX && pid != 0; i++)
+                if (p->restarted[i].pid == pid && now_ns - p->restarted[i].at_ns < RESTARTED_NS)
+                        return &p->restarted[i];
+        return NULL;
+}
+
+bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) {
+        (void)pthread_mutex_lock(&p->lock);
+        struct paused *d = g_hash_table_lookup(p->dirs, &q->ino);
+        if (d) {
+                uint64_t now = env_monotonic_ns(env_system());
+                struct restarted *r = restarted_of(p, pid, now);
+                struct held *h = NEW(struct held);
+                *h = (struct held){.q = q, .pid = pid, .after = d->begun, .since_ns = now};
+                h->suspect = !locked && (!r || r->returned);
+                if (r)
+                        r->returned = true;
+                g_queue_push_tail(&d->held, h);
+        }
+        (void)pthread_mutex_unlock(&p->lock);
+        return d != NULL;
+}
+
+uint64_t pause_suspect_since(struct pauses *p, uint64_t dir) {
+        uint64_t since = 0;
+        (void)pthread_mutex_lock(&p->lock);
+        const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
+        for (const GList *l = d ? d->held.head : NULL; l && since == 0; l = l->next) {
+                const struct held *h = l->data;
+                since = h->suspect ? h->since_ns : 0;
+        }
+        (void)pthread_mutex_unlock(&p->lock);
+        return since;
+}
+
+void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns) {
+        (void)pthread_mutex_lock(&p->lock);
+        const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
+        for (const GList *l = d ? d->held.head : NULL; l; l = l->next) {
+                struct held *h = l->data;
+                h->suspect = h->suspect && h->since_ns >= ns;
+        }
+        (void)pthread_mutex_unlock(&p->lock);
+}
+
+/* Moves the chosen requests that are in their first try, or their second, to `ready`. */
+static void take(struct pauses *p, struct paused *d, uint64_t before_ns, bool all, bool second,
+                 GQueue *ready) {
+        uint64_t now = env_monotonic_ns(env_system());
+        for (GList *l = d->held.head, *next; l; l = next) {
+                struct held *h = l->data;
+                next = l->next;
+                if (h->since_ns > before_ns || !(all || h->suspect) ||
+                    second != (restarted_of(p, h->pid, h->since_ns) != NULL))
+                        continue;
+                if (!second) {
+                        h->error = -ESTALE;
+                        p->restarted[p->next_restarted++ % RESTARTED_MAX] =
+                                (struct restarted){.pid = h->pid, .at_ns = now};
+                }
+                g_queue_unlink(&d->held, l);
+                g_queue_push_tail_link(ready, l);
+        }
+}
+
+/* The kernel repeats a call only once, and revalidates every name when it does. So a thread in its
+ * second try is let through instead, if no other can be the one that holds the lock. */
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, bool all) {
+        GQueue ready = G_QUEUE_INIT;
+        (void)pthread_mutex_lock(&p->lock);
+        struct paused *d = g_hash_table_lookup(p->dirs, &dir);
+        if (d)
+                take(p, d, before_ns, all, false, &ready);
+        if (d && !ready.head)
+                take(p, d, before_ns, all, true, &ready);
+        (void)pthread_mutex_unlock(&p->lock);
+        answer_all(&ready);
+}

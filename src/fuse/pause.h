@@ -1,0 +1,36 @@
+/* pause.h: stops path walks through a directory whose stale names cannot be invalidated yet.
+ *
+ * The kernel checks a directory's permissions before it uses a cached name in it. If the
+ * directory's attributes are invalid, that check is a GETATTR request. Invalidating attributes
+ * takes no lock. So after pause_begin and that invalidation, every new path walk through the
+ * directory waits here, and the change can be acknowledged although the names are still cached.
+ * docs/decisions/0015-name-cache.md has the argument.
+ *
+ * Private to src/fuse. Any thread. The lock is a leaf, and is not held while replying. */
+#pragma once
+
+#include "edge.h"
+
+struct pauses;
+struct pauses *pauses_new(void);
+void pauses_free(struct pauses *p); /* after every pause has ended */
+
+/* Pauses of one directory end in the order in which they began. A request waits only for those
+ * that began before it. */
+void pause_begin(struct pauses *p, uint64_t dir);
+void pause_end(struct pauses *p, uint64_t dir);
+/* The kernel must not cache the attributes of a paused directory. */
+bool pause_active(struct pauses *p, uint64_t dir);
+
+/* Takes the GETATTR `q` of thread `pid` and answers it later; false if its directory is not paused.
+ * `locked`: a waiting request holds the directory's lock, so this thread does not. */
+bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
+
+/* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
+ * invalidation that it waits for. Returns since when a request that may be one has waited, or 0. */
+uint64_t pause_suspect_since(struct pauses *p, uint64_t dir);
+/* A waiting request holds the directory's lock, so none of those held before `ns` does. */
+void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns);
+/* Answers suspect requests with ESTALE, or with `all` every request that has waited since
+ * `before_ns`. The kernel then releases its locks and repeats the call. */
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, bool all);

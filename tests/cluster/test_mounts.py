@@ -1,0 +1,185 @@
+"""What services rely on while other nodes work: mounts, working directories, cached names, events.
+
+Node 1 uses all that the kernel has. Node 2 imitates Debian's Linux 6.1 and 6.12, and node 3 an
+early 6.1, which cannot expire names."""
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from harness import at_most, eq
+
+ALL = (1, 2, 3)
+HANGS = 60
+LONG = bool(os.environ.get('COTERIE_LONG'))
+ROUNDS = int(os.environ.get('COTERIE_ROUNDS', 60))
+TOKEN_MS = 20000
+OPTIONS = ('--ack-timeout=%ds' % HANGS,)
+KERNELS = {2: '--epoch=no', 3: '--expire=no'}
+SERVICE = Path(__file__).resolve().parent / 'service.py'
+
+
+def prepare(c, name):
+    """Gives the nodes their kernels, once per cluster, and makes a directory for the test."""
+    options = c.dir / 'daemon.options'
+    for node, option in KERNELS.items() if '=no' not in options.read_text() else ():
+        c.coterie(node, 'stop')
+        options.write_text('\n'.join([*OPTIONS, option, '']))
+        c.script('start', node, 'daemon')
+        c.wait_primary(ALL, HANGS, synced=3)
+    os.mkdir(c.mnt(1) / name)
+
+
+class Part:
+    """A role of service.py in a node."""
+
+    def __init__(self, stack, c, node, *argv):
+        self.process = subprocess.Popen(
+            ['nsenter', '-t', str(c.init_pid(node)), '-m', '-n', '-u', '-p', '--', sys.executable,
+             str(SERVICE), *map(str, argv)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True)
+        stack.callback(self.process.stdin.close)
+        eq(self.line(), 'ready', 'node %d: %s' % (node, argv[0]))
+
+    def line(self):
+        return self.process.stdout.readline().strip()
+
+    def signal(self):
+        print(file=self.process.stdin, flush=True)
+
+    def result(self):
+        result = json.loads(self.line())
+        eq(self.process.wait(), 0, 'exit status')
+        return result
+
+
+def services(stack, c, top, *probes):
+    for name in ('app', 'private'):
+        os.makedirs(c.mnt(1) / top / name)
+    return [Part(stack, c, n, 'confine', '/mnt/' + top, *('/mnt/' + p for p in probes))
+            for n in ALL]
+
+
+def are_intact(parts, top):
+    top = '/mnt/' + top
+    for node, part in zip(ALL, parts):
+        part.signal()
+        eq(part.result(), {'mounts': [top + '/app', top + '/private'], 'cwd': top + '/app',
+                           'errors': {}}, 'the service on node %d' % node)
+
+
+def contend(c, name, step, paths, rounds, per_node=1):
+    """All nodes repeat `step` at once, in the directory that has the services' mounts."""
+    prepare(c, name)
+    with contextlib.ExitStack() as stack:
+        parts = services(stack, c, name, '%s/%s' % (name, paths[0]))
+        writers = [Part(stack, c, n, 'repeat', step, '/mnt/%s/%s' % (name, path), rounds)
+                   for n, path in zip(ALL, paths) for _ in range(per_node)]
+        for writer in writers:
+            writer.signal()
+        eq([w.result() for w in writers], [{}] * len(writers), 'errors')
+        are_intact(parts, name)
+    counters = [c.status(n)['counters'] for n in ALL]
+    eq([k['invalidation_epochs'] for k in counters], [0, 0, 0], 'resets')
+    c.notes.append('pauses so far: %s' % [k['lookup_pauses'] for k in counters])
+    c.wait_equal(seconds=HANGS)
+
+
+def replaces_in_one_directory(c):
+    contend(c, 'own', 'replace', ('a', 'b', 'c'), 3334 if LONG else ROUNDS)
+    for n in ALL:
+        eq([c.read(n, 'own/' + name) for name in 'abc'], [c.read(1, 'own/a')] * 3)
+
+
+def replaces_of_one_file(c):
+    contend(c, 'one', 'replace_and_read', ('f',) * 3, 1667 if LONG else ROUNDS // 2, per_node=2)
+    eq(len({os.stat(c.mnt(n) / 'one/f').st_ino for n in ALL}), 1, 'inodes under the name')
+
+
+def lock_directories(c):
+    contend(c, 'dirs', 'lock_directory', ('lock',) * 3, 1667 if LONG else ROUNDS // 2, per_node=2)
+    eq([os.path.exists(c.mnt(n) / 'dirs/lock') for n in ALL], [False] * 3)
+
+
+def racing_creates_give_no_error(c):
+    contend(c, 'files', 'lock_file', ('lock',) * 3, 6667 if LONG else 2 * ROUNDS)
+
+
+def mounts_move_with_their_directory(c):
+    """Each node renames it in turn, within a directory and between two, while the services look at
+    all its names. The old name is gone at once everywhere."""
+    prepare(c, 'moves')
+    os.mkdir(c.mnt(1) / 'moves/other')
+    names = ['moves/a', 'moves/b', 'moves/other/c', 'moves/other/d']
+    with contextlib.ExitStack() as stack:
+        parts = services(stack, c, names[0], *names)
+        moves = 1000 if LONG else ROUNDS // 2
+        for i in range(moves):
+            old, new = names[i % 4], names[(i + 1) % 4]
+            mover = c.mnt(ALL[i // 3 % 3])
+            os.rename(mover / old, mover / new)
+            if i % 3 == 2:
+                eq([(os.path.exists(c.mnt(n) / old), os.path.exists(c.mnt(n) / new)) for n in ALL],
+                   [(False, True)] * 3, 'after move %d' % i)
+        eq([os.path.exists(c.mnt(n) / new) for n in ALL], [True] * 3)
+        are_intact(parts, new)
+
+
+def mounts_survive_a_swap_and_a_return(c):
+    """A new version takes the directory's name; then a node is away while names change."""
+    prepare(c, 'swap')
+    with contextlib.ExitStack() as stack:
+        parts = services(stack, c, 'swap/current', 'swap/current/app', 'swap/new', 'swap/file')
+        os.makedirs(c.mnt(1) / 'swap/new/app')
+        eq([os.path.exists(c.mnt(n) / 'swap/new/app') for n in ALL], [True] * 3)
+        os.rename(c.mnt(1) / 'swap/current', c.mnt(1) / 'swap/old')
+        os.rename(c.mnt(1) / 'swap/new', c.mnt(1) / 'swap/current')
+        eq([os.listdir(c.mnt(n) / 'swap/current') for n in ALL], [['app']] * 3)
+        c.script('kill', 3, 'corosync')
+        c.script('start', 3, 'corosync')
+        c.write(1, 'swap/file', 'new')
+        c.wait_primary(ALL, HANGS, synced=3)
+        eq(c.read(3, 'swap/file'), 'new')
+        are_intact(parts, 'swap/old')
+
+
+def quiet_paths_are_cached(c):
+    prepare(c, 'quiet')
+    os.makedirs(c.mnt(1) / 'quiet/b/c')
+    c.write(1, 'quiet/b/c/file', 'x')
+    for n in ALL:
+        before = c.status(n)['counters']['fuse_requests']
+        for _ in range(500):
+            os.stat(c.mnt(n) / 'quiet/b/c/file')
+            eq(os.path.exists(c.mnt(n) / 'quiet/b/c/missing'), False)
+        requests = c.status(n)['counters']['fuse_requests'] - before
+        at_most(requests, 50, 'requests for 1,000 calls on node %d' % n)
+        c.notes.append('node %d: %d requests for 1,000 calls' % (n, requests))
+
+
+def renames_raise_events(c):
+    prepare(c, 'events')
+    for writer, n in ((2, 1), (1, 2), (1, 3)):
+        top = 'events/%d' % n
+        here, there = c.mnt(writer) / top, c.mnt(n) / top
+        os.makedirs(here / 'd0')
+        with contextlib.ExitStack() as stack:
+            watcher = Part(stack, c, n, 'watch', '/mnt/' + top)
+            for i in range(20 if LONG else 6):
+                (here / 'tmp').write_text(str(i))
+                os.rename(here / 'tmp', here / 'conf')
+                eq([watcher.line(), watcher.line()], ['MOVED_FROM tmp', 'MOVED_TO conf'])
+                eq((there / 'conf').read_text(), str(i))
+            for i in range(2):
+                eq([os.path.exists(there / ('d%d' % j)) for j in (i, i + 1)], [True, False])
+                os.rename(here / ('d%d' % i), here / ('d%d' % (i + 1)))
+                eq([watcher.line(), watcher.line()],
+                   ['MOVED_FROM d%d' % i, 'MOVED_TO d%d' % (i + 1)])
+
+
+TESTS = [(test, 1200 if LONG else 200) for test in (
+    quiet_paths_are_cached, replaces_in_one_directory, replaces_of_one_file, lock_directories,
+    racing_creates_give_no_error, mounts_move_with_their_directory, renames_raise_events,
+    mounts_survive_a_swap_and_a_return)]

@@ -1,0 +1,163 @@
+/* The table of cached names, without a kernel. */
+#include "fixture.h"
+
+#include <glib.h>
+#include <stdio.h>
+
+#define DIR 7u
+
+static struct dentries *table;
+
+static void setup(void) {
+        table = dentries_new(true, DENTRIES_BYTES_MAX);
+}
+static void teardown(void) {
+        dentries_free(table);
+}
+
+static bool grant(const char *name, uint64_t ino) {
+        return dentries_grant(table, dentry_name(DIR, name), (struct dentry_value){.ino = ino},
+                              dentries_clock(table));
+}
+
+static bool has(const char *name) {
+        struct dentry_value value;
+        return dentries_get(table, dentry_name(DIR, name), &value);
+}
+
+static void count(void *ctx, struct dentry_name name, struct dentry_value value) {
+        (void)name, (void)value;
+        ++*(unsigned *)ctx;
+}
+
+static unsigned change(const char *name) {
+        unsigned stale = 0;
+        dentries_changed(table, dentry_name(DIR, name), count, &stale);
+        return stale;
+}
+
+static struct dentry_op *begin(enum dentry_op_kind kind, const char *from, const char *to) {
+        return dentries_op_begin(table, kind, dentry_name(DIR, from), dentry_name(DIR, to));
+}
+
+START_TEST(a_change_finds_the_name_or_the_reply_gets_no_lifetime) {
+        uint64_t since = dentries_clock(table);
+        ck_assert_uint_eq(change("a"), 0);
+        ck_assert(!dentries_grant(table, dentry_name(DIR, "a"), (struct dentry_value){0}, since));
+        ck_assert(!has("a"));
+        ck_assert(grant("a", 0));
+        ck_assert_uint_eq(change("a"), 1);
+}
+END_TEST
+
+START_TEST(a_name_granted_during_its_invalidation_stays) {
+        struct dentry_value value;
+        ck_assert(grant("a", 1));
+        ck_assert(dentries_get(table, dentry_name(DIR, "a"), &value));
+        ck_assert(grant("a", 2));
+        dentries_remove(table, dentry_name(DIR, "a"), value.stamp);
+        ck_assert(dentries_get(table, dentry_name(DIR, "a"), &value));
+        ck_assert(value.unsure);
+        dentries_remove(table, dentry_name(DIR, "a"), value.stamp);
+        ck_assert(!has("a"));
+}
+END_TEST
+
+START_TEST(a_rename_moves_the_entry) {
+        ck_assert(grant("a", 1));
+        struct dentry_op *op = begin(DENTRY_RENAME, "a", "b");
+        ck_assert_uint_eq(change("a"), 2);
+        ck_assert_uint_eq(change("b"), 1);
+        dentries_op_end(op, 0);
+        ck_assert(!has("a") && has("b"));
+        op = begin(DENTRY_RENAME, "c", "b");
+        ck_assert(!grant("c", 3));
+        dentries_op_end(op, 0);
+        ck_assert(!has("b"));
+        ck_assert(grant("y", 2));
+        dentries_op_end(begin(DENTRY_EXCHANGE, "x", "y"), 0);
+        struct dentry_value value;
+        ck_assert(dentries_get(table, dentry_name(DIR, "x"), &value));
+        ck_assert_uint_eq(value.ino, 2);
+        dentries_op_end(begin(DENTRY_REMOVE, "x", ""), -EROFS);
+        ck_assert(has("x"));
+        dentries_op_end(begin(DENTRY_REMOVE, "x", ""), 0);
+        ck_assert(!has("x"));
+}
+END_TEST
+
+START_TEST(a_standalone_node_records_only_unknown_outcomes) {
+        dentries_free(table);
+        table = dentries_new(false, DENTRIES_BYTES_MAX);
+        ck_assert(grant("a", 1));
+        ck_assert(!has("a"));
+        dentries_op_end(begin(DENTRY_RENAME, "a", "b"), -EIO);
+        ck_assert(has("a") && has("b"));
+}
+END_TEST
+
+START_TEST(the_table_is_bounded) {
+        char name[16];
+        unsigned granted = 0, offered = 0;
+        dentries_free(table);
+        table = dentries_new(true, 4096);
+        for (unsigned i = 0; i < 1000; i++) {
+                (void)snprintf(name, sizeof(name), "%u", i);
+                granted += grant(name, 0);
+        }
+        ck_assert(granted > 20 && granted < 60);
+        dentries_trim(table, count, &offered);
+        ck_assert_uint_eq(offered, granted);
+        struct dentry_value directory = {.ino = 9, .is_dir = true};
+        ck_assert(dentries_grant(table, dentry_name(DIR, "directory"), directory, 0));
+}
+END_TEST
+
+static void is_in(void *ctx, struct dentry_name name, struct dentry_value value) {
+        struct dentry_value got;
+        ck_assert(dentries_get(ctx, name, &got));
+        ck_assert(got.ino == value.ino && got.is_dir == value.is_dir && got.unsure == value.unsure);
+}
+
+static errint_t load(struct dentries *into, const uint8_t *p, size_t n) {
+        struct dec in;
+        dec_init(&in, p, n);
+        return dentries_load(into, &in);
+}
+
+START_TEST(a_saved_table_loads_whole_or_fails) {
+        g_autoptr(GRand) random = g_rand_new_with_seed((guint32)_i);
+        CLEANUP(enc_done) struct enc saved = {0};
+        char name[LIMIT_NAME + 1];
+        for (unsigned i = 0; i < 20; i++) {
+                (void)snprintf(name, sizeof(name), "%0*d", g_rand_int_range(random, 1, 4) * 85,
+                               g_rand_int_range(random, 0, 5));
+                struct dentry_value value = {.ino = g_rand_int(random),
+                                             .is_dir = g_rand_boolean(random)};
+                ck_assert(dentries_grant(table, dentry_name(DIR + i % 2, name), value, 0));
+        }
+        enc_init(&saved, MIB);
+        dentries_save(table, &saved);
+        struct dentries *copy = dentries_new(true, DENTRIES_BYTES_MAX);
+        ck_assert_int_eq(load(copy, saved.data, saved.len), 0);
+        dentries_each(table, is_in, copy);
+        dentries_each(copy, is_in, table);
+        size_t cut = (size_t)g_rand_int_range(random, 0, (gint32)saved.len);
+        ck_assert_int_eq(load(copy, saved.data, cut), -EBADMSG);
+        dentries_free(copy);
+}
+END_TEST
+
+Suite *suite_dentries(void) {
+        Suite *s = suite_create("dentries");
+        TCase *c = tcase_create("dentries");
+        tcase_add_checked_fixture(c, setup, teardown);
+        tcase_add_test(c, a_change_finds_the_name_or_the_reply_gets_no_lifetime);
+        tcase_add_test(c, a_name_granted_during_its_invalidation_stays);
+        tcase_add_test(c, a_rename_moves_the_entry);
+        tcase_add_test(c, a_standalone_node_records_only_unknown_outcomes);
+        tcase_add_test(c, the_table_is_bounded);
+        tcase_add_loop_test(c, a_saved_table_loads_whole_or_fails, 1, 6);
+        suite_add_tcase(s, c);
+        return s;
+}
