@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "notify.h"
 #include "hold.h"
+#include "pause.h"
 #include "replay.h"
 
 #include <limits.h>
@@ -195,6 +196,8 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_cond_init(&e->changed, &attr);
         (void)pthread_condattr_destroy(&attr);
         (void)pthread_mutex_init(&e->lock, NULL);
+        e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX);
+        e->pauses = pauses_new();
         replay_init(&e->replay);
         crew_init(&e->crew);
         e->hold = hold_new();
@@ -220,6 +223,8 @@ void fuse_edge_free(struct fuse_edge *e) {
         free(e->workers);
         if (e->notify)
                 notify_free(e->notify);
+        pauses_free(e->pauses);
+        dentries_free(e->dentries);
         crew_done(&e->crew);
         hold_free(e->hold);
         enc_done(&e->init);

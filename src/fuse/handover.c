@@ -33,7 +33,7 @@ bool fuse_edge_is_notifying(struct fuse_edge *e) {
         struct notify *n = e->notify;
 
         (void)pthread_mutex_lock(&n->lock);
-        bool queued = n->first || n->inodes.head || n->names.head || n->doubts.head;
+        bool queued = n->first || n->inodes.head || n->lane_order.head || n->doubts.head;
         (void)pthread_mutex_unlock(&n->lock);
         return queued || hold_is_notifying(e->hold);
 }
@@ -69,6 +69,7 @@ void fuse_edge_save(struct fuse_edge *e, struct enc *out) {
         enc_varint(out, e->replay.decoys);
         enc_u8(out, e->caches_stale);
         known_save(e->notify->known, out);
+        dentries_save(e->dentries, out);
         hold_save(e->hold, out);
 }
 
@@ -101,6 +102,8 @@ static errint_t load(struct fuse_edge *e, struct dec *d) {
         if (r < 0)
                 return r;
         known_load(e->notify->known, d);
+        if (dentries_load(e->dentries, d) < 0)
+                return -EBADMSG;
         hold_load(e->hold, d, EDGE_MAX_WRITE + EDGE_REQUEST_HEAD);
         return d->err;
 }
