@@ -10,7 +10,7 @@ void process_record_encode(const struct process_record *r, struct enc *e, struct
         enc_fd(e, fds, r->old_program);
         enc_u8(e, r->made_run_dir);
         enc_u8(e, r->connected);
-        enc_u8(e, r->primary);
+        enc_u8(e, r->writable);
         enc_varint(e, r->timeout_ms);
         enc_varint(e, r->paused_at_ms);
         enc_varint(e, r->silent_at_ms);
@@ -27,7 +27,7 @@ struct process_record process_record_decode(struct dec *d, const struct fdlist *
         r.old_program = dec_fd(d, fds);
         r.made_run_dir = dec_u8(d) != 0;
         r.connected = dec_u8(d) != 0;
-        r.primary = dec_u8(d) != 0;
+        r.writable = dec_u8(d) != 0;
         r.timeout_ms = dec_varint(d);
         r.paused_at_ms = dec_varint(d);
         r.silent_at_ms = dec_varint(d);

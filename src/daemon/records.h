@@ -14,7 +14,7 @@ struct process_record {
         int old_program; /* what runs if the successor fails */
         bool made_run_dir;
         bool connected; /* to corosync */
-        bool primary;
+        bool writable;
         uint64_t timeout_ms;
         uint64_t paused_at_ms; /* the first request was held */
         uint64_t silent_at_ms; /* the last message of the cluster was taken */

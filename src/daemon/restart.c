@@ -124,7 +124,7 @@ static void describe_process(struct restart *r) {
         r->process.network = d->network;
         r->process.made_run_dir = rundir_was_made(d->rundir);
         r->process.connected = cluster.connected;
-        r->process.primary = engine_primary_epoch(d->engine) != 0;
+        r->process.writable = engine_writable(d->engine) == 0;
         r->process.timeout_ms = d->restart.timeout_ms;
         r->process.paused_at_ms = r->quiesce.paused_at_ms;
         r->process.silent_at_ms = r->quiesce.silent_at_ms;
@@ -204,7 +204,7 @@ static errint_t save(struct restart *r) {
                                          .continuation = engine_continuation(d->engine),
                                          .position = engine_position(d->engine)};
 
-        machine.continuation.in_place = r->placed && r->process.primary;
+        machine.continuation.in_place = machine.continuation.in_place && r->placed;
         feed_save(d->feed, &w->body);
         handover_put(w, SECTION_FEED);
         nodekeys_save(d->admin.nodekeys, &w->body);
@@ -226,8 +226,8 @@ static _Noreturn void hand_over(struct restart *r, struct fault *f) {
         errint_t error = save(r);
         if (error == 0) {
                 standby_arm(&r->call.link);
-                service_pass_main(r->call.link.peer);
                 guardian_stop(d->guardian);
+                service_pass_main(r->call.link.peer);
                 error = successor_exec(d->origin->program, &r->call);
                 (void)fault_set(f, 1, error, "cannot run %s: %s", d->origin->program,
                                 strerror(-error));

@@ -24,7 +24,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#define CONNECT_MS 3000u /* for corosync, before the mount is served without it */
+#define CONNECT_MS 10000u /* for corosync, before the mount is served without it */
 
 struct resume {
         struct successor_call call; /* failure is set if this is the old program */
@@ -261,7 +261,7 @@ static enum ctl_status outcome(struct daemon *d, char *text, size_t size) {
                 (void)snprintf(text, size, "the daemon has stopped; its log says why");
         } else if (r->failure) {
                 (void)snprintf(text, size, RESTART_FAILED, r->failure);
-        } else if (r->process.primary && !d->primary) {
+        } else if (r->process.writable && !d->primary) {
                 (void)snprintf(text, size, "restarted, but the node is read-only: %s",
                                d->reason ? d->reason : "not connected to the cluster");
                 status = CTL_NO_QUORUM;
@@ -283,7 +283,7 @@ int daemon_resume_finish(struct daemon *d) {
         if (!r)
                 return -1;
         (void)pthread_mutex_lock(&d->lock);
-        bool joining = r->process.primary && !d->primary;
+        bool joining = r->process.writable && !d->primary;
         (void)pthread_mutex_unlock(&d->lock);
         if (joining && now < r->reply_by_ms && !atomic_load(&d->stopping))
                 return (int)MIN_OF(r->reply_by_ms - now, (uint64_t)INT_MAX);

@@ -87,6 +87,10 @@ void standing_promise(struct repl *r) {
         write_note(r, r->choice.weak);
 }
 
+bool standing_is_survivor(const struct standing *s) {
+        return s->survivor;
+}
+
 void standing_set_settled(struct standing *s, struct change_id id) {
         s->settled = id;
 }

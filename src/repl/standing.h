@@ -13,6 +13,8 @@ void standing_free(struct standing *s);
 void standing_moved(struct repl *r, enum phase from, enum phase to);
 void standing_promise(struct repl *r); /* the epoch of this round is about to be promised */
 
+bool standing_is_survivor(const struct standing *s);
+
 /* The newest change that is older than the machine's recent operations. */
 void standing_set_settled(struct standing *s, struct change_id id);
 struct change_id standing_settled(const struct standing *s);

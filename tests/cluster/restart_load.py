@@ -116,6 +116,42 @@ class Register(Client):
         assert set(seen) == {value}, 'stale read: %s after %s' % (seen, value)
 
 
+class Replacer(Client):
+    """Replaces a file without a rest, in a directory where all nodes do so, and looks at theirs."""
+
+    rest = 0
+
+    def __init__(self, tree, name):
+        super().__init__()
+        self.path = tree / 'shared' / name
+
+    def step(self):
+        self.path.with_suffix('.new').write_text(str(self.steps))
+        os.rename(self.path.with_suffix('.new'), self.path)
+        for path in self.path.parent.glob('*.replaced'):
+            assert path.read_text().isdigit(), '%s is torn' % path
+
+    def verify(self, tree):
+        assert (tree / 'shared' / self.path.name).read_text() == str(self.steps - 1)
+
+
+class Mover(Client):
+    """Renames a directory that the other nodes have cached, and looks for it there."""
+
+    rest = 0.05
+
+    def __init__(self, trees):
+        super().__init__()
+        self.trees = trees
+        (trees[0] / 'moved0/below').mkdir(parents=True)
+
+    def step(self):
+        old, new = 'moved%d' % self.steps, 'moved%d' % (self.steps + 1)
+        os.rename(self.trees[0] / old, self.trees[0] / new)
+        for tree in self.trees:
+            assert (tree / new / 'below').is_dir() and not (tree / old).exists(), 'stale name'
+
+
 class Counter(Client):
     """Increments a file under flock(2). A lock that is lost or granted twice loses a count."""
 
@@ -145,5 +181,6 @@ def everything(trees, seed):
     (trees[0] / 'shared').mkdir()
     for i, tree in enumerate(trees):
         clients += [Editor(tree, 'shared', 'node%d-' % i, seed + i), Counter(tree, counters),
-                    Register(tree, trees[:i] + trees[i + 1:], 'register%d' % i)]
-    return Load(clients)
+                    Register(tree, trees[:i] + trees[i + 1:], 'register%d' % i),
+                    Replacer(tree, '%d.replaced' % i)]
+    return Load([*clients, Mover(trees)])

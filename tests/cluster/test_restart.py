@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import random
+import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -39,6 +40,9 @@ def under_load(c, restarts):
     choose = random.Random(seed)
     trees = directory(c, 'load')
     load = restart_load.everything(trees, seed)
+    (trees[0] / 'shared/mounted').mkdir()
+    for n in nodes(c):
+        c.inside(n, 'mount', '-t', 'tmpfs', 'hiding', '/mnt/load/shared/mounted')
     try:
         for i in range(restarts):
             before = load.steps()
@@ -46,12 +50,17 @@ def under_load(c, restarts):
             restart(c, *(nodes(c) if i % 5 == 4 else [choose.choice(nodes(c))]))
     finally:
         steps = load.end()
+    for n in nodes(c):
+        c.inside(n, 'umount', '/mnt/load/shared/mounted')  # fails if it was detached
     c.wait_equal()
     for client in load.clients:
         for tree in trees:
             client.verify(tree)
     eq([c.status(n)['conflicts']['records'] for n in nodes(c)], [0] * c.count)
-    c.notes.append('%d restarts, %d steps of clients' % (restarts, steps))
+    logs = ''.join((c.mnt(n).parent / 'run/coterie/coteried.log').read_text() for n in nodes(c))
+    pauses = sorted(map(int, re.findall(r'after a pause of (\d+) ms', logs)))
+    c.notes.append('%d restarts, %d steps of clients; pause %d ms (median), %d at most'
+                   % (len(pauses), steps, pauses[len(pauses) // 2], pauses[-1]))
 
 
 def restarts_under_load_match_the_model(c):

@@ -42,7 +42,7 @@ START_TEST(version_1_loads) {
         ck_assert_msg(r->error == 0, "%s", r->fault.text);
         ck_assert_uint_eq(r->options.gather_time.number, 7000);
         ck_assert_uint_eq(r->process.timeout_ms, 30000);
-        ck_assert(r->process.primary && r->machine.continuation.next_number > 1);
+        ck_assert(r->process.writable && r->machine.continuation.next_number > 1);
         ck_assert(fuse_edge_knows(r->edge, 2) && !fuse_edge_knows(r->edge, 999));
         enc_init(&read, KIB);
         fs_read(r->fs, UNLINKED_INO, UNLINKED_FH, 0, 8,

@@ -6,6 +6,7 @@ int main(void) {
         srunner_add_suite(r, suite_wire());
         srunner_add_suite(r, suite_image());
         srunner_add_suite(r, suite_cluster());
+        srunner_add_suite(r, suite_continuation());
         srunner_add_suite(r, suite_merge());
         srunner_add_suite(r, suite_split());
         srunner_add_suite(r, suite_losses());

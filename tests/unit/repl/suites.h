@@ -5,6 +5,7 @@
 
 Suite *suite_alone(void);
 Suite *suite_cluster(void);
+Suite *suite_continuation(void);
 Suite *suite_donor(void);
 Suite *suite_explore(void);
 Suite *suite_founding(void);

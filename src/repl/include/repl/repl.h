@@ -192,7 +192,7 @@ struct repl_bounds {
 };
 void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds);
 
-/* For the successor of a machine that has stopped with no request waiting. in_place is left false. */
+/* For the successor of a machine that has stopped with no request waiting. The driver clears in_place if the gap may be too long. */
 struct repl_continuation repl_continuation(const struct repl *r);
 
 /* The origin for the next request: number it, encode the head with it, then give it in REPL_REQUEST, in this order and under the same lock. */
