@@ -233,6 +233,10 @@ char *report_status(const struct report_sources *src) {
         set(root, "conflicts_save_failed", json_boolean(conflict_alarm_save_failed(src->alarm)));
         set(root, "conflicts_elsewhere", other_holders(src));
         set(root, "notify", notify_object(src));
+        if (atomic_load(src->edge)) {
+                struct fuse_kernel_features has = fuse_edge_features(atomic_load(src->edge));
+                set(root, "kernel", json_pack("{sbsb}", "expire", has.expire, "prune", has.prune));
+        }
         set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));
         set(root, "counters", counters(src->metrics));
         set(root, "by_kind", kinds(src->metrics));

@@ -62,3 +62,7 @@ void edge_init_patch(struct fuse_edge *e, const struct fuse_init_in *in, size_t 
         e->attr_valid_s = e->config.cache ? EDGE_FOREVER_S : 0;
         e->entry_valid_s = e->config.cache ? EDGE_FOREVER_S : 0;
 }
+
+struct fuse_kernel_features fuse_edge_features(const struct fuse_edge *e) {
+        return (struct fuse_kernel_features){.expire = e->expire, .prune = e->prune};
+}

@@ -5,6 +5,7 @@
 #include "pause.h"
 
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
@@ -242,7 +243,8 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         (void)pthread_mutex_unlock(&r->lock);
         if (ours && w.n == 2) {
                 struct dentry_name from = dentry_name(w.dir[0], w.name[0]), to = dentry_name(w.dir[1], w.name[1]);
-                dentries_op_end(dentries_op_begin(e->dentries, DENTRY_RENAME, from, to), 0);
+                bool exchange = in->opcode == FUSE_RENAME2 && (((const struct fuse_rename2_in *)(in + 1))->flags & RENAME_EXCHANGE);
+                dentries_op_end(dentries_op_begin(e->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to), 0);
         }
         if (!ours)
                 (void)answer(e, in, -ECANCELED, NULL, 0);
@@ -415,12 +417,10 @@ static bool prune(struct fuse_edge *e, const struct replay_name *name, size_t i,
         return false;
 }
 
-/* The directory that the kernel still has under this name although it has moved on, or 0. */
-static uint64_t moved_away(struct fuse_edge *e, const struct replay_name *name, uint64_t now) {
-        struct dentry_value cached;
-        if (!dentries_get(e->dentries, (struct dentry_name){name->dir, name->name, name->len}, &cached))
-                return 0;
-        return cached.is_dir && cached.ino != now && fs_is_linked(e->config.fs, cached.ino) && pause_active(e->pauses, name->dir) ? cached.ino : 0;
+/* Whether the kernel still has an inode under this name that has moved on, and waits for its replay. */
+static bool has_moved_on(struct fuse_edge *e, const struct replay_name *name, uint64_t now, struct dentry_value *ret) {
+        return pause_active(e->pauses, name->dir) && dentries_get(e->dentries, (struct dentry_name){name->dir, name->name, name->len}, ret) &&
+               ret->ino != now && fs_is_linked(e->config.fs, ret->ino);
 }
 
 /* True: the caller can use the name without taking it from anybody, and whoever caches it later is noticed. `moving`: the inode that is renamed
@@ -428,9 +428,12 @@ static uint64_t moved_away(struct fuse_edge *e, const struct replay_name *name, 
 static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
         bool is_dir = false, is_open = false;
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
-        uint64_t moved = moved_away(e, name, ino);
-        if (moved != 0) /* expiring it would let the next lookup detach its mounts */
-                return moved == moving;
+        struct dentry_value cached;
+        if (has_moved_on(e, name, ino, &cached)) {
+                bool is_shown = cached.ino == moving || (name->face == REPLAY_INODE && cached.ino == name->ino);
+                if (is_shown || cached.is_dir) /* expiring a directory would let the next lookup detach its mounts */
+                        return is_shown;
+        }
         (void)expire(e, name); /* takes the directory's lock: whoever asked before has his answer */
         ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         if (ino == 0 && !e->expire && !(i == 0 && moving != 0))

@@ -9,7 +9,8 @@
 enum herald_call {
         CALL_SCAN,                                                /* who watches: answered in pieces */
         CALL_CREATE, CALL_MKDIR, CALL_UNLINK, CALL_RMDIR, CALL_RENAME,
-        CALL_TOUCH /* name "": the directory itself */
+        CALL_TOUCH, /* name "": the directory itself */
+        CALL_EXCHANGE = 16
 };
 /* Both sides are the same program. Paths are those of the tree, "/" its root. */
 struct herald_command {

@@ -224,11 +224,12 @@ static errint_t call_in(const struct caller *c, const struct herald_command *m, 
         case CALL_RMDIR:
                 r = unlinkat(dir, m->name, AT_REMOVEDIR);
                 break;
-        case CALL_RENAME: {
+        case CALL_RENAME:
+        case CALL_EXCHANGE: {
                 errint_t error = open_dir(c, m->to_path, m->to_dir, &to);
                 if (error < 0)
                         return error;
-                r = renameat(dir, m->name, to, m->to_name);
+                r = renameat2(dir, m->name, to, m->to_name, m->call == CALL_EXCHANGE ? RENAME_EXCHANGE : 0);
                 break;
         }
         case CALL_TOUCH:

@@ -152,6 +152,14 @@ static uint64_t replaced_by(const struct change_set *s, const struct change *to)
         return 0;
 }
 
+/* The removal of what had the name that was moved to, if that has moved the other way. */
+static const struct change *exchanged_with(const struct change_set *s, const struct change *to) {
+        for (size_t i = 0; i < s->n; i++)
+                if (s->items[i].kind == CHANGE_ENTRY_DEL && s->items[i].ino != to->ino && find(s, CHANGE_ENTRY_ADD, NULL, s->items[i].ino))
+                        return &s->items[i];
+        return NULL;
+}
+
 static bool is_replaced(const struct change_set *s, const struct change *del) {
         for (size_t i = 0; i < s->n; i++)
                 if (s->items[i].kind == CHANGE_ENTRY_ADD && s->items[i].ino != del->ino && replaced_by(s, &s->items[i]) == del->ino)
@@ -176,9 +184,14 @@ static void add_entry(struct herald_queue *q, const struct change_set *s, const 
         e->from = name_of(c);
         name_touched(q, c->ino, &e->from);
         if (to) {
+                const struct change *other = exchanged_with(s, to);
+                if (other && other->is_dir && (!c->is_dir || other < c))
+                        return;
                 e->kind = HERALD_MOVE;
                 e->to = name_of(to);
-                e->replaced = replaced_by(s, to);
+                e->exchange = other && c->is_dir;
+                e->replaced = e->exchange ? other->ino : replaced_by(s, to);
+                e->replaced_is_dir = e->exchange && other->is_dir;
                 add_named(q, e);
         } else if (!is_replaced(s, c)) {
                 e->kind = HERALD_DELETE;

@@ -23,6 +23,8 @@ struct herald_entry {
         uint64_t ino;
         uint64_t replaced; /* MOVE: what had the name before; 0: nothing */
         bool is_dir;
+        bool exchange; /* MOVE of a directory: `replaced` has moved the other way, and has no entry of its own */
+        bool replaced_is_dir;
         uint64_t seq, queued_ms;
         struct herald_name from; /* CREATE, DELETE: the name; TOUCH: the name it had when it was touched, if it has another one now */
         struct herald_name to;   /* MOVE */

@@ -84,7 +84,7 @@ enum herald_interest herald_interest(struct herald *h, const struct herald_entry
 
         /* Whoever renames it under its new name would be the first to look it up there, and while it renames the kernel cannot take a
          * directory from where it was: ESTALE. The replay takes it there. */
-        if (e->kind == HERALD_MOVE && e->is_dir && is_known(h, e->ino))
+        if (e->kind == HERALD_MOVE && e->is_dir && (is_known(h, e->ino) || (e->replaced_is_dir && is_known(h, e->replaced))))
                 return INTEREST_SURE;
         if (e->kind == HERALD_CREATE)
                 inos[0] = 0; /* nobody watched it before it was there */
@@ -172,7 +172,8 @@ static errint_t touch_name(struct herald *h, const struct herald_name *name, uns
                         return error;
         }
         const struct replay_name decoy = shown(name, REPLAY_FILE, 0);
-        return insist(h, &decoy, 1, &busy);
+        error = insist(h, &decoy, 1, &busy);
+        return error == -EBUSY ? try_once(h, NULL, 0, false, &busy) : error; /* the kernel still has the directory under this name */
 }
 
 static errint_t touch(struct herald *h, const struct herald_entry *e) {
@@ -248,6 +249,22 @@ static errint_t move(struct herald *h, const struct herald_entry *e) {
         return first < 0 && second < 0 ? second : 0;
 }
 
+/* The kernel swaps both with their mounts. If it cannot, watchers hear of two moves. */
+static errint_t exchange(struct herald *h, const struct herald_entry *e) {
+        const struct replay_name names[2] = {shown(&e->from, REPLAY_INODE, e->ino), shown(&e->to, REPLAY_INODE, e->replaced)};
+        size_t busy = 0;
+        errint_t error = prepare(h, CALL_EXCHANGE, &e->from, &e->to);
+        if (error == 0)
+                error = insist(h, names, 2, &busy);
+        if (error == 0 || error == -EPIPE || error == -ESHUTDOWN)
+                return error;
+        const struct herald_entry there = {.ino = e->ino, .is_dir = true, .from = e->from, .to = e->to};
+        const struct herald_entry back = {.ino = e->replaced, .is_dir = e->replaced_is_dir, .from = e->to, .to = e->from};
+        error = move(h, &there);
+        errint_t second = move(h, &back);
+        return error < 0 ? error : second;
+}
+
 void herald_replay(struct herald *h, const struct herald_entry *e) {
         errint_t error = 0;
 
@@ -259,7 +276,7 @@ void herald_replay(struct herald *h, const struct herald_entry *e) {
                 error = delete (h, e);
                 break;
         case HERALD_MOVE:
-                error = move(h, e);
+                error = e->exchange ? exchange(h, e) : move(h, e);
                 break;
         case HERALD_TOUCH:
                 error = touch(h, e);

@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 from harness import at_most, eq
+from syscalls import RENAME_EXCHANGE, renameat2
 
 ALL = (1, 2, 3)
 HANGS = 60
@@ -128,7 +129,8 @@ def mounts_move_with_their_directory(c):
 
 
 def mounts_survive_a_swap_and_a_return(c):
-    """A new version takes the directory's name; then a node is away while names change."""
+    """A new version takes the directory's name, by two renames and then by exchanges. Then a node
+    is away while names change."""
     prepare(c, 'swap')
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'swap/current', 'swap/current/app', 'swap/new', 'swap/file')
@@ -137,6 +139,12 @@ def mounts_survive_a_swap_and_a_return(c):
         os.rename(c.mnt(1) / 'swap/current', c.mnt(1) / 'swap/old')
         os.rename(c.mnt(1) / 'swap/new', c.mnt(1) / 'swap/current')
         eq([os.listdir(c.mnt(n) / 'swap/current') for n in ALL], [['app']] * 3)
+        os.symlink('nowhere', c.mnt(1) / 'swap/link')
+        for node, a, b in ((1, 'old', 'current'), (2, 'link', 'current'), (3, 'link', 'old')):
+            renameat2(c.mnt(node) / 'swap' / a, c.mnt(node) / 'swap' / b, RENAME_EXCHANGE)
+            holder = a if node == 2 else b
+            eq([sorted(os.listdir(c.mnt(n) / 'swap' / holder)) for n in ALL],
+               [['app', 'private']] * 3)
         c.script('kill', 3, 'corosync')
         c.script('start', 3, 'corosync')
         c.write(1, 'swap/file', 'new')
@@ -179,7 +187,14 @@ def renames_raise_events(c):
                    ['MOVED_FROM d%d' % i, 'MOVED_TO d%d' % (i + 1)])
 
 
+def doctor_says_what_the_kernel_lacks(c):
+    prepare(c, 'doctor')
+    for node, words in ((2, 'IN_ATTRIB instead of IN_CREATE'), (3, 'cannot expire cached names')):
+        said = c.coterie(node, 'doctor', check=False).stdout
+        eq(words in said, True, said)
+
+
 TESTS = [(test, 1200 if LONG else 200) for test in (
     quiet_paths_are_cached, replaces_in_one_directory, replaces_of_one_file, lock_directories,
     racing_creates_give_no_error, mounts_move_with_their_directory, renames_raise_events,
-    mounts_survive_a_swap_and_a_return)]
+    doctor_says_what_the_kernel_lacks, mounts_survive_a_swap_and_a_return)]

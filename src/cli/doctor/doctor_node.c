@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define FULL_PERCENT 90u   /* of a limit of the tree */
-#define EPOCH_KERNEL 6016u /* Linux 6.16: names are dropped by one notification */
+#define PRUNE_KERNEL 6018u /* Linux 6.18 has FUSE_NOTIFY_PRUNE */
 #define FUSE_MAGIC   0x65735546u
 
 void check_daemon(struct doctor *d) {
@@ -163,9 +163,16 @@ void check_kernel(struct doctor *d) {
                 found(d, LEVEL_FAULT, "kernel", "modprobe fuse; a container needs the device", "/dev/fuse is not there");
         if (uname(&u) < 0 || sscanf(u.release, "%u.%u", &major, &minor) != 2)
                 return;
-        if (major * 1000 + minor < EPOCH_KERNEL)
-                found(d, LEVEL_ADVICE, "kernel", "Linux 6.16 or later caches names, too",
-                      "Linux %s cannot drop names without waiting: they are asked for each time", u.release);
+        const json_t *has = json_object_get(d->status, "kernel");
+        bool prunes = has ? json_is_true(json_object_get(has, "prune")) : major * 1000 + minor >= PRUNE_KERNEL;
+        if (json_is_false(json_object_get(has, "expire")) && !d->standalone)
+                found(d, LEVEL_ADVICE, "kernel", "install the current kernel update; see Platform in LIMITS.md",
+                      "Linux %s cannot expire cached names: a directory that another node renames loses its mounts if the herald cannot move it",
+                      u.release);
+        else if (!prunes && !d->standalone)
+                found(d, LEVEL_OK, "kernel", "",
+                      "Linux %s; before 6.18, watchers get IN_ATTRIB instead of IN_CREATE for another node's directory that was looked up first",
+                      u.release);
         else
                 found(d, LEVEL_OK, "kernel", "", "Linux %s", u.release);
 }

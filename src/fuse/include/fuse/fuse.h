@@ -51,4 +51,8 @@ void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint6
 /* A file to which a byte is written to end the connection, whoever uses it: all calls on the mount fail with ENOTCONN from then on. It works
  * from any process, after this one has died as well. Needs Linux 5.2 and CAP_SYS_ADMIN. */
 errint_t fuse_edge_abort_file(const struct fuse_edge *e, int *ret_fd);
+struct fuse_kernel_features {
+        bool expire, prune; /* FUSE_EXPIRE_ONLY, FUSE_NOTIFY_PRUNE */
+};
+struct fuse_kernel_features fuse_edge_features(const struct fuse_edge *e);
 unsigned fuse_edge_max_write(const struct fuse_edge *e);
