@@ -44,8 +44,9 @@ errint_t create_race_permit(struct fs *fs, const struct fs_caller *c, struct fs_
         const uint8_t *acl = NULL;
         size_t len = 0;
         const struct state *s = shared_state_read(fs->config.state);
-        bool has_acl = c->uid != e.attr.uid && (e.attr.mode & S_IRWXG) != 0 &&
-                       tree_xattr_get(s->tree, ino, ACL_ACCESS, strlen(ACL_ACCESS), &acl, &len) == 0;
+        bool has_acl =
+                c->uid != e.attr.uid && (e.attr.mode & S_IRWXG) != 0 &&
+                tree_xattr_get(s->tree, ino, ACL_ACCESS, strlen(ACL_ACCESS), &acl, &len) == 0;
         bool permitted = has_acl ? fs_acl_permits(acl, len, e.attr.gid, &who, want)
                                  : mode_permits(&e.attr, &who, want);
         shared_state_done_read(fs->config.state);

@@ -15,7 +15,9 @@
 #define ACL_HEAD                 2, 0, 0, 0
 #define ACL_ENTRY(tag, perm, id) tag, 0, perm, 0, (id) & 0xff, (id) >> 8, 0, 0
 /* The owner and others may read and write, the group nothing; user 1000 and the mask as given. */
-#define ACL_USER(perm, mask) {ACL_HEAD, ACL_ENTRY(1, 6, 0), ACL_ENTRY(2, perm, 1000), ACL_ENTRY(4, 0, 0), ACL_ENTRY(16, mask, 0), ACL_ENTRY(32, 6, 0)}
+#define ACL_USER(perm, mask)                                                                       \
+        {ACL_HEAD,           ACL_ENTRY(1, 6, 0),     ACL_ENTRY(2, perm, 1000),                     \
+         ACL_ENTRY(4, 0, 0), ACL_ENTRY(16, mask, 0), ACL_ENTRY(32, 6, 0)}
 
 static const struct race {
         const char *command;
