@@ -88,23 +88,16 @@ def measure(target: Target, files: int, restarts: int) -> list[float]:
         path.parent.mkdir(exist_ok=True)
         path.write_bytes(os.urandom(1024))
     calls = [writer(mount / f'written{i}') for i, mount in enumerate(target.mounts)]
-    with contextlib.ExitStack() as held:
-        for path in paths[:1000]:
-            held.enter_context(open(path, 'rb'))
-        # A child process would close its copies of these, and each close is a request.
-        with subprocess.Popen(['sleep', 'infinity'], pass_fds=open_files(tree)) as holder:
-            held.close()
-            try:
-                return [longest_call([*calls, paths[-1].read_bytes], target.restart)
-                        for _ in range(restarts)]
-            finally:
-                holder.kill()
-
-
-def open_files(tree: Path) -> list[int]:
-    device = tree.stat().st_dev
-    links = [link for link in Path('/proc/self/fd').iterdir() if link.exists()]
-    return [int(link.name) for link in links if link.stat().st_dev == device]
+    # Another process holds them: each child of this one would close them, which is a request.
+    held = [os.open(path, os.O_RDONLY) for path in paths[:1000]]
+    with subprocess.Popen(['sleep', 'infinity'], pass_fds=held) as holder:
+        for fd in held:
+            os.close(fd)
+        try:
+            return [longest_call([*calls, paths[-1].read_bytes], target.restart)
+                    for _ in range(restarts)]
+        finally:
+            holder.kill()
 
 
 def main() -> int:

@@ -72,7 +72,7 @@ static void run_sync(struct ctl_call *c) {
                 ctl_call_fail(c, CTL_USAGE, "usage: sync [checkpoint]");
                 return;
         }
-        fs_shutdown(targets_of(c)->fs, flushed, c); /* what was written and not closed yet counts as well */
+        fs_flush_all(targets_of(c)->fs, flushed, c); /* what was written and not closed yet counts as well */
 }
 
 /* --- set and get */

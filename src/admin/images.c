@@ -137,7 +137,7 @@ static void begin(struct ctl_call *c, struct images *i) {
         if (busy)
                 ctl_call_fail(c, CTL_FAILED, "another backup or dump is running; one at a time");
         else
-                fs_shutdown(i->config.fs, freeze, i); /* what was written and not closed yet belongs to it */
+                fs_flush_all(i->config.fs, freeze, i); /* what was written and not closed yet belongs to it */
 }
 
 /* --- image next, image end */

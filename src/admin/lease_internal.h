@@ -24,7 +24,8 @@ struct lease {
         int fd; /* -1: its client is gone */
         enum phase phase;
         char name[LIMIT_NAME + 1];
-        uint64_t owner, ttl_ms, until_ms /* of the wait; 0: none */, wait_ms, retry_ms, told_ms, looked_ms;
+        uint64_t owner, ttl_ms, until_ms /* of the wait; 0: none */, wait_ms, retry_ms, told_ms,
+                looked_ms;
         uint64_t token; /* 0: not known */
         struct op_caller caller;
         bool fresh; /* nothing was asked yet */

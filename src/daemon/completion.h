@@ -7,7 +7,7 @@
 struct completion;
 
 struct completion *completion_new(void);
-void completion_signal(void *completion); /* exactly once, from any thread */
+void completion_signal(void *completion);                        /* exactly once, from any thread */
 bool completion_wait(struct completion *c, uint64_t timeout_ms); /* false: not signalled yet */
 void completion_release(struct completion *c);                   /* the waiter's reference */
 DEFINE_FREEP(completion_release, struct completion)

@@ -63,7 +63,8 @@ static bool freeze(struct quiesce *q) {
         q->silent_at_ms = now_ms();
         intake_set(q->intake, INTAKE_WAIT);
         do {
-                herald_pause(q->herald, !fuse_edge_is_notifying(q->edge)); /* it may need a replay */
+                herald_pause(q->herald,
+                             !fuse_edge_is_notifying(q->edge)); /* it may need a replay */
                 if (herald_is_paused(q->herald) && engine_is_idle(q) && operations_have_ended(q) &&
                     fuse_edge_freeze(q->edge))
                         return true;
@@ -73,8 +74,7 @@ static bool freeze(struct quiesce *q) {
 }
 
 static errint_t too_busy(struct fault *f) {
-        return fault_set(f, 1, -EBUSY,
-                         "operations under way did not end in time; try again later");
+        return fault_set(f, 1, -EBUSY, "operations under way did not end in time; try again later");
 }
 
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {

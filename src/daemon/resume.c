@@ -32,7 +32,7 @@ struct resume {
         struct handover state;
         struct process_record process;
         struct machine_record machine;
-        bool changed;  /* the database is not at the position where the predecessor left it */
+        bool changed; /* the database is not at the position where the predecessor left it */
         uint64_t reply_by_ms;
 };
 
@@ -124,7 +124,8 @@ static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) 
         struct fuse_edge_config config = daemon_edge_config(d);
         struct dec *sections = r->state.sections;
         struct fuse_edge *edge = NULL;
-        errint_t error = fuse_edge_adopt(&config, r->process.mount, &sections[SECTION_MOUNT], &edge);
+        errint_t error =
+                fuse_edge_adopt(&config, r->process.mount, &sections[SECTION_MOUNT], &edge);
 
         atomic_store(&d->edge, edge);
         if (error == 0)
@@ -172,8 +173,8 @@ static errint_t fail_for_tests(const struct resume *r, struct fault *f) {
 
 static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
         const struct options *o = d->options;
-        errint_t error = rundir_adopt(o->run_dir.text, r->process.pid_file,
-                                      r->process.made_run_dir, &d->rundir, f);
+        errint_t error = rundir_adopt(o->run_dir.text, r->process.pid_file, r->process.made_run_dir,
+                                      &d->rundir, f);
 
         d->network = r->process.network;
         if (error == 0)

@@ -99,7 +99,8 @@ errint_t successor_probe(const char *program, int file, uint64_t timeout_ms,
         int ends[2] = {-1, -1};
         int status = 0;
         pid_t pid = 0;
-        errint_t r = pipe2(ends, O_CLOEXEC) < 0 ? -errno : spawn_probe(program, file, ends[1], &pid);
+        errint_t r =
+                pipe2(ends, O_CLOEXEC) < 0 ? -errno : spawn_probe(program, file, ends[1], &pid);
         cleanup_fd int output = ends[0];
         struct probe p = {.output = output};
 

@@ -1,8 +1,8 @@
 /* handover.c: see fuse/handover.h. */
 #include "fuse/handover.h"
 
-#include "notify_internal.h"
 #include "hold.h"
+#include "notify_internal.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -32,7 +32,8 @@ static struct peers peers_decode(struct dec *d) {
 }
 
 void claim_encode(const struct claim *c, struct enc *e) {
-        enc_u8(e, (uint8_t)((c->survivor ? CLAIM_SURVIVOR : 0) | (c->empty ? CLAIM_EMPTY : 0) | (c->restarted ? CLAIM_RESTARTED : 0)));
+        enc_u8(e, (uint8_t)((c->survivor ? CLAIM_SURVIVOR : 0) | (c->empty ? CLAIM_EMPTY : 0) |
+                            (c->restarted ? CLAIM_RESTARTED : 0)));
         peers_encode(&c->peers, e);
         change_id_encode(&c->acked, e);
         lineage_encode_brief(&c->lineage, e);

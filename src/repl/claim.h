@@ -14,8 +14,8 @@ struct peers {
 bool peers_has(const struct peers *p, uint32_t node);
 
 struct claim {
-        bool survivor; /* was primary, and has not been cut off since */
-        bool empty;    /* no file was ever created in its tree */
+        bool survivor;  /* was primary, and has not been cut off since */
+        bool empty;     /* no file was ever created in its tree */
         bool restarted; /* its kernel still serves cached data: no epoch without it */
         struct peers peers;
         struct change_id acked; /* the newest change that it knows to be acknowledged */

@@ -7,7 +7,8 @@ struct repl_continuation repl_continuation(const struct repl *r) {
         /* A machine that never started has not taken these over yet. */
         const struct repl_continuation *before = &r->config.continuation;
 
-        return (struct repl_continuation){.next_number = MAX_OF(r->next_number, before->next_number),
+        return (struct repl_continuation){.next_number =
+                                                  MAX_OF(r->next_number, before->next_number),
                                           .instance = MAX_OF(r->instance, before->instance),
                                           .in_place = standing_is_survivor(r->standing)};
 }

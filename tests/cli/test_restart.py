@@ -208,8 +208,8 @@ def locks_go_on(t, d, queued):
     for name in 'first', 'killed', 'second':
         waiters[name] = flock_waiter(path, name, log)
         wait_until(lambda: queued(len(waiters)), 100, 'the request is queued')
-    d.coterie('restart')
-    d.coterie('restart')
+    for command in ['restart'], ['sync'], ['backup', t.dir / 'backup'], ['restart']:
+        d.coterie(*command)
     assert is_locked(path)
     os.write(fd, b'the lock was not lost')
     waiters['killed'].kill()

@@ -152,7 +152,8 @@ void fs_free(struct fs *fs); /* after fs_shutdown, when the backend has answered
 DEFINE_FREEP(fs_free, struct fs)
 void fs_set_gather(struct fs *fs, uint64_t ms); /* also what is gathered already waits no longer than that */
 void fs_tick(struct fs *fs, uint64_t now_ms);  /* flushes what has been gathered for gather_ms */
-void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx); /* flushes everything gathered */
+void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx); /* everything gathered */
+void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx);  /* the same, and whoever waits for a lock gets EINTR */
 /* A local operation was applied (also when it was refused: result says so), state write lock held by the caller, before fs_changed of the same
  * seq: gathered bytes that it carried now come from the tree, new files are pinned before anybody can remove them, an operation that
  * came too late for an inode which lives on here as an orphan is applied to the orphan. done_ctx: as given to submit. */
