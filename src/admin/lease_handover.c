@@ -57,7 +57,8 @@ static void load_lease(struct lease *l, struct dec *d, const struct fdlist *fds)
         unsigned saved = dec_u8(d);
         if (phase > GONE || !op_name_valid(l->name, name_len))
                 dec_fail(d);
-        l->phase = d->err ? GONE : (enum phase)phase;
+        else
+                l->phase = (enum phase)phase;
         l->fresh = saved & SAVED_FRESH;
         l->leaving = saved & SAVED_LEAVING;
         l->keep_wanted = saved & SAVED_KEEP_WANTED;

@@ -85,6 +85,7 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
                         return too_busy(f);
         lease_server_pause(q->leases);
         fs_flush_gathered(q->fs); /* the bulk of it, while callers still run */
+        fs_pause(q->fs, true);
         fuse_edge_hold(q->edge);
         q->paused_at_ms = now_ms();
         uint64_t clear_at_ms = q->paused_at_ms;
@@ -111,6 +112,7 @@ errint_t quiesce_undo(struct quiesce *q) {
 
         intake_set(q->intake, INTAKE_OPEN);
         fuse_edge_continue(q->edge);
+        fs_pause(q->fs, false);
         herald_pause(q->herald, false);
         ctl_server_pause(q->ctl, false);
         return feed < 0 ? feed : leases;

@@ -56,6 +56,8 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         uint64_t next = 0;
         struct node *n;
         waiting_tick(fs, now_ms);
+        if (atomic_load(&fs->paused))
+                return;
         locks_tick(fs);
         budget_log(fs->budget, now_ms);
         (void)pthread_mutex_lock(&fs->dirty_lock);

@@ -18,6 +18,14 @@ enum {
 
 /* --- getting quiet */
 
+void fs_pause(struct fs *fs, bool on) {
+        const struct fs_backend *b = backend_of(fs);
+
+        atomic_store(&fs->paused, on);
+        if (!on)
+                b->arm(b->ctx, b->monotonic_ms(b->ctx));
+}
+
 void fs_flush_gathered(struct fs *fs) {
         if (atomic_load(&fs->overlays) == 0)
                 return;

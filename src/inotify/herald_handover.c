@@ -88,10 +88,10 @@ static void load_entry(struct herald_queue *q, struct dec *d) {
         x->replaced = dec_varint(d);
         load_name(&x->from, d);
         load_name(&x->to, d);
-        if (kind > HERALD_TOUCH)
+        if (d->err || kind > HERALD_TOUCH) {
                 dec_fail(d);
-        if (d->err)
                 return;
+        }
         x->kind = (enum herald_kind)kind;
         x->queued_ms = env_monotonic_ms(env_system());
         x->link.data = x;

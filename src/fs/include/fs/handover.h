@@ -6,6 +6,8 @@
 
 #include "fs/fs.h"
 
+/* While paused, the timer starts no operation. */
+void fs_pause(struct fs *fs, bool on);
 /* Turns all gathered writes into operations. Does not wait for them. */
 void fs_flush_gathered(struct fs *fs);
 /* True if no write is gathered, no operation is under way, and only lock requests and readers of
