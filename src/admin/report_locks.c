@@ -3,6 +3,7 @@
 #include "report_locks.h"
 
 #include "base/env.h"
+#include "core/mapping_claim.h"
 #include "base/log.h"
 #include "fuse/replay.h"
 #include "kernel_locks.h"
@@ -126,7 +127,8 @@ static void add(struct locks_report *r, const struct lock_info *i, int64_t age) 
 
 static bool add_replicated(void *ctx, const struct lock_info *i) {
         struct locks_report *r = ctx;
-        add(r, i, MAX_OF(r->now - i->since.sec, (int64_t)0));
+        if (i->start != MAPPING_CLAIMED) /* no process holds that one */
+                add(r, i, MAX_OF(r->now - i->since.sec, (int64_t)0));
         return !is_full(r);
 }
 

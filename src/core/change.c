@@ -40,6 +40,7 @@ void change_set_reset(struct change_set *s) {
 
 void change_set_copy(struct change_set *to, const struct change_set *from) {
         change_set_reset(to);
+        to->origin = from->origin;
         for (size_t i = 0; i < from->n; i++) {
                 const struct change *c = &from->items[i];
                 struct change *copy = change_set_add(to, c->kind, c->ino);

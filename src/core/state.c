@@ -91,6 +91,7 @@ errint_t state_apply(struct state *s, uint64_t epoch, const struct op *op, const
                 result = (struct op_result){.error = -EIO};
                 break;
         }
+        changes->origin = op->origin.node;
         s->pos = (struct position){.epoch = epoch, .seq = s->pos.seq + 1};
         struct tree_usage usage;
         tree_usage(s->tree, &usage);

@@ -227,6 +227,7 @@ static void make_fs(struct daemon *d) {
                                    .gather_ms = d->options->gather_time.number,
                                    .gather_bytes_max = LIMIT_FILE_SIZE_MAX,
                                    .posix_locks_local = options_locks_local(d->options),
+                                   .clustered = !d->options->standalone.number,
                                    .damaged = d->loaded.damaged,
                                    .n_damaged = d->loaded.n_damaged,
                                    .feed = d->feed};
@@ -328,6 +329,8 @@ static errint_t start_herald(struct daemon *d, struct fault *f) {
                                        .metrics = d->metrics,
                                        .mountpoint = o->mountpoint,
                                        .run_dir = rundir_path(d->rundir),
+                                       .ask = engine_send_close_notice,
+                                       .ctx = d->engine,
                                        .edge = atomic_load(&d->edge)};
         struct herald *herald;
 

@@ -4,6 +4,7 @@
 #include "wiring.h"
 
 #include "admin/caller.h"
+#include "admin/shell.h"
 #include "base/waker.h"
 #include "service.h"
 #include <string.h>
@@ -101,6 +102,13 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
 static void hook_locks_stable(void *ctx, uint64_t seq) {
         fs_locks_stable(((struct daemon *)ctx)->fs, seq);
 }
+static void hook_close_notice(void *ctx, const struct close_notice *notice) {
+        struct daemon *d = ctx;
+        if (notice->closed)
+                herald_closed(atomic_load(&d->herald), notice);
+        else
+                fs_close_asked(d->fs, notice);
+}
 static void hook_fatal(void *ctx, const char *reason) {
         (void)reason; /* logged where it came from */
         daemon_request_stop(ctx, 1);
@@ -122,6 +130,7 @@ void daemon_set_hooks(struct daemon *d) {
                                                            .tick = hook_tick,
                                                            .role = hook_role,
                                                            .locks_stable = hook_locks_stable,
+                                                           .close_notice = hook_close_notice,
                                                            .fatal = hook_fatal,
                                                            .ctx = d});
 }
@@ -133,6 +142,11 @@ static void backend_invalidate_inode(void *ctx, uint64_t ino) {
         struct fuse_edge *edge = atomic_load(&d->edge);
         if (edge)
                 fuse_edge_invalidate_inode(edge, ino);
+}
+
+static void backend_drop_pages(void *ctx, uint64_t ino, void (*done)(void *done_ctx), void *done_ctx) {
+        struct daemon *d = engine_hooks_ctx(ctx);
+        fuse_edge_drop_pages(atomic_load(&d->edge), ino, done, done_ctx);
 }
 
 static bool backend_kernel_knows(void *ctx, uint64_t ino) {
@@ -181,6 +195,9 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.invalidate_inode = backend_invalidate_inode;
         b.kernel_knows = backend_kernel_knows;
         b.program = backend_program;
+        b.is_shell = process_is_shell;
+        b.drop_pages = backend_drop_pages;
+        b.close_notice = engine_send_close_notice;
         b.virtual_text = backend_virtual_text;
         b.say = backend_say;
         b.members = backend_members;

@@ -232,6 +232,10 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
                 if (e->hooks.locks_stable)
                         e->hooks.locks_stable(e->hooks.ctx, f->stable.seq);
                 break;
+        case EFFECT_CLOSE_NOTICE:
+                if (e->hooks.close_notice)
+                        e->hooks.close_notice(e->hooks.ctx, &f->close_notice);
+                break;
         case EFFECT_FATAL:
                 log_error("%s", f->text.text);
                 if (e->hooks.fatal)

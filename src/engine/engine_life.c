@@ -241,6 +241,13 @@ void engine_set_node_status(struct engine *e, const void *p, size_t n) {
         engine_post_async(e, ev, false);
 }
 
+void engine_send_close_notice(void *engine, const struct close_notice *notice) {
+        struct event *ev = event_new(EVENT_REPL, 0);
+        ev->repl.kind = REPL_CLOSE_NOTICE;
+        ev->repl.close_notice = *notice;
+        engine_post_async(engine, ev, false);
+}
+
 errint_t engine_node_status(struct engine *e, uint32_t node, struct enc *ret) {
         const uint8_t *p = NULL;
         size_t n = 0;

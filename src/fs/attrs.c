@@ -159,7 +159,10 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         }
         PRE(n || !size);
         if (size && !more_than_size(s)) {
-                truncate_alone(fs, n, fh != 0 || (s->size == 0 && opening_take(n, c->pid)), r);
+                const struct handle *opening = fh == 0 && s->size == 0 ? opening_take(n, c->pid) : NULL;
+                if (opening)
+                        redirect_truncated(n, opening);
+                truncate_alone(fs, n, fh != 0 || opening, r);
                 return;
         }
         if (n)

@@ -81,8 +81,7 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 return;
         }
         opening_begin(h);
-        struct fs_open_out out = handle_out(h);
-        r->ops->open(r, &out);
+        mapping_open(h, false, r);
 }
 
 /* --- reading */
@@ -171,6 +170,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (!writeback)
                 opening_end(h);
         errint_t error = write_check(fs, h, writeback);
+        if (error == 0 && writeback)
+                error = mapping_write_back(h);
         if (error == 0 && n > 0) {
                 struct gather_args w = {.what = GATHER_WRITE,
                                         .p = p,
@@ -186,6 +187,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         }
         if (error < 0)
                 r->ops->err(r, error);
+        else if (h->mapping == MAPPING_MODE_DIRECT)
+                mapping_reply_direct_write(h->node, n, r);
         else
                 r->ops->write(r, n);
 }
@@ -275,11 +278,10 @@ static void finish_gate(struct gate *g, errint_t error) {
 void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t lock_owner, struct fs_reply *r) {
         struct handle *h = handle_of(fh);
         bool writes = handle_writes(h), unlocks = locks_closing(h, lock_owner);
-        (void)c;
         (void)ino;
         fs_count(fs, METRIC_FLUSHES, 1);
         opening_end(h);
-        if (!writes && !unlocks) {
+        if (!unlocks && (!writes || redirect_holds_close(h, c->pid))) {
                 r->ops->err(r, 0);
                 return;
         }
@@ -323,16 +325,18 @@ void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r) {
                 const struct state *s = shared_state_read(fs->config.state);
                 bool orphan = tree_is_orphan(s->tree, n->ino);
                 (void)pthread_mutex_lock(&n->lock);
-                bool last = n->open == 1;
+                bool last = n->open == 1, last_writer = last || (handle_writes(h) && n->writers.handles == 1);
                 if (orphan && last)
                         unused = gather_drop(n);
                 (void)pthread_mutex_unlock(&n->lock);
                 shared_state_done_read(fs->config.state);
                 if (unused > 0)
                         backend_of(fs)->release(backend_of(fs)->ctx, unused);
-                if (!orphan && last)
+                if ((!orphan && last_writer) || redirect_pending(h))
                         (void)node_flush(n); /* an error stays with the inode, or is logged */
         }
+        writers_released(h);
+        mapping_released(h);
         locks_released(h);
         handle_unref(h);
         r->ops->err(r, 0);

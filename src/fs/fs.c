@@ -62,7 +62,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         size_t left = g_queue_get_length(&fs->dirty); /* each once */
         (void)pthread_mutex_unlock(&fs->dirty_lock);
         while (left-- > 0 && (n = dirty_pop(fs, now_ms, &next))) {
-                if (node_flush(n) < 0)
+                if (!redirect_holds_timer(n, now_ms) && node_flush(n) < 0)
                         node_list_dirty(n, false); /* out of memory: later */
                 node_unref(n);
         }
@@ -169,6 +169,7 @@ static void forget_past(struct fs *fs, const struct change_set *changes, uint64_
 void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, bool local) {
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
+        mapping_changed(fs, changes);
         if (backend_of(fs)->kernel_knows)
                 forget_past(fs, changes, seq, local);
         for (size_t i = 0; i < changes->n; i++) {

@@ -308,6 +308,7 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
                 g->plain_mode = a.mode & 07777 & ~(uint32_t)(S_ISUID | S_ISGID);
         }
         g->time = w->now;
+        g->redirect = (struct redirect){0};
         g->kill_suid = g->kill_suid || w->kill_suid;
         set_overlay(n, true);
         account_view(n, t);
@@ -477,6 +478,7 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 f->op.write.extents = flight_own(f, &x, sizeof(x));
         }
         gather_reset(n);
+        writers_sending(n);
         flight_queue(n, f);
         return 0;
 }

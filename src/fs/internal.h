@@ -15,7 +15,10 @@
 #include "edit.h"
 #include "fs/fs.h"
 #include "lock_budget.h"
+#include "mapping.h"
+#include "redirect.h"
 #include "unlinked.h"
+#include "writers.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -61,6 +64,7 @@ struct gather {
         struct op_caller caller;
         uint64_t kernel_offset; /* of an append: where the kernel put the first byte in its cache */
         uint64_t reserved;      /* room in the store */
+        struct redirect redirect;
 };
 struct node {
         struct fs *fs;
@@ -75,6 +79,8 @@ struct node {
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         struct holders holders;
         GSList *opening; /* see opening.h */
+        struct writers writers;
+        struct mapping mapping;
         struct gather g;
         /* The content as this node's processes see it: base, the tree's when it was made, with flights not yet applied and the
          * gathered edit laid over it. Valid if base is still the tree's. */
@@ -189,6 +195,7 @@ struct flight {
         struct handle *handle; /* create, tmpfile: made when applied */
         struct handle *lost;   /* made by an earlier application, in a history that is gone: by lost_next */
         int flags;             /* open(2)'s */
+        unsigned tries;        /* of a mapping's claim */
         uint64_t ino;
         bool with_size;        /* a SETATTR that a truncation came with */
         errint_t failed;       /* by applied_fn */
@@ -265,6 +272,7 @@ struct handle {
         size_t n_owners;
         _Atomic bool locks_lost; /* some owner's: nothing is written through it */
         struct handle *lost_next; /* of a flight */
+        _Atomic(enum mapping_mode) mapping; /* written under node->lock */
 };
 struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c); /* takes a reference of n */
 struct handle *handle_ref(struct handle *h);
@@ -306,6 +314,7 @@ struct fs {
         struct budget *budget;
         struct lock_budget *lock_budget;
         struct unlinked *unlinked;
+        struct mapping_log mapping_log;
         pthread_mutex_t past_lock;   /* a leaf */
         GHashTable *pasts;           /* ino -> queue of struct past, in order of seq; protected by past_lock */
         _Atomic unsigned n_pasts;    /* of inodes: 0 is the usual case */

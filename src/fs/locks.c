@@ -162,7 +162,7 @@ static void settle_done(struct flight *f, const struct op_result *r) {
                 if (x->number != 0) {
                         if (!is_waited_for(fs, x->number))
                                 withdraw_go(fs, x->number, withdraw_only_done, NULL);
-                } else if (!owner_known(fs, x->ino, x->owner, x->flock)) {
+                } else if (!owner_known(fs, x->ino, x->owner, x->flock) && !mapping_needs(fs, x->ino, x->owner)) {
                         CLEANUP(node_unrefp) struct node *n = node_get(fs, x->ino);
                         unlock_go(n, x->owner, x->flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL, NULL);
                 }
@@ -390,6 +390,7 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
                 return;
         }
         struct gate *g = gate_new(fs, r, finish_unlock);
+        mapping_unlocked(h->node);
         (void)node_flush(h->node); /* whoever locks it next sees what was written */
         unlock_go(h->node, owner, flags, start, end, g, &ticket);
         gate_pass(g);
@@ -414,6 +415,8 @@ void fs_setlk(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                 r->ops->err(r, -EINVAL);
         else if (range->type == F_UNLCK)
                 unlock(fs, c, h, owner, 0, range->start, range->end, r);
+        else if (mapping_check_lock(fs, h->node->ino) < 0)
+                r->ops->err(r, -ENOLCK);
         else
                 lock_go(fs, c, h, owner, (range->type == F_WRLCK ? LOCK_EXCLUSIVE : 0u) | (wait ? LOCK_WAIT : 0u), range->start, range->end,
                         r);
@@ -446,7 +449,10 @@ void fs_getlk(struct fs *fs, uint64_t ino, uint64_t owner, const struct fs_lock_
         else
                 out.type = F_UNLCK;
         shared_state_done_read(fs->config.state);
-        r->ops->lock(r, &out);
+        if (mapping_check_lock(fs, ino) < 0)
+                r->ops->err(r, -ENOLCK);
+        else
+                r->ops->lock(r, &out);
 }
 
 bool locks_closing(struct handle *h, uint64_t owner) {

@@ -223,9 +223,7 @@ static void finish_create(struct flight *f, const struct op_result *r) {
                 reply_err(f->w.reply, error);
                 return;
         }
-        struct fs_open_out out = handle_out(f->handle);
-        f->handle = NULL; /* the kernel's now */
-        f->w.reply->ops->create(f->w.reply, &e, &out);
+        mapping_open(steal_pointer(&f->handle), true, f->w.reply);
 }
 
 /* A key of this node; it is all that can be made there. */

@@ -170,6 +170,7 @@ struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, cons
         h->error_seen =
                 n->error != 0 && !n->error_seen ? n->error_seq - 1 : n->error_seq; /* what nobody was told yet is told to the next */
         unlinked_hold(n, c->uid);
+        writers_count(h, 1);
         (void)pthread_mutex_unlock(&n->lock);
         (void)pthread_mutex_lock(&fs->handles_lock);
         h->next = fs->handles;
@@ -198,6 +199,7 @@ void handle_unref(struct handle *h) {
         (void)pthread_mutex_unlock(&fs->handles_lock);
         (void)pthread_mutex_lock(&h->node->lock);
         unlinked_release(h->node, h->opener.uid);
+        writers_count(h, -1);
         (void)pthread_mutex_unlock(&h->node->lock);
         if (h->kind != HANDLE_VIRTUAL)
                 node_close(h->node);

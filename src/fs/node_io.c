@@ -135,7 +135,9 @@ static errint_t change_once(struct node *n, struct gather_args *w) {
 }
 
 errint_t node_change(struct node *n, struct gather_args *w) {
-        errint_t r;
+        errint_t r = mapping_check_write(n);
+        if (r < 0)
+                return r;
         while ((r = change_once(n, w)) == -EAGAIN) {
                 r = reserve(n, w->want);
                 if (r < 0)

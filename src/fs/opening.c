@@ -21,12 +21,12 @@ void opening_end(struct handle *h) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
-bool opening_take(struct node *n, int32_t pid) {
+const struct handle *opening_take(struct node *n, int32_t pid) {
         (void)pthread_mutex_lock(&n->lock);
         GSList *link = n->opening;
         while (link && ((const struct handle *)link->data)->opener.pid != pid)
                 link = link->next;
-        bool found = link != NULL;
+        const struct handle *found = link ? link->data : NULL;
         if (found)
                 n->opening = g_slist_delete_link(n->opening, link);
         (void)pthread_mutex_unlock(&n->lock);

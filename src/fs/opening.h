@@ -15,5 +15,6 @@ struct node;
 void opening_begin(struct handle *h);
 /* The handle is written to, closed or released. */
 void opening_end(struct handle *h);
-/* Whether thread `pid` may still be inside its open(2) of the file. True once per open. */
-bool opening_take(struct node *n, int32_t pid);
+/* The handle if thread `pid` may still be inside its open(2) of the file, once per open; else NULL.
+ * It is not a reference. */
+const struct handle *opening_take(struct node *n, int32_t pid);

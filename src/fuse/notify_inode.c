@@ -143,6 +143,8 @@ void *notify_inode_main(void *arg) {
                         run_batch(n, t->batch);
                 else
                         notify_inode_surely(n, t->ino, t->offset, t->length);
+                if (t->done)
+                        t->done(t->ctx);
                 (void)pthread_mutex_lock(&n->lock);
                 batch_settle(n, t->batch);
                 free(t);

@@ -31,6 +31,8 @@ struct task {
         int64_t offset, length;
         uint64_t queued_ns; /* a name: by notify_watched_ns */
         struct batch *batch; /* NULL: nobody waits; of a running name: an epoch has settled it */
+        void (*done)(void *ctx); /* an inode without a batch: called afterwards, if not NULL */
+        void *ctx;
         struct task *next;
         bool drop;    /* a name: not only asked for again */
         bool content; /* an inode: until it is notified, its content is shown as it was before */

@@ -46,6 +46,11 @@ void herald_told(struct herald *h, uint64_t seq) {
                 waker_wake(h->wake);
 }
 
+void herald_closed(struct herald *h, const struct close_notice *answer) {
+        if (h && herald_writers_closed(h->writers, answer))
+                waker_wake(h->wake);
+}
+
 void herald_lost(struct herald *h) {
         if (!h)
                 return;
@@ -238,6 +243,7 @@ static void put_aside(struct herald *h, struct herald_entry *e) {
 }
 
 static void consider(struct herald *h, struct herald_entry *e) {
+        herald_writers_let_go(h->writers, e);
         switch (herald_interest(h, e)) {
         case INTEREST_NONE:
                 free(e);
@@ -246,7 +252,7 @@ static void consider(struct herald *h, struct herald_entry *e) {
                 put_aside(h, e);
                 break;
         case INTEREST_SURE:
-                herald_replay(h, e);
+                herald_writers_replay(h->writers, e);
                 free(e);
                 break;
         }
@@ -311,6 +317,7 @@ static void rest(struct herald *h) {
                 until = h->start_at_ms;
         else if (waits)
                 until = MAX_OF(h->scan_at_ms, now + TOLD_SOON_MS);
+        until = MIN_OF(until, MAX_OF(herald_writers_due_ms(h->writers), h->caller.pid == 0 ? h->start_at_ms : 0));
         bool shut = now < h->door_at_ms, naps = now < h->woken_ms + NAP_MS;
         if (shut)
                 until = MIN_OF(until, h->door_at_ms);
@@ -340,10 +347,11 @@ static bool work(struct herald *h) {
         struct herald_entry *e;
         bool waits = h->unsure.head || is_lost(h);
 
-        if (!waits && !(atomic_load(&h->queue.n) > 0))
+        if (!waits && !(atomic_load(&h->queue.n) > 0) && herald_writers_due_ms(h->writers) == UINT64_MAX)
                 return false;
         if (!have_caller(h))
                 return false;
+        herald_writers_settle(h->writers);
         if (waits && env_monotonic_ms(env_system()) >= h->scan_at_ms) {
                 if (is_lost(h) && atomic_load(&h->queue.n) == 0)
                         resync(h);
@@ -382,6 +390,7 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret) {
         g_queue_init(&h->unsure);
         (void)pthread_mutex_init(&h->lock, NULL);
         herald_queue_init(&h->queue);
+        h->writers = herald_writers_new(h);
         h->door = -1;
         errint_t error = waker_open(&h->wake);
         if (error == 0)
@@ -419,6 +428,7 @@ void herald_free(struct herald *h) {
                 free(l->data);
         herald_door_close(h->config.run_dir, &h->door);
         herald_queue_done(&h->queue);
+        herald_writers_free(h->writers);
         g_hash_table_destroy(h->watched);
         (void)pthread_mutex_destroy(&h->lock);
         cleanup_fdp_(&h->wake);

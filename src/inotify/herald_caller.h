@@ -9,7 +9,8 @@
 enum herald_call {
         CALL_SCAN,                                                /* who watches: answered in pieces */
         CALL_CREATE, CALL_MKDIR, CALL_UNLINK, CALL_RMDIR, CALL_RENAME,
-        CALL_TOUCH /* name "": the directory itself */
+        CALL_TOUCH, /* name "": the directory itself */
+        CALL_CLOSE  /* a file that a TOUCH kept open; -EBADF: none */
 };
 /* Both sides are the same program. Paths are those of the tree, "/" its root. */
 struct herald_command {
@@ -17,10 +18,12 @@ struct herald_command {
         unsigned bits;   /* of TOUCH: HERALD_MODIFY, HERALD_ATTRIB */
         uint32_t device; /* of the mount */
         uint64_t dir, to_dir;
+        uint64_t ino; /* of CLOSE, and of TOUCH with HERALD_KEEP_OPEN */
         char path[LIMIT_PATH], to_path[LIMIT_PATH];
         char name[LIMIT_NAME + 1], to_name[LIMIT_NAME + 1];
 };
 #define HERALD_INOS 512u
+#define HERALD_OPEN_MAX 512u /* files that are kept open */
 struct herald_answer {
         int32_t error;
         bool more;       /* a further answer follows */

@@ -4,6 +4,7 @@
 #include "inotify/herald.h"
 #include "herald_caller.h"
 #include "herald_queue.h"
+#include "herald_writers.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -30,6 +31,7 @@ struct herald {
         bool unknown;                                 /* the last look was incomplete */
         GQueue unsure;                                /* changes that wait for a look */
         _Atomic size_t n_unsure;
+        struct herald_writers *writers;
         struct herald_command command;
         struct herald_answer answer;
 };

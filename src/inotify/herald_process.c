@@ -1,8 +1,9 @@
 /* herald_process.c: what the caller does: looks for who watches, and makes calls on the mount that the daemon answers without doing
  * anything.
  *
- * It has one thread, for the daemon knows it by its number. Between bursts of work it holds nothing of the mount. During one it holds a
- * copy of it that is mounted nowhere (open_tree(2)): unmounting is not held up, and nothing is mounted over the names in it. */
+ * It has one thread, for the daemon knows it by its number. Between bursts of work it holds nothing of the mount but the files that are
+ * still open for writing on other nodes. During one it holds a copy of the mount that is mounted nowhere (open_tree(2)): unmounting is
+ * not held up, and nothing is mounted over the names in it. */
 #include "herald_caller.h"
 #include "herald_queue.h"
 #include "inotify/process.h"
@@ -27,12 +28,19 @@
 
 #define COMM     "mount-herald" /* no part of it is the daemon's, as the guardian's */
 #define STAY_MS  20             /* in the mount, after a call */
+#define CHECK_MS 1000           /* between checks that the mount is still there, while files are kept open */
 #define NO_XATTR "trusted.coterie.herald"
 
 struct caller {
         const char *mountpoint;
         int root; /* of the copy; -1: not in the mount */
         uint64_t mount;
+        uint32_t device; /* of the last call */
+        struct kept_file {
+                uint64_t ino;
+                int fd;
+        } kept[HERALD_OPEN_MAX]; /* their writers have not closed them yet */
+        size_t n_kept;
 };
 
 /* --- who watches --- */
@@ -178,16 +186,44 @@ static errint_t open_dir(const struct caller *c, const char *path, uint64_t ino,
 
 /* --- the calls --- */
 
-/* Opened, given room that it has, closed: IN_MODIFY without a byte or an attribute passing through the kernel's caches. */
-static errint_t modify(const char *path) {
-        cleanup_fd int fd = open(path, O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-        if (fd < 0 || fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, 1) < 0)
+static struct kept_file *kept_file(struct caller *c, uint64_t ino) {
+        for (size_t i = 0; i < c->n_kept; i++)
+                if (c->kept[i].ino == ino)
+                        return &c->kept[i];
+        return NULL;
+}
+
+static errint_t close_kept(struct caller *c, uint64_t ino) {
+        struct kept_file *f = kept_file(c, ino);
+        if (!f)
+                return -EBADF;
+        cleanup_fdp_(&f->fd);
+        *f = c->kept[--c->n_kept];
+        return 0;
+}
+
+/* Open files would keep a filesystem alive that was unmounted, and its daemon running. */
+static void close_all_if_unmounted(struct caller *c) {
+        bool unmounted = c->n_kept > 0 && enter(c, c->device) < 0;
+        leave(c);
+        while (unmounted && c->n_kept > 0)
+                (void)close_kept(c, c->kept[0].ino);
+}
+
+/* Opened, given room that it has, closed: IN_MODIFY without a byte or an attribute passing through the kernel's caches.
+ * keep_ino: 0, or the file's number to leave it open. */
+static errint_t modify(struct caller *c, const char *path, uint64_t keep_ino) {
+        const struct kept_file *f = kept_file(c, keep_ino);
+        cleanup_fd int fd = f ? -1 : open(path, O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+        if ((!f && fd < 0) || fallocate(f ? f->fd : fd, FALLOC_FL_KEEP_SIZE, 0, 1) < 0)
                 return -errno;
+        if (!f && keep_ino != 0 && c->n_kept < HERALD_OPEN_MAX)
+                c->kept[c->n_kept++] = (struct kept_file){.ino = keep_ino, .fd = steal_fd(&fd)};
         return 0;
 }
 
 /* Where that is not allowed (the file is being executed, or belongs to somebody whose permissions bind us), IN_ATTRIB tells as much. */
-static errint_t touch(const struct caller *c, int dir, const char *name, unsigned bits) {
+static errint_t touch(struct caller *c, int dir, const char *name, unsigned bits, uint64_t ino) {
         cleanup_fd int own = name[0] ? openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
         int fd = name[0] ? own : dir;
         struct statx st;
@@ -203,11 +239,11 @@ static errint_t touch(const struct caller *c, int dir, const char *name, unsigne
         (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
         bool attrib = bits & HERALD_ATTRIB;
         if (bits & HERALD_MODIFY)
-                attrib |= !S_ISREG(st.stx_mode) || modify(path) < 0;
+                attrib |= !S_ISREG(st.stx_mode) || modify(c, path, (bits & HERALD_KEEP_OPEN) && st.stx_ino == ino ? ino : 0) < 0;
         return attrib && removexattr(path, NO_XATTR) < 0 ? -errno : 0;
 }
 
-static errint_t call_in(const struct caller *c, const struct herald_command *m, int dir) {
+static errint_t call_in(struct caller *c, const struct herald_command *m, int dir) {
         cleanup_fd int to = -1;
         int r;
 
@@ -232,7 +268,7 @@ static errint_t call_in(const struct caller *c, const struct herald_command *m, 
                 break;
         }
         case CALL_TOUCH:
-                return touch(c, dir, m->name, m->bits);
+                return touch(c, dir, m->name, m->bits, m->ino);
         default:
                 return -EINVAL;
         }
@@ -241,8 +277,13 @@ static errint_t call_in(const struct caller *c, const struct herald_command *m, 
 
 static errint_t call(struct caller *c, const struct herald_command *m) {
         cleanup_fd int dir = -1;
-        errint_t error = enter(c, m->device);
 
+        if (m->call == CALL_CLOSE)
+                return close_kept(c, m->ino);
+        c->device = m->device;
+        errint_t error = enter(c, m->device);
+        if (error < 0)
+                close_all_if_unmounted(c);
         if (error == 0)
                 error = open_dir(c, m->path, m->dir, &dir);
         return error < 0 ? error : call_in(c, m, dir);
@@ -288,8 +329,9 @@ static void serve(const char *mountpoint) {
 
         for (;;) {
                 struct pollfd in = {.fd = HERALD_SOCKET, .events = POLLIN};
-                if (poll(&in, 1, c.root >= 0 ? STAY_MS : -1) == 0) {
+                if (poll(&in, 1, c.root >= 0 ? STAY_MS : c.n_kept > 0 ? CHECK_MS : -1) == 0) {
                         leave(&c);
+                        close_all_if_unmounted(&c);
                         continue;
                 }
                 if (recv(HERALD_SOCKET, &m, sizeof(m), 0) != (ssize_t)sizeof(m))

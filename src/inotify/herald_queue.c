@@ -199,6 +199,9 @@ void herald_queue_changes(struct herald_queue *q, const struct change_set *s, ui
                         add_entry(q, s, c, &e);
                 } else if (c->kind == CHANGE_CONTENT && !find(s, CHANGE_INODE_NEW, NULL, c->ino)) {
                         add_touched(q, c->ino, false, HERALD_MODIFY, seq, now_ms);
+                        struct herald_entry *e = g_hash_table_lookup(q->touched, &c->ino);
+                        if (e)
+                                e->writer = s->origin;
                 } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !find(s, CHANGE_CONTENT, NULL, c->ino)) {
                         add_touched(q, c->ino, c->is_dir, HERALD_ATTRIB, seq, now_ms);
                 }

@@ -11,7 +11,8 @@
 #define HERALD_MISSED_MAX 1024u
 
 enum herald_kind { HERALD_CREATE, HERALD_DELETE, HERALD_MOVE, HERALD_TOUCH };
-enum { HERALD_MODIFY = 1 /* and closed */, HERALD_ATTRIB = 2, HERALD_SELF = 4 /* of interest to those alone who watch the inode itself */ };
+enum { HERALD_MODIFY = 1 /* and closed */, HERALD_ATTRIB = 2, HERALD_SELF = 4 /* of interest to those alone who watch the inode itself */,
+       HERALD_KEEP_OPEN = 8 /* with MODIFY: not closed before CALL_CLOSE */ };
 struct herald_name {
         uint64_t dir; /* 0: not known */
         uint16_t len;
@@ -20,6 +21,7 @@ struct herald_name {
 struct herald_entry {
         enum herald_kind kind;
         unsigned bits;     /* TOUCH */
+        uint32_t writer;   /* TOUCH with MODIFY: the node of the last change of content */
         uint64_t ino;
         uint64_t replaced; /* MOVE: what had the name before; 0: nothing */
         bool is_dir;

@@ -8,6 +8,7 @@
  *   expel.c     who owes what, back-off         conflict.c lost requests and reused inode numbers
  *   standing.c  what a node claims in STATE     takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
+ *   closes.c     notices that a writer has closed a file
  *   nodestatus.c what members say of themselves
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
@@ -360,6 +361,10 @@ void order_apply(struct repl *r, const struct wire_op *op, struct opbuf *kept, u
 void order_reset_part(struct member *m);
 void order_queue(struct op_queue *q, uint64_t seq, uint64_t epoch, struct opbuf *op); /* takes the reference */
 void order_queue_drop(struct op_queue *q);
+
+/* closes.c. Sending drops the notice unless this node is primary, and answers a question to a node that has left. */
+void closes_send(struct repl *r, const struct close_notice *notice);
+void closes_delivered(struct repl *r, size_t from, const void *body, size_t len);
 
 /* nodestatus.c */
 void nodestatus_set_own(struct repl *r, const void *data, size_t len);

@@ -412,6 +412,9 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
         case REPL_STATUS:
                 nodestatus_set_own(r, ev->status.data, ev->status.len);
                 break;
+        case REPL_CLOSE_NOTICE:
+                closes_send(r, &ev->close_notice);
+                break;
         case REPL_FOUND:
                 on_found(r, ev->found.cluster_id);
                 break;

@@ -382,6 +382,9 @@ static void deliver_here(struct repl *r, size_t from, const struct wire_header *
                 case WIRE_ASK:
                         donor_ask(r, from, body, len);
                         break;
+                case WIRE_CLOSE:
+                        closes_delivered(r, from, body, len);
+                        break;
                 case WIRE_GIVE:
                         catchup_give(r, from, body, len);
                         break;

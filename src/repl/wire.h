@@ -37,6 +37,7 @@ enum wire_type {
         WIRE_ASK = 9,     /* catching up: the newcomer's question */
         WIRE_GIVE = 10,   /* catching up: a piece of the donor's answer */
         WIRE_STATUS = 11, /* what the sender says of itself: core/nodestatus.h */
+        WIRE_CLOSE = 12,  /* since version 2: core/close_notice.h */
         WIRE_TYPE_COUNT
 };
 

@@ -16,7 +16,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 
 foreach(group stale_nodes upgrade conflicts both_sides
         net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        recover cut votes full)
+        recover cut votes full open_files)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)

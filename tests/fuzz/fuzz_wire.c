@@ -86,6 +86,15 @@ static void status(const uint8_t *p, size_t n) {
                 POST(nodestatus_check(next.data, next.len, &generation) == 0);
 }
 
+static void close_notice(const uint8_t *p, size_t n) {
+        struct close_notice notice;
+        uint8_t again[CLOSE_NOTICE_SIZE];
+        if (close_notice_decode(p, n, &notice) < 0)
+                return;
+        close_notice_encode(&notice, again);
+        POST(n == sizeof(again) && memcmp(again, p, n) == 0);
+}
+
 static void messages(const uint8_t *p, size_t n, struct enc *e) {
         CLEANUP(clusterlog_freep) struct clusterlog *l = NULL;
         struct setting_change who;
@@ -148,6 +157,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                 break;
         case 9:
                 status(p, n);
+                close_notice(p, n);
                 break;
         default:
                 messages(p, n, &e);

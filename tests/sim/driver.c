@@ -257,6 +257,8 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 fs_locks_stable(x->fs, f->stable.seq);
                 lease_desk_stable(x, f->stable.seq);
                 break;
+        case EFFECT_CLOSE_NOTICE: /* simulated nodes have no watchers */
+                break;
         case EFFECT_LEAVE:
                 simnet_leave(x->sim, x->i);
                 break;

@@ -12,6 +12,7 @@ int main(void) {
         srunner_add_suite(r, suite_donor());
         srunner_add_suite(r, suite_freeze());
         srunner_add_suite(r, suite_nodestatus_messages());
+        srunner_add_suite(r, suite_closes());
         srunner_add_suite(r, suite_founding());
         srunner_add_suite(r, suite_explore());
         srunner_run_all(r, CK_NORMAL);

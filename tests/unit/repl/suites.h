@@ -4,6 +4,7 @@
 #include <check.h>
 
 Suite *suite_alone(void);
+Suite *suite_closes(void);
 Suite *suite_cluster(void);
 Suite *suite_donor(void);
 Suite *suite_explore(void);

@@ -24,6 +24,8 @@ static struct enc message(enum wire_type type, const struct enc *body) {
         struct wire_header h = header;
         struct enc e;
         h.type = (uint8_t)type;
+        if (type == WIRE_CLOSE)
+                h.version = h.highest = CLOSE_NOTICE_LEVEL;
         enc_init(&e, WIRE_HEADER + WIRE_BODY_MAX);
         wire_header_encode(&h, body->data, body->len, NULL, 0, enc_space(&e, WIRE_HEADER));
         enc_raw(&e, body->data, body->len);
@@ -135,6 +137,9 @@ static void sample_body(enum wire_type type, struct enc *e) {
                 piece_encode(&(struct piece){.kind = OBJECT_LOG_END, .id = 401, .data = (const uint8_t *)""}, e);
                 break;
         }
+        case WIRE_CLOSE:
+                close_notice_encode(&(struct close_notice){.closed = true, .node = 7, .ino = 9, .seq = 401}, enc_space(e, CLOSE_NOTICE_SIZE));
+                break;
         case WIRE_STATUS:
                 ck_assert_int_eq(nodestatus_set(NULL, 0, "role", "standby", 7, (struct timestamp){5, 6}, e), 0);
                 break;
@@ -146,13 +151,14 @@ static void sample_body(enum wire_type type, struct enc *e) {
 
 START_TEST(golden_bytes) {
         static const char *const names[WIRE_TYPE_COUNT] = {"?",     "STATE",   "JOINED",  "TRAFFIC", "PART", "ROUND",
-                                                           "EXPEL", "READMIT", "FORGIVE", "ASK",     "GIVE", "STATUS"};
+                                                           "EXPEL", "READMIT", "FORGIVE", "ASK",     "GIVE", "STATUS",
+                                                           "CLOSE"};
         for (unsigned type = 1; type < WIRE_TYPE_COUNT; type++) {
                 CLEANUP(enc_done) struct enc body = {0};
                 enc_init(&body, WIRE_BODY_MAX);
                 sample_body((enum wire_type)type, &body);
                 CLEANUP(enc_done) struct enc e = message((enum wire_type)type, &body);
-                golden(1, names[type], &e);
+                golden(type == WIRE_CLOSE ? 2 : 1, names[type], &e);
                 struct wire_header h;
                 const uint8_t *p;
                 size_t n;

@@ -45,6 +45,7 @@ struct change_set {
         size_t n;
         struct lock_event *locks;
         size_t n_locks;
+        uint32_t origin; /* the node whose operation it was */
         /* private */
         size_t cap_, cap_locks_;
         void *names_;

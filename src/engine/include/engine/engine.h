@@ -66,6 +66,7 @@ struct engine_hooks {
         void (*tick)(void *ctx, uint64_t now_ms);     /* what the backend's `arm` asked for; from the engine's thread */
         void (*role)(void *ctx, bool primary, const char *reason);
         void (*locks_stable)(void *ctx, uint64_t seq); /* EFFECT_STABLE */
+        void (*close_notice)(void *ctx, const struct close_notice *notice); /* EFFECT_CLOSE_NOTICE */
         void (*fatal)(void *ctx, const char *reason); /* the node must stop */
         void *ctx;
 };
@@ -129,6 +130,7 @@ void engine_set_bounds(struct engine *e, const struct repl_bounds *bounds);
 /* What this node says of itself (core/nodestatus.h) from now on; calls in order. Never becomes the runner. */
 void engine_set_node_status(struct engine *e, const void *p, size_t n);
 errint_t engine_node_status(struct engine *e, uint32_t node, struct enc *ret); /* another member's; -ENOENT: no member */
+void engine_send_close_notice(void *engine, const struct close_notice *notice); /* never becomes the runner */
 
 struct engine_status {
         struct repl_status repl;

@@ -16,6 +16,7 @@
 #pragma once
 
 #include "base/metrics.h"
+#include "core/close_notice.h"
 #include "core/state.h"
 #include "fs/feed.h"
 #include <sys/uio.h>
@@ -123,6 +124,11 @@ struct fs_backend {
         errint_t (*node_get)(void *ctx, uint32_t node, struct enc *e);
         errint_t (*node_set)(void *ctx, const char *key, const void *value, size_t n);
         void (*self)(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation); /* who this node is; NULL: locks do not come here */
+        /* The rest is used only with fs_config.clustered. */
+        void (*close_notice)(void *ctx, const struct close_notice *notice); /* sends it to the other nodes */
+        /* As invalidate_inode, but done is called, from any thread, once the kernel has dropped the pages. */
+        void (*drop_pages)(void *ctx, uint64_t ino, void (*done)(void *done_ctx), void *done_ctx);
+        bool (*is_shell)(int32_t pid);
 };
 struct fs_config {
         struct shared_state *state;
@@ -131,6 +137,7 @@ struct fs_config {
         uint64_t gather_ms;       /* 1000; fs_set_gather changes it */
         uint64_t gather_bytes_max; /* of one inode before it is flushed early; the file size limit bounds it anyway */
         bool posix_locks_local;   /* the kernel keeps locks by itself: noflush allowed */
+        bool clustered;           /* other nodes may mount the tree */
         /* Regular files of a damaged database whose content is lost, ascending; stays the caller's until fs_free. Opening one answers EIO: an
          * empty file would be taken for the content by the next backup. */
         const uint64_t *damaged;
@@ -167,6 +174,9 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
  * was shown since, so that it must be told once more, of all of the file; `last`: and what is shown from now on is new. */
 bool fs_telling(struct fs *fs, uint64_t ino, uint64_t seq);
 bool fs_told(struct fs *fs, uint64_t ino, uint64_t seq, bool last);
+
+/* Another node asks whether a file that was written here has been closed. Without locks. */
+void fs_close_asked(struct fs *fs, const struct close_notice *question);
 
 /* All up to seq is stable, and it holds locks that were waited for, or this node has become primary. Without locks. */
 void fs_locks_stable(struct fs *fs, uint64_t seq);

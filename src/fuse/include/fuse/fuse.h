@@ -42,6 +42,8 @@ void fuse_edge_free(struct fuse_edge *e); /* after fuse_edge_stop, when nobody i
  * the notification pool; with nothing to do, at once from here. `local`: the kernel asked for it itself and knows. */
 void fuse_edge_invalidate(struct fuse_edge *e, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq), void *ctx);
 void fuse_edge_invalidate_inode(struct fuse_edge *e, uint64_t ino);
+/* The same, then done is called from the notification pool. It waits behind no name. Without an edge, done is called at once. */
+void fuse_edge_drop_pages(struct fuse_edge *e, uint64_t ino, void (*done)(void *ctx), void *ctx);
 /* How long a change set, and with it the cluster, waits at most for a process that keeps a lock of the kernel's and does not run; 500 ms, also
  * if more is said. Between start and stop, from any thread. */
 void fuse_edge_set_patience(struct fuse_edge *e, uint64_t ms);

@@ -14,11 +14,13 @@
  * guest is taken, who comes by himself (`coteried --herald-of RUN-DIR`): where the daemon's service may not look into others' processes and act in others'
  * directories, one with these rights, and few others, does.
  *
- * herald_queue.c: the queue. herald_caller.c: the life of the process and its commands. herald_process.c: the process. */
+ * herald_queue.c: the queue. herald_caller.c: the life of the process and its commands. herald_process.c: the process.
+ * herald_writers.c: files that are still open on another node. */
 #pragma once
 
 #include "base/metrics.h"
 #include "core/change.h"
+#include "core/close_notice.h"
 #include "fuse/replay.h"
 
 struct herald;
@@ -27,6 +29,8 @@ struct herald_config {
         struct metrics *metrics;
         const char *mountpoint, *run_dir; /* they stay */
         struct fuse_edge *edge;
+        void (*ask)(void *ctx, const struct close_notice *question); /* sends it to the writer's node */
+        void *ctx;
 };
 errint_t herald_start(const struct herald_config *config, struct herald **ret);
 /* Before the edge stops: the caller is ended, nothing is replayed any more. NULL is fine, here and below. */
@@ -37,6 +41,8 @@ void herald_free(struct herald *h); /* after the edge has stopped, before it is 
 void herald_changed(struct herald *h, const struct change_set *changes, uint64_t seq);
 /* They have been, of everything up to seq. */
 void herald_told(struct herald *h, uint64_t seq);
+/* The answer to a question of config.ask. */
+void herald_closed(struct herald *h, const struct close_notice *answer);
 /* Another history was taken over: what changed is not known one by one. */
 void herald_lost(struct herald *h);
 

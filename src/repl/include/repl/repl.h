@@ -27,6 +27,7 @@
  * - EFFECT_LEAVE: leave the group; then no more views come. EFFECT_FATAL: the state can not be trusted: stop the process. */
 #pragma once
 
+#include "core/close_notice.h"
 #include "core/discarded.h"
 #include "core/state.h"
 
@@ -62,6 +63,7 @@ enum repl_event_kind {
         REPL_FORGIVE,     /* an administrator: stop waiting for absent members, whatever they may have that we lack */
         REPL_SAVED,       /* saved: answer to EFFECT_SAVE */
         REPL_STATUS,      /* status: what this node says of itself from now on */
+        REPL_CLOSE_NOTICE, /* close_notice: to be sent */
         REPL_FOUND        /* an administrator: this node, which belonged to no cluster, founds one; found.cluster_id is on the medium */
 };
 
@@ -88,6 +90,7 @@ struct repl_event {
                 struct { uint64_t tag; const char *error; /* NULL: success */ } saved;
                 struct { unsigned id; } timer;
                 struct { uint8_t cluster_id[16]; } found;
+                struct close_notice close_notice;
                 struct { const void *data; size_t len; } status; /* core/nodestatus.h, checked; at most NODESTATUS_MAX */
                 struct { uint64_t tag; bool end; errint_t error; struct position pos; const void *head; size_t head_len; const void *payload; size_t payload_len; } log_part;
         };
@@ -121,6 +124,7 @@ enum repl_effect_kind {
         EFFECT_FATAL,      /* the node must stop: reason */
         EFFECT_LOG,        /* one line for the log: text, level */
         EFFECT_TRACE,      /* text of a state move */
+        EFFECT_CLOSE_NOTICE, /* close_notice: a question to this node, or an answer */
         EFFECT_STABLE      /* stable.seq: all up to it is stable, with it locks that this node's requests waited for, or an epoch that has just begun */
 };
 struct repl_effect {
@@ -134,6 +138,7 @@ struct repl_effect {
                 struct { uint64_t token; struct op_result result; struct position pos; } reply; /* result.error also EROFS, EIO, EINTR, ESTALE (rules 13, 14) */
                 struct { unsigned id; uint64_t at_ms; } arm;
                 struct repl_log_read read_log;
+                struct close_notice close_notice;
                 struct { const struct change_set *changes; uint64_t adopted; bool everything; struct state *old;
                          uint64_t lost_ino; /* numbers of `old` from here on may be other files' in the new history, or nobody's */ } replace;
                 struct { bool primary; const char *reason; uint64_t epoch;

@@ -1,0 +1,466 @@
+/* mapping.c: see mapping.h. */
+#include "mapping.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "core/mapping_claim.h"
+#include "internal.h"
+
+#include <fcntl.h>
+
+/* The holder learns of its last close only after close(2) has returned. Each try waits for the
+ * holder's acknowledgement, which gives its release time to arrive. */
+#define CLAIM_TRIES     3u
+#define PROBED_UNLOCKS  8u /* so many unlocks look for stores, then only each power of two */
+#define LOG_INTERVAL_MS 60000u
+
+/* --- the lock table --- */
+
+struct claim {
+        bool enabled;    /* false: this file needs none */
+        uint32_t holder; /* 0: nobody */
+        bool ours;
+        bool stored; /* by the holder */
+};
+
+static struct claim claim_of(struct fs *fs, uint64_t ino) {
+        static const struct lock_owner nobody;
+        struct claim c = {0};
+        struct lock_owner self = {0};
+        struct lock_info info;
+        if (!fs->config.clustered)
+                return c;
+        backend_of(fs)->self(backend_of(fs)->ctx, &self.node, &self.incarnation);
+        const struct state *s = shared_state_read(fs->config.state);
+        c.enabled = state_feature_level(s) >= MAPPING_LEVEL && !tree_is_orphan(s->tree, ino);
+        if (c.enabled &&
+            locks_conflict(s->locks, ino, &nobody, true, MAPPING_CLAIMED, MAPPING_STORED, &info)) {
+                c.holder = info.owner.node;
+                c.ours = info.owner.node == self.node && info.owner.incarnation == self.incarnation;
+                c.stored = info.end == MAPPING_STORED;
+        }
+        shared_state_done_read(fs->config.state);
+        return c;
+}
+
+static bool is_foreign(struct claim c) {
+        return c.holder != 0 && !c.ours;
+}
+
+/* The operation has no process: a process that holds a lock loses its place in the queues. */
+static struct flight *claim_flight(struct node *n, enum op_kind kind, uint64_t end, uint32_t uid,
+                                   struct fs_reply *r) {
+        struct flight *f = flight_new(n->fs, n, NULL, kind, r);
+        f->op.caller.uid = uid;
+        f->op.time = fs_now(n->fs);
+        f->op.lock.ino = n->ino;
+        f->op.lock.owner = MAPPING_OWNER;
+        f->op.lock.flags = kind == OP_LOCK ? LOCK_EXCLUSIVE : 0;
+        f->op.lock.start = MAPPING_CLAIMED;
+        f->op.lock.end = end;
+        return f;
+}
+
+/* A claim counts as one lock of the user who opened the file. */
+static errint_t charge(struct flight *f) {
+        struct fs *fs = f->fs;
+        struct lock_owner self = {.owner = MAPPING_OWNER};
+        backend_of(fs)->self(backend_of(fs)->ctx, &self.node, &self.incarnation);
+        const struct state *s = shared_state_read(fs->config.state);
+        errint_t r = lock_budget_admit(fs->lock_budget, s, &self, &f->op, &f->ticket);
+        shared_state_done_read(fs->config.state);
+        return r;
+}
+
+static void recount(struct flight *f) {
+        const struct state *s = shared_state_read(f->fs->config.state);
+        lock_budget_finish(f->fs->lock_budget, s, &f->op, &f->ticket);
+        shared_state_done_read(f->fs->config.state);
+}
+
+/* --- the log --- */
+
+enum refusal { REFUSED_MMAP, REFUSED_ACCESS, REFUSED_NO_CLAIM, REFUSED_LOST, REFUSED_BLOCKED };
+
+static bool logged_lately(struct fs *fs, uint64_t ino, enum refusal why) {
+        uint64_t period = backend_of(fs)->monotonic_ms(backend_of(fs)->ctx) / LOG_INTERVAL_MS;
+        const uint64_t event[] = {ino, why, period};
+        uint64_t key = hash128_of(event, sizeof(event)).lo;
+        size_t slot = key % ARRAY_LEN(fs->mapping_log.recent);
+        return atomic_exchange(&fs->mapping_log.recent[slot], key) == key;
+}
+
+static void log_refusal(struct fs *fs, uint64_t ino, enum refusal why, uint32_t holder) {
+        char path[LIMIT_PATH] = "";
+        char name[512];
+        if (logged_lately(fs, ino, why))
+                return;
+        (void)tree_path(shared_state_read(fs->config.state)->tree, ino, path, sizeof(path));
+        shared_state_done_read(fs->config.state); /* without a path, it was removed */
+        (void)log_quote(path, strlen(path), name, sizeof(name));
+        switch (why) {
+        case REFUSED_MMAP:
+                log_notice("%s is open for reading and writing on node %u: shared mappings of it "
+                           "fail here with ENODEV; use mmap or SQLite's WAL mode on one node only",
+                           name, holder);
+                break;
+        case REFUSED_ACCESS:
+                log_warning("%s has a shared writable mapping on node %u: writes and locks are "
+                            "refused here; use mmap or SQLite's WAL mode on one node only",
+                            name, holder);
+                break;
+        case REFUSED_NO_CLAIM:
+                log_warning("%s could not be claimed for shared mappings, which fail with ENODEV: "
+                            "check the quorum and locks_max, then open it again",
+                            name);
+                break;
+        case REFUSED_LOST:
+                log_warning("%s is mapped here, but this node has lost its claim on it: stores and "
+                            "locks are refused until every process here has closed it",
+                            name);
+                break;
+        case REFUSED_BLOCKED:
+                log_warning("%s was mapped on a node that has left: it cannot be opened for "
+                            "writing until the processes here that were refused have closed it",
+                            name);
+                break;
+        }
+}
+
+/* --- taking and releasing the claim --- */
+
+static struct mapping mapping_of(struct node *n) {
+        (void)pthread_mutex_lock(&n->lock);
+        struct mapping m = n->mapping;
+        (void)pthread_mutex_unlock(&n->lock);
+        return m;
+}
+
+static void released(struct flight *f, const struct op_result *r) {
+        const struct fs_backend *b = backend_of(f->fs);
+        recount(f);
+        if (r->error < 0) { /* locks.c will remove it: see mapping_needs */
+                atomic_store(&f->fs->locks_doubt, true);
+                b->arm(b->ctx, b->monotonic_ms(b->ctx));
+        }
+}
+
+/* The release is queued under the node's lock, so that the next claim comes behind it. */
+static void set_mode(struct handle *h, enum mapping_mode mode) {
+        struct node *n = h->node;
+        struct mapping *m = &n->mapping;
+        struct flight *f = claim_flight(n, OP_UNLOCK, MAPPING_STORED, 0, NULL);
+        f->finish = released;
+
+        (void)pthread_mutex_lock(&n->lock);
+        m->claimed -= h->mapping == MAPPING_MODE_CLAIMED;
+        m->direct -= h->mapping == MAPPING_MODE_DIRECT;
+        h->mapping = mode;
+        m->claimed += mode == MAPPING_MODE_CLAIMED;
+        m->direct += mode == MAPPING_MODE_DIRECT;
+        if (m->direct == 0)
+                m->saw_stores = m->blocked = false;
+        if (m->claimed == 0 && !m->blocked) {
+                if (m->may_hold)
+                        flight_queue(n, steal_pointer(&f));
+                *m = (struct mapping){.direct = m->direct, .saw_stores = m->saw_stores};
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        flight_unref(f);
+        node_pump(n);
+}
+
+void mapping_released(struct handle *h) {
+        if (h->mapping == MAPPING_MODE_NONE)
+                return;
+        if (mapping_of(h->node).stored) /* the next holder must find all stores */
+                (void)node_flush(h->node);
+        set_mode(h, MAPPING_MODE_NONE);
+}
+
+bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner) {
+        CLEANUP(node_unrefp) struct node *n = owner == MAPPING_OWNER ? node_find(fs, ino) : NULL;
+        struct mapping m = n ? mapping_of(n) : (struct mapping){0};
+        return m.claimed > 0 || m.blocked;
+}
+
+/* --- opening --- */
+
+static void reply_opened(struct handle *h, bool created, errint_t error, struct fs_reply *r) {
+        struct fs_entry entry;
+        if (error == 0 && created)
+                error = entry_of(h->node->fs, h->node->ino, &entry);
+        if (error < 0) {
+                mapping_released(h);
+                handle_unref(h);
+                reply_err(r, error);
+                return;
+        }
+        struct fs_open_out out = handle_out(h);
+        out.direct_io = h->mapping == MAPPING_MODE_DIRECT;
+        if (created)
+                r->ops->create(r, &entry, &out);
+        else
+                r->ops->open(r, &out);
+}
+
+static void ask(struct handle *h, bool created, unsigned tries, struct fs_reply *r);
+
+static errint_t open_unclaimed(struct handle *h, struct claim c) {
+        struct node *n = h->node;
+        if (is_foreign(c) && c.stored) {
+                log_refusal(n->fs, n->ino, REFUSED_ACCESS, c.holder);
+                return -EBUSY;
+        }
+        if (h->mapping == MAPPING_MODE_CLAIMED) {
+                log_refusal(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
+                            c.holder);
+                set_mode(h, MAPPING_MODE_DIRECT);
+        }
+        return 0;
+}
+
+static void open_decided(struct flight *f, const struct op_result *r) {
+        struct handle *h = steal_pointer(&f->handle);
+        struct node *n = f->node;
+        struct claim c = claim_of(f->fs, n->ino);
+        bool claims = f->op.kind == OP_LOCK;
+        bool created = f->flags & O_CREAT;
+        errint_t error = r->error;
+
+        if (claims)
+                recount(f);
+        bool in_use = claims ? error == -EAGAIN : error == 0 && is_foreign(c) && c.stored;
+        if (in_use && (f->tries < CLAIM_TRIES || (!is_foreign(c) && f->tries < 2 * CLAIM_TRIES))) {
+                ask(h, created, f->tries + 1, f->w.reply);
+                return;
+        }
+        bool unknown = error == -EINTR || error == -EIO;
+        if (claims && (error == 0 || unknown)) {
+                (void)pthread_mutex_lock(&n->lock);
+                n->mapping.may_hold = true;
+                n->mapping.granted = n->mapping.granted || error == 0;
+                (void)pthread_mutex_unlock(&n->lock);
+        } else if (!unknown) {
+                error = open_unclaimed(h, c);
+        }
+        reply_opened(h, created, error, f->w.reply);
+}
+
+/* A handle that cannot be mapped takes no claim; it only waits for the holder's release. */
+static void ask(struct handle *h, bool created, unsigned tries, struct fs_reply *r) {
+        bool claims = h->mapping == MAPPING_MODE_CLAIMED;
+        struct flight *f =
+                claim_flight(h->node, claims ? OP_LOCK : OP_NOTHING, MAPPING_CLAIMED, h->opener.uid, r);
+        f->handle = h;
+        f->flags = created ? O_CREAT : 0;
+        f->tries = tries;
+        f->prepare = claims ? charge : NULL;
+        f->finish = open_decided;
+        flight_go(f);
+}
+
+static void claimed_unasked(struct flight *f, const struct op_result *r) {
+        struct mapping *m = &f->node->mapping;
+        recount(f);
+        if (f->op.lock.end != MAPPING_STORED)
+                return;
+        (void)pthread_mutex_lock(&f->node->lock);
+        m->announcing = false;
+        if (r->error < 0 && r->error != -EAGAIN) /* the next page tries again */
+                m->stored = false;
+        (void)pthread_mutex_unlock(&f->node->lock);
+}
+
+/* Nobody waits for the result: it shows in the lock table. */
+static struct flight *background_claim(struct node *n, uint64_t end, uint32_t uid) {
+        struct flight *f = claim_flight(n, OP_LOCK, end, uid, NULL);
+        f->prepare = charge;
+        f->finish = claimed_unasked;
+        return f;
+}
+
+/* The node's lock is held. */
+static void queue_claim(struct node *n, struct flight *f) {
+        n->mapping.may_hold = true;
+        flight_queue(n, f);
+}
+
+static void claim_without_waiting(struct handle *h) {
+        struct node *n = h->node;
+        struct flight *f = background_claim(n, MAPPING_CLAIMED, h->opener.uid);
+        (void)pthread_mutex_lock(&n->lock);
+        queue_claim(n, f);
+        (void)pthread_mutex_unlock(&n->lock);
+        node_pump(n);
+}
+
+void mapping_open(struct handle *h, bool created, struct fs_reply *r) {
+        struct node *n = h->node;
+        struct claim c = handle_writes(h) ? claim_of(n->fs, n->ino) : (struct claim){0};
+        bool decided = !c.enabled;
+
+        if (c.enabled && mapping_of(n).blocked) {
+                log_refusal(n->fs, n->ino, REFUSED_BLOCKED, 0);
+                reply_opened(h, created, -EBUSY, r);
+                return;
+        }
+        if (c.enabled && (h->flags & O_ACCMODE) != O_RDWR) {
+                decided = !is_foreign(c) || !c.stored;
+        } else if (c.enabled) {
+                set_mode(h, MAPPING_MODE_CLAIMED);
+                /* mkstemp(3) should not wait twice. Should another node be faster, the stores of
+                 * this one are refused. */
+                bool temporary = created && (h->flags & O_EXCL);
+                if (temporary)
+                        claim_without_waiting(h);
+                decided = temporary || (c.ours && mapping_of(n).granted);
+        }
+        if (decided)
+                reply_opened(h, created, 0, r);
+        else
+                ask(h, created, 1, r);
+}
+
+/* --- while the file is open --- */
+
+/* Read the flags before the table: an announcement shows in the table before its flag is reset. */
+static bool is_lost(struct node *n) {
+        struct mapping m = mapping_of(n);
+        if (!m.stored || m.announcing)
+                return false;
+        struct claim c = claim_of(n->fs, n->ino);
+        return c.enabled && !(c.ours && c.stored);
+}
+
+errint_t mapping_write_back(struct handle *h) {
+        struct node *n = h->node;
+        struct claim c = claim_of(n->fs, n->ino);
+        if (!c.enabled)
+                return 0;
+        if (h->mapping != MAPPING_MODE_CLAIMED) /* opened before the feature level was raised */
+                set_mode(h, MAPPING_MODE_CLAIMED);
+        struct flight *f = background_claim(n, MAPPING_STORED, h->opener.uid);
+        (void)pthread_mutex_lock(&n->lock);
+        if (!n->mapping.stored && !is_foreign(c)) {
+                n->mapping.announcing = true;
+                queue_claim(n, steal_pointer(&f));
+        }
+        n->mapping.stored = true;
+        (void)pthread_mutex_unlock(&n->lock);
+        flight_unref(f);
+        node_pump(n);
+        if (!is_lost(n))
+                return 0;
+        log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
+        return -EIO;
+}
+
+static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {
+        struct claim c = claim_of(fs, ino);
+        if (!is_foreign(c) || !c.stored)
+                return false;
+        log_refusal(fs, ino, REFUSED_ACCESS, c.holder);
+        return true;
+}
+
+errint_t mapping_check_write(struct node *n) {
+        return is_mapped_elsewhere(n->fs, n->ino) ? -EBUSY : 0;
+}
+
+errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
+        if (is_mapped_elsewhere(fs, ino))
+                return -ENOLCK;
+        bool blocked = n && mapping_of(n).blocked;
+        if (!blocked && !(n && is_lost(n)))
+                return 0;
+        log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
+        return -ENOLCK;
+}
+
+/* Programs that share memory under locks may never call msync(2), and the kernel keeps a dirty page
+ * for half a minute. Invalidating the pages makes it write them back now. */
+void mapping_unlocked(struct node *n) {
+        struct mapping *m = &n->mapping;
+        (void)pthread_mutex_lock(&n->lock);
+        unsigned count = m->claimed > 0 && !m->stored ? ++m->unlocks : 0;
+        (void)pthread_mutex_unlock(&n->lock);
+        if (count > 0 && (count <= PROBED_UNLOCKS || (count & (count - 1)) == 0))
+                backend_of(n->fs)->invalidate_inode(backend_of(n->fs)->ctx, n->ino);
+}
+
+struct direct_write {
+        struct fs_reply *reply;
+        size_t written;
+};
+
+static void pages_dropped(void *ctx) {
+        cleanup_free struct direct_write *w = ctx;
+        w->reply->ops->write(w->reply, w->written);
+}
+
+/* Linux 6.1 leaves the pages of other handles as they are, and later kernels drop them only before
+ * the write, when a reader can still bring them back. */
+void mapping_reply_direct_write(struct node *n, size_t written, struct fs_reply *r) {
+        const struct fs_backend *b = backend_of(n->fs);
+        struct direct_write *w = NEW(struct direct_write);
+        *w = (struct direct_write){.reply = r, .written = written};
+        b->drop_pages(b->ctx, n->ino, pages_dropped, w);
+}
+
+/* --- the holder's death --- */
+
+static bool has_direct_locker(struct node *n) {
+        (void)pthread_mutex_lock(&n->fs->handles_lock);
+        const struct handle *h = n->fs->handles;
+        while (h && !(h->node == n && h->mapping == MAPPING_MODE_DIRECT && h->n_owners > 0))
+                h = h->next;
+        (void)pthread_mutex_unlock(&n->fs->handles_lock);
+        return h != NULL;
+}
+
+/* A process that came before the holder's first store may hold a lock although its mmap failed. To
+ * the next process, that lock says that the shared memory is in use and valid, when its last stores
+ * died with the holder. So nobody gets the file until the direct handles are closed. */
+static void block_if_abandoned(struct node *n) {
+        if (!mapping_of(n).saw_stores || !has_direct_locker(n))
+                return;
+        struct flight *f = background_claim(n, MAPPING_STORED, 0);
+        (void)pthread_mutex_lock(&n->lock);
+        n->mapping.blocked = n->mapping.saw_stores;
+        if (n->mapping.blocked)
+                queue_claim(n, steal_pointer(&f));
+        (void)pthread_mutex_unlock(&n->lock);
+        flight_unref(f);
+        node_pump(n);
+}
+
+static void note_stores(struct node *n) {
+        if (mapping_of(n).direct == 0)
+                return;
+        struct claim c = claim_of(n->fs, n->ino);
+        (void)pthread_mutex_lock(&n->lock);
+        if (n->mapping.direct > 0 && is_foreign(c) && c.stored)
+                n->mapping.saw_stores = true;
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+void mapping_changed(struct fs *fs, const struct change_set *changes) {
+        if (!fs->config.clustered)
+                return;
+        for (size_t i = 0; i < changes->n; i++) {
+                const struct change *c = &changes->items[i];
+                CLEANUP(node_unrefp)
+                struct node *n = c->kind == CHANGE_CONTENT ? node_find(fs, c->ino) : NULL;
+                if (n)
+                        note_stores(n);
+        }
+        for (size_t i = 0; i < changes->n_locks; i++) {
+                const struct lock_event *e = &changes->locks[i];
+                bool lost = e->kind == LOCK_LOST && e->owner == MAPPING_OWNER && e->ino != 0;
+                CLEANUP(node_unrefp) struct node *n = lost ? node_find(fs, e->ino) : NULL;
+                if (n)
+                        block_if_abandoned(n);
+        }
+}

@@ -1,0 +1,61 @@
+/* mapping.h: lets one node at a time map a file shared and writable.
+ *
+ * FUSE does not report mmap(2). But such a mapping needs a descriptor opened O_RDWR, and the kernel
+ * refuses MAP_SHARED with ENODEV on a handle that bypasses the page cache. So an O_RDWR open claims
+ * the file for its node (core/mapping_claim.h). If another node has the claim, the handle bypasses
+ * the cache: read, write and locks work, and mmap fails.
+ *
+ * The first page that the kernel writes back proves that the file is mapped. From then on other
+ * nodes may not write it, because a page written back would undo their bytes. Nor may they take
+ * record locks on it, by which programs decide whether the shared memory is valid.
+ *
+ * Private to fs. Any thread, with no lock held unless stated. */
+#pragma once
+
+#include "fs/fs.h"
+
+struct handle;
+struct node;
+
+enum mapping_mode {
+        MAPPING_MODE_NONE,    /* has no part in the claim */
+        MAPPING_MODE_CLAIMED, /* keeps the claim until it is released */
+        MAPPING_MODE_DIRECT,  /* bypasses the page cache */
+};
+
+/* Part of a node, protected by its lock. */
+struct mapping {
+        unsigned claimed, direct; /* handles in these modes */
+        unsigned unlocks;         /* of record locks, since the claim began */
+        bool may_hold;            /* a claim was granted, or its fate is not known yet */
+        bool granted;             /* further opens need not ask */
+        bool stored;              /* a page was written back under this claim */
+        bool announcing;          /* MAPPING_STORED is being taken */
+        bool saw_stores;          /* another node stored while direct handles were open */
+        bool blocked;             /* see block_if_abandoned */
+};
+
+/* Remembers what was logged lately. */
+struct mapping_log {
+        _Atomic uint64_t recent[32];
+};
+
+/* Answers an open, or a create if `created`, now or once the claim is decided. Takes over the
+ * handle. */
+void mapping_open(struct handle *h, bool created, struct fs_reply *r);
+void mapping_released(struct handle *h);
+/* Whether this owner's lock is a claim that is still in use. */
+bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner);
+
+/* The kernel writes a mapped page back. -EIO: the claim was lost. */
+errint_t mapping_write_back(struct handle *h);
+/* -EBUSY: another node has stored through a mapping. */
+errint_t mapping_check_write(struct node *n);
+/* For record locks. -ENOLCK: likewise, or this node has stored and lost the claim. */
+errint_t mapping_check_lock(struct fs *fs, uint64_t ino);
+/* A record lock was released. */
+void mapping_unlocked(struct node *n);
+/* Answers a write through a direct handle, once the page cache cannot show the old bytes. */
+void mapping_reply_direct_write(struct node *n, size_t written, struct fs_reply *r);
+/* Another node's operation, or the end of a member, was applied. */
+void mapping_changed(struct fs *fs, const struct change_set *changes);

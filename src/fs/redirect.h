@@ -1,0 +1,32 @@
+/* redirect.h: holds back the truncation of a shell's `generator >file` until content follows.
+ *
+ * A shell opens the file, duplicates the descriptor and closes the first one. The kernel reports
+ * that close like any other, and the last one only after it has returned. Deferring every such
+ * close would make open(O_TRUNC) and close(2) asynchronous for all programs, so only shells get
+ * this treatment. Their second close ends the redirection and is synchronous.
+ *
+ * Private to fs. Any thread, with no lock held. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define REDIRECT_HOLD_MS 60000u
+
+struct handle;
+struct node;
+
+/* Part of a gather, and reset by any further change of the content. */
+struct redirect {
+        const struct handle *handle; /* its O_TRUNC is all that is gathered; only compared */
+        uint64_t held_until_ms;      /* 0: the opener has not closed a copy yet */
+};
+
+/* The truncation of open(O_TRUNC) was gathered. */
+void redirect_truncated(struct node *n, const struct handle *h);
+/* Process `pid` closes a copy of the descriptor. True: the truncation stays gathered. */
+bool redirect_holds_close(struct handle *h, int32_t pid);
+/* gather_time has passed. True: the truncation stays gathered, and the timer will come again. */
+bool redirect_holds_timer(struct node *n, uint64_t now_ms);
+/* True if the release of this handle has to send its truncation. */
+bool redirect_pending(struct handle *h);

@@ -1,0 +1,35 @@
+/* closes.c: carries close notices (core/close_notice.h) between members. */
+#include "machine.h"
+
+static bool is_other_member(const struct repl *r, uint32_t node) {
+        for (size_t i = 0; i < r->n_members; i++) {
+                const struct member *m = &r->members[i];
+                if (i != r->self && m->id.node == node && m->in_round && m->aside == ASIDE_NO)
+                        return true;
+        }
+        return false;
+}
+
+void closes_send(struct repl *r, const struct close_notice *notice) {
+        /* To an older member, an unknown message is a gap in the sender's numbers. */
+        if (repl_phase(r) != PHASE_ACTIVE || r->choice.version < CLOSE_NOTICE_LEVEL)
+                return;
+        if (!notice->closed && !is_other_member(r, notice->node)) {
+                struct repl_effect *e = repl_effect(r, EFFECT_CLOSE_NOTICE);
+                e->close_notice = *notice;
+                e->close_notice.closed = true;
+                return;
+        }
+        uint8_t body[CLOSE_NOTICE_SIZE];
+        close_notice_encode(notice, body);
+        send_message(r, WIRE_CLOSE, body, sizeof(body), NULL, 0);
+}
+
+void closes_delivered(struct repl *r, size_t from, const void *body, size_t len) {
+        struct close_notice notice;
+        if (from == r->self || close_notice_decode(body, len, &notice) < 0)
+                return;
+        /* Only the writer's node may answer, and only it is asked. */
+        if (notice.node == r->members[notice.closed ? from : r->self].id.node)
+                repl_effect(r, EFFECT_CLOSE_NOTICE)->close_notice = notice;
+}
