@@ -439,6 +439,11 @@ static void queue_drop_sgid(struct node *n) {
         flight_queue(n, f);
 }
 
+/* Another node may have begun to store through a mapping since the bytes were accepted. */
+static errint_t still_unmapped(struct flight *f) {
+        return mapping_check_write(f->node);
+}
+
 errint_t gather_detach(struct node *n, struct blob *base) {
         struct gather *g = &n->g;
         struct blob *view = NULL;
@@ -458,6 +463,7 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 queue_drop_sgid(n);
         struct flight *f = flight_new(n->fs, n, NULL, OP_WRITE, NULL);
         f->kind = FLIGHT_CONTENT;
+        f->prepare = still_unmapped;
         f->op.caller = g->caller;
         f->op.time = g->time;
         f->edit = g->edit;

@@ -415,7 +415,7 @@ void fs_setlk(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                 r->ops->err(r, -EINVAL);
         else if (range->type == F_UNLCK)
                 unlock(fs, c, h, owner, 0, range->start, range->end, r);
-        else if (mapping_check_lock(fs, h->node->ino) < 0)
+        else if (mapping_check_setlk(h, owner) < 0)
                 r->ops->err(r, -ENOLCK);
         else
                 lock_go(fs, c, h, owner, (range->type == F_WRLCK ? LOCK_EXCLUSIVE : 0u) | (wait ? LOCK_WAIT : 0u), range->start, range->end,

@@ -7,6 +7,7 @@
 #include "internal.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 
 /* The holder learns of its last close only after close(2) has returned. Each try waits for the
  * holder's acknowledgement, which gives its release time to arrive. */
@@ -17,7 +18,7 @@
 /* --- the lock table --- */
 
 struct claim {
-        bool enabled;    /* false: this file needs none */
+        bool enabled;    /* false: the file is unlinked, or the cluster takes no claims */
         uint32_t holder; /* 0: nobody */
         bool ours;
         bool stored; /* by the holder */
@@ -33,8 +34,7 @@ static struct claim claim_of(struct fs *fs, uint64_t ino) {
         backend_of(fs)->self(backend_of(fs)->ctx, &self.node, &self.incarnation);
         const struct state *s = shared_state_read(fs->config.state);
         c.enabled = state_feature_level(s) >= MAPPING_LEVEL && !tree_is_orphan(s->tree, ino);
-        if (c.enabled &&
-            locks_conflict(s->locks, ino, &nobody, true, MAPPING_CLAIMED, MAPPING_STORED, &info)) {
+        if (locks_conflict(s->locks, ino, &nobody, true, MAPPING_CLAIMED, MAPPING_STORED, &info)) {
                 c.holder = info.owner.node;
                 c.ours = info.owner.node == self.node && info.owner.incarnation == self.incarnation;
                 c.stored = info.end == MAPPING_STORED;
@@ -44,7 +44,7 @@ static struct claim claim_of(struct fs *fs, uint64_t ino) {
 }
 
 static bool is_foreign(struct claim c) {
-        return c.holder != 0 && !c.ours;
+        return c.enabled && c.holder != 0 && !c.ours;
 }
 
 /* The operation has no process: a process that holds a lock loses its place in the queues. */
@@ -96,8 +96,11 @@ static void log_refusal(struct fs *fs, uint64_t ino, enum refusal why, uint32_t 
         if (logged_lately(fs, ino, why))
                 return;
         (void)tree_path(shared_state_read(fs->config.state)->tree, ino, path, sizeof(path));
-        shared_state_done_read(fs->config.state); /* without a path, it was removed */
-        (void)log_quote(path, strlen(path), name, sizeof(name));
+        shared_state_done_read(fs->config.state);
+        if (path[0] == '\0')
+                (void)snprintf(name, sizeof(name), "removed inode %llu", (unsigned long long)ino);
+        else
+                (void)log_quote(path, strlen(path), name, sizeof(name));
         switch (why) {
         case REFUSED_MMAP:
                 log_notice("%s is open for reading and writing on node %u: shared mappings of it "
@@ -184,6 +187,31 @@ bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner) {
         return m.claimed > 0 || m.blocked;
 }
 
+enum { SAVED_CLAIMED = 1, SAVED_DIRECT = 2, SAVED_STORED = 4, SAVED_SAW = 8, SAVED_BLOCKED = 16 };
+
+uint8_t mapping_save(const struct handle *h) {
+        struct mapping m = mapping_of(h->node);
+        if (h->mapping == MAPPING_MODE_CLAIMED)
+                return SAVED_CLAIMED | (m.stored ? SAVED_STORED : 0);
+        if (h->mapping == MAPPING_MODE_DIRECT)
+                return SAVED_DIRECT | (m.saw_stores ? SAVED_SAW : 0) |
+                       (m.blocked ? SAVED_BLOCKED : 0);
+        return 0;
+}
+
+void mapping_load(struct handle *h, uint8_t saved) {
+        struct mapping *m = &h->node->mapping;
+        if (!(saved & (SAVED_CLAIMED | SAVED_DIRECT)))
+                return;
+        set_mode(h, saved & SAVED_CLAIMED ? MAPPING_MODE_CLAIMED : MAPPING_MODE_DIRECT);
+        (void)pthread_mutex_lock(&h->node->lock);
+        m->may_hold = m->may_hold || (saved & (SAVED_CLAIMED | SAVED_BLOCKED));
+        m->stored = m->stored || (saved & SAVED_STORED);
+        m->saw_stores = m->saw_stores || (saved & SAVED_SAW);
+        m->blocked = m->blocked || (saved & SAVED_BLOCKED);
+        (void)pthread_mutex_unlock(&h->node->lock);
+}
+
 /* --- opening --- */
 
 static void reply_opened(struct handle *h, bool created, errint_t error, struct fs_reply *r) {
@@ -250,8 +278,8 @@ static void open_decided(struct flight *f, const struct op_result *r) {
 /* A handle that cannot be mapped takes no claim; it only waits for the holder's release. */
 static void ask(struct handle *h, bool created, unsigned tries, struct fs_reply *r) {
         bool claims = h->mapping == MAPPING_MODE_CLAIMED;
-        struct flight *f =
-                claim_flight(h->node, claims ? OP_LOCK : OP_NOTHING, MAPPING_CLAIMED, h->opener.uid, r);
+        struct flight *f = claim_flight(h->node, claims ? OP_LOCK : OP_NOTHING, MAPPING_CLAIMED,
+                                        h->opener.uid, r);
         f->handle = h;
         f->flags = created ? O_CREAT : 0;
         f->tries = tries;
@@ -330,7 +358,7 @@ static bool is_lost(struct node *n) {
         if (!m.stored || m.announcing)
                 return false;
         struct claim c = claim_of(n->fs, n->ino);
-        return c.enabled && !(c.ours && c.stored);
+        return !(c.ours && c.stored); /* also if the next holder has removed the file */
 }
 
 errint_t mapping_write_back(struct handle *h) {
@@ -377,6 +405,32 @@ errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
                 return 0;
         log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
         return -ENOLCK;
+}
+
+/* The inodes of the claimed handles through which this owner has locked. */
+static GArray *claimed_by(struct fs *fs, uint64_t owner) {
+        GArray *inos = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        for (const struct handle *h = fs->handles; h; h = h->next)
+                for (size_t i = 0; i < h->n_owners && h->mapping == MAPPING_MODE_CLAIMED; i++)
+                        if (h->owners[i].owner == owner)
+                                (void)g_array_append_vals(inos, &h->node->ino, 1);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        return inos;
+}
+
+/* Locking again lets a process write to a file whose lock it has lost. It must not do that on the
+ * strength of stale shared memory, as SQLite would when it checkpoints at close. */
+errint_t mapping_check_setlk(struct handle *h, uint64_t owner) {
+        struct fs *fs = h->node->fs;
+        errint_t r = mapping_check_lock(fs, h->node->ino);
+        if (r < 0 || !fs->config.clustered)
+                return r;
+        GArray *inos = claimed_by(fs, owner);
+        for (guint i = 0; i < inos->len && r == 0; i++)
+                r = mapping_check_lock(fs, g_array_index(inos, uint64_t, i));
+        g_array_unref(inos);
+        return r;
 }
 
 /* Programs that share memory under locks may never call msync(2), and the kernel keeps a dirty page

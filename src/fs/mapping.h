@@ -53,9 +53,15 @@ errint_t mapping_write_back(struct handle *h);
 errint_t mapping_check_write(struct node *n);
 /* For record locks. -ENOLCK: likewise, or this node has stored and lost the claim. */
 errint_t mapping_check_lock(struct fs *fs, uint64_t ino);
+/* The same, and -ENOLCK for an owner that has locked another such file. */
+errint_t mapping_check_setlk(struct handle *h, uint64_t owner);
 /* A record lock was released. */
 void mapping_unlocked(struct node *n);
 /* Answers a write through a direct handle, once the page cache cannot show the old bytes. */
 void mapping_reply_direct_write(struct node *n, size_t written, struct fs_reply *r);
+/* A handle's part in all this, for a successor daemon that keeps this node's locks. Load it into a
+ * new handle. */
+uint8_t mapping_save(const struct handle *h);
+void mapping_load(struct handle *h, uint8_t saved);
 /* Another node's operation, or the end of a member, was applied. */
 void mapping_changed(struct fs *fs, const struct change_set *changes);

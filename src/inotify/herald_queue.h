@@ -35,6 +35,7 @@ struct herald_queue {
         GHashTable *names;   /* CREATE, DELETE, MOVE: the entry is its own key */
         GHashTable *touched; /* ino -> TOUCH of something that still has its name */
         GHashTable *missed;  /* inodes whose changes found no room: directories for names; at most HERALD_MISSED_MAX */
+        struct herald_entry *delayed; /* NULL, or a TOUCH that was taken and still follows the loss of its name */
         _Atomic size_t n;
         uint64_t coalesced, dropped; /* counted by the owner, and reset */
 };

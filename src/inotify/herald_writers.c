@@ -125,26 +125,41 @@ static bool can_ask(struct herald *h) {
         return level >= CLOSE_NOTICE_LEVEL;
 }
 
-void herald_writers_replay(struct herald_writers *w, const struct herald_entry *e) {
+static void set_delayed(struct herald *h, struct herald_entry *e) {
+        (void)pthread_mutex_lock(&h->lock);
+        h->queue.delayed = e;
+        (void)pthread_mutex_unlock(&h->lock);
+}
+
+/* False if the file was closed, or renamed or removed while the answer was awaited. */
+static bool stays_open(struct herald_writers *w, struct herald_entry *e) {
+        struct open_file *f = find(w, e->ino, e->writer);
+        if (f) {
+                f->seq = e->seq;
+                return true;
+        }
+        f = can_ask(w->herald) ? add(w, e->ino, e->writer) : NULL;
+        if (!f)
+                return false;
+        f->seq = e->seq;
+        set_delayed(w->herald, e);
+        bool closed = closes_promptly(w, f);
+        set_delayed(w->herald, NULL);
+        if (!closed && e->from.dir == 0)
+                return true;
+        drop(w, f);
+        return false;
+}
+
+void herald_writers_replay(struct herald_writers *w, struct herald_entry *e) {
         struct herald *h = w->herald;
         bool written = e->kind == HERALD_TOUCH && (e->bits & HERALD_MODIFY) && e->from.dir == 0;
-        struct open_file *f = written ? find(w, e->ino, e->writer) : NULL;
-        bool known = f != NULL;
 
-        if (written && !known && can_ask(h))
-                f = add(w, e->ino, e->writer);
-        if (f)
-                f->seq = e->seq;
-        if (f && !known && closes_promptly(w, f))
-                drop(w, steal_pointer(&f));
-        if (!f) {
-                herald_replay(h, e);
-                return;
+        if (written && stays_open(w, e)) {
+                e->bits |= HERALD_KEEP_OPEN;
+                h->command.ino = e->ino;
         }
-        struct herald_entry unfinished = *e;
-        unfinished.bits |= HERALD_KEEP_OPEN;
-        h->command.ino = e->ino;
-        herald_replay(h, &unfinished);
+        herald_replay(h, e);
 }
 
 void herald_writers_let_go(struct herald_writers *w, const struct herald_entry *e) {

@@ -17,7 +17,7 @@ struct herald_writers *herald_writers_new(struct herald *h);
 void herald_writers_free(struct herald_writers *w);
 
 /* Replays any entry. */
-void herald_writers_replay(struct herald_writers *w, const struct herald_entry *e);
+void herald_writers_replay(struct herald_writers *w, struct herald_entry *e);
 /* Closes the files that this entry renames or removes, whether or not it will be replayed. */
 void herald_writers_let_go(struct herald_writers *w, const struct herald_entry *e);
 /* Closes the files whose writers have done so, and asks again for the others when it is time. */

@@ -33,6 +33,11 @@ add_test(NAME cluster.votes_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} votes)
 set_tests_properties(cluster.votes_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200 ENVIRONMENT COTERIE_LONG=1)
 
+# Also SQLite in WAL mode under a partition, and opened on all nodes at once.
+add_test(NAME cluster.open_files_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} open_files)
+set_tests_properties(cluster.open_files_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 ENVIRONMENT COTERIE_LONG=1)
+
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} nemesis)

@@ -1,7 +1,9 @@
 """Shared writable mappings: one node at a time, and an error on the others."""
 import json
+import os
+from contextlib import ExitStack
 
-from harness import eq
+from harness import at_least, eq
 from open_files import Python, log_of
 from test_inotify import fresh
 
@@ -117,7 +119,7 @@ def sqlite_wal_is_taken_over_after_a_partition(c):
         b.do('db.close()')
         c.script('heal')
         c.wait_primary((1, 2, 3), 60, synced=3)
-        assert a(INSERT).startswith('sqlite: ')
+        eq(a(INSERT), 'sqlite: locking protocol')
         assert 'has lost its claim' in log_of(c, 3)
         a.do('db.close()', connect(path))
         eq((a(INSERT), a(COUNT)), ('1', '7'))
@@ -141,8 +143,31 @@ def a_refused_lock_does_not_vouch_for_a_dead_node(c):
     c.script('start', 3, 'daemon')
 
 
+def sqlite_wal_races_lose_nothing(c):
+    """Two processes on each node connect, insert and disconnect, all at the same time."""
+    with ExitStack() as stack:
+        processes = [stack.enter_context(Python(c, n)) for n in (1, 2, 3, 1, 2, 3)]
+        path = wal_database(c, 'races', processes[0])
+        processes[0].do('db.close()')
+        committed = 0
+        for _ in range(100):
+            for p in processes:
+                for line in connect(path), INSERT, INSERT, 'db.close()':
+                    p.say(line)
+            committed += [p.hear() for p in processes for _ in range(4)].count('1')
+        c.notes.append(f'{committed} of 1200 inserts were committed')
+        at_least(committed, 100, 'commits')
+        for p in processes[:3]:
+            eventually(c, p, f'{connect(path)}; rows = {COUNT}')
+            eq(p('rows'), str(committed))
+            eq(p('db.execute("pragma integrity_check").fetchone()[0]'), 'ok')
+            p.do('db.close()')
+
+
 TESTS = [(one_node_maps_at_a_time, 60), (reads_and_writes_go_on_beside_a_claim, 60),
          (sqlite_rollback_journal_works_on_all_nodes, 120),
          (sqlite_wal_is_refused_on_a_second_node, 90),
-         (a_refused_lock_does_not_vouch_for_a_dead_node, 90),
-         (sqlite_wal_is_taken_over_after_a_partition, 180)]
+         (a_refused_lock_does_not_vouch_for_a_dead_node, 90)]
+if os.environ.get('COTERIE_LONG'):
+    TESTS += [(sqlite_wal_is_taken_over_after_a_partition, 180),
+              (sqlite_wal_races_lose_nothing, 600)]

@@ -1,0 +1,163 @@
+/* Files that stay open in a cluster: held truncations, close notices and mapping claims. */
+#include "fake.h"
+#include "unit.h"
+
+#include "core/mapping_claim.h"
+#include "internal.h"
+
+static struct close_notice last_notice;
+static unsigned n_notices;
+static void (*pages_done)(void *ctx);
+static void *pages_ctx;
+
+static bool always(int32_t pid) {
+        (void)pid;
+        return true;
+}
+
+static void keep_notice(void *ctx, const struct close_notice *notice) {
+        (void)ctx;
+        last_notice = *notice;
+        n_notices++;
+}
+
+static void keep_drop(void *ctx, uint64_t ino, void (*done)(void *done_ctx), void *done_ctx) {
+        (void)ctx;
+        (void)ino;
+        pages_done = done;
+        pages_ctx = done_ctx;
+}
+
+static void in_a_cluster(struct fs_config *c) {
+        c->clustered = true;
+        c->backend.is_shell = always;
+        c->backend.close_notice = keep_notice;
+        c->backend.drop_pages = keep_drop;
+}
+
+/* A closed file with three bytes. */
+static struct fake *cluster_with_file(const char *level, uint64_t *ret_ino) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        uint64_t fh = 0;
+        fake_fs_config(k, in_a_cluster);
+        *ret_ino = do_create(k, INO_ROOT, "f", 0600, &fh);
+        do_release(k, *ret_ino, fh);
+        fake_remote_append(k, *ret_ino, "old");
+        struct op op = {.kind = OP_SETTING, .setting = {.text = level, .len = strlen(level)}};
+        op.setting.name = (struct op_name){FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)};
+        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+        n_notices = 0;
+        return k;
+}
+
+static void claim_elsewhere(struct fake *k, uint64_t ino, uint64_t end) {
+        struct op op = {.kind = OP_LOCK,
+                        .lock = {ino, MAPPING_OWNER, LOCK_EXCLUSIVE, MAPPING_CLAIMED, end}};
+        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+}
+
+START_TEST(a_silent_generator_is_held_for_a_minute) {
+        uint64_t f = 0;
+        struct fake *k = cluster_with_file("2", &f);
+        uint64_t fh = do_open(k, f, O_WRONLY);
+        ck_assert_int_eq(do_truncate(k, f, 0, 0), 0);
+        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        for (unsigned ms = 0; ms < REDIRECT_HOLD_MS; ms += 1000) {
+                ck_assert_uint_eq(fake_attr(k, f).size, 3);
+                fake_advance(k, 1000);
+        }
+        ck_assert_uint_eq(fake_attr(k, f).size, 0);
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(the_next_writer_does_not_hide_a_close) {
+        uint64_t f = 0;
+        struct fake *k = cluster_with_file("2", &f);
+        uint64_t first = do_open(k, f, O_WRONLY);
+        ck_assert_int_eq(do_text(k, f, first, 0, "one"), 0);
+        ck_assert_int_eq(do_flush(k, f, first), 0);
+        struct close_notice question = {.node = 1, .ino = f, .seq = fake_seq(k)};
+        do_release(k, f, first);
+        ck_assert_uint_eq(n_notices, 0); /* nobody has asked */
+
+        uint64_t second = do_open(k, f, O_WRONLY);
+        ck_assert_int_eq(do_text(k, f, second, 0, "two"), 0);
+        ck_assert_int_eq(do_flush(k, f, second), 0);
+        fs_close_asked(k->fs, &question);
+        ck_assert_uint_eq(n_notices, 1);
+        ck_assert_uint_eq(last_notice.seq, question.seq);
+
+        question.seq = fake_seq(k);
+        fs_close_asked(k->fs, &question);
+        ck_assert_uint_eq(n_notices, 1);
+        do_release(k, f, second);
+        ck_assert_uint_eq(n_notices, 2);
+        ck_assert_uint_eq(last_notice.seq, question.seq);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_claim_costs_two_operations_from_level_two_on) {
+        uint64_t f = 0;
+        struct fake *k = cluster_with_file(_i == 0 ? "1" : "2", &f);
+        unsigned before = k->submits;
+        do_release(k, f, do_open(k, f, O_RDONLY));
+        do_release(k, f, do_open(k, f, O_WRONLY));
+        ck_assert_uint_eq(k->submits, before);
+        uint64_t fh = do_open(k, f, O_RDWR);
+        do_release(k, f, do_open(k, f, O_RDWR));
+        do_release(k, f, fh);
+        ck_assert_uint_eq(k->submits - before, _i == 0 ? 0 : 2);
+        claim_elsewhere(k, f, MAPPING_CLAIMED);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_direct_write_waits_for_the_page_cache) {
+        uint64_t f = 0;
+        struct answer a;
+        struct fake *k = cluster_with_file("2", &f);
+        claim_elsewhere(k, f, MAPPING_CLAIMED);
+        uint64_t fh = do_open(k, f, O_RDWR);
+        answer_init(k, &a);
+        fs_write(k->fs, &root_caller, f, fh, 0, "new", 3, 0, false, false, &a.reply);
+        ck_assert(!answer_there(&a));
+        pages_done(pages_ctx);
+        ck_assert_int_eq(a.kind, ANSWER_WRITE);
+        answer_done(&a);
+        claim_elsewhere(k, f, MAPPING_STORED);
+        ck_assert_int_eq(do_flush(k, f, fh), -EBUSY);
+        do_release(k, f, fh);
+        ck_assert_uint_eq(k->kinds[OP_UNLOCK], 0);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_saved_handle_keeps_the_claim) {
+        uint64_t f = 0;
+        struct fake *k = cluster_with_file("2", &f);
+        uint64_t old = do_open(k, f, O_RDWR);
+        uint64_t successor = do_open(k, f, O_WRONLY);
+        mapping_load(handle_of(successor), mapping_save(handle_of(old)));
+        do_release(k, f, old);
+        ck_assert_uint_eq(k->kinds[OP_UNLOCK], 0);
+        do_release(k, f, successor);
+        ck_assert_uint_eq(k->kinds[OP_UNLOCK], 1);
+        fake_free(k);
+}
+END_TEST
+
+static Suite *suite_open_files(void) {
+        const TTest *const tests[] = {
+                a_silent_generator_is_held_for_a_minute, the_next_writer_does_not_hide_a_close,
+                a_direct_write_waits_for_the_page_cache, a_saved_handle_keeps_the_claim};
+        Suite *s = suite_of("open_files", tests, ARRAY_LEN(tests));
+        TCase *levels = tcase_create("levels");
+        tcase_set_timeout(levels, 60);
+        tcase_add_loop_test(levels, a_claim_costs_two_operations_from_level_two_on, 0, 2);
+        suite_add_tcase(s, levels);
+        return s;
+}
+UNIT_SUITE(suite_open_files)
