@@ -1,6 +1,7 @@
 /* files.c: open files. */
 #include "internal.h"
 #include "opening.h"
+#include "page_merge.h"
 
 #include <fcntl.h>
 #include <linux/falloc.h>
@@ -81,7 +82,7 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 return;
         }
         opening_begin(h);
-        mapping_open(h, false, r);
+        mapping_open(h, OPEN_PLAIN, r);
 }
 
 /* --- reading */
@@ -173,8 +174,9 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (error == 0 && writeback)
                 error = mapping_write_back(h);
         if (error == 0 && n > 0) {
+                cleanup_free uint8_t *merged = writeback ? page_merge(h->node, offset, p, n) : NULL;
                 struct gather_args w = {.what = GATHER_WRITE,
-                                        .p = p,
+                                        .p = merged ? merged : p,
                                         .offset = offset,
                                         .length = n,
                                         .append = (flags & O_APPEND) && !writeback,

@@ -195,7 +195,7 @@ struct flight {
         struct handle *handle; /* create, tmpfile: made when applied */
         struct handle *lost;   /* made by an earlier application, in a history that is gone: by lost_next */
         int flags;             /* open(2)'s */
-        unsigned tries;        /* of a mapping's claim */
+        struct { enum open_kind kind; unsigned tries; } opening; /* waits for a mapping's claim */
         uint64_t ino;
         bool with_size;        /* a SETATTR that a truncation came with */
         errint_t failed;       /* by applied_fn */
@@ -349,6 +349,7 @@ void past_init(struct fs *fs);
 void past_done(struct fs *fs);
 void past_follow(struct fs *fs, struct tree *t); /* and no other; what was kept of another is dropped */
 struct blob *past_content(struct fs *fs, uint64_t ino); /* what a READ has to show; a reference. NULL: the present */
+struct blob *past_cached(struct fs *fs, uint64_t ino);  /* what cached pages may stem from, also after local changes; likewise */
 void past_attr(struct fs *fs, struct attr *a);          /* what stat has to show instead */
 void past_overrule(struct fs *fs, uint64_t ino);        /* a local change: the present is shown. Lock or not */
 void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be told of that change. Lock or not */
@@ -433,5 +434,8 @@ struct acl_inherited {
 };
 errint_t fs_acl_check(const uint8_t *value, size_t len);
 bool fs_acl_mode(const uint8_t *value, size_t len, uint32_t *mode); /* permission bits of mode as the ACL says; true: they say all of it */
+bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid);
+/* For a caller who does not own the file. gid: the file's. want: R_OK, W_OK, X_OK. */
+bool fs_acl_permits(const uint8_t *value, size_t len, uint32_t gid, const struct fs_credentials *c, unsigned want);
 errint_t fs_acl_inherit(const uint8_t *def, size_t len, uint32_t mode, struct acl_inherited *ret);
 void acl_inherited_done(struct acl_inherited *a);

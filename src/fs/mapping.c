@@ -214,9 +214,14 @@ void mapping_load(struct handle *h, uint8_t saved) {
 
 /* --- opening --- */
 
-static void reply_opened(struct handle *h, bool created, errint_t error, struct fs_reply *r) {
-        struct fs_entry entry;
-        if (error == 0 && created)
+static void reply_opened(struct handle *h, enum open_kind kind, errint_t error,
+                         struct fs_reply *r) {
+        struct fs_entry entry = {0};
+        if (error == 0 && handle_writes(h) && mapping_of(h->node).blocked) {
+                log_refusal(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
+                error = -EBUSY;
+        }
+        if (error == 0 && kind != OPEN_PLAIN)
                 error = entry_of(h->node->fs, h->node->ino, &entry);
         if (error < 0) {
                 mapping_released(h);
@@ -226,13 +231,15 @@ static void reply_opened(struct handle *h, bool created, errint_t error, struct 
         }
         struct fs_open_out out = handle_out(h);
         out.direct_io = h->mapping == MAPPING_MODE_DIRECT;
-        if (created)
+        /* The kernel may have newer attributes of an existing file, and would overwrite them. */
+        entry.cacheable = kind == OPEN_CREATED;
+        if (kind != OPEN_PLAIN)
                 r->ops->create(r, &entry, &out);
         else
                 r->ops->open(r, &out);
 }
 
-static void ask(struct handle *h, bool created, unsigned tries, struct fs_reply *r);
+static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs_reply *r);
 
 static errint_t open_unclaimed(struct handle *h, struct claim c) {
         struct node *n = h->node;
@@ -253,14 +260,15 @@ static void open_decided(struct flight *f, const struct op_result *r) {
         struct node *n = f->node;
         struct claim c = claim_of(f->fs, n->ino);
         bool claims = f->op.kind == OP_LOCK;
-        bool created = f->flags & O_CREAT;
+        enum open_kind kind = f->opening.kind;
         errint_t error = r->error;
 
         if (claims)
                 recount(f);
         bool in_use = claims ? error == -EAGAIN : error == 0 && is_foreign(c) && c.stored;
-        if (in_use && (f->tries < CLAIM_TRIES || (!is_foreign(c) && f->tries < 2 * CLAIM_TRIES))) {
-                ask(h, created, f->tries + 1, f->w.reply);
+        if (in_use && (f->opening.tries < CLAIM_TRIES ||
+                       (!is_foreign(c) && f->opening.tries < 2 * CLAIM_TRIES))) {
+                ask(h, kind, f->opening.tries + 1, f->w.reply);
                 return;
         }
         bool unknown = error == -EINTR || error == -EIO;
@@ -272,17 +280,17 @@ static void open_decided(struct flight *f, const struct op_result *r) {
         } else if (!unknown) {
                 error = open_unclaimed(h, c);
         }
-        reply_opened(h, created, error, f->w.reply);
+        reply_opened(h, kind, error, f->w.reply);
 }
 
 /* A handle that cannot be mapped takes no claim; it only waits for the holder's release. */
-static void ask(struct handle *h, bool created, unsigned tries, struct fs_reply *r) {
+static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs_reply *r) {
         bool claims = h->mapping == MAPPING_MODE_CLAIMED;
         struct flight *f = claim_flight(h->node, claims ? OP_LOCK : OP_NOTHING, MAPPING_CLAIMED,
                                         h->opener.uid, r);
         f->handle = h;
-        f->flags = created ? O_CREAT : 0;
-        f->tries = tries;
+        f->opening.kind = kind;
+        f->opening.tries = tries;
         f->prepare = claims ? charge : NULL;
         f->finish = open_decided;
         flight_go(f);
@@ -323,31 +331,26 @@ static void claim_without_waiting(struct handle *h) {
         node_pump(n);
 }
 
-void mapping_open(struct handle *h, bool created, struct fs_reply *r) {
+void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r) {
         struct node *n = h->node;
         struct claim c = handle_writes(h) ? claim_of(n->fs, n->ino) : (struct claim){0};
         bool decided = !c.enabled;
 
-        if (c.enabled && mapping_of(n).blocked) {
-                log_refusal(n->fs, n->ino, REFUSED_BLOCKED, 0);
-                reply_opened(h, created, -EBUSY, r);
-                return;
-        }
         if (c.enabled && (h->flags & O_ACCMODE) != O_RDWR) {
                 decided = !is_foreign(c) || !c.stored;
         } else if (c.enabled) {
                 set_mode(h, MAPPING_MODE_CLAIMED);
                 /* mkstemp(3) should not wait twice. Should another node be faster, the stores of
                  * this one are refused. */
-                bool temporary = created && (h->flags & O_EXCL);
+                bool temporary = kind == OPEN_CREATED && (h->flags & O_EXCL);
                 if (temporary)
                         claim_without_waiting(h);
                 decided = temporary || (c.ours && mapping_of(n).granted);
         }
         if (decided)
-                reply_opened(h, created, 0, r);
+                reply_opened(h, kind, 0, r);
         else
-                ask(h, created, 1, r);
+                ask(h, kind, 1, r);
 }
 
 /* --- while the file is open --- */

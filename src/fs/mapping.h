@@ -40,9 +40,13 @@ struct mapping_log {
         _Atomic uint64_t recent[32];
 };
 
-/* Answers an open, or a create if `created`, now or once the claim is decided. Takes over the
- * handle. */
-void mapping_open(struct handle *h, bool created, struct fs_reply *r);
+enum open_kind {
+        OPEN_PLAIN,
+        OPEN_CREATED,
+        OPEN_FOUND, /* a create that has found another node's new file */
+};
+/* Answers an open or a create, now or once the claim is decided. Takes over the handle. */
+void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r);
 void mapping_released(struct handle *h);
 /* Whether this owner's lock is a claim that is still in use. */
 bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner);

@@ -113,6 +113,16 @@ struct blob *past_content(struct fs *fs, uint64_t ino) {
         return content;
 }
 
+struct blob *past_cached(struct fs *fs, uint64_t ino) {
+        if (none(fs))
+                return NULL;
+        (void)pthread_mutex_lock(&fs->past_lock);
+        GQueue *q = g_hash_table_lookup(fs->pasts, key(ino));
+        struct blob *content = q ? blob_ref(((struct past *)q->head->data)->content) : NULL;
+        (void)pthread_mutex_unlock(&fs->past_lock);
+        return content;
+}
+
 void past_attr(struct fs *fs, struct attr *a) {
         if (none(fs))
                 return;

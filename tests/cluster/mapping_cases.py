@@ -54,6 +54,20 @@ def one_node_maps_at_a_time(c):
         eq(c.read(3, name)[:4], 'acb.')
 
 
+def a_dirty_page_does_not_undo_a_write(c):
+    name, open_it = mapped_file(c, 'dirty')
+    with Python(c, 1) as a, Python(c, 2) as b:
+        a.do(open_it, 'm = mmap.mmap(fd, 0)', 'm[0:1] = b"a"', 'm[4096:4097] = b"a"')
+        answer = b(f'f = open("/mnt/{name}", "r+b", 0); f.seek(1); f.write(b"b"); '
+                   'f.seek(4097); f.write(b"b"); f.close()')
+        a.do('m.flush()')
+        content = c.read(3, name)
+        # EBUSY: the kernel had written the pages back by itself.
+        eq(content[0:2] + content[4096:4098], {'None': 'abab', 'EBUSY': 'a.a.'}[answer])
+        eq(a('m[:].decode()'), content)
+        c.notes.append(f'the write returned {answer}')
+
+
 def reads_and_writes_go_on_beside_a_claim(c):
     """The second node's handle bypasses its page cache, which its other handles still use."""
     name, open_it = mapped_file(c, 'direct')
@@ -164,7 +178,8 @@ def sqlite_wal_races_lose_nothing(c):
             p.do('db.close()')
 
 
-TESTS = [(one_node_maps_at_a_time, 60), (reads_and_writes_go_on_beside_a_claim, 60),
+TESTS = [(one_node_maps_at_a_time, 60), (a_dirty_page_does_not_undo_a_write, 60),
+         (reads_and_writes_go_on_beside_a_claim, 60),
          (sqlite_rollback_journal_works_on_all_nodes, 120),
          (sqlite_wal_is_refused_on_a_second_node, 90),
          (a_refused_lock_does_not_vouch_for_a_dead_node, 90)]
