@@ -137,6 +137,18 @@ def a_dead_node_closes(c):
     c.script('start', 3, 'daemon')
 
 
+def an_open_file_does_not_outlast_the_mount(c):
+    """The herald keeps it open for the writer, which must not keep the daemon running."""
+    directory, d = fresh(c, 'unmount')
+    with open(d / 'log', 'wb', buffering=0) as log:
+        with Watcher(c, 3, directory) as w:
+            log.write(b'a')
+            w.wait_for('MODIFY', 'log')
+        c.inside(3, 'umount', '--lazy', '/mnt')
+        c.wait(lambda: c.script('pid', 3, 'daemon', check=False).stdout == '', 30, 'node 3 stops')
+    c.script('start', 3, 'daemon')
+
+
 TESTS = [(a_slow_generator_is_one_change, 120), (only_the_last_close_is_told, 120),
          (a_killed_writer_closes, 60), (emptying_is_visible_on_return, 60),
-         (a_dead_node_closes, 90)]
+         (a_dead_node_closes, 90), (an_open_file_does_not_outlast_the_mount, 90)]
