@@ -308,6 +308,7 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
                 g->plain_mode = a.mode & 07777 & ~(uint32_t)(S_ISUID | S_ISGID);
         }
         g->time = w->now;
+        g->redirect = (struct redirect){0};
         g->kill_suid = g->kill_suid || w->kill_suid;
         set_overlay(n, true);
         account_view(n, t);
@@ -438,6 +439,11 @@ static void queue_drop_sgid(struct node *n) {
         flight_queue(n, f);
 }
 
+/* Another node may have begun to store through a mapping since the bytes were accepted. */
+static errint_t still_unmapped(struct flight *f) {
+        return mapping_check_write(f->node);
+}
+
 errint_t gather_detach(struct node *n, struct blob *base) {
         struct gather *g = &n->g;
         struct blob *view = NULL;
@@ -457,6 +463,7 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 queue_drop_sgid(n);
         struct flight *f = flight_new(n->fs, n, NULL, OP_WRITE, NULL);
         f->kind = FLIGHT_CONTENT;
+        f->prepare = still_unmapped;
         f->op.caller = g->caller;
         f->op.time = g->time;
         f->edit = g->edit;
@@ -477,6 +484,7 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 f->op.write.extents = flight_own(f, &x, sizeof(x));
         }
         gather_reset(n);
+        writers_sending(n);
         flight_queue(n, f);
         return 0;
 }

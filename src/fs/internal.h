@@ -16,7 +16,10 @@
 #include "fs/fs.h"
 #include "handle_table.h"
 #include "lock_budget.h"
+#include "mapping.h"
+#include "redirect.h"
 #include "unlinked.h"
+#include "writers.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -62,6 +65,7 @@ struct gather {
         struct op_caller caller;
         uint64_t kernel_offset; /* of an append: where the kernel put the first byte in its cache */
         uint64_t reserved;      /* room in the store */
+        struct redirect redirect;
 };
 struct node {
         struct fs *fs;
@@ -76,6 +80,8 @@ struct node {
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         struct holders holders;
         GSList *opening; /* see opening.h */
+        struct writers writers;
+        struct mapping mapping;
         struct gather g;
         /* The content as this node's processes see it: base, the tree's when it was made, with flights not yet applied and the
          * gathered edit laid over it. Valid if base is still the tree's. */
@@ -191,6 +197,7 @@ struct flight {
         struct handle *handle; /* create, tmpfile: made when applied */
         struct handle *lost;   /* made by an earlier application, in a history that is gone: by lost_next */
         int flags;             /* open(2)'s */
+        struct { enum open_kind kind; unsigned tries; } opening; /* waits for a mapping's claim */
         uint64_t ino;
         bool with_size;        /* a SETATTR that a truncation came with */
         errint_t failed;       /* by applied_fn */
@@ -268,6 +275,7 @@ struct handle {
         size_t n_owners;
         _Atomic bool locks_lost; /* some owner's: nothing is written through it */
         struct handle *lost_next; /* of a flight */
+        _Atomic(enum mapping_mode) mapping; /* written under node->lock */
 };
 struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c); /* takes a reference of n */
 struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c, uint64_t fh);
@@ -311,6 +319,7 @@ struct fs {
         struct budget *budget;
         struct lock_budget *lock_budget;
         struct unlinked *unlinked;
+        struct mapping_log mapping_log;
         pthread_mutex_t past_lock;   /* a leaf */
         GHashTable *pasts;           /* ino -> queue of struct past, in order of seq; protected by past_lock */
         _Atomic unsigned n_pasts;    /* of inodes: 0 is the usual case */
@@ -351,6 +360,7 @@ void past_init(struct fs *fs);
 void past_done(struct fs *fs);
 void past_follow(struct fs *fs, struct tree *t); /* and no other; what was kept of another is dropped */
 struct blob *past_content(struct fs *fs, uint64_t ino); /* what a READ has to show; a reference. NULL: the present */
+struct blob *past_cached(struct fs *fs, uint64_t ino);  /* what cached pages may stem from, also after local changes; likewise */
 void past_attr(struct fs *fs, struct attr *a);          /* what stat has to show instead */
 void past_overrule(struct fs *fs, uint64_t ino);        /* a local change: the present is shown. Lock or not */
 void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be told of that change. Lock or not */

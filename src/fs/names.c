@@ -227,7 +227,6 @@ static void finish_create(struct flight *f, const struct op_result *r) {
         struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
         errint_t error = r->error;
         uint64_t ino = r->ino;
-        struct fs_entry e;
         drop_lost(f);
         if (opens_existing(f, error))
                 error = open_existing(f, &c, &ino);
@@ -242,17 +241,12 @@ static void finish_create(struct flight *f, const struct op_result *r) {
                 else
                         node_unref(n);
         }
-        if (error == 0)
-                error = entry_of(fs, ino, &e);
         if (error < 0) {
                 handle_unref(steal_pointer(&f->handle));
                 reply_err(f->w.reply, error);
                 return;
         }
-        e.cacheable = r->error == 0; /* the kernel may have newer attributes of an existing file, and would overwrite them */
-        struct fs_open_out out = handle_out(f->handle);
-        f->handle = NULL; /* the kernel's now */
-        f->w.reply->ops->create(f->w.reply, &e, &out);
+        mapping_open(steal_pointer(&f->handle), r->error == 0 ? OPEN_CREATED : OPEN_FOUND, f->w.reply);
 }
 
 /* A key of this node; it is all that can be made there. */

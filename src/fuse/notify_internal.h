@@ -42,6 +42,8 @@ struct task {
         int64_t offset, length;
         uint64_t queued_ns; /* a name: by notify_watched_ns */
         struct batch *batch; /* NULL: nobody waits; or the name's directory is paused instead */
+        void (*done)(void *ctx); /* an inode without a batch: called afterwards, if not NULL */
+        void *ctx;
         struct task *next;
         enum name_job job;
         uint64_t removed;    /* the inode that has lost the name; 0: none */

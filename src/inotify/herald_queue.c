@@ -95,6 +95,8 @@ static struct herald_name name_of(const struct change *c) {
 /* What was touched under a name that is going away keeps that one. */
 static void name_touched(struct herald_queue *q, uint64_t ino, const struct herald_name *name) {
         struct herald_entry *e = g_hash_table_lookup(q->touched, &ino);
+        if (q->delayed && q->delayed->ino == ino && q->delayed->from.dir == 0)
+                q->delayed->from = *name;
         if (!e)
                 return;
         forget(q, e);
@@ -212,6 +214,9 @@ void herald_queue_changes(struct herald_queue *q, const struct change_set *s, ui
                         add_entry(q, s, c, &e);
                 } else if (c->kind == CHANGE_CONTENT && !find(s, CHANGE_INODE_NEW, NULL, c->ino)) {
                         add_touched(q, c->ino, false, HERALD_MODIFY, seq, now_ms);
+                        struct herald_entry *e = g_hash_table_lookup(q->touched, &c->ino);
+                        if (e)
+                                e->writer = s->origin;
                 } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !find(s, CHANGE_CONTENT, NULL, c->ino)) {
                         add_touched(q, c->ino, c->is_dir, HERALD_ATTRIB, seq, now_ms);
                 }

@@ -11,7 +11,8 @@
 #define HERALD_MISSED_MAX 1024u
 
 enum herald_kind { HERALD_CREATE, HERALD_DELETE, HERALD_MOVE, HERALD_TOUCH };
-enum { HERALD_MODIFY = 1 /* and closed */, HERALD_ATTRIB = 2, HERALD_SELF = 4 /* of interest to those alone who watch the inode itself */ };
+enum { HERALD_MODIFY = 1 /* and closed */, HERALD_ATTRIB = 2, HERALD_SELF = 4 /* of interest to those alone who watch the inode itself */,
+       HERALD_KEEP_OPEN = 8 /* with MODIFY: not closed before CALL_CLOSE */ };
 struct herald_name {
         uint64_t dir; /* 0: not known */
         uint16_t len;
@@ -20,6 +21,7 @@ struct herald_name {
 struct herald_entry {
         enum herald_kind kind;
         unsigned bits;     /* TOUCH */
+        uint32_t writer;   /* TOUCH with MODIFY: the node of the last change of content */
         uint64_t ino;
         uint64_t replaced; /* MOVE: what had the name before; 0: nothing */
         bool is_dir;
@@ -35,6 +37,7 @@ struct herald_queue {
         GHashTable *names;   /* CREATE, DELETE, MOVE: the entry is its own key */
         GHashTable *touched; /* ino -> TOUCH of something that still has its name */
         GHashTable *missed;  /* inodes whose changes found no room: directories for names; at most HERALD_MISSED_MAX */
+        struct herald_entry *delayed; /* NULL, or a TOUCH that was taken and still follows the loss of its name */
         _Atomic size_t n;
         uint64_t coalesced, dropped; /* counted by the owner, and reset */
 };

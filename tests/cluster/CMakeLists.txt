@@ -16,7 +16,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 
 foreach(group stale_nodes upgrade conflicts both_sides
         net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        mounts recover cut votes full)
+        mounts recover cut votes full open_files)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -40,6 +40,11 @@ foreach(entry restart restart_long)
 endforeach()
 set_tests_properties(cluster.restart PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 set_tests_properties(cluster.restart_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_RESTARTS=100)
+
+# Also SQLite in WAL mode under a partition, and opened on all nodes at once.
+add_test(NAME cluster.open_files_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} open_files)
+set_tests_properties(cluster.open_files_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 ENVIRONMENT COTERIE_LONG=1)
 
 # 10,000 contended replaces, 20,000 racing creates.
 add_test(NAME cluster.mounts_long
