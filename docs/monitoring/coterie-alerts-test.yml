@@ -13,6 +13,8 @@ tests:
       - {series: 'coterie_store_errors_total{instance="a"}', values: '3x180'}
       - {series: 'coterie_database_free_bytes{instance="a"}', values: '1000000000x180'}
       - {series: 'coterie_writable{instance="a"}', values: '1x180'}
+      - {series: 'coterie_stalled{instance="a"}', values: '0x180'}
+      - {series: 'coterie_stalls_total{instance="a"}', values: '2x180'}
       - {series: 'coterie_cluster_connected{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_quorate{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_votes{instance="a"}', values: '3x180'}
@@ -61,6 +63,7 @@ tests:
       - {series: 'coterie_store_errors_total{instance="a"}', values: '0x175 1x5'}
       - {series: 'coterie_database_free_bytes{instance="a"}', values: '100000000x180'}
       - {series: 'coterie_writable{instance="a"}', values: '0x180'}
+      - {series: 'coterie_stalled{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_connected{instance="a"}', values: '1x180'}
       - {series: 'coterie_cluster_connected{instance="b"}', values: '0x180'}
       - {series: 'coterie_cluster_quorate{instance="a"}', values: '0x180'}
@@ -100,6 +103,7 @@ tests:
           - {labels: '{alertname="CoterieStoreErrors"}', value: 1}
           - {labels: '{alertname="CoterieDiskFull"}', value: 1}
           - {labels: '{alertname="CoterieNotWritable"}', value: 1}
+          - {labels: '{alertname="CoterieStalled"}', value: 1}
           - {labels: '{alertname="CoterieDisconnected"}', value: 1}
           - {labels: '{alertname="CoterieNoQuorum"}', value: 1}
           - {labels: '{alertname="CoterieNodesMissing"}', value: 1}

@@ -49,6 +49,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: read-only"
           remedy: "coterie status has the reason, MESSAGES.md a remedy for each"
+      - alert: CoterieStalled
+        expr: coterie_stalled == 1 or increase(coterie_stalls_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: calls fail, or just did, because corosync's ring makes no progress"
+          remedy: "coterie doctor on that node names the likely link: check its MTU and packet loss"
       - alert: CoterieDisconnected
         expr: coterie_cluster_connected == 0
         for: 1m

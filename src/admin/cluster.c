@@ -68,9 +68,14 @@ void cluster_reason(const struct cluster *cluster, const struct engine_status *s
 }
 
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error, const char *what) {
+        struct engine_status s;
+
+        engine_status(cluster->engine, &s);
+        if (error == -EIO && s.repl.stalled) {
+                ctl_call_fail(c, CTL_FAILED, "%s%sthe outcome is unknown: %s", what, what[0] ? ": " : "", s.repl.reason);
+                return;
+        }
         if (error == -EROFS) {
-                struct engine_status s;
-                engine_status(cluster->engine, &s);
                 char reason[512];
                 cluster_reason(cluster, &s, reason, sizeof(reason));
                 ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, "%s%sthe node is read-only: %s", what, what[0] ? ": " : "",

@@ -296,6 +296,9 @@ static void wait_on(struct lease *l, uint64_t now, bool moved) {
                 (void)snprintf(still, sizeof(still), "after %llu ms still ", (unsigned long long)l->wait_ms);
                 reply_held(l, still);
                 leave(l);
+        } else if (engine_ring_stalled(l->server->cluster->engine)) {
+                reply_error(l, -EROFS, CTL_FAILED);
+                leave(l);
         } else if (moved || now >= l->looked_ms + LEASE_LOOK_MS) {
                 l->looked_ms = now;
                 if (find(l).waits == 0)

@@ -1,6 +1,7 @@
 /* report.c: what the daemon tells about itself: status as JSON (its keys are documented in coterie(1)). report_metrics.c: metrics. */
 #include "admin/report.h"
 
+#include "config/small_vm.h"
 #include "report_locks.h"
 #include "report_metrics.h"
 #include <jansson.h>
@@ -192,6 +193,7 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(c, "weak_quorum", text(info.weak_reason ? info.weak_reason : ""));
         set(c, "token_ms", number(info.token_ms));
         set(c, "consensus_ms", number(info.consensus_ms));
+        set(c, "stall_timeout_ms", number(r->stall_timeout_ms));
         set(root, "cluster", c);
 }
 
@@ -213,6 +215,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "state", json_string(s.repl.state));
         set(root, "primary", json_boolean(s.repl.primary));
         set(root, "writable", json_boolean(engine_writable(src->cluster->engine) == 0 && !src->options->read_only.number));
+        set(root, "stalled", json_boolean(s.repl.stalled));
         cluster_reason(src->cluster, &s, reason, sizeof(reason));
         set(root, "reason", text(reason));
         add_cluster(src, &s.repl, root);
@@ -234,6 +237,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "conflicts_elsewhere", other_holders(src));
         set(root, "notify", notify_object(src));
         set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));
+        set(root, "quick_wakeup", json_boolean(options_quick_wakeup(src->options)));
         set(root, "counters", counters(src->metrics));
         set(root, "by_kind", kinds(src->metrics));
         set(root, "latency", report_latency(src->metrics));

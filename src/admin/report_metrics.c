@@ -52,6 +52,7 @@ static void print_node(const struct report_sources *src, FILE *f, const struct e
                 {"primary", "1: this node can write", s->repl.primary},
                 {"writable", "1: programs can write here", engine_writable(src->cluster->engine) == 0 && !src->options->read_only.number},
                 {"store_failed", "1: the store refuses everything", s->store_failed && !src->looks},
+                {"stalled", "1: the ring makes no progress, and calls fail", s->repl.stalled},
                 {"store_waiting", "1: operations wait for the store", s->stalled},
                 {"epoch", "epoch of the last operation applied", s->repl.epoch},
                 {"stable_sequence", "last operation that every member of the synced set confirmed", s->repl.stable_seq},

@@ -20,6 +20,7 @@ static const struct mount_setting settings[] = {
         {"ack_timeout", "a member that makes no progress for so long is expelled"},
         {"forgetful_wait", "how long a quorum that needs a forgetful member waits for the others"},
         {"read_only_grace", "how long a request waits for a quorum to come back"},
+        {"stall_timeout", "calls fail when corosync's ring makes no progress for so long"},
         {"send_window", "bytes sent and not yet acknowledged by all"},
         {"log_level", "how much is logged: error, warning, notice, info, debug"},
 };
@@ -109,6 +110,7 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         struct repl_bounds bounds = {.ack_timeout_ms = o->ack_timeout.number,
                                      .forgetful_wait_ms = o->forgetful_wait.number,
                                      .read_only_grace_ms = o->read_only_grace.number,
+                                     .stall_timeout_ms = options_stall_timeout_ms(o),
                                      .window_bytes = o->send_window.number};
         uint64_t interval = o->commit_interval.number, bytes = o->commit_bytes.number, log_level = o->log_level.number;
         uint64_t gather = o->gather_time.number;

@@ -1,9 +1,11 @@
 # The `coterie` command. It asks the daemon over the control socket; `coterie check` works offline and links the store's own checker for
 # that, so that there is one implementation of what a sound database is.
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
+pkg_check_modules(CMAP REQUIRED IMPORTED_TARGET libcmap) # `doctor` reads corosync's statistics
 add_executable(coterie ${cli_sources})
 target_include_directories(coterie PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store PkgConfig::LIBARCHIVE)
+target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store PkgConfig::LIBARCHIVE
+  PkgConfig::CMAP)
 target_compile_definitions(coterie PRIVATE COTERIE_VERSION="${PROJECT_VERSION}")
 install(TARGETS coterie DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 

@@ -114,7 +114,7 @@ const struct cli_command cli_commands[] = {
          cli_conflicts},
         {"doctor", "[--config FILE] [--corosync-conf FILE] [--json]", "what is wrong here, or about to be, and the remedy",
          "Looks at the daemon, its mount, database and disk with its mount options, at what a crash left, at corosync's quorum settings, time-outs and MTU, at\n"
-         "the members and their clocks, the clock and the kernel. Without a daemon it says what it cannot see, and looks at the rest. Exit code 0: nothing\n"
+         "its ring and links, the members and their clocks, the clock and the kernel. Without a daemon it says what it cannot see, and looks at the rest. Exit code 0: nothing\n"
          "is at fault (there may be advice); 1: something is.\n\n"
          "  --config FILE         of coteried, asked where no daemon is (/etc/coterie/coterie.conf)\n"
          "  --corosync-conf FILE  (/etc/corosync/corosync.conf)\n\n"

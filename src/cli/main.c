@@ -2,6 +2,7 @@
 #include "progress.h"
 
 #include "base/nearest.h"
+#include "base/user_dirs.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -18,7 +19,7 @@ static void print_help(FILE *f) {
         }
         table_print(t, f);
         table_free(t);
-        (void)fprintf(f, "\n  --run-dir DIRECTORY  of the daemon (/run/coterie, or $COTERIE_RUN_DIR)\n"
+        (void)fprintf(f, "\n  --run-dir DIRECTORY  of the daemon ($COTERIE_RUN_DIR, a user's own, or /run/coterie)\n"
                          "  --timeout SECONDS    for a sign of life from the daemon (10)\n"
                          "  --json               print JSON\n"
                          "  --help               of coterie; coterie COMMAND --help: its arguments, and examples\n"
@@ -108,9 +109,23 @@ static void open_standard_files(void) {
                         (void)open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY); /* EBADF, as before */
 }
 
+/* A user who runs no daemon asks the system's. */
+static const char *default_run_dir(char own[RUN_DIR_MAX + 1]) {
+        const char *environment = getenv("COTERIE_RUN_DIR");
+        char socket_path[RUN_DIR_MAX + sizeof("/" CTL_SOCKET)];
+
+        if (environment && environment[0])
+                return environment;
+        if (!user_run_dir(own))
+                return RUN_DIR_SYSTEM;
+        (void)snprintf(socket_path, sizeof(socket_path), "%s/" CTL_SOCKET, own);
+        return access(socket_path, F_OK) == 0 || access(RUN_DIR_SYSTEM, F_OK) < 0 ? own : RUN_DIR_SYSTEM;
+}
+
 int main(int argc, char **argv) {
-        const char *environment = getenv("COTERIE_RUN_DIR"), *value;
-        struct cli cli = {.run_dir = environment && environment[0] ? environment : "/run/coterie", .timeout_ms = CLI_TIMEOUT_MS};
+        char own_run_dir[RUN_DIR_MAX + 1];
+        const char *value;
+        struct cli cli = {.run_dir = default_run_dir(own_run_dir), .timeout_ms = CLI_TIMEOUT_MS};
         int i = 1;
 
         open_standard_files();

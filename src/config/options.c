@@ -81,6 +81,10 @@ static errint_t choice(const char *choices, const char *text, uint64_t *ret) {
 static errint_t parse_value(const struct option_info *info, const char *text, uint64_t *ret) {
         switch (info->type) {
         case OPTION_BOOL:
+                if (info->max == OPTION_AUTO && strcasecmp(text, "auto") == 0) {
+                        *ret = OPTION_AUTO;
+                        return 0;
+                }
                 return parse_bool(text, ret);
         case OPTION_BYTES:
                 return parse_bytes(text, ret);
@@ -106,7 +110,7 @@ void options_valid(const struct option_info *info, char *buf, size_t size) {
 
         switch (info->type) {
         case OPTION_BOOL:
-                (void)snprintf(buf, size, "yes or no");
+                (void)snprintf(buf, size, "%s", info->max == OPTION_AUTO ? "yes, no or auto" : "yes or no");
                 break;
         case OPTION_CHOICE:
                 (void)snprintf(buf, size, "one of: %s", info->choices);
@@ -161,7 +165,7 @@ void options_text(const struct options *o, const struct option_info *info, char 
 
         switch (info->type) {
         case OPTION_BOOL:
-                (void)snprintf(buf, size, "%s", v->number ? "yes" : "no");
+                (void)snprintf(buf, size, "%s", v->number == OPTION_AUTO ? "auto" : v->number ? "yes" : "no");
                 break;
         case OPTION_CHOICE: {
                 const char *p = info->choices;
@@ -196,6 +200,11 @@ void options_init(struct options *o) {
                         errint_t error = parse_value(&table[i], table[i].def, &v->number);
                         POST(error == 0 && v->number >= table[i].min && v->number <= table[i].max);
                 }
+        }
+        char own[RUN_DIR_MAX + 1];
+        if (user_run_dir(own) && access(RUN_DIR_SYSTEM, W_OK) < 0) {
+                free(o->run_dir.text);
+                o->run_dir.text = xstrdup(own);
         }
 }
 

@@ -3,12 +3,14 @@
 
 #include "base/log.h"
 #include "base/waker.h"
+#include "config/small_vm.h"
 #include "engine/note.h"
 #include "guardian/crash.h"
 #include "logging.h"
 #include "mountpoint.h"
 #include "rundir.h"
 #include "service.h"
+#include "user_mount.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -188,6 +190,7 @@ static void make_engine(struct daemon *d) {
                          .ack_timeout_ms = o->ack_timeout.number,
                          .forgetful_wait_ms = o->forgetful_wait.number,
                          .read_only_grace_ms = o->read_only_grace.number,
+                         .stall_timeout_ms = options_stall_timeout_ms(o),
                          .window_bytes = o->send_window.number},
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
                 .waits_for_room = d->loaded.waits_for_room,
@@ -254,6 +257,7 @@ static errint_t start_engine(struct daemon *d, struct fault *f) {
         (void)pthread_mutex_unlock(&d->lock);
         if (!primary)
                 log_warning("not writable yet: %s", reason ? reason : "the disk is slow");
+        user_mount_own_tree(d->engine, d->state);
         return 0;
 }
 
@@ -300,7 +304,7 @@ static errint_t start_edge(struct daemon *d, struct fault *f) {
                                           .no_exec = o->exec.number == 0,
                                           .read_only = o->read_only.number != 0,
                                           .posix_locks_local = options_locks_local(o),
-                                          .quick_wakeup = o->quick_wakeup.number != 0,
+                                          .quick_wakeup = options_quick_wakeup(o),
                                           .cache = o->cache.number != 0,
                                           .no_epoch = o->epoch.number == 0,
                                           .max_write = (unsigned)o->max_write.number,
@@ -425,6 +429,8 @@ static errint_t start_logging(struct daemon *d, struct fault *f) {
 static errint_t check_mountpoint(const struct options *o, struct fault *f) {
         errint_t error = mountpoint_check(o->mountpoint, f);
 
+        if (error == 0)
+                error = user_mount_check(o, f);
         if (error == 0)
                 error = mountpoint_check_outside(o->mountpoint, "database", o->db.text, f);
         return error < 0 ? error : mountpoint_check_outside(o->mountpoint, "run directory", o->run_dir.text, f);

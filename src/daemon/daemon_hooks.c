@@ -93,6 +93,8 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
         (void)pthread_mutex_unlock(&d->lock);
         service_notify("STATUS=%s%s", primary ? "primary" : "read-only: ", primary ? "" : reason);
         messages_role(d->admin.messages, primary, reason);
+        if (engine_ring_stalled(d->engine))
+                fs_locks_stalled(d->fs);
         if (primary) {
                 conflict_alarm_set_unsaved(d->admin.alarm, 0); /* saved, or its own history goes on */
                 waker_wake(d->wake); /* the main loop announces conflict records */

@@ -42,9 +42,10 @@ static errint_t fuse_device_check(const char *path, struct fault *f) {
         if (stat("/dev/fuse", &st) < 0 || !S_ISCHR(st.st_mode) || major(st.st_rdev) != 10 || minor(st.st_rdev) != 229)
                 return fault_set(f, 1, -ENODEV, "/dev/fuse is not there or not the FUSE device; load the module: modprobe fuse");
         if (access("/dev/fuse", R_OK | W_OK) < 0)
-                return fault_set(f, 1, -errno, "no right to open /dev/fuse: %s; run as root", strerror(errno));
+                return fault_set(f, 1, -errno, "no right to open /dev/fuse: %s; run as root, or have root set its mode to 0666",
+                                 strerror(errno));
         cleanup_fd int context = fsopen("fuse", FSOPEN_CLOEXEC); /* takes the same right as mount(2), and mounts nothing */
-        if (context < 0 && errno == EPERM)
+        if (context < 0 && errno == EPERM && geteuid() == 0)     /* other users mount through fusermount3 */
                 return fault_set(f, 1, -EPERM, "no rights to mount at %s: run as root (CAP_SYS_ADMIN)",
                                  log_quote(path, strlen(path), quoted, sizeof(quoted)));
         return 0;

@@ -90,9 +90,11 @@ static bool tell_conflicts(struct engine *e, const struct repl_effects *effects,
 }
 
 static void applied(struct engine *e, const struct repl_effect *f) {
-        if (f->commit.local && e->hooks.applied) {
-                const struct request *q = g_hash_table_lookup(e->requests, &f->commit.token);
-                if (q && q->from_backend)
+        struct request *q = f->commit.local ? g_hash_table_lookup(e->requests, &f->commit.token) : NULL;
+
+        if (q) {
+                q->applied = true;
+                if (q->from_backend && e->hooks.applied)
                         e->hooks.applied(e->hooks.ctx, q->ctx, &f->commit.result);
         }
         if (e->hooks.operation)

@@ -151,6 +151,10 @@ static void effect_reply(struct engine *e, const struct repl_effect *f) {
 }
 
 static void effect_role(struct engine *e, const struct repl_effect *f) {
+        bool was_stalled = atomic_exchange(&e->ring_stalled, f->role.stalled);
+
+        if (f->role.stalled && !was_stalled)
+                metric_add(e->config.metrics, METRIC_STALLS, 1);
         atomic_store(&e->accepts, f->role.primary || f->role.settling);
         atomic_store(&e->primary_epoch, f->role.primary ? f->role.epoch : 0);
         latency_role(e, f->role.primary);
@@ -163,6 +167,8 @@ static void effect_role(struct engine *e, const struct repl_effect *f) {
                 log_info("primary: epoch %llu", (unsigned long long)f->role.epoch);
         else if (f->role.settling)
                 log_debug("requests wait: %s", f->role.reason);
+        else if (f->role.stalled)
+                log_error("read-only: %s", f->role.reason);
         else
                 log_notice("read-only: %s", e->config.read_only_reason ? e->config.read_only_reason : f->role.reason);
         if (e->hooks.role)
@@ -246,15 +252,22 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
         }
 }
 
+/* The kernel takes a failed operation for one that did not happen, and was not told when this one was applied. One that is applied only
+ * after it has failed is invalidated like another node's. */
+static bool fails_after_applying(struct engine *e, const struct repl_effect *f) {
+        if (f->kind != EFFECT_REPLY || f->reply.result.error != -EIO)
+                return false;
+        const struct request *q = g_hash_table_lookup(e->requests, &f->reply.token);
+        return !q || q->applied; /* none: engine_answer_withdrawn() has failed it, perhaps before it was applied */
+}
+
 void effects_run(struct engine *e, const struct repl_effects *effects) {
         bool doubt = false;
 
         for (size_t i = 0; i < effects->n; i++) {
+                doubt |= fails_after_applying(e, &effects->items[i]);
                 effect_run(e, &effects->items[i]);
-                doubt |= effects->items[i].kind == EFFECT_REPLY && effects->items[i].reply.result.error == -EIO;
         }
-        /* The kernel takes a failed operation for one that did not happen, and is not told of its own ones: but this one may have, or may
-         * yet. */
         if (doubt && e->hooks.invalidate_all)
                 e->hooks.invalidate_all(e->hooks.ctx, NULL);
 }

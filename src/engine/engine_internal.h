@@ -25,6 +25,7 @@ struct request {
         void *ctx;
         bool from_backend; /* the request layer's: it wants to know when it is applied */
         bool withdrawn;    /* its caller was interrupted */
+        bool applied;      /* as this node's own, of which the kernel is not told */
         uint64_t reserved; /* bytes of the store */
         /* The operation, copied, where another thread will step it: head as encoded with an empty origin. */
         uint8_t *head;
@@ -166,6 +167,7 @@ struct engine {
 
         _Atomic uint64_t next_token, in_flight;
         _Atomic bool accepts; /* primary, or about to be: requests are taken */
+        _Atomic bool ring_stalled;
         _Atomic uint64_t primary_epoch; /* 0: not primary */
         _Atomic bool troubled, failed; /* of the store */
 };

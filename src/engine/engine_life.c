@@ -56,6 +56,10 @@ uint64_t engine_primary_epoch(const struct engine *e) {
         return atomic_load(&e->primary_epoch);
 }
 
+bool engine_ring_stalled(const struct engine *e) {
+        return atomic_load(&e->ring_stalled);
+}
+
 struct position engine_position(const struct engine *e) {
         return e->shared->pos;
 }

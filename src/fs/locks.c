@@ -25,11 +25,13 @@ struct lock_request {
         uint64_t unlocks; /* fs->unlocks when it was handed over */
         unsigned tries;
         struct lock_ticket ticket;
+        bool held_before; /* its owner had a lock on the file already */
         /* Protected by fs->locks_lock: */
         struct lock_request *next, **link;
         bool in_flight, interrupted, withdrawing, lost;
         uint64_t number;      /* of the request that is queued; 0: none */
         uint64_t granted_seq; /* 0: not yet */
+        bool has_sibling;     /* its owner has made another request for the file meanwhile */
 };
 
 static struct lock_owner self(struct fs *fs, uint64_t owner) {
@@ -156,6 +158,7 @@ static void settle_done(struct flight *f, const struct op_result *r) {
         struct strays all = {.incarnation = self(fs, 0).incarnation};
         const struct state *s = shared_state_read(fs->config.state);
         locks_each(s->locks, find_own, &all);
+        lock_budget_recount_all(fs->lock_budget, s); /* unlocks may have outlived their callers */
         shared_state_done_read(fs->config.state);
         for (size_t i = 0; i < all.n; i++) {
                 const struct stray *x = &all.items[i];
@@ -197,7 +200,7 @@ static void request_unref(struct lock_request *q) {
 }
 
 /* Once: whoever takes it out of the list answers. */
-static bool request_take(struct lock_request *q) {
+static bool request_take(struct lock_request *q, errint_t error) {
         (void)pthread_mutex_lock(&q->fs->locks_lock);
         bool mine = q->link != NULL;
         if (mine) {
@@ -205,13 +208,15 @@ static bool request_take(struct lock_request *q) {
                 if (q->next)
                         q->next->link = q->link;
                 q->link = NULL;
+                if (error == -ENOLCK && !q->held_before && !q->has_sibling) /* if it is granted after all, settle() releases it */
+                        owner_remove(q->handle, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE);
         }
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         return mine;
 }
 
 static void request_answer(struct lock_request *q, errint_t error) {
-        if (!request_take(q))
+        if (!request_take(q, error))
                 return;
         waiting_remove(q->fs, &q->w);
         return_ticket(q->fs, &q->op, &q->ticket);
@@ -353,14 +358,19 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         q->w.reply = r;
         q->w.unique = r->unique;
         q->w.is_lock = true;
-        owner_add(h, owner, flags & LOCK_WHOLE);
         (void)pthread_mutex_lock(&fs->locks_lock);
+        for (struct lock_request *o = fs->lock_requests; o; o = o->next)
+                if (o->op.lock.ino == q->op.lock.ino && o->op.lock.owner == owner)
+                        o->has_sibling = q->has_sibling = true;
+        q->in_flight = true;
         q->next = fs->lock_requests;
         q->link = &fs->lock_requests;
         if (q->next)
                 q->next->link = &q->next;
         fs->lock_requests = q;
         (void)pthread_mutex_unlock(&fs->locks_lock);
+        owner_add(h, owner, flags & LOCK_WHOLE);
+        q->held_before = held_here(fs, h->node->ino, owner, flags & LOCK_WHOLE);
         request_ref(q);
         waiting_add(fs, &q->w);
         request_go(q);
@@ -561,16 +571,28 @@ void locks_tick(struct fs *fs) {
         settle(fs);
 }
 
-void locks_shutdown(struct fs *fs) {
+static void fail_requests(struct fs *fs, bool in_flight_too, errint_t error) {
         for (;;) {
                 (void)pthread_mutex_lock(&fs->locks_lock);
                 struct lock_request *q = fs->lock_requests;
+                while (q && q->in_flight && !in_flight_too)
+                        q = q->next;
                 if (q)
                         request_ref(q);
                 (void)pthread_mutex_unlock(&fs->locks_lock);
                 if (!q)
                         return;
-                request_answer(q, -EINTR);
+                request_answer(q, error);
                 request_unref(q);
         }
+}
+
+void locks_shutdown(struct fs *fs) {
+        fail_requests(fs, true, -EINTR);
+}
+
+void fs_locks_stalled(struct fs *fs) {
+        fail_requests(fs, false, -ENOLCK);
+        if (!fs->config.posix_locks_local)
+                doubt(fs);
 }

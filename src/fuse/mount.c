@@ -1,10 +1,12 @@
-/* mount.c: mounting by mount(2) on a descriptor of /dev/fuse, dead mounts, unmounting. */
+/* mount.c: mounting by mount(2) on a descriptor of /dev/fuse or through fusermount3, dead mounts, unmounting. */
 #include "edge.h"
 
+#include "base/fusermount.h"
 #include "base/log.h"
 #include "base/mounts.h"
 
 #include <fcntl.h>
+#include <glib.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
@@ -124,9 +126,9 @@ static errint_t detach_dead(const char *path, char *reason, size_t size) {
                 errint_t r = look_at(path, &dead, reason, size);
                 if (r < 0 || !dead)
                         return r;
-                if (umount2(path, MNT_DETACH) < 0)
-                        return fail(reason, size, -errno, "cannot detach the dead mount at %s: %s; run as root", QUOTED(path),
-                                    strerror(errno));
+                r = fusermount_unmount(path, MNT_DETACH);
+                if (r < 0)
+                        return fail(reason, size, r, "cannot detach the dead mount at %s: %s; run as root", QUOTED(path), strerror(-r));
                 log_notice("detached the dead mount of an earlier daemon at %s", QUOTED(path));
         }
         return fail(reason, size, -EBUSY, "too many dead mounts at %s: detach them with umount -l", QUOTED(path));
@@ -171,8 +173,9 @@ void fuse_mount_cut(const char *mountpoint) {
         if (resolve(mountpoint, &path, &is_dir) < 0)
                 return;
         struct found_mount m = find_mount(path);
-        if (m.found && strcmp(m.fstype, FSTYPE) == 0)
-                (void)umount2(path, MNT_FORCE); /* in use: not unmounted, but cut off, which is what is wanted */
+        /* In use: not unmounted, but cut off, which is what is wanted. */
+        if (m.found && strcmp(m.fstype, FSTYPE) == 0 && umount2(path, MNT_FORCE) < 0 && errno == EPERM)
+                (void)edge_abort(-1, m.id); /* a user's last resort */
 }
 
 static errint_t open_device(int *ret_fd, char *reason, size_t size) {
@@ -189,8 +192,22 @@ static errint_t open_device(int *ret_fd, char *reason, size_t size) {
         return fail(reason, size, r, "cannot open /dev/fuse: %s", strerror(-r));
 }
 
-errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int *ret_fd, struct mount_id *ret_id, char *reason,
-                    size_t reason_size) {
+/* Without allow_other, which fusermount3 grants only if /etc/fuse.conf says so: the mount is its user's alone. */
+static errint_t mount_as_user(const struct fuse_edge_config *config, const char *path, int *ret_fd, char *reason, size_t reason_size) {
+        g_autoptr(GString) options = g_string_new("subtype=coterie,default_permissions,fsname=");
+        char message[FUSERMOUNT_MESSAGE_SIZE];
+
+        for (const char *p = config->source ? config->source : "coterie"; *p; p++)
+                g_string_append_printf(options, "%s%c", *p == ',' || *p == '\\' ? "\\" : "", *p);
+        g_string_append_printf(options, ",max_read=%u%s%s", EDGE_MAX_WRITE, config->no_exec ? ",noexec" : "",
+                               config->read_only ? ",ro" : "");
+        errint_t r = fusermount_mount(path, options->str, ret_fd, message);
+        return r < 0 ? fail(reason, reason_size, r, "cannot mount at %s: %s; use a directory of your own, or run as root", QUOTED(path),
+                            message)
+                     : 0;
+}
+
+static errint_t mount_as_root(const struct fuse_edge_config *config, const char *path, int *ret_fd, char *reason, size_t reason_size) {
         cleanup_fd int fd = -1;
         errint_t r = open_device(&fd, reason, reason_size);
         if (r < 0)
@@ -209,9 +226,20 @@ errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int
                                     QUOTED(path));
                 return fail(reason, reason_size, r, "cannot mount at %s: %s", QUOTED(path), strerror(-r));
         }
+        *ret_fd = steal_fd(&fd);
+        return 0;
+}
+
+errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int *ret_fd, struct mount_id *ret_id, char *reason,
+                    size_t reason_size) {
+        cleanup_fd int fd = -1;
+        errint_t r = fusermount_is_needed() ? mount_as_user(config, path, &fd, reason, reason_size)
+                                            : mount_as_root(config, path, &fd, reason, reason_size);
+        if (r < 0)
+                return r;
         struct found_mount m = find_mount(path);
         if (!m.found || strcmp(m.fstype, FSTYPE) != 0) {
-                (void)umount2(path, MNT_DETACH); /* what was mounted cannot be found again: nothing better to do */
+                (void)fusermount_unmount(path, MNT_DETACH); /* what was mounted cannot be found again: nothing better to do */
                 return fail(reason, reason_size, -EIO, "the new mount at %s is not in /proc/self/mountinfo: is /proc mounted?",
                             QUOTED(path));
         }
@@ -231,19 +259,25 @@ bool edge_unmount(const char *path, struct mount_id id) {
                         log_warning("cannot write back mapped pages before unmounting: %s", strerror(errno));
                 (void)close(fd); /* a directory: nothing to lose */
         }
-        if (umount2(path, UMOUNT_NOFOLLOW) == 0)
+        errint_t r = fusermount_unmount(path, UMOUNT_NOFOLLOW);
+        if (r == 0)
                 return true;
-        if (errno != EBUSY || umount2(path, UMOUNT_NOFOLLOW | MNT_DETACH) < 0)
-                log_warning("cannot unmount %s: %s", QUOTED(path), strerror(errno));
+        if (r != -EBUSY || (r = fusermount_unmount(path, UMOUNT_NOFOLLOW | MNT_DETACH)) < 0)
+                log_warning("cannot unmount %s: %s", QUOTED(path), strerror(-r));
         return false;
 }
 
-/* The control filesystem has a file per connection that ends it. It is mounted nowhere: not every system has it at its usual place. */
-static errint_t abort_file(int session_fd, struct mount_id id, int *ret_fd) {
+/* The control filesystem is mounted nowhere: not every system has it at its usual place. A user can only look there. */
+static int open_fusectl(void) {
         cleanup_fd int context = fsopen("fusectl", FSOPEN_CLOEXEC);
-        if (context < 0 || fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0)
-                return -errno;
-        cleanup_fd int root = fsmount(context, FSMOUNT_CLOEXEC, 0);
+        if (context < 0)
+                return open("/sys/fs/fuse/connections", O_PATH | O_DIRECTORY | O_CLOEXEC);
+        return fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0) < 0 ? -1 : fsmount(context, FSMOUNT_CLOEXEC, 0);
+}
+
+/* It has a file per connection that ends it, which belongs to whoever mounted. */
+static errint_t abort_file(int session_fd, struct mount_id id, int *ret_fd) {
+        cleanup_fd int root = open_fusectl();
         if (root < 0)
                 return -errno;
         char name[64];

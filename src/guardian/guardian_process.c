@@ -2,6 +2,7 @@
 #include "guardian_process.h"
 
 #include "base/env.h"
+#include "base/fusermount.h"
 #include "base/log.h"
 #include <fcntl.h>
 #include <poll.h>
@@ -78,7 +79,7 @@ static void cut(struct guard *g) {
 static _Noreturn void finish(struct guard *g) {
         cut(g); /* does nothing to a connection that has ended with the daemon */
         if (g->mounted && g->config.detach && place_is_ours(g))
-                (void)umount2(g->config.mountpoint, MNT_DETACH | UMOUNT_NOFOLLOW);
+                (void)fusermount_unmount(g->config.mountpoint, MNT_DETACH | UMOUNT_NOFOLLOW);
         _exit(0);
 }
 

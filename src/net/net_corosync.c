@@ -1,5 +1,6 @@
 /* net_corosync.c: the transport over corosync. One thread owns the connection: it connects, dispatches, sends what net_send queued, and
  * connects again when corosync went away. Everything else only touches the queue and the copy of what is known, under one lock. */
+#include "callback_gate.h"
 #include "corosync_link.h"
 
 #include "base/altstack.h"
@@ -17,9 +18,10 @@
 #define QUEUE_BYTES_MAX (16u << 20) /* net_send refuses above; repl's window keeps well below */
 #define QUEUE_BYTES_LOW (QUEUE_BYTES_MAX / 2)
 #define RECONNECT_MS    200
-#define RECOUNT_MS      250 /* votes can change without a notice: see corosync_votes.h */
-#define RETRY_MS        2   /* after TRY_AGAIN: corosync gives no notice when it takes messages again */
-#define SEND_BATCH      32u /* messages between two looks at what was delivered */
+#define RECOUNT_MS      250  /* votes can change without a notice: see corosync_votes.h */
+#define RETRY_MS        2    /* after TRY_AGAIN: corosync gives no notice when it takes messages again */
+#define END_WAIT_MS     3000 /* for the thread to end; closing takes libqb two seconds when corosync was killed */
+#define SEND_BATCH      32u  /* messages between two looks at what was delivered */
 
 struct message {
         struct message *next;
@@ -29,10 +31,11 @@ struct message {
 
 struct net_corosync {
         struct net net;
-        struct net_handler handler;
+        struct callback_gate gate;
+        struct net_handler handler; /* through the gate */
         char group[CPG_MAX_NAME_LENGTH];
         pthread_t thread;
-        bool started;
+        bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */
         int wake_fd, network;
         _Atomic bool force_quorum;
         struct corosync_link link; /* the thread's own */
@@ -330,6 +333,21 @@ static errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov)
         return 0;
 }
 
+/* False: the thread is stuck in a call to corosync, and will make no further callback. */
+static bool join_thread(struct net_corosync *c) {
+        do {
+                struct timespec until;
+
+                (void)clock_gettime(CLOCK_REALTIME, &until); /* ThreadSanitizer does not know pthread_clockjoin_np */
+                until.tv_sec += END_WAIT_MS / 1000;
+                if (pthread_timedjoin_np(c->thread, NULL, &until) == 0)
+                        return true;
+        } while (!callback_gate_shut(&c->gate));
+        log_warning("corosync does not answer: leaving the cluster without waiting for it");
+        (void)pthread_detach(c->thread); /* started once, not joined */
+        return false;
+}
+
 static void end_thread(struct net_corosync *c, bool leave) {
         if (!c->started)
                 return;
@@ -341,7 +359,7 @@ static void end_thread(struct net_corosync *c, bool leave) {
         waker_wake(c->wake_fd);
         if (pthread_equal(pthread_self(), c->thread)) /* from a callback: it ends when that returns; close waits for it */
                 return;
-        (void)pthread_join(c->thread, NULL); /* started once, joined once */
+        c->abandoned = !join_thread(c);
         c->started = false;
 }
 
@@ -364,6 +382,8 @@ static void corosync_close(struct net *n) {
         struct net_corosync *c = corosync_of(n);
 
         end_thread(c, false);
+        if (c->abandoned)
+                return;
         drop_queue(c);
         cleanup_fdp_(&c->wake_fd);
         cleanup_fdp_(&c->network);
@@ -422,7 +442,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
 
         PRE(strlen(config->group) > 0 && strlen(config->group) < sizeof c->group);
         c->net.ops = &corosync_ops;
-        c->handler = *handler;
+        c->handler = callback_gate_init(&c->gate, handler);
         c->network = config->network;
         (void)snprintf(c->group, sizeof c->group, "%s", config->group);
         errint_t error = waker_open(&c->wake_fd);

@@ -8,7 +8,7 @@
  *   expel.c     who owes what, back-off         conflict.c lost requests and reused inode numbers
  *   standing.c  what a node claims in STATE     takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
- *   nodestatus.c what members say of themselves
+ *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -165,12 +165,14 @@ struct op_queue { /* ascending sequences */
 struct catchup;
 struct donor;
 struct heard;
+struct stall;
 struct standing;
 
 struct repl {
         struct repl_config config;
         struct state *state; /* the driver's */
         struct standing *standing;
+        struct stall *stall;
         struct state_cell phase;
         const char *reason; /* why not primary */
         char reason_text[256];
@@ -402,6 +404,7 @@ void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino); /
 void request_stable(struct repl *r);
 void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_refuse_all(struct repl *r, const char *why);
+void request_stalled(struct repl *r, const char *why); /* answers all callers, in any phase */
 void request_free_all(struct repl *r);
 uint64_t request_lowest(const struct repl *r);
 bool request_waits(const struct repl *r, const struct op_origin *o); /* it is ours, and is sent again if it is lost */

@@ -1,4 +1,5 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
+#include "stall.h"
 #include "standing.h"
 
 #include <stdarg.h>
@@ -72,6 +73,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         if (!r->config.version_max)
                 r->config.version_max = WIRE_VERSION_MAX;
         r->standing = standing_new(config, state);
+        r->stall = stall_new();
         change_set_init(&r->changes);
         stable_rebase(r, false);
         return r;
@@ -113,6 +115,7 @@ void repl_free(struct repl *r) {
         request_free_all(r);
         stable_rebase(r, false);
         standing_free(r->standing);
+        free(r->stall);
         free(r->recent);
         free(r->barriers);
         free(r->heard);
@@ -248,15 +251,24 @@ uint64_t repl_ack_timeout(const struct repl *r) {
 }
 
 /* --- what every step ends with */
+static bool is_primary(const struct repl *r) {
+        return repl_phase(r) == PHASE_ACTIVE && !stall_reason(r);
+}
+
+static const char *role_reason(const struct repl *r) {
+        return stall_reason(r) ? stall_reason(r) : is_primary(r) ? "" : r->reason;
+}
+
 static void tell_role(struct repl *r) {
-        bool primary = repl_phase(r) == PHASE_ACTIVE;
-        bool settling = !primary && !r->refusing;
-        const char *reason = primary ? "" : r->reason;
+        bool primary = is_primary(r), stalled = stall_reason(r) != NULL;
+        bool settling = !primary && !r->refusing && !stalled;
+        const char *reason = role_reason(r);
         if (primary == r->primary_told && settling == r->settling_told && r->role_epoch_told == r->adopted && r->role_reason_told == reason)
                 return;
         struct repl_effect *e = repl_effect(r, EFFECT_ROLE);
         e->role.primary = r->primary_told = primary;
         e->role.settling = r->settling_told = settling;
+        e->role.stalled = stalled;
         e->role.reason = r->role_reason_told = reason;
         e->role.epoch = r->role_epoch_told = r->adopted;
 }
@@ -286,6 +298,9 @@ static uint64_t next_check(const struct repl *r) {
                 at = idle;
         if (r->lease_at && p == PHASE_ACTIVE && (!at || r->lease_at < at))
                 at = r->lease_at;
+        uint64_t stall_at = stall_next_check(r);
+        if (stall_at && (!at || stall_at < at))
+                at = stall_at;
         return at && at <= r->now ? r->now + 1 : at;
 }
 
@@ -296,6 +311,7 @@ static void settle(struct repl *r) {
         donor_pump(r);
         if (r->stopping && r->n_requests == 0 && r->n_barriers == 0 && !r->persisting)
                 repl_fail(r, "stopped");
+        stall_check(r);
         tell_role(r);
         uint64_t at = next_check(r);
         if (at && (!r->timer_at || at < r->timer_at)) {
@@ -353,6 +369,7 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 r->lost_at = r->now;
                 break;
         case REPL_DELIVER:
+                stall_delivered(r, ev->deliver.sender.node);
                 view_deliver(r, ev);
                 break;
         case REPL_VIEW:
@@ -426,6 +443,7 @@ struct repl_effects repl_step(struct repl *r, const struct repl_event *ev) {
                  * of whose messages none has been seen yet. */
                 if (!r->busy && r->now)
                         r->quiet += MIN_OF(ev->now_ms - r->now, MAX_OF(repl_ack_timeout(r) / 4, (uint64_t)1));
+                stall_advance(r, ev->now_ms - r->now);
                 r->now = ev->now_ms;
         }
         dispatch(r, ev);
@@ -445,6 +463,7 @@ void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds) {
         r->config.forgetful_wait_ms = bounds->forgetful_wait_ms;
         r->config.read_only_grace_ms = bounds->read_only_grace_ms;
         r->config.window_bytes = bounds->window_bytes;
+        r->config.stall_timeout_ms = bounds->stall_timeout_ms;
 }
 
 struct op_origin repl_next_origin(struct repl *r) {
@@ -461,8 +480,10 @@ uint64_t repl_stable_seq(const struct repl *r) {
 void repl_status(const struct repl *r, struct repl_status *ret) {
         *ret = (struct repl_status){
                 .state = state_text(&r->phase),
-                .primary = repl_phase(r) == PHASE_ACTIVE,
-                .reason = repl_phase(r) == PHASE_ACTIVE ? "" : r->reason,
+                .primary = is_primary(r),
+                .reason = role_reason(r),
+                .stalled = stall_reason(r) != NULL,
+                .stall_timeout_ms = r->config.stall_timeout_ms,
                 .epoch = r->state->pos.epoch,
                 .seq = r->state->pos.seq,
                 .stable_seq = r->stable,

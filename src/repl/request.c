@@ -1,6 +1,6 @@
 /* request.c: this node's own requests, from their number to their answer. They stand in order of number: applied ones, then those under
  * way, then those that wait. What is sent again goes in that order too and before anything new. */
-#include "machine.h"
+#include "stall.h"
 
 #include <inttypes.h>
 
@@ -25,7 +25,7 @@ static void request_remove(struct repl *r, struct request *q) {
                 r->next_send = q->next;
         if (r->next_apply == q)
                 r->next_apply = q->next;
-        if (q->fate == FATE_SENT || q->fate == FATE_APPLIED)
+        if (q->fate == FATE_SENT || q->fate == FATE_APPLIED || q->sent > 0)
                 r->window_used -= MIN_OF(r->window_used, (uint64_t)q->op->len);
         r->n_requests--;
         opbuf_unref(q->op);
@@ -115,9 +115,24 @@ static bool refuse_unsupported(struct repl *r, struct request *q) {
         return true;
 }
 
+static bool is_unlock(const void *head, size_t head_len) {
+        cleanup_free void *scratch = NULL;
+        struct op op;
+        return op_decode(head, head_len, NULL, 0, &op, &scratch) == 0 && op.kind == OP_UNLOCK;
+}
+
+/* An unlock outlives a stall without its caller: this node may stay a member, and then nobody else would release the lock. */
+static void detach_unlock(struct repl *r, struct request *q) {
+        reply_error(r, q->token, -EIO);
+        q->token = REPL_TOKEN_OWN;
+        q->withdrawn_at = 0;
+}
+
 /* --- events */
 void request_submit(struct repl *r, const struct repl_event *ev) {
-        bool refused = repl_phase(r) != PHASE_ACTIVE && r->refusing;
+        bool stalled = stall_reason(r) && ev->request.token != REPL_TOKEN_OWN;
+        bool unlock = stalled && ev->request.kind == REQUEST_OPERATION && is_unlock(ev->request.head, ev->request.head_len);
+        bool refused = (stalled || (repl_phase(r) != PHASE_ACTIVE && r->refusing)) && !unlock;
         if (refused || r->stopping || repl_phase(r) == PHASE_LEFT || r->n_requests + r->n_barriers >= REPL_REQUESTS_MAX) {
                 reply_error(r, ev->request.token, -EROFS);
                 return;
@@ -141,6 +156,8 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
         *(r->last ? &r->last->next : &r->first) = q;
         r->last = q;
         r->n_requests++;
+        if (unlock)
+                detach_unlock(r, q);
         if (repl_phase(r) != PHASE_ACTIVE || refuse_unsupported(r, q))
                 return;
         if (!r->next_send)
@@ -322,6 +339,31 @@ void request_refuse_all(struct repl *r, const char *why) {
                 }
                 reply_error(r, q->token, -EROFS);
                 request_remove(r, q);
+        }
+        if (unknown > 0)
+                repl_log(r, 4, "the fate of %zu requests is not known: %s", unknown, why);
+        stable_refuse_barriers(r, -EIO);
+}
+
+/* Unlike request_refuse_all(), this may happen while the round goes on. What was handed to the transport as a whole keeps its place, and
+ * is applied like another node's operation if it comes back. What was handed over in part is applied by nobody. */
+void request_stalled(struct repl *r, const char *why) {
+        size_t unknown = 0;
+        if (repl_phase(r) != PHASE_ACTIVE)
+                r->refusing = true;
+        for (struct request *q = r->first, *next; q; q = next) {
+                next = q->next;
+                if (q->token == REPL_TOKEN_OWN)
+                        continue;
+                if (is_unlock(q->op->bytes + q->op->head_at, q->op->head_len)) {
+                        detach_unlock(r, q);
+                } else if (q->fate == FATE_QUEUED && !q->unsure) {
+                        reply_error(r, q->token, -EROFS);
+                        request_remove(r, q);
+                } else {
+                        unknown++;
+                        q->fate == FATE_SENT ? abandon(r, q) : give_up(r, q);
+                }
         }
         if (unknown > 0)
                 repl_log(r, 4, "the fate of %zu requests is not known: %s", unknown, why);

@@ -16,7 +16,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 
 foreach(group stale_nodes upgrade conflicts both_sides
         net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        recover cut votes full)
+        recover cut votes full stall)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -32,6 +32,11 @@ set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
 add_test(NAME cluster.votes_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} votes)
 set_tests_properties(cluster.votes_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200 ENVIRONMENT COTERIE_LONG=1)
+
+# Also a wrong MTU and one-way loss, with the default stall_timeout.
+add_test(NAME cluster.stall_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} stall)
+set_tests_properties(cluster.stall_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800 ENVIRONMENT COTERIE_LONG=1)
 
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis

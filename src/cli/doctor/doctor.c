@@ -116,10 +116,10 @@ static bool parse(struct doctor *d, int argc, char **argv) {
 }
 
 int cli_doctor(struct cli *cli, int argc, char **argv) {
-        static void (*const checks[])(struct doctor *
-                                      d) = {check_daemon, check_crash,    check_version, check_writable,  check_mount, check_corosync,
-                                            check_quorum, check_timeouts, check_network, check_members,   check_space, check_filesystem,
-                                            check_files,  check_usage,    check_level,   check_conflicts, check_clock, check_kernel};
+        static void (*const checks[])(struct doctor * d) = {
+                check_daemon, check_crash,    check_version,   check_writable, check_mount, check_corosync,   check_ring,
+                check_quorum, check_timeouts, check_network,   check_members,  check_space, check_filesystem, check_files,
+                check_usage,  check_level,    check_conflicts, check_clock,    check_kernel};
         struct doctor d = {.cli = cli, .findings = json_array(), .table = table_new(4)};
 
         if (!parse(&d, argc, argv)) {

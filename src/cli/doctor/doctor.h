@@ -43,6 +43,8 @@ void check_kernel(struct doctor *d);
 void check_space(struct doctor *d);
 void check_filesystem(struct doctor *d);
 void check_files(struct doctor *d);
+/* doctor_ring.c */
+void check_ring(struct doctor *d);
 /* doctor_cluster.c */
 void check_corosync(struct doctor *d);
 void check_timeouts(struct doctor *d);

@@ -75,14 +75,16 @@ static void print_status(const json_t *s) {
         struct table *t = table_new(2);
         const json_t *store = json_object_get(s, "store");
         const char *reason = cli_text(s, "reason");
+        bool stalled = flag(s, "stalled") && strncmp(reason, "stalled", strlen("stalled")) == 0;
 
         line(t, "mount", "%s (%s, pid %" PRIu64 ")", cli_text(s, "mountpoint"), cli_text(s, "mode"), cli_number(s, "pid"));
         line(t, "database", "%s", cli_text(s, "database"));
         line(t, "state", "%s%s%s%s",
-             !flag(s, "writable") ? "read-only"
-             : flag(s, "primary") ? "writable"
-                                  : "requests wait",
-             reason[0] ? ": " : "", reason, flag(store, "waiting") ? " (waiting for the disk)" : "");
+             stalled                ? "" /* the reason begins with that word */
+             : !flag(s, "writable") ? "read-only"
+             : flag(s, "primary")   ? "writable"
+                                    : "requests wait",
+             reason[0] && !stalled ? ": " : "", reason, flag(store, "waiting") ? " (waiting for the disk)" : "");
         cluster_lines(t, json_object_get(s, "cluster"));
         progress_line(t, json_object_get(s, "catching_up"));
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", stable up to %" PRIu64 ", on the medium up to %" PRIu64,

@@ -14,4 +14,5 @@ Suite *suite_losses(void);
 Suite *suite_merge(void);
 Suite *suite_nodestatus_messages(void);
 Suite *suite_split(void);
+Suite *suite_stall(void);
 Suite *suite_wire(void);

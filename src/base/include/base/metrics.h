@@ -47,6 +47,7 @@
         X(MESSAGES_SENT, "messages_sent", "messages handed to the transport")                                                              \
         X(MESSAGES_DELIVERED, "messages_delivered", "messages delivered by the transport")                                                 \
         X(VIEW_CHANGES, "view_changes", "views begun")                                                                                     \
+        X(STALLS, "stalls", "times that the ring made no progress for stall_timeout")                                                      \
         X(CONFLICTS, "conflicts", "operations kept as conflict records")                                                                   \
         X(FEED_EVENTS, "feed_events", "events recorded for the change feed")                                                               \
         X(FEED_GAPS, "feed_gaps", "gaps told to readers of the change feed")

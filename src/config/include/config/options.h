@@ -4,12 +4,14 @@
 #pragma once
 
 #include "base/log.h"
+#include "base/user_dirs.h"
 #include "core/limits.h"
 
 #include <stdio.h>
 
 enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OPTION_CHOICE, OPTION_GROUP, OPTION_TEXT };
 
+#define OPTION_AUTO     2u /* as the maximum of an OPTION_BOOL: it also takes "auto", with this value */
 #define OPTION_TEXT_MAX 4096u
 #define DURATION_NEVER UINT64_MAX
 #define GROUP_NONE     UINT32_MAX
@@ -19,7 +21,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(standalone, OPTION_BOOL, "standalone", "no", 0, 1, NULL, "one node alone, without corosync")                                     \
         X(db, OPTION_TEXT, "db", "", 1, OPTION_TEXT_MAX, NULL, "the database file; PATH-oplog and PATH-content lie beside it")             \
         X(mount_at, OPTION_TEXT, "mountpoint", "", 0, OPTION_TEXT_MAX, NULL, "where to mount, if the command line does not say it")             \
-        X(run_dir, OPTION_TEXT, "run_dir", "/run/coterie", 1, 90, NULL, "directory of the control socket and the pid file")                \
+        X(run_dir, OPTION_TEXT, "run_dir", RUN_DIR_SYSTEM, 1, RUN_DIR_MAX, NULL, "directory of the control socket and the pid file; $XDG_RUNTIME_DIR/coterie for a user who cannot write the default") \
         X(control_group, OPTION_GROUP, "control_group", "", 0, GROUP_NONE, NULL, "whose members may look at the daemon without being root, and change nothing; empty: nobody") \
         X(source, OPTION_TEXT, "source", "coterie", 1, 255, NULL, "the name shown as the source in /proc/mounts")                          \
         X(node, OPTION_NUMBER, "node", "1", 1, UINT32_MAX, NULL, "node number when standalone")                                            \
@@ -42,11 +44,12 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(suid, OPTION_BOOL, "suid", "no", 0, 1, NULL, "setuid bits on the mount count")                                                   \
         X(exec, OPTION_BOOL, "exec", "yes", 0, 1, NULL, "programs on the mount can be run")                                               \
         X(read_only, OPTION_BOOL, "read_only", "no", 0, 1, NULL, "mount read-only; with standalone, the database is not written either")   \
-        X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "yes", 0, 1, NULL, "while requests come densely, idle processors poll instead of sleeping (/dev/cpu_dma_latency): much faster answers for some power") \
+        X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "auto", 0, OPTION_AUTO, NULL, "while requests come densely, all idle processors poll instead of sleeping (/dev/cpu_dma_latency): faster answers for more power; auto: only in a virtual machine with at most 4 processors") \
         X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "flock(2) and fcntl(2) locks hold on all nodes, or are this node's own, which the kernel keeps by itself; auto: local if standalone") \
         X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "a member that makes no progress for so long is expelled") \
         X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long a quorum that needs a forgetful member waits for the others; or never") \
         X(read_only_grace, OPTION_DURATION, "read_only_grace", "5s", 1, 300000, NULL, "how long a request waits for a quorum to come back") \
+        X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "calls fail when corosync's ring makes no progress for so long") \
         X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "bytes sent and not yet acknowledged by all")        \
         X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "a daemon whose loops make no step for so long is reported in the log; or never") \
         X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "and killed after so long; or never")                  \
@@ -76,6 +79,10 @@ struct options {
 static inline bool options_locks_local(const struct options *o) {
         enum { AUTO, CLUSTER, LOCAL };
         return o->posix_locks.number == LOCAL || (o->posix_locks.number == AUTO && o->standalone.number != 0);
+}
+/* A standalone node has no ring to watch: 0. */
+static inline uint64_t options_stall_timeout_ms(const struct options *o) {
+        return o->standalone.number ? 0 : o->stall_timeout.number;
 }
 struct option_info {
         const char *name;

@@ -90,6 +90,7 @@ void engine_set_hooks(struct engine *e, const struct engine_hooks *hooks); /* be
 void *engine_hooks_ctx(const struct engine *e);
 struct position engine_position(const struct engine *e); /* of the state, in a hook under its lock */
 uint64_t engine_primary_epoch(const struct engine *e); /* the epoch in which this node is primary; 0: it is not. From any thread */
+bool engine_ring_stalled(const struct engine *e); /* read-only because the ring makes no progress. From any thread, and in the role hook */
 void engine_ping(struct engine *e, _Atomic bool *answered); /* set at the next step: it lives. Waits for nothing. */
 struct net_handler engine_net_handler(struct engine *e);
 /* Starts the threads, opens the machine, then the transport. */

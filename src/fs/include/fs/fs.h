@@ -170,6 +170,7 @@ bool fs_told(struct fs *fs, uint64_t ino, uint64_t seq, bool last);
 
 /* All up to seq is stable, and it holds locks that were waited for, or this node has become primary. Without locks. */
 void fs_locks_stable(struct fs *fs, uint64_t seq);
+void fs_locks_stalled(struct fs *fs); /* the ring makes no progress: whoever waits for a lock gets ENOLCK */
 
 /* An attribute that every inode has and no listing shows: "EPOCH SEQUENCE" of the last change of it or, of a directory, of anything below. The same as
  * before: nothing has changed. Another after every change, and perhaps when the daemon began anew or took another history over. */

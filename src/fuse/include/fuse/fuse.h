@@ -48,6 +48,6 @@ void fuse_edge_set_patience(struct fuse_edge *e, uint64_t ms);
 bool fuse_edge_knows(const struct fuse_edge *e, uint64_t ino); /* the kernel was told of it, or is about to be, and has not forgotten it */
 void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint64_t seq), void *ctx);
 /* A file to which a byte is written to end the connection, whoever uses it: all calls on the mount fail with ENOTCONN from then on. It works
- * from any process, after this one has died as well. Needs Linux 5.2 and CAP_SYS_ADMIN. */
+ * from any process, after this one has died as well. Needs CAP_SYS_ADMIN, or fusectl at /sys/fs/fuse/connections. */
 errint_t fuse_edge_abort_file(const struct fuse_edge *e, int *ret_fd);
 unsigned fuse_edge_max_write(const struct fuse_edge *e);

@@ -137,6 +137,7 @@ struct repl_effect {
                 struct { const struct change_set *changes; uint64_t adopted; bool everything; struct state *old;
                          uint64_t lost_ino; /* numbers of `old` from here on may be other files' in the new history, or nobody's */ } replace;
                 struct { bool primary; const char *reason; uint64_t epoch;
+                         bool stalled;  /* not primary because the ring makes no progress */
                          bool settling; /* not primary, but a view change is under way: requests wait for it, at most read_only_grace_ms */ } role;
                 struct { const void *head; size_t head_len; struct op_payload payload; struct position pos; } conflict;
                 struct { uint64_t tag; struct discarded *list; } save;
@@ -167,6 +168,7 @@ struct repl_config {
         uint64_t ack_timeout_ms;    /* no progress for so long: overdue (rule 11) */
         uint64_t forgetful_wait_ms; /* UINT64_MAX: never */
         uint64_t read_only_grace_ms; /* how long requests wait for a primary view during a view change before they are refused */
+        uint64_t stall_timeout_ms;  /* no progress of the ring for so long: requests fail (rule 19). 0: not watched, as on a standalone node */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
         uint8_t note[REPL_NOTE_SIZE]; /* the last EFFECT_NOTE; zeros: none */
@@ -181,7 +183,7 @@ struct repl_effects repl_step(struct repl *r, const struct repl_event *ev);
 void repl_set_node(struct repl *r, uint32_t node);
 /* Other bounds than the configuration's, while it runs: they count from the next event on, for what waits already too; a REPL_TIMER makes one. */
 struct repl_bounds {
-        uint64_t ack_timeout_ms, forgetful_wait_ms, read_only_grace_ms, window_bytes;
+        uint64_t ack_timeout_ms, forgetful_wait_ms, read_only_grace_ms, window_bytes, stall_timeout_ms;
 };
 void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds);
 
@@ -201,6 +203,8 @@ struct repl_status {
         const char *state; /* the machine's state in words */
         bool primary;
         const char *reason; /* why not, else "" */
+        bool stalled;       /* that reason is a ring without progress */
+        uint64_t stall_timeout_ms;
         uint64_t epoch, seq, stable_seq, promised, adopted;
         struct repl_ring ring;
         size_t n_members;

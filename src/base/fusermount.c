@@ -1,0 +1,104 @@
+/* fusermount.c: see fusermount.h. The helper sends the opened /dev/fuse over the socket whose
+ * number is in _FUSE_COMMFD. libfuse can run it too, but lets it write to the standard error, which
+ * a daemon in the background does not have. */
+#include "base/fusermount.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define HELPER "fusermount3"
+
+bool fusermount_is_needed(void) {
+        /* This takes the same right as mount(2), and mounts nothing. */
+        cleanup_fd int context = fsopen("fuse", FSOPEN_CLOEXEC);
+
+        return context < 0 && errno == EPERM && geteuid() != 0;
+}
+
+bool fusermount_is_installed(void) {
+        g_autofree char *path = g_find_program_in_path(HELPER);
+
+        return path != NULL;
+}
+
+/* In the child. glib has marked all descriptors close-on-exec by now. */
+static void keep_socket(void *ctx) {
+        const int *socket_fd = ctx;
+
+        if (*socket_fd >= 0)
+                (void)fcntl(*socket_fd, F_SETFD, 0); /* else the helper says what is wrong */
+}
+
+/* socket_fd: -1 if the helper has nothing to send. */
+static errint_t run_helper(const char *const *argv, int socket_fd,
+                           char message[FUSERMOUNT_MESSAGE_SIZE]) {
+        char number[16];
+        g_autofree char *said = NULL;
+        g_autoptr(GError) error = NULL;
+        int status = 0;
+
+        (void)snprintf(number, sizeof(number), "%d", socket_fd);
+        g_auto(GStrv) environment = g_environ_setenv(g_get_environ(), "_FUSE_COMMFD", number, TRUE);
+        g_auto(GStrv) words = g_strdupv((char **)argv);
+        if (!g_spawn_sync(NULL, words, environment, G_SPAWN_SEARCH_PATH, keep_socket, &socket_fd,
+                          NULL, &said, &status, &error)) {
+                (void)snprintf(message, FUSERMOUNT_MESSAGE_SIZE, "%s", error->message);
+                return -ENOENT;
+        }
+        (void)snprintf(message, FUSERMOUNT_MESSAGE_SIZE, "%s",
+                       said[0] ? g_strdelimit(g_strchomp(said), "\n", ' ') : HELPER " failed");
+        return status == 0 ? 0 : -EPERM;
+}
+
+static errint_t receive_fd(int socket_fd, int *ret_fd) {
+        char byte = 0;
+        struct iovec iov = {.iov_base = &byte, .iov_len = 1};
+        _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))];
+        struct msghdr m = {.msg_iov = &iov,
+                           .msg_iovlen = 1,
+                           .msg_control = space,
+                           .msg_controllen = sizeof(space)};
+
+        if (recvmsg(socket_fd, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT) <= 0)
+                return -EPROTO;
+        const struct cmsghdr *c = CMSG_FIRSTHDR(&m);
+        if (!c || c->cmsg_type != SCM_RIGHTS || c->cmsg_len != CMSG_LEN(sizeof(int)))
+                return -EPROTO;
+        memcpy(ret_fd, CMSG_DATA(c), sizeof(int));
+        return 0;
+}
+
+errint_t fusermount_mount(const char *path, const char *options, int *ret_fd,
+                          char message[FUSERMOUNT_MESSAGE_SIZE]) {
+        int fds[2];
+
+        if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) {
+                errint_t error = -errno;
+                (void)snprintf(message, FUSERMOUNT_MESSAGE_SIZE, "%s", strerror(-error));
+                return error;
+        }
+        cleanup_fd int ours = fds[0];
+        cleanup_fd int theirs = fds[1];
+        errint_t error = run_helper((const char *const[]){HELPER, "-o", options, "--", path, NULL},
+                                    theirs, message);
+        return error < 0 ? error : receive_fd(ours, ret_fd);
+}
+
+errint_t fusermount_unmount(const char *path, int flags) {
+        char message[FUSERMOUNT_MESSAGE_SIZE];
+        bool lazy = flags & MNT_DETACH;
+
+        if (umount2(path, flags) == 0)
+                return 0;
+        if (errno != EPERM || geteuid() == 0)
+                return -errno;
+        if (run_helper((const char *const[]){HELPER, lazy ? "-uz" : "-u", "--", path, NULL}, -1,
+                       message) == 0)
+                return 0;
+        return lazy ? -EPERM : -EBUSY;
+}

@@ -1,0 +1,73 @@
+/* doctor_ring.c: does corosync's ring make progress, and if not, which link is to blame? */
+#include "doctor.h"
+#include "ring_suspect.h"
+
+#include <glib.h>
+#include <inttypes.h>
+#include <string.h>
+
+static const char link_remedy[] = "compare the MTU of all interfaces and switch ports on that link "
+                                  "(ping -M do -s SIZE); check for packet loss and firewalls";
+
+static void report_unread(struct doctor *d, errint_t error, bool stalled) {
+        if (error == -ETIMEDOUT)
+                found(d, LEVEL_FAULT, "ring",
+                      "kill -CONT continues a stopped corosync; else check its links' MTU, or "
+                      "restart it",
+                      "%scorosync has not answered for %d s: it is stopped or hangs",
+                      stalled ? "stalled: " : "", RING_ANSWER_MS / 1000);
+        else if (stalled)
+                found(d, LEVEL_FAULT, "ring", "run `coterie doctor` as root to see the likely link",
+                      "stalled; cannot read corosync's statistics: %s", strerror(-error));
+        else
+                found(d, LEVEL_UNSEEN, "ring", "", "cannot read corosync's statistics: %s",
+                      strerror(-error));
+}
+
+static void report_links(struct doctor *d, const struct ring_stats *stats, bool stalled) {
+        g_autofree char *link = NULL;
+        enum link_symptom symptom = ring_suspect(stats, &link);
+        /* After one such period, corosync should have formed a new ring, if only with itself. */
+        bool tokenless = stats->token_age_ms > 2 * (stats->token_timeout_ms + stats->consensus_ms);
+
+        if (tokenless || (stalled && stats->token_age_ms > stats->token_timeout_ms))
+                found(d, LEVEL_FAULT, "ring", link_remedy,
+                      "stalled: corosync has had no token for %" PRIu64 " s; likely cause: %s",
+                      stats->token_age_ms / 1000, link);
+        else if (stalled)
+                found(d, LEVEL_FAULT, "ring", link_remedy, "stalled; likely cause: %s", link);
+        else if (2 * stats->token_age_ms > stats->token_timeout_ms)
+                found(d, LEVEL_ADVICE, "ring", "run `coterie doctor` again in a few seconds",
+                      "corosync has had no token for %" PRIu64 " ms", stats->token_age_ms);
+        else if (symptom >= LINK_SMALL_MTU) /* the lesser ones may lie far in the past */
+                found(d, LEVEL_ADVICE, "ring", link_remedy, "%s", link);
+        else
+                found(d, LEVEL_OK, "ring", "", "the token circulates");
+}
+
+/* A node's failure takes token plus consensus to notice. It should not count as a stall. */
+static void check_stall_timeout(struct doctor *d) {
+        const json_t *c = cluster_of(d);
+        uint64_t timeout_ms = cli_number(c, "stall_timeout_ms");
+        uint64_t failover_ms = cli_number(c, "token_ms") + cli_number(c, "consensus_ms");
+
+        if (timeout_ms > 0 && timeout_ms <= failover_ms)
+                found(d, LEVEL_ADVICE, "time-outs", "raise stall_timeout, or lower the token",
+                      "stall_timeout is %" PRIu64 " ms, token and consensus take %" PRIu64
+                      " ms: calls fail whenever a node dies",
+                      timeout_ms, failover_ms);
+}
+
+void check_ring(struct doctor *d) {
+        bool stalled = json_is_true(json_object_get(d->status, "stalled"));
+
+        if (!json_is_true(json_object_get(cluster_of(d), "connected")))
+                return; /* check_corosync() reports that */
+        cleanup_free struct ring_stats *stats = NEW(struct ring_stats);
+        errint_t error = ring_stats_read(stats);
+        if (error < 0)
+                report_unread(d, error, stalled);
+        else
+                report_links(d, stats, stalled);
+        check_stall_timeout(d);
+}

@@ -1,0 +1,276 @@
+/* test_stall.c: requests end when the ring makes no progress, and only then. */
+#include "harness.h"
+
+#include "suites.h"
+
+#define TIMEOUT_MS UINT64_C(4000)
+#define TICK_MS    UINT64_C(10)
+
+static void begin(struct hcluster *c, uint64_t ack_timeout_ms) {
+        const struct repl_bounds bounds = {.ack_timeout_ms = ack_timeout_ms,
+                                           .forgetful_wait_ms = 60000,
+                                           .read_only_grace_ms = 2000,
+                                           .window_bytes = REPL_WINDOW_DEFAULT,
+                                           .stall_timeout_ms = TIMEOUT_MS};
+
+        hc_three(c);
+        for (size_t i = 0; i < c->n; i++) {
+                repl_set_bounds(c->nodes[i].r, &bounds);
+                hc_step(c, i, &(struct repl_event){.kind = REPL_TIMER, .timer = {.id = 1}});
+        }
+}
+
+/* Time passes and timers fire, but nothing is delivered. */
+static void freeze(struct hcluster *c, uint64_t ms) {
+        for (uint64_t end = c->now + ms; c->now < end;) {
+                c->now += TICK_MS;
+                for (size_t i = 0; i < c->n; i++) {
+                        struct hnode *x = &c->nodes[i];
+                        if (x->timer_at && x->timer_at <= c->now) {
+                                x->timer_at = 0;
+                                hc_step(c, i, &(struct repl_event){.kind = REPL_TIMER});
+                        }
+                        hc_events(c, i);
+                }
+        }
+}
+
+static void deliver_one(struct hcluster *c) {
+        for (size_t i = 0; i < c->n; i++) {
+                (void)hc_deliver(c, i);
+                hc_events(c, i);
+        }
+}
+
+static bool is_stalled(const struct hcluster *c, size_t i) {
+        struct repl_status s;
+
+        repl_status(c->nodes[i].r, &s);
+        if (s.stalled)
+                ck_assert(!s.primary && !c->nodes[i].primary && !c->nodes[i].settling);
+        return s.stalled;
+}
+
+static void assert_recovers(struct hcluster *c) {
+        hc_tick(c, TIMEOUT_MS);
+        for (size_t i = 0; i < c->n; i++) {
+                ck_assert(!is_stalled(c, i) && c->nodes[i].primary);
+                ck_assert_uint_eq(c->nodes[i].r->window_used, 0);
+        }
+        uint64_t token = hc_mkdir(c, 0, "afterwards");
+        hc_settle(c);
+        hc_ok(c, 0, token);
+        hc_alike(c, ALL3);
+}
+
+static uint64_t make_file(struct hcluster *c) {
+        uint64_t token = hc_mkdir(c, 0, "file");
+
+        hc_settle(c);
+        return hc_reply(c, 0, token)->result.ino;
+}
+
+static uint64_t write_large(struct hcluster *c, uint64_t ino) {
+        cleanup_free void *bytes = xmalloc(3 * MIB);
+
+        return hc_write(c, 0, ino, memset(bytes, 'x', 3 * MIB), 3 * MIB);
+}
+
+static void count_remote_invalidations(struct hcluster *c, size_t i, const struct repl_effect *f) {
+        if (i == 0 && f->kind == EFFECT_INVALIDATE && !f->commit.local)
+                ++*(unsigned *)c->hooks.ctx;
+}
+
+START_TEST(a_silent_ring_fails_requests_which_may_still_happen) {
+        struct hcluster c;
+        unsigned invalidations = 0;
+        begin(&c, 400);
+        c.hooks = (struct hhooks){.effect = count_remote_invalidations, .ctx = &invalidations};
+        uint64_t sent = hc_mkdir(&c, 0, "late");
+        freeze(&c, TIMEOUT_MS - TICK_MS);
+        ck_assert(!hc_reply(&c, 0, sent) && !is_stalled(&c, 0));
+        freeze(&c, TICK_MS);
+        ck_assert(is_stalled(&c, 0));
+        hc_refused(&c, 0, sent, -EIO);
+        hc_refused(&c, 0, hc_mkdir(&c, 0, "refused"), -EROFS);
+        hc_refused(&c, 0, hc_barrier(&c, 0), -EROFS);
+        assert_recovers(&c);
+        ck_assert(hc_has(&c, 0, "late") && !hc_has(&c, 0, "refused"));
+        ck_assert_uint_eq(invalidations, 1);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(an_applied_request_and_a_barrier_fail) {
+        struct hcluster c;
+        begin(&c, 60000);
+        uint64_t applied = hc_mkdir(&c, 0, "applied");
+        deliver_one(&c); /* the acknowledgements never arrive */
+        uint64_t barrier = hc_barrier(&c, 0);
+        freeze(&c, TIMEOUT_MS);
+        hc_refused(&c, 0, applied, -EIO);
+        hc_refused(&c, 0, barrier, -EIO);
+        assert_recovers(&c);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(a_request_that_was_sent_in_part_never_happens) {
+        struct hcluster c;
+        begin(&c, 400);
+        uint64_t ino = make_file(&c);
+        uint64_t seq = c.nodes[0].state.pos.seq;
+        uint64_t partial = write_large(&c, ino);
+        freeze(&c, TIMEOUT_MS);
+        hc_refused(&c, 0, partial, -EROFS);
+        assert_recovers(&c);
+        uint64_t whole = write_large(&c, ino);
+        hc_settle(&c);
+        hc_ok(&c, 0, whole);
+        ck_assert_uint_eq(c.nodes[1].state.pos.seq, seq + 2);
+        hc_alike(&c, ALL3);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(flow_control_that_never_lifts) {
+        struct hcluster c;
+        begin(&c, 400);
+        hc_step(&c, 0, &(struct repl_event){.kind = REPL_BUSY});
+        uint64_t token = hc_mkdir(&c, 0, "never");
+        hc_tick(&c, TIMEOUT_MS); /* the others' probes do arrive */
+        hc_refused(&c, 0, token, -EROFS);
+        ck_assert(is_stalled(&c, 0) && !is_stalled(&c, 1));
+        hc_step(&c, 0, &(struct repl_event){.kind = REPL_SENT});
+        assert_recovers(&c);
+        ck_assert(!hc_has(&c, 1, "never"));
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(an_idle_node_notices_and_probes_write_nothing) {
+        struct hcluster c;
+        begin(&c, 400);
+        struct hnode before = c.nodes[0];
+        hc_tick(&c, 10 * TIMEOUT_MS);
+        ck_assert(!is_stalled(&c, 0));
+        ck_assert_uint_eq(c.nodes[0].n_sends - before.n_sends, 80);
+        ck_assert_uint_eq(c.nodes[0].n_commits, before.n_commits);
+        ck_assert_uint_eq(c.nodes[0].n_persists, before.n_persists);
+        freeze(&c, TIMEOUT_MS + TIMEOUT_MS / 8);
+        ck_assert(is_stalled(&c, 0));
+        assert_recovers(&c);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(a_slow_ring_is_no_stall) {
+        struct hcluster c;
+        begin(&c, 600000);
+        uint64_t token = write_large(&c, make_file(&c));
+        uint64_t began = c.now;
+        while (!hc_reply(&c, 0, token)) {
+                freeze(&c, TIMEOUT_MS / 8);
+                deliver_one(&c);
+        }
+        hc_ok(&c, 0, token);
+        ck_assert_uint_gt(c.now - began, 3 * TIMEOUT_MS);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(a_slow_member_is_left_to_ack_timeout) {
+        struct hcluster c;
+        begin(&c, 3 * TIMEOUT_MS);
+        c.nodes[2].hold_written = true;
+        uint64_t token = hc_mkdir(&c, 0, "slow");
+        hc_tick(&c, 2 * TIMEOUT_MS);
+        ck_assert(!hc_reply(&c, 0, token) && !is_stalled(&c, 0));
+        hc_tick(&c, 2 * TIMEOUT_MS);
+        hc_ok(&c, 0, token);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(a_pause_of_this_node_is_no_stall) {
+        struct hcluster c;
+        begin(&c, 400);
+        uint64_t token = hc_mkdir(&c, 0, "paused");
+        c.now += 10 * TIMEOUT_MS;
+        freeze(&c, TICK_MS);
+        hc_settle(&c);
+        hc_ok(&c, 0, token);
+        hc_done(&c);
+}
+END_TEST
+
+/* Each view reaches an epoch, so read_only_grace begins anew, but ends before anything else. */
+START_TEST(views_that_never_last) {
+        struct hcluster c;
+        begin(&c, 60000);
+        uint64_t token = write_large(&c, make_file(&c));
+        uint64_t began = c.now;
+        while (!hc_reply(&c, 0, token)) {
+                ck_assert_uint_le(c.now - began, TIMEOUT_MS + 100);
+                struct hview *v = hc_view_bare(&c, ALL3);
+                for (size_t i = 0; i < c.n; i++)
+                        hc_quorum(&c, i, v->ring, true, 3);
+                while (repl_phase(c.nodes[0].r) != PHASE_ACTIVE)
+                        deliver_one(&c);
+                freeze(&c, 100);
+        }
+        ck_assert_int_lt(hc_reply(&c, 0, token)->result.error, 0);
+        ck_assert(is_stalled(&c, 0));
+        ck_assert_ptr_nonnull(strstr(c.nodes[0].reason, "membership"));
+        assert_recovers(&c);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(views_that_never_reach_an_epoch) {
+        struct hcluster c;
+        begin(&c, 60000);
+        for (uint64_t began = c.now; c.now - began <= TIMEOUT_MS;) {
+                struct hview *v = hc_view_bare(&c, ALL3);
+                hc_quorum(&c, 0, v->ring, true, 3);
+                hc_tick(&c, 100);
+        }
+        ck_assert(is_stalled(&c, 0));
+        (void)hc_view(&c, ALL3);
+        assert_recovers(&c);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(a_lost_quorum_ends_the_stall) {
+        struct hcluster c;
+        begin(&c, 400);
+        freeze(&c, 2 * TIMEOUT_MS);
+        ck_assert(is_stalled(&c, 0));
+        (void)hc_view(&c, HC_SET(0));
+        (void)hc_view(&c, HC_SET(1, 2));
+        hc_tick(&c, 3 * TIMEOUT_MS);
+        ck_assert(!is_stalled(&c, 0) && !c.nodes[0].primary && c.nodes[1].primary);
+        hc_refused(&c, 0, hc_mkdir(&c, 0, "alone"), -EROFS);
+        hc_done(&c);
+}
+END_TEST
+
+Suite *suite_stall(void) {
+        Suite *s = suite_create("stall");
+        TCase *t = tcase_create("all");
+        tcase_set_timeout(t, 120);
+        tcase_add_test(t, a_silent_ring_fails_requests_which_may_still_happen);
+        tcase_add_test(t, an_applied_request_and_a_barrier_fail);
+        tcase_add_test(t, a_request_that_was_sent_in_part_never_happens);
+        tcase_add_test(t, flow_control_that_never_lifts);
+        tcase_add_test(t, an_idle_node_notices_and_probes_write_nothing);
+        tcase_add_test(t, a_slow_ring_is_no_stall);
+        tcase_add_test(t, a_slow_member_is_left_to_ack_timeout);
+        tcase_add_test(t, a_pause_of_this_node_is_no_stall);
+        tcase_add_test(t, views_that_never_last);
+        tcase_add_test(t, views_that_never_reach_an_epoch);
+        tcase_add_test(t, a_lost_quorum_ends_the_stall);
+        suite_add_tcase(s, t);
+        return s;
+}
