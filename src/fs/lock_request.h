@@ -12,9 +12,11 @@ struct lock_request {
         uint64_t unlocks; /* fs->unlocks when it was handed over */
         unsigned tries;
         struct lock_ticket ticket;
+        bool held_before; /* its owner had a lock on the file already */
         /* Protected by fs->locks_lock: */
         struct lock_request *next, **link;
         bool in_flight, interrupted, withdrawing, lost;
         uint64_t number;      /* of the request that is queued; 0: none */
         uint64_t granted_seq; /* 0: not yet */
+        bool has_sibling;     /* its owner has made another request for the file meanwhile */
 };

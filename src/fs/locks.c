@@ -141,6 +141,7 @@ static void settle_done(struct flight *f, const struct op_result *r) {
         struct strays all = {.incarnation = self(fs, 0).incarnation};
         const struct state *s = shared_state_read(fs->config.state);
         locks_each(s->locks, find_own, &all);
+        lock_budget_recount_all(fs->lock_budget, s); /* unlocks may have outlived their callers */
         shared_state_done_read(fs->config.state);
         for (size_t i = 0; i < all.n; i++) {
                 const struct stray *x = &all.items[i];
@@ -182,7 +183,7 @@ static void request_unref(struct lock_request *q) {
 }
 
 /* Once: whoever takes it out of the list answers. */
-static bool request_take(struct lock_request *q) {
+static bool request_take(struct lock_request *q, errint_t error) {
         (void)pthread_mutex_lock(&q->fs->locks_lock);
         bool mine = q->link != NULL;
         if (mine) {
@@ -190,13 +191,15 @@ static bool request_take(struct lock_request *q) {
                 if (q->next)
                         q->next->link = q->link;
                 q->link = NULL;
+                if (error == -ENOLCK && !q->held_before && !q->has_sibling) /* if it is granted after all, settle() releases it */
+                        owner_remove(q->handle, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE);
         }
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         return mine;
 }
 
 static void request_answer(struct lock_request *q, errint_t error) {
-        if (!request_take(q))
+        if (!request_take(q, error))
                 return;
         waiting_remove(q->fs, &q->w);
         return_ticket(q->fs, &q->op, &q->ticket);
@@ -319,6 +322,7 @@ static void request_resume(struct lock_request *q, uint64_t number) {
         struct lock_owner o = self(q->fs, q->op.lock.owner);
         const struct state *s = shared_state_read(q->fs->config.state);
         (void)pthread_mutex_lock(&q->fs->locks_lock);
+        q->in_flight = false;
         q->number = number;
         request_look(q, s, &o);
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
@@ -352,14 +356,19 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         q->w.reply = r;
         q->w.unique = r->unique;
         q->w.is_lock = true;
-        owner_add(h, owner, flags & LOCK_WHOLE);
         (void)pthread_mutex_lock(&fs->locks_lock);
+        for (struct lock_request *o = fs->lock_requests; o; o = o->next)
+                if (o->op.lock.ino == q->op.lock.ino && o->op.lock.owner == owner)
+                        o->has_sibling = q->has_sibling = true;
+        q->in_flight = true;
         q->next = fs->lock_requests;
         q->link = &fs->lock_requests;
         if (q->next)
                 q->next->link = &q->next;
         fs->lock_requests = q;
         (void)pthread_mutex_unlock(&fs->locks_lock);
+        owner_add(h, owner, flags & LOCK_WHOLE);
+        q->held_before = held_here(fs, h->node->ino, owner, flags & LOCK_WHOLE);
         request_ref(q);
         waiting_add(fs, &q->w);
         if (queued != 0)
@@ -569,16 +578,28 @@ void locks_tick(struct fs *fs) {
         settle(fs);
 }
 
-void locks_shutdown(struct fs *fs) {
+static void fail_requests(struct fs *fs, bool in_flight_too, errint_t error) {
         for (;;) {
                 (void)pthread_mutex_lock(&fs->locks_lock);
                 struct lock_request *q = fs->lock_requests;
+                while (q && q->in_flight && !in_flight_too)
+                        q = q->next;
                 if (q)
                         request_ref(q);
                 (void)pthread_mutex_unlock(&fs->locks_lock);
                 if (!q)
                         return;
-                request_answer(q, -EINTR);
+                request_answer(q, error);
                 request_unref(q);
         }
+}
+
+void locks_shutdown(struct fs *fs) {
+        fail_requests(fs, true, -EINTR);
+}
+
+void fs_locks_stalled(struct fs *fs) {
+        fail_requests(fs, false, -ENOLCK);
+        if (!fs->config.posix_locks_local)
+                doubt(fs);
 }

@@ -1,5 +1,5 @@
 /* continuation.h (private to repl): a machine that carries on for its predecessor after a restart
- * with a handed-over mount (docs/PROTOCOL.md, rule 19). */
+ * with a handed-over mount (docs/PROTOCOL.md, rule 20). */
 #pragma once
 
 #include "machine.h"

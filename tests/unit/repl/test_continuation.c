@@ -1,4 +1,4 @@
-/* test_continuation.c: a member that restarts with its mount (rule 19). */
+/* test_continuation.c: a member that restarts with its mount (rule 20). */
 #include "harness.h"
 
 #include "suites.h"
