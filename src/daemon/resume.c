@@ -216,11 +216,13 @@ static errint_t serve(struct daemon *d, struct resume *r) {
 
         if (r->process.connected)
                 await_view(d);
+        fs_resume(d->fs);
         errint_t error = fuse_edge_serve(edge);
         if (r->changed)
                 fuse_edge_invalidate_all(edge, NULL, NULL);
         herald_pause(herald, true);
         herald_load(herald, pending);
+        herald_told(herald, r->machine.position.seq);
         if (r->changed || pending->err)
                 herald_lost(herald);
         herald_pause(herald, false);

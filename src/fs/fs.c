@@ -115,6 +115,7 @@ void fs_free(struct fs *fs) {
         }
         flight_spare_drop(fs);
         g_hash_table_destroy(fs->waiting);
+        g_slist_free_full(fs->resumed_truncations, free);
         if (fs->resumed_waits)
                 g_hash_table_destroy(fs->resumed_waits);
         past_done(fs);

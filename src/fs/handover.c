@@ -7,11 +7,22 @@
 #include "opening.h"
 
 enum {
-        SAVED_GONE = 1,       /* the inode belongs to a lost history, or was revoked */
-        SAVED_TMPFILE = 2,    /* O_TMPFILE, not linked yet */
-        SAVED_ERROR_SEEN = 4, /* the inode's late error was reported to somebody */
-        SAVED_OPENING = 8,    /* see opening.h */
-        SAVED_STREAM = 16,    /* a reader of the change feed */
+        SAVED_GONE = 1,        /* the inode belongs to a lost history, or was revoked */
+        SAVED_TMPFILE = 2,     /* O_TMPFILE, not linked yet */
+        SAVED_ERROR_SEEN = 4,  /* the inode's late error was reported to somebody */
+        SAVED_OPENING = 8,     /* see opening.h */
+        SAVED_STREAM = 16,     /* a reader of the change feed */
+        SAVED_UNFINISHED = 32, /* see struct writers */
+        SAVED_ASKED = 64,
+        SAVED_TRUNCATION = 128, /* its O_TRUNC has not been sent: see redirect.h */
+};
+
+/* Gathered again by fs_resume, when the backend accepts writes. */
+struct saved_truncation {
+        struct handle *handle;
+        struct timestamp time;
+        bool kill_suid, kill_sgid;
+        uint64_t held_until_ms;
 };
 
 #define ERRNO_MAX 511 /* the kernel refuses larger ones in a reply */
@@ -26,12 +37,23 @@ void fs_pause(struct fs *fs, bool on) {
                 b->arm(b->ctx, b->monotonic_ms(b->ctx));
 }
 
+/* Sending it would show other nodes an empty file. The node's lock is held. */
+static bool has_only_truncation(const struct node *n) {
+        return n->g.dirty && n->g.redirect.handle && !atomic_load(&n->gone);
+}
+
 void fs_flush_gathered(struct fs *fs) {
         if (atomic_load(&fs->overlays) == 0)
                 return;
         GPtrArray *all = node_all(fs);
-        for (guint i = 0; i < all->len; i++)
-                (void)node_flush(g_ptr_array_index(all, i)); /* else fs is not quiet */
+        for (guint i = 0; i < all->len; i++) {
+                struct node *n = g_ptr_array_index(all, i);
+                (void)pthread_mutex_lock(&n->lock);
+                bool stays = has_only_truncation(n);
+                (void)pthread_mutex_unlock(&n->lock);
+                if (!stays)
+                        (void)node_flush(n); /* else fs is not quiet */
+        }
         g_ptr_array_unref(all);
 }
 
@@ -42,7 +64,7 @@ static bool nodes_are_quiet(struct fs *fs) {
         for (guint i = 0; i < all->len && quiet; i++) {
                 struct node *n = g_ptr_array_index(all, i);
                 (void)pthread_mutex_lock(&n->lock);
-                quiet = !n->queue && !n->g.dirty;
+                quiet = !n->queue && (!n->g.dirty || has_only_truncation(n));
                 (void)pthread_mutex_unlock(&n->lock);
         }
         g_ptr_array_unref(all);
@@ -84,7 +106,24 @@ static uint8_t flags_of(const struct handle *h) {
         return (uint8_t)((atomic_load(&n->gone) ? SAVED_GONE : 0) |
                          (n->tmpfile ? SAVED_TMPFILE : 0) | (n->error_seen ? SAVED_ERROR_SEEN : 0) |
                          (g_slist_find(n->opening, h) ? SAVED_OPENING : 0) |
-                         (h->stream ? SAVED_STREAM : 0));
+                         (h->stream ? SAVED_STREAM : 0) |
+                         (n->writers.unfinished ? SAVED_UNFINISHED : 0) |
+                         (n->writers.asked ? SAVED_ASKED : 0) |
+                         (has_only_truncation(n) && n->g.redirect.handle == h ? SAVED_TRUNCATION
+                                                                              : 0));
+}
+
+static void save_writing(const struct handle *h, struct enc *e) {
+        const struct node *n = h->node;
+
+        enc_u8(e, mapping_save(h));
+        enc_varint(e, n->writers.since);
+        if (!(flags_of(h) & SAVED_TRUNCATION))
+                return;
+        enc_timestamp(e, n->g.time);
+        enc_u8(e, n->g.kill_suid);
+        enc_u8(e, n->g.kill_sgid);
+        enc_varint(e, n->g.redirect.held_until_ms);
 }
 
 static void save_handle(const struct handle *h, struct enc *e) {
@@ -106,7 +145,9 @@ static void save_handle(const struct handle *h, struct enc *e) {
                 enc_u8(e, h->owners[i].flock);
                 enc_u8(e, (uint8_t)h->owners[i].state);
         }
-        if (h->stream)
+        if (h->kind == HANDLE_FILE)
+                save_writing(h, e);
+        else if (h->stream)
                 events_save(h->stream, e);
         else if (h->kind == HANDLE_VIRTUAL)
                 enc_bytes(e, h->text.data, h->text.len);
@@ -226,6 +267,24 @@ static void load_text(struct fs *fs, struct handle *h, struct dec *d) {
         budget_adjust(fs->budget, BUDGET_TEXT, h->opener.uid, 0, h->text_charge);
 }
 
+static void load_writing(struct fs *fs, struct handle *h, unsigned saved, struct dec *d) {
+        struct node *n = h->node;
+
+        mapping_load(h, dec_u8(d));
+        n->writers.unfinished = saved & SAVED_UNFINISHED;
+        n->writers.asked = saved & SAVED_ASKED;
+        n->writers.since = dec_varint(d);
+        if (!(saved & SAVED_TRUNCATION))
+                return;
+        struct saved_truncation *t = NEW(struct saved_truncation);
+        t->handle = h;
+        t->time = dec_timestamp(d);
+        t->kill_suid = dec_u8(d) != 0;
+        t->kill_sgid = dec_u8(d) != 0;
+        t->held_until_ms = dec_varint(d);
+        fs->resumed_truncations = g_slist_prepend(fs->resumed_truncations, t);
+}
+
 static errint_t load_handle(struct fs *fs, struct dec *d) {
         uint64_t fh = dec_varint(d);
         uint64_t ino = dec_varint(d);
@@ -248,6 +307,8 @@ static errint_t load_handle(struct fs *fs, struct dec *d) {
         load_caller(h, d);
         load_errors(h, d);
         load_owners(h, d);
+        if (kind == HANDLE_FILE)
+                load_writing(fs, h, saved, d);
         if (saved & SAVED_STREAM)
                 return kind == HANDLE_VIRTUAL ? events_load(fs, d, &h->stream) : -EBADMSG;
         if (kind == HANDLE_VIRTUAL)
@@ -279,4 +340,33 @@ errint_t fs_load(struct fs *fs, struct dec *d) {
         lock_budget_load(fs->lock_budget, shared_state_read(fs->config.state), d);
         shared_state_done_read(fs->config.state);
         return d->err;
+}
+
+static void truncate_again(const struct saved_truncation *t) {
+        struct handle *h = t->handle;
+        struct node *n = h->node;
+        struct gather_args w = {.what = GATHER_TRUNCATE,
+                                .kill_suid = t->kill_suid,
+                                .kill_sgid = t->kill_sgid,
+                                .now = t->time,
+                                .caller = handle_caller(h, &h->opener)};
+        errint_t r = node_change(n, &w);
+
+        (void)pthread_mutex_lock(&n->lock);
+        if (r < 0) { /* close(2) reports it, as for any write that fails late */
+                n->error = r;
+                n->error_seq++;
+                n->error_seen = false;
+        } else if (n->g.dirty) {
+                n->g.redirect = (struct redirect){.handle = h, .held_until_ms = t->held_until_ms};
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        if (r < 0)
+                backend_of(n->fs)->invalidate_inode(backend_of(n->fs)->ctx, n->ino);
+}
+
+void fs_resume(struct fs *fs) {
+        for (const GSList *l = fs->resumed_truncations; l; l = l->next)
+                truncate_again(l->data);
+        g_slist_free_full(steal_pointer(&fs->resumed_truncations), free);
 }

@@ -296,6 +296,7 @@ struct fs {
         _Atomic uint64_t gather_ms;
         struct shard shards[FS_SHARDS];
         _Atomic uint64_t growth;     /* bytes that gathered writes will add to the tree */
+        GSList *resumed_truncations; /* from fs_load to fs_resume */
         _Atomic bool paused;         /* for a restart: the timer starts no operation */
         _Atomic unsigned overlays;   /* nodes with one */
         pthread_mutex_t owed_lock;

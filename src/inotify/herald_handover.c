@@ -43,17 +43,18 @@ static void save_name(const struct herald_name *name, struct enc *e) {
         enc_bytes(e, name->text, name->len);
 }
 
-static void save_entries(const GQueue *entries, struct enc *e) {
-        for (const GList *l = entries->head; l; l = l->next) {
-                const struct herald_entry *x = l->data;
-                enc_u8(e, (uint8_t)x->kind);
-                enc_varint(e, x->bits);
-                enc_u8(e, x->is_dir);
-                enc_varint(e, x->ino);
-                enc_varint(e, x->replaced);
-                save_name(&x->from, e);
-                save_name(&x->to, e);
-        }
+static void save_entry(gpointer entry, gpointer e) {
+        const struct herald_entry *x = entry;
+
+        enc_u8(e, (uint8_t)x->kind);
+        enc_varint(e, x->bits);
+        enc_u8(e, x->is_dir);
+        enc_varint(e, x->ino);
+        enc_varint(e, x->replaced);
+        enc_varint(e, x->seq);
+        enc_u32(e, x->writer);
+        save_name(&x->from, e);
+        save_name(&x->to, e);
 }
 
 void herald_save(struct herald *h, struct enc *e) {
@@ -61,8 +62,9 @@ void herald_save(struct herald *h, struct enc *e) {
                 return;
         (void)pthread_mutex_lock(&h->lock);
         enc_u8(e, h->lost);
-        save_entries(&h->unsure, e);
-        save_entries(&h->queue.entries, e);
+        herald_writers_each(h->writers, save_entry, e);
+        g_queue_foreach(&h->unsure, save_entry, e);
+        g_queue_foreach(&h->queue.entries, save_entry, e);
         (void)pthread_mutex_unlock(&h->lock);
 }
 
@@ -77,7 +79,6 @@ static void load_name(struct herald_name *name, struct dec *d) {
         memcpy(name->text, text, len);
 }
 
-/* The kernel's caches have been told of these changes, so they are due at once: sequence 0. */
 static void load_entry(struct herald_queue *q, struct dec *d) {
         cleanup_free struct herald_entry *x = NEW(struct herald_entry);
         unsigned kind = dec_u8(d);
@@ -86,6 +87,8 @@ static void load_entry(struct herald_queue *q, struct dec *d) {
         x->is_dir = dec_u8(d) != 0;
         x->ino = dec_varint(d);
         x->replaced = dec_varint(d);
+        x->seq = dec_varint(d);
+        x->writer = dec_u32(d);
         load_name(&x->from, d);
         load_name(&x->to, d);
         if (d->err || kind > HERALD_TOUCH) {

@@ -199,3 +199,14 @@ void herald_writers_settle(struct herald_writers *w) {
 uint64_t herald_writers_due_ms(const struct herald_writers *w) {
         return w->n > 0 ? w->ask_at_ms : UINT64_MAX;
 }
+
+void herald_writers_each(const struct herald_writers *w, GFunc fn, gpointer ctx) {
+        for (const struct open_file *f = w->files; f < w->files + w->n; f++) {
+                struct herald_entry e = {.kind = HERALD_TOUCH,
+                                         .bits = HERALD_MODIFY,
+                                         .ino = f->ino,
+                                         .seq = f->seq,
+                                         .writer = f->node};
+                fn(&e, ctx);
+        }
+}

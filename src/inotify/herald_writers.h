@@ -24,5 +24,7 @@ void herald_writers_let_go(struct herald_writers *w, const struct herald_entry *
 void herald_writers_settle(struct herald_writers *w);
 /* When herald_writers_settle is due at the latest; UINT64_MAX: never. */
 uint64_t herald_writers_due_ms(const struct herald_writers *w);
+/* For a restart, while the thread is paused: the change that each open file stands for. */
+void herald_writers_each(const struct herald_writers *w, GFunc fn, gpointer ctx);
 /* Any thread. True if a file was waiting for this answer. */
 bool herald_writers_closed(struct herald_writers *w, const struct close_notice *answer);

@@ -12,6 +12,8 @@ import restart_load
 from cluster import TWO_NODE, on
 from harness import eq
 from inotify_watch import IN_CREATE
+from open_files import Process, Python
+from redirect_cases import PAUSE
 from test_inotify import Watcher
 
 # A restart that a loaded machine drags out must not count as a failure of the node.
@@ -115,6 +117,48 @@ def watchers_hear_of_every_remote_change(c):
         eq(heard(), sorted(names))
 
 
+def a_mapping_keeps_its_claim(c):
+    trees = directory(c, 'mapped')
+    (trees[0] / 'f').write_bytes(b'.' * 4096)
+    open_it = 'fd = os.open("/mnt/mapped/f", os.O_RDWR)'
+    with Python(c, 1) as holder, Python(c, 2) as other:
+        holder.do(open_it, 'm = mmap.mmap(fd, 0)')
+        other.do(open_it)
+        holder.do('m[0:1] = b"a"', 'm.flush()', 'm[1:2] = b"b"')
+        restart(c, 1, 2)
+        eq(other('os.pwrite(fd, b"x", 9)'), 'EBUSY')
+        holder.do('m[2:3] = b"c"', 'm.flush()')
+        eq(other('os.pread(fd, 4, 0)'), "b'abc.'")
+        holder.do('m.close()', 'os.close(fd)')
+        other.do('os.close(fd)')
+        c.wait(lambda: other(open_it + '; m = mmap.mmap(fd, 0)') == 'None', 30, 'the claim ends')
+
+
+def a_redirection_stays_one_change(c):
+    trees = directory(c, 'redirected')
+    (trees[0] / 'conf').write_text('old\n')
+    script = 'exec 9>&1; { %s; /bin/echo a; %s; } >/mnt/redirected/conf' % (PAUSE, PAUSE)
+    with Watcher(c, 2, 'redirected') as watcher:
+        with Process(c, 1, 'bash', '-c', script) as shell:
+            eq(shell.hear(), 'paused')
+            restart(c, 1)
+            eq([(tree / 'conf').read_text() for tree in trees[:2]], ['', 'old\n'])
+            shell.say()
+            eq(shell.hear(), 'paused')
+            watcher.wait_for('MODIFY', 'conf')
+            restart(c, 1)
+            (trees[0] / 'first').mkdir()
+            watcher.wait_for('CREATE', 'first')
+            eq([event for event in watcher.take() if 'CLOSE_WRITE' in event[1]], [])
+            restart(c, 2)
+            (trees[0] / 'second').mkdir()
+            watcher.wait_for('CREATE', 'second')
+            watcher.take()
+            shell.say()
+        watcher.wait_for('CLOSE_WRITE', 'conf')
+    eq((trees[1] / 'conf').read_text(), 'a\n')
+
+
 def a_successor_that_dies_costs_no_lock_and_no_write(c):
     trees = directory(c, 'fallback')
     real, c.bin = c.bin, c.dir / 'installed'
@@ -166,6 +210,8 @@ def the_last_of_two_nodes_stays_writable(c):
 TESTS = [(restarts_under_load_match_the_model, 120 + 5 * RESTARTS),
          (locks_and_waiters_keep_their_place, 120),
          (watchers_hear_of_every_remote_change, 120),
+         (a_mapping_keeps_its_claim, 120),
+         (a_redirection_stays_one_change, 120),
          (a_successor_that_dies_costs_no_lock_and_no_write, 120),
          (two_nodes_restart_in_turn_and_together, 120 + RESTARTS),
          (the_last_of_two_nodes_stays_writable, 120)]

@@ -8,10 +8,11 @@
 
 /* While paused, the timer starts no operation. */
 void fs_pause(struct fs *fs, bool on);
-/* Turns all gathered writes into operations. Does not wait for them. */
+/* Turns gathered writes into operations, and does not wait for them. The truncation of an
+ * open(O_TRUNC) that nothing has followed yet stays gathered, and is handed over. */
 void fs_flush_gathered(struct fs *fs);
-/* True if no write is gathered, no operation is under way, and only lock requests and readers of
- * the change feed wait. The successor repeats those requests. */
+/* True if nothing else is gathered, no operation is under way, and only lock requests and readers
+ * of the change feed wait. The successor repeats those requests. */
 bool fs_is_quiet(struct fs *fs);
 /* Makes everyone who polls the change feed ask again. */
 void fs_wake_pollers(struct fs *fs);
@@ -21,3 +22,5 @@ void fs_save(struct fs *fs, struct enc *e);
 /* Call on a new fs, before any request or operation. -EBADMSG, -ENOMEM; fs can only be freed
  * then. */
 errint_t fs_load(struct fs *fs, struct dec *d);
+/* After fs_load, once the backend runs, and before any request. */
+void fs_resume(struct fs *fs);
