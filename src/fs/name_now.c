@@ -27,3 +27,10 @@ bool fs_is_linked(struct fs *fs, uint64_t ino) {
         shared_state_done_read(fs->config.state);
         return linked;
 }
+
+errint_t fs_path_now(struct fs *fs, uint64_t ino, char *ret_path, size_t size) {
+        const struct state *s = shared_state_read(fs->config.state);
+        errint_t error = tree_path(s->tree, ino, ret_path, size);
+        shared_state_done_read(fs->config.state);
+        return error;
+}

@@ -240,6 +240,11 @@ bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_val
         return e != NULL;
 }
 
+uint64_t dentries_last_stamp(struct dentries *d) {
+        LOCK_SCOPE(d);
+        return d->stamps;
+}
+
 void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);

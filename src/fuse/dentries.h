@@ -57,6 +57,7 @@ uint64_t dentries_clock(const struct dentries *d);
 bool dentries_grant(struct dentries *d, struct dentry_name name, struct dentry_value value,
                     uint64_t since);
 bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret);
+uint64_t dentries_last_stamp(struct dentries *d);
 /* The name was invalidated, as it was at `stamp`. */
 void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp);
 

@@ -6,6 +6,7 @@
 #include "notify.h"
 #include "pause.h"
 #include "replay.h"
+#include "revalidate.h"
 
 #include <limits.h>
 #include <signal.h>
@@ -155,6 +156,7 @@ static struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_mutex_init(&e->lock, NULL);
         e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX);
         e->pauses = pauses_new();
+        e->revalidator = revalidator_new(e);
         replay_init(&e->replay);
         crew_init(&e->crew);
         return e;
@@ -178,6 +180,7 @@ void fuse_edge_free(struct fuse_edge *e) {
         free(e->workers);
         if (e->notify)
                 notify_free(e->notify);
+        revalidator_free(e->revalidator);
         pauses_free(e->pauses);
         dentries_free(e->dentries);
         crew_done(&e->crew);

@@ -30,6 +30,7 @@
 
 struct notify;
 struct pauses;
+struct revalidator;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
 };
@@ -121,6 +122,7 @@ struct fuse_edge {
         struct notify *notify;
         struct dentries *dentries;
         struct pauses *pauses;
+        struct revalidator *revalidator;
         struct replay replay;
 
         pthread_mutex_t lock;

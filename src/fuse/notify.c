@@ -321,6 +321,7 @@ void notify_stop(struct notify *n) {
         }
         batches_drain(n);
         (void)pthread_mutex_unlock(&n->lock);
+        revalidator_stop(n->edge->revalidator);
 }
 
 void notify_free(struct notify *n) {

@@ -5,6 +5,7 @@
 
 #include "known.h"
 #include "pause.h"
+#include "revalidate.h"
 
 #include <glib.h>
 
@@ -47,6 +48,7 @@ struct task {
         uint64_t removed;    /* the inode that has lost the name; 0: none */
         uint64_t replay_seq; /* the name is left alone until replays have got this far */
         bool pauses;         /* pause its directory at once */
+        struct revalidation *revalidation; /* NULL: not tried */
         bool paused;         /* it holds a pause of its directory */
         bool content; /* an inode: until it is notified, its content is shown as it was before */
         uint8_t name_len;
@@ -62,6 +64,7 @@ struct lane { /* the name tasks of one directory, in order */
         struct queue tasks;
         struct slot *slot;      /* the thread that serves it; NULL: none */
         size_t awaited, paused; /* tasks with a batch; with a pause */
+        uint64_t applied_stamp; /* the kernel has applied the replies up to this stamp of dentries.h */
         bool wants_pause;
         bool probe; /* take the directory's lock once, even if no task is ready */
         GList link;

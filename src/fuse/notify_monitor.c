@@ -4,12 +4,12 @@
 
 #include "base/altstack.h"
 #include "base/env.h"
-
-#include <unistd.h>
+#include "thread_state.h"
 
 #define MONITOR_NS     UINT64_C(2000000)
 #define MONITOR_MAX_NS UINT64_C(50000000)   /* a longer gap between two looks counts as this much */
 #define SUSPECT_NS     UINT64_C(10000000)   /* a paused request may be what blocks the directory */
+#define APPLIED_NS     UINT64_C(1000000000) /* a reply is taken as applied by then */
 #define PAUSED_MAX_NS  UINT64_C(5000000000) /* any paused request is restarted after this */
 
 /* What the monitor knows of a lane while it does not hold the lock. */
@@ -38,15 +38,8 @@ static struct view view_of(const struct lane *lane, uint64_t now) {
         return v;
 }
 
-/* False if the thread is running or runnable: "4711 (coteried) R 1 ...". */
 static bool is_blocked(const struct slot *s) {
-        char text[128];
-        if (!s || !atomic_load(&s->sending))
-                return false;
-        ssize_t len = pread(s->stat_fd, text, sizeof(text) - 1, 0);
-        text[MAX_OF(len, 0)] = '\0';
-        const char *end = strrchr(text, ')');
-        return !end || end[1] == '\0' || end[2] != 'R';
+        return s && atomic_load(&s->sending) && thread_state(s->stat_fd) != 'R';
 }
 
 static bool needs_pause(struct notify *n, const struct view *v) {
@@ -106,20 +99,82 @@ static void probe_lane(struct notify *n, uint64_t dir) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+/* Returns as revalidation_result does; -EBUSY: the name waits for a replay; -ETIME: a reply about
+ * it may still be on its way into the kernel, and would outlast a revalidation. */
+static errint_t revalidate_task(struct notify *n, const struct lane *lane, struct task *t,
+                                bool anonymous) {
+        struct dentry_name name = task_name(t);
+        struct dentry_value cached;
+        if (t->revalidation)
+                return revalidation_result(t->revalidation);
+        if (!name_is_ready(n, t))
+                return -EBUSY;
+        if (!dentries_get(n->edge->dentries, name, &cached))
+                return 0;
+        if (cached.stamp > lane->applied_stamp &&
+            !(anonymous && notify_watched_ns(n) - t->queued_ns >= APPLIED_NS))
+                return -ETIME;
+        if (dentry_name_equal(name, dentry_listing(lane->dir)))
+                return 0;
+        t->revalidation = revalidation_start(n->edge->revalidator, name);
+        return -EINPROGRESS;
+}
+
+/* Ends the pauses of names that the kernel has revalidated. Returns the state of the next one. */
+static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool anonymous) {
+        errint_t first = 0;
+        size_t done = 0;
+        (void)pthread_mutex_lock(&n->lock);
+        struct lane *lane = lane_find(n, dir);
+        for (struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next) {
+                errint_t r = t->paused ? revalidate_task(n, lane, t, anonymous) : 0;
+                first = first < 0 ? first : r;
+                if (r < 0 && r != -EINPROGRESS)
+                        break;
+                if (t->paused && first == 0) {
+                        t->paused = false;
+                        lane->paused--;
+                        done++;
+                }
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        while (done-- > 0)
+                pause_end(n->edge->pauses, dir);
+        return first;
+}
+
+/* A suspect may hold the lock that the invalidation waits for. */
+static void unblock(struct notify *n, uint64_t dir, struct pause_suspects suspects, uint64_t now) {
+        errint_t r = revalidate_lane(n, dir, suspects.anonymous);
+        if (r < 0 && r != -EINPROGRESS)
+                pause_restart(n->edge->pauses, dir, now - SUSPECT_NS,
+                              r == -ETIME ? PAUSE_KNOWN_SUSPECTS : PAUSE_SUSPECTS);
+}
+
+/* Whoever holds the lock now got it after the kernel had applied all earlier replies. */
+static bool note_holder(struct notify *n, uint64_t dir) {
+        uint64_t now = notify_now_ns(), stamp = dentries_last_stamp(n->edge->dentries);
+        if (!edge_req_holds(n->edge, dir))
+                return false;
+        pause_clear_suspects(n->edge->pauses, dir, now);
+        (void)pthread_mutex_lock(&n->lock);
+        struct lane *lane = lane_find(n, dir);
+        if (lane)
+                lane->applied_stamp = stamp;
+        (void)pthread_mutex_unlock(&n->lock);
+        return true;
+}
+
 static void check_paused(struct notify *n, const struct view *v) {
-        struct pauses *p = n->edge->pauses;
-        uint64_t now = notify_now_ns(), since = pause_suspect_since(p, v->dir);
-        bool suspect = since != 0 && since + SUSPECT_NS <= now;
-        if (edge_req_holds(n->edge, 0))
-                n->request_seen_ns = now;
-        if (edge_req_holds(n->edge, v->dir))
-                pause_clear_suspects(p, v->dir, now);
-        else if (suspect && !v->slot)
+        struct pause_suspects suspects = pause_suspects(n->edge->pauses, v->dir);
+        uint64_t now = notify_now_ns();
+        bool suspect = suspects.since_ns != 0 && suspects.since_ns + SUSPECT_NS <= now;
+        if (suspect && !v->slot)
                 probe_lane(n, v->dir);
         else if (suspect && v->running_ns >= SUSPECT_NS && is_blocked(v->slot))
-                pause_restart(p, v->dir, now - SUSPECT_NS, false);
-        else if (now - n->request_seen_ns >= PAUSED_MAX_NS)
-                pause_restart(p, v->dir, now - PAUSED_MAX_NS, true);
+                unblock(n, v->dir, suspects, now);
+        if (now - n->request_seen_ns >= PAUSED_MAX_NS)
+                pause_restart(n->edge->pauses, v->dir, now - PAUSED_MAX_NS, PAUSE_ALL);
 }
 
 /* The lock is held, and released while the kernel and the requests are looked at. */
@@ -135,11 +190,14 @@ static void check_lanes(struct notify *n) {
                         (void)pthread_cond_signal(&n->name_work); /* a replay may have timed out */
         }
         (void)pthread_mutex_unlock(&n->lock);
+        if (views->len > 0 && edge_req_holds(n->edge, 0))
+                n->request_seen_ns = notify_now_ns();
         for (guint i = 0; i < views->len; i++) {
                 const struct view *v = &g_array_index(views, struct view, i);
+                bool held = note_holder(n, v->dir);
                 if (needs_pause(n, v))
                         pause_lane(n, v->dir);
-                if (v->paused)
+                if (v->paused && !held)
                         check_paused(n, v);
         }
         (void)pthread_mutex_lock(&n->lock);

@@ -2,8 +2,7 @@
 #include "notify_internal.h"
 
 #include "base/altstack.h"
-
-#include <fcntl.h>
+#include "thread_state.h"
 
 /* --- lanes; the lock is held --- */
 
@@ -70,6 +69,7 @@ static void task_finish(struct notify *n, struct lane *lane) {
         lane->awaited -= t->batch != NULL;
         lane->paused -= t->paused;
         n->evicting -= t->job == NAME_EVICT;
+        revalidation_release(t->revalidation);
         batch_settle(n, t->batch);
         if (t->paused) {
                 (void)pthread_mutex_unlock(&n->lock);
@@ -189,7 +189,7 @@ static void serve(struct notify *n, struct slot *slot, struct lane *lane) {
 void *notify_name_main(void *arg) {
         struct notify *n = arg;
         altstack_set();
-        int stat_fd = open("/proc/thread-self/stat", O_RDONLY | O_CLOEXEC);
+        int stat_fd = thread_state_open();
         (void)pthread_mutex_lock(&n->lock);
         struct slot *slot = &n->slots[n->next_slot++];
         slot->stat_fd = stat_fd; /* notify_stop closes it, when nobody looks any more */

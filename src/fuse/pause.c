@@ -7,13 +7,15 @@
 
 #define RESTARTED_MAX 64u
 #define RESTARTED_NS  UINT64_C(1000000000) /* how long a thread is taken to be in its second try */
+/* The second try of a thread without a number cannot be recognized: restart those rarely. */
+#define ANONYMOUS_NS UINT64_C(3000000000)
 
 struct held {
         struct edge_req *q;
         int32_t pid;
         uint64_t after; /* released when so many pauses have ended */
         uint64_t since_ns;
-        bool suspect;
+        bool suspect, second_try;
         errint_t error;
 };
 struct paused {
@@ -31,6 +33,7 @@ struct pauses {
         GHashTable *dirs;
         struct restarted restarted[RESTARTED_MAX];
         unsigned next_restarted;
+        uint64_t anonymous_ns; /* when threads without a number were last restarted */
 };
 
 struct pauses *pauses_new(void) {
@@ -113,6 +116,7 @@ bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) 
                 struct held *h = NEW(struct held);
                 *h = (struct held){.q = q, .pid = pid, .after = d->begun, .since_ns = now};
                 h->suspect = !locked && (!r || r->returned);
+                h->second_try = r != NULL;
                 if (r)
                         r->returned = true;
                 g_queue_push_tail(&d->held, h);
@@ -121,16 +125,19 @@ bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) 
         return d != NULL;
 }
 
-uint64_t pause_suspect_since(struct pauses *p, uint64_t dir) {
-        uint64_t since = 0;
+struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir) {
+        struct pause_suspects found = {0};
         (void)pthread_mutex_lock(&p->lock);
         const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
-        for (const GList *l = d ? d->held.head : NULL; l && since == 0; l = l->next) {
+        for (const GList *l = d ? d->held.tail : NULL; l; l = l->prev) {
                 const struct held *h = l->data;
-                since = h->suspect ? h->since_ns : 0;
+                if (h->suspect) {
+                        found.since_ns = h->since_ns;
+                        found.anonymous |= h->pid == 0;
+                }
         }
         (void)pthread_mutex_unlock(&p->lock);
-        return since;
+        return found;
 }
 
 void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns) {
@@ -143,21 +150,27 @@ void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns) {
         (void)pthread_mutex_unlock(&p->lock);
 }
 
+static bool is_chosen(const struct held *h, enum pause_whom whom) {
+        return whom == PAUSE_ALL || (h->suspect && (h->pid != 0 || whom == PAUSE_SUSPECTS));
+}
+
 /* Moves the chosen requests that are in their first try, or their second, to `ready`. */
-static void take(struct pauses *p, struct paused *d, uint64_t before_ns, bool all, bool second,
-                 GQueue *ready) {
+static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pause_whom whom,
+                 bool second, GQueue *ready) {
         uint64_t now = env_monotonic_ns(env_system());
+        bool anonymous_due = now - p->anonymous_ns >= ANONYMOUS_NS;
         for (GList *l = d->held.head, *next; l; l = next) {
                 struct held *h = l->data;
                 next = l->next;
-                if (h->since_ns > before_ns || !(all || h->suspect) ||
-                    second != (restarted_of(p, h->pid, h->since_ns) != NULL))
+                if (h->since_ns > before_ns || !is_chosen(h, whom) || second != h->second_try ||
+                    (h->pid == 0 && !anonymous_due))
                         continue;
-                if (!second) {
-                        h->error = -ESTALE;
+                h->error = second ? 0 : -ESTALE;
+                if (h->pid == 0)
+                        p->anonymous_ns = now;
+                else if (!second)
                         p->restarted[p->next_restarted++ % RESTARTED_MAX] =
                                 (struct restarted){.pid = h->pid, .at_ns = now};
-                }
                 g_queue_unlink(&d->held, l);
                 g_queue_push_tail_link(ready, l);
         }
@@ -165,14 +178,14 @@ static void take(struct pauses *p, struct paused *d, uint64_t before_ns, bool al
 
 /* The kernel repeats a call only once, and revalidates every name when it does. So a thread in its
  * second try is let through instead, if no other can be the one that holds the lock. */
-void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, bool all) {
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_whom whom) {
         GQueue ready = G_QUEUE_INIT;
         (void)pthread_mutex_lock(&p->lock);
         struct paused *d = g_hash_table_lookup(p->dirs, &dir);
         if (d)
-                take(p, d, before_ns, all, false, &ready);
+                take(p, d, before_ns, whom, false, &ready);
         if (d && !ready.head)
-                take(p, d, before_ns, all, true, &ready);
+                take(p, d, before_ns, whom, true, &ready);
         (void)pthread_mutex_unlock(&p->lock);
         answer_all(&ready);
 }

@@ -27,10 +27,17 @@ bool pause_active(struct pauses *p, uint64_t dir);
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
 
 /* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
- * invalidation that it waits for. Returns since when a request that may be one has waited, or 0. */
-uint64_t pause_suspect_since(struct pauses *p, uint64_t dir);
+ * invalidation that it waits for. Requests that may be of this kind are called suspects. */
+struct pause_suspects {
+        uint64_t since_ns; /* of the oldest; 0: there is none */
+        bool anonymous;    /* one is from outside the daemon's PID namespace */
+};
+struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir);
 /* A waiting request holds the directory's lock, so none of those held before `ns` does. */
 void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns);
-/* Answers suspect requests with ESTALE, or with `all` every request that has waited since
- * `before_ns`. The kernel then releases its locks and repeats the call. */
-void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, bool all);
+
+/* Each includes the one before. */
+enum pause_whom { PAUSE_KNOWN_SUSPECTS, PAUSE_SUSPECTS, PAUSE_ALL };
+/* Answers requests that have waited since `before_ns` with ESTALE. The kernel then releases its
+ * locks and repeats the call. */
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_whom whom);

@@ -4,6 +4,7 @@
 #include "notify.h"
 #include "pause.h"
 #include "replay.h"
+#include "revalidate.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -194,7 +195,10 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino) {
 static void getattr_paused(fuse_req_t req, fuse_ino_t ino, const struct fs_caller *c) {
         struct edge_req *q = edge_req_begin(req);
         q->fleeting = true;
-        if (!pause_hold(q->edge->pauses, q, c->pid, edge_req_holds(q->edge, ino)))
+        enum revalidator_answer own = revalidator_getattr(q->edge->revalidator, c->pid, ino);
+        if (own == REVALIDATOR_ESTALE)
+                q->reply.ops->err(&q->reply, -ESTALE);
+        else if (own == REVALIDATOR_PASS || !pause_hold(q->edge->pauses, q, c->pid, edge_req_holds(q->edge, ino)))
                 fs_getattr(fs_of(req), c, ino, &q->reply);
         edge_req_end(q);
 }

@@ -7,6 +7,7 @@ import json
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import at_most, eq
@@ -194,7 +195,31 @@ def doctor_says_what_the_kernel_lacks(c):
         eq(words in said, True, said)
 
 
+def callers_outside_the_pid_namespace_get_no_error(c):
+    """The daemon cannot tell these threads apart. Each round begins with cached names."""
+    prepare(c, 'outside')
+
+    def work(path, node, thread):
+        for i in range(4):
+            temporary = path.with_name('%d.%d' % (node, thread))
+            temporary.write_text(str(i))
+            os.rename(temporary, path)
+            int(path.read_text())
+            os.listdir(path.parent)
+    for i in range(200 if LONG else 6):
+        name = 'outside/%d/f' % i
+        os.mkdir((c.mnt(1) / name).parent)
+        c.write(1, name, '0')
+        eq([c.read(n, name) for n in ALL], ['0'] * 3)
+        with ThreadPoolExecutor(12) as pool:
+            for done in [pool.submit(work, c.mnt(n) / name, n, k) for k in range(4) for n in ALL]:
+                done.result()
+        eq(len({os.stat(c.mnt(n) / name).st_ino for n in ALL}), 1, 'inodes under the name')
+    c.notes.append('pauses so far: %s' % [c.status(n)['counters']['lookup_pauses'] for n in ALL])
+
+
 TESTS = [(test, 1200 if LONG else 200) for test in (
     quiet_paths_are_cached, replaces_in_one_directory, replaces_of_one_file, lock_directories,
     racing_creates_give_no_error, mounts_move_with_their_directory, renames_raise_events,
-    doctor_says_what_the_kernel_lacks, mounts_survive_a_swap_and_a_return)]
+    callers_outside_the_pid_namespace_get_no_error, doctor_says_what_the_kernel_lacks,
+    mounts_survive_a_swap_and_a_return)]

@@ -116,21 +116,38 @@ START_TEST(a_name_that_is_not_cached_needs_no_lock) {
 }
 END_TEST
 
-/* It gets the lock before the invalidation does, and checks permissions while it holds it. */
-START_TEST(a_second_writer_does_not_block_the_invalidation) {
-        (void)remote_file(d, "victim", "x");
-        ck_assert(fixture_exists(&f, "d/victim"));
+/* They get the lock before the invalidation does, and check permissions while they hold it. */
+START_TEST(queued_writers_do_not_block_the_invalidation) {
+        pid_t queued[4];
+        char name[8];
+        for (unsigned i = 0; i < ARRAY_LEN(queued); i++) {
+                (void)snprintf(name, sizeof(name), "d/%u", i);
+                (void)remote_file(d, name + 2, "x");
+                ck_assert(fixture_exists(&f, name));
+        }
+        (void)remote_file(d, "conf", "old");
+        fixture_expect(&f, "d/conf", "old");
         ck_assert(!fixture_exists(&f, "d/remote"));
         pid_t first = held("exec mkdir \"$1/d/local\"");
-        pid_t second = SH("exec rm \"$1/d/victim\"", "sh", f.mountpoint);
-        fixture_wait_blocked(second, SYS_unlinkat);
+        for (unsigned i = 0; i < ARRAY_LEN(queued); i++) {
+                (void)snprintf(name, sizeof(name), "d/%u", i);
+                queued[i] = SH("exec rm \"$1/$2\"", "sh", f.mountpoint, name);
+                fixture_wait_blocked(queued[i], SYS_unlinkat);
+        }
         (void)fixture_remote_create(&f, d, "remote", S_IFREG | 0644);
+        remote_replace("conf", "new");
         pid_t finder = paused("[ -e \"$1/d/remote\" ]");
+        pid_t reader = paused("[ \"$(cat \"$1/d/conf\")\" = new ]");
+        char kept = f.edge->mountpoint[1];
+        if (_i == 1) /* the daemon cannot reach the directory, so the writers are restarted */
+                f.edge->mountpoint[1] = '\0';
         fixture_let_go(&f);
         succeeds(first);
-        succeeds(second);
+        for (unsigned i = 0; i < ARRAY_LEN(queued); i++)
+                succeeds(queued[i]);
         succeeds(finder);
-        ck_assert_uint_eq(fixture_ino(&f, d, "victim"), 0);
+        succeeds(reader);
+        f.edge->mountpoint[1] = kept;
 }
 END_TEST
 
@@ -216,7 +233,7 @@ Suite *suite_pause(void) {
                 tcase_add_test(c, no_walk_sees_the_old_name);
                 tcase_add_test(c, mounts_stay);
                 tcase_add_test(c, a_name_that_is_not_cached_needs_no_lock);
-                tcase_add_test(c, a_second_writer_does_not_block_the_invalidation);
+                tcase_add_loop_test(c, queued_writers_do_not_block_the_invalidation, 0, 2);
                 tcase_add_test(c, a_local_rename_does_not_carry_a_stale_inode);
                 tcase_add_test(c, a_locally_renamed_name_is_invalidated);
                 tcase_add_test(c, an_uncached_name_does_not_keep_a_removed_file);

@@ -254,6 +254,7 @@ errint_t fs_readdir(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, b
 void fs_interrupt(struct fs *fs, uint64_t unique);
 /* After the reply was written to the kernel: true when the inode changed since it was built (seq), so that it must be invalidated again. */
 bool fs_changed_since(struct fs *fs, uint64_t ino, uint64_t seq);
+errint_t fs_path_now(struct fs *fs, uint64_t ino, char *ret_path, size_t size); /* one of its paths in the tree */
 bool fs_is_linked(struct fs *fs, uint64_t ino); /* the inode has a name in the tree */
 /* What a name leads to right now; 0: it is not there. Open: by a process of this node. */
 uint64_t fs_name_now(struct fs *fs, uint64_t dir, const char *name, size_t len, bool *ret_is_dir, bool *ret_is_open);
