@@ -21,15 +21,21 @@ struct walk {
         const struct tree *ours, *theirs;
         struct place *dirs; /* the root comes first */
         size_t n_dirs, current;
+        struct place *links; /* every name of our inodes that have several */
+        size_t n_links;
         struct discarded *list;
 };
 
-static void push_dir(struct walk *w, const struct place *p) {
-        size_t n = w->n_dirs++;
+static void push_place(struct place **places, size_t *count, const struct place *p) {
+        size_t n = (*count)++;
 
         if ((n & (n - 1)) == 0)
-                w->dirs = xrealloc(w->dirs, (n ? 2 * n : 1) * sizeof(*w->dirs));
-        w->dirs[n] = *p;
+                *places = xrealloc(*places, (n ? 2 * n : 1) * sizeof(**places));
+        (*places)[n] = *p;
+}
+
+static void push_dir(struct walk *w, const struct place *p) {
+        push_place(&w->dirs, &w->n_dirs, p);
 }
 
 static char *path_of(const struct walk *w, const struct place *p) {
@@ -119,7 +125,6 @@ static void add_entry(struct walk *w, struct place *p, enum op_kind operation,
                       const struct fork_span *span) {
         struct discarded_item *item = add_item(w, DISCARDED_ENTRY, path_of(w, p), operation, span);
         struct enc xattrs = xattrs_of(w->ours, &p->ours);
-        char other[LIMIT_PATH + 1];
 
         p->item = w->list->n;
         item->contested = is_contested(w, p) || (p->ours.ino < w->fork->shared_ino &&
@@ -128,10 +133,6 @@ static void add_entry(struct walk *w, struct place *p, enum op_kind operation,
         item->content = blob_ref(content_of(w->ours, &p->ours));
         item->xattrs = xattrs.data;
         item->xattrs_len = xattrs.len;
-        if (!S_ISDIR(p->ours.mode) && p->ours.nlink > 1 &&
-            tree_path(w->ours, p->ours.ino, other, sizeof(other)) == 0 &&
-            strcmp(other, item->path) != 0)
-                item->hard_link = xstrdup(other);
 }
 
 /* Restoring a path needs the directories above it that their side lacks. */
@@ -197,6 +198,8 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
                                            : fork_changed(&w->fork->ours, &dir->ours) != NULL))
                 p.moved = span;
         compare(w, &p, span ? span : p.moved);
+        if (!S_ISDIR(mode) && p.ours.nlink > 1)
+                push_place(&w->links, &w->n_links, &p);
         if (S_ISDIR(mode) || (S_ISDIR(p.theirs.mode) && (p.moved || w->fork->ours.estimated)))
                 push_dir(w, &p);
         return true;
@@ -258,6 +261,39 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
         return true;
 }
 
+#define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
+
+/* By inode. Names that are not listed come first, led by those that their side still has. */
+static int link_order(const void *x, const void *y) {
+        const struct place *a = x, *b = y;
+
+        if (a->ours.ino != b->ours.ino)
+                return ORDER(a->ours.ino, b->ours.ino);
+        if (a->item != b->item)
+                return ORDER(a->item, b->item);
+        if ((a->theirs.ino == a->ours.ino) != (b->theirs.ino == b->ours.ino))
+                return a->theirs.ino == a->ours.ino ? -1 : 1;
+        if (a->parent != b->parent)
+                return ORDER(a->parent, b->parent);
+        int order = memcmp(a->name, b->name, MIN_OF(a->name_len, b->name_len));
+        return order != 0 ? order : ORDER(a->name_len, b->name_len);
+}
+
+/* Gives each listed hard link another name of its inode, to which it can be linked again. */
+static void name_hard_links(struct walk *w) {
+        if (w->n_links == 0)
+                return;
+        qsort(w->links, w->n_links, sizeof(*w->links), link_order);
+        for (size_t i = 0, first = 0; i < w->n_links; i++) {
+                const struct place *p = &w->links[i];
+                if (p->ours.ino != w->links[first].ours.ino)
+                        first = i;
+                size_t other = i == first ? i + 1 : first;
+                if (p->item > 0 && other < w->n_links && w->links[other].ours.ino == p->ours.ino)
+                        w->list->items[p->item - 1].hard_link = path_of(w, &w->links[other]);
+        }
+}
+
 static const struct fork_span *setting_changed(const struct fork_side *side,
                                                const struct setting_info *info) {
         const struct setting_change *change = tree_setting_change(side->state->tree, info);
@@ -298,6 +334,8 @@ struct discarded *losses_find(const struct fork *f) {
                 (void)tree_readdir(w.theirs, w.dirs[w.current].theirs.ino, FIRST_COOKIE,
                                    visit_theirs, &w);
         }
+        name_hard_links(&w);
+        free(w.links);
         free(w.dirs);
         return w.list;
 }

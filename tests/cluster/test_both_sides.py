@@ -15,6 +15,7 @@ CASES = [
     ('sed -i s/old/W/ f', 'rm f', 'test ! -e f'),
     ('mv f d/moved', 'rm -r d; mkdir d', 'test -e d/moved -a ! -e d/f'),
     ('true', 'cp -p h t; mv t h', 'test ! h -ef h2'),
+    ('true', 'ln d/f g; ln f d/g', 'test g -ef d/f -a d/g -ef f'),
 ]
 
 

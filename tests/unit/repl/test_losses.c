@@ -147,6 +147,64 @@ START_TEST(every_change_is_recoverable) {
 }
 END_TEST
 
+static uint64_t inode_at(const struct tree *t, const char *path) {
+        g_auto(GStrv) names = g_strsplit(path + 1, "/", -1);
+        uint64_t ino = INO_ROOT;
+
+        for (char **name = names; *name; name++)
+                ck_assert_int_eq(tree_lookup(t, ino, *name, strlen(*name), &ino), 0);
+        return ino;
+}
+
+static bool is_listed(const struct discarded *list, const char *path) {
+        for (size_t i = 0; i < list->n; i++)
+                if (strcmp(list->items[i].path, path) == 0)
+                        return true;
+        return false;
+}
+
+/* A name without an item of its own is preferred: no other record leads to it. */
+static void check_hard_link(const struct side *s, const struct discarded *list,
+                            const struct discarded_item *x) {
+        g_autoptr(GHashTable) paths = paths_of(s);
+        GHashTableIter it;
+        void *path;
+
+        ck_assert_msg(x->hard_link, "%s has no other name", x->path);
+        ck_assert_str_ne(x->hard_link, x->path);
+        ck_assert_uint_eq(inode_at(s->state.tree, x->hard_link), x->attr.ino);
+        g_hash_table_iter_init(&it, paths);
+        while (is_listed(list, x->hard_link) && g_hash_table_iter_next(&it, &path, NULL))
+                if (inode_at(s->state.tree, path) == x->attr.ino)
+                        ck_assert_msg(is_listed(list, path), "%s is not linked to %s", x->path,
+                                      (char *)path);
+}
+
+START_TEST(hard_links_name_another_path) {
+        unsigned checked = 0;
+
+        for (unsigned seed = 0; seed < SEEDS; seed++) {
+                CLEANUP(side_done) struct side ours, theirs;
+                CLEANUP(fork_done) struct fork f;
+
+                side_begin(&ours, seed, false);
+                side_begin(&theirs, seed, false);
+                work(&ours, 2, 60, false);
+                fork_find(&ours.state, &theirs.state, &f);
+                CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
+                for (size_t i = 0; i < list->n; i++) {
+                        const struct discarded_item *x = &list->items[i];
+                        if (x->kind != DISCARDED_ENTRY || S_ISDIR(x->attr.mode) ||
+                            x->attr.nlink < 2)
+                                continue;
+                        check_hard_link(&ours, list, x);
+                        checked++;
+                }
+        }
+        ck_assert_uint_ge(checked, 50);
+}
+END_TEST
+
 START_TEST(lineages_and_claims_survive_encoding) {
         CLEANUP(side_done) struct side s;
         CLEANUP(lineage_done) struct lineage back = {0};
@@ -185,6 +243,7 @@ Suite *suite_losses(void) {
         TCase *t = tcase_create("losses");
         tcase_set_timeout(t, 120);
         tcase_add_loop_test(t, every_change_is_recoverable, 0, MODES);
+        tcase_add_test(t, hard_links_name_another_path);
         tcase_add_loop_test(t, lineages_and_claims_survive_encoding, 0, 6);
         suite_add_tcase(s, t);
         return s;
