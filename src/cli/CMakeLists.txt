@@ -3,7 +3,7 @@
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie ${cli_sources})
 target_include_directories(coterie PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store PkgConfig::LIBARCHIVE)
+target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store PkgConfig::LIBARCHIVE PkgConfig::ZLIB)
 target_compile_definitions(coterie PRIVATE COTERIE_VERSION="${PROJECT_VERSION}")
 install(TARGETS coterie DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 

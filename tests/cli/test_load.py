@@ -1,6 +1,8 @@
 """dump and load keep every byte of names and ACLs, and a load that fails destroys nothing."""
+import bz2
 import gzip
 import io
+import lzma
 import os
 import random
 import signal
@@ -156,6 +158,45 @@ def truncated_archives_leave_no_fragment(t):
                      gzip.compress(whole)[:200000]):
             eq(f'"{name}": not loaded' in load(d, data, 1), True)
             same(snapshot(d.mnt), before)
+
+
+def zstd(data):
+    return subprocess.check_output(['zstd'], input=data)
+
+
+@test
+def damaged_compressed_archives_replace_nothing(t):
+    d = t.daemon()
+    rng = random.Random(1)
+    (d.mnt / 'old').write_text('precious')
+    before = snapshot(d.mnt)
+    whole = archive(member('old', rng.randbytes(5000)), member('new', rng.randbytes(600000)))
+    whole += bytes(1 << 20)  # the checksum comes long after tar's end mark
+    for i, compress in enumerate((gzip.compress, zstd, lzma.compress, bz2.compress)):
+        data = bytearray(compress(whole))
+        data[3000] ^= 1
+        eq('nothing was loaded' in load(d, data, 1), True, compress)
+        same(snapshot(d.mnt), before)
+        (t.dir / str(i)).mkdir()
+        piped = subprocess.run([BIN / 'coterie', 'load', '--into', t.dir / str(i)], input=data,
+                               capture_output=True)
+        eq((piped.returncode, b'damaged' in piped.stderr), (1, True), piped.stderr)
+
+
+@test
+def gzip_streams_of_any_shape(t):
+    d = t.daemon()
+    for seed in range(20):
+        rng = random.Random(seed)
+        content = rng.randbytes(rng.choice([0, 100, 256 << 10])) + bytes(rng.choice([0, 1 << 20]))
+        whole = archive(member('f', content))
+        cut = rng.randrange(len(whole))
+        load(d, gzip.compress(whole[:cut]) + gzip.compress(b'') + gzip.compress(whole[cut:]) +
+             bytes(rng.choice([0, 1, 10240])), 0)
+        eq((d.mnt / 'f').read_bytes() == content, True, seed)
+    data = gzip.compress(archive(member('f', b'whole'), member('g', rng.randbytes(600000))))
+    eq('cut short' in load(d, data[:400000], 1), True)
+    eq(((d.mnt / 'f').read_bytes(), (d.mnt / 'g').exists()), (b'whole', False))
 
 
 @test

@@ -3,6 +3,7 @@
 #include "interrupt.h"
 #include "progress.h"
 #include "tar.h"
+#include "tar_stream.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -137,16 +138,25 @@ static void problem(void *ctx, const char *path, const char *why, int error) {
                 (void)cli_fail(ctx, CTL_FAILED,
                                "that file was not loaded; a tree takes larger ones after `coterie set file_size_max=SIZE`");
 }
-static int load(struct cli *cli, int fd, const char *file, const char *into) {
+static int load(struct cli *cli, int fd, const char *file, const char *into, bool merge) {
         struct tar_counts counts = {0};
         uint64_t problems;
-        char fault[256];
+        char fault[TAR_FAULT_SIZE];
         struct stat st;
 
         if (chdir(into) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, strerror(errno));
         tar_locale();
-        progress_step(cli, "unpacking", fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0, PROGRESS_BYTES);
+        uint64_t size = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
+        if (merge) {
+                progress_step(cli, "checking", size, PROGRESS_BYTES);
+                if (tar_stream_verify(fd, fault) < 0) {
+                        progress_end();
+                        return cli_fail(cli, CTL_FAILED, "%s: %s; nothing was loaded; to salvage files, load it --into an empty directory",
+                                        file, fault);
+                }
+        }
+        progress_step(cli, "unpacking", size, PROGRESS_BYTES);
         errint_t r = tar_extract(fd, problem, cli, &counts, &problems, fault, sizeof(fault));
         progress_end();
         if (r < 0)
@@ -193,5 +203,5 @@ int cli_load(struct cli *cli, int argc, char **argv) {
         }
         if (!merge && !is_empty(into))
                 return cli_fail(cli, CTL_FAILED, "%s is not empty; with --merge the archive is laid over what is there", into);
-        return load(cli, fd, file, into);
+        return load(cli, fd, file, into, merge);
 }

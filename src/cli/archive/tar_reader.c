@@ -1,27 +1,27 @@
-/* tar_reader.c: see tar_reader.h. One libarchive reader decompresses and feeds a second one, which
- * parses tar. The header bytes that pass between them are kept for pax.c. */
+/* tar_reader.c: see tar_reader.h. libarchive parses the decompressed stream. The header bytes that
+ * it is fed are kept for pax.c. */
 #include "tar_reader.h"
 
 #include "pax.h"
-#include "progress.h"
 #include "tar.h"
+#include "tar_stream.h"
 #include <archive.h>
 #include <glib.h>
 #include <grp.h>
 #include <pwd.h>
 #include <string.h>
 
-#define READ_BYTES  ((size_t)256 << 10)
 #define HEADERS_MAX ((size_t)64 << 20) /* of one member */
 #define XATTR_KEY   "SCHILY.xattr."
 
 struct tar_reader {
-        struct archive *stream, *tar;
+        struct tar_stream *stream;
+        struct archive *tar;
         GByteArray *window; /* the decompressed bytes from window_at on */
         int64_t window_at;
         bool in_data;
         struct tar_member member;
-        char fault[256];
+        char fault[TAR_FAULT_SIZE];
 };
 
 /* Keeps the first reason: later ones follow from it. */
@@ -35,47 +35,32 @@ static errint_t fail(struct tar_reader *r, struct archive *a, const char *why) {
 
 static la_ssize_t feed(struct archive *tar, void *ctx, const void **ret) {
         struct tar_reader *r = ctx;
-        la_int64_t offset;
-        size_t len = 0;
-        int code = archive_read_data_block(r->stream, ret, &len, &offset);
+        ssize_t len = tar_stream_read(r->stream, ret);
 
-        if (code == ARCHIVE_EOF)
-                return 0;
-        if (code != ARCHIVE_OK)
-                return fail(r, r->stream, "it cannot be read");
+        if (len <= 0)
+                return len < 0 ? fail(r, NULL, tar_stream_fault(r->stream)) : 0;
         if (r->window->len > 0) {
                 int64_t keep = r->in_data ? archive_filter_bytes(tar, 0)
                                           : archive_read_header_position(tar);
                 g_byte_array_remove_range(r->window, 0, (guint)(keep - r->window_at));
                 r->window_at = keep;
         }
-        if (r->window->len + len > HEADERS_MAX)
+        if (r->window->len + (size_t)len > HEADERS_MAX)
                 return fail(r, NULL, "a member has more than 64 MiB of headers");
         g_byte_array_append(r->window, *ret, (guint)len);
-        progress_done((uint64_t)archive_filter_bytes(r->stream, -1));
-        return (la_ssize_t)len;
+        return len;
 }
 
 struct tar_reader *tar_reader_new(int fd) {
         struct tar_reader *r = NEW(struct tar_reader);
-        struct archive_entry *whole;
 
-        r->stream = archive_read_new();
+        r->stream = tar_stream_new(fd);
         r->tar = archive_read_new();
         r->window = g_byte_array_new();
-        POST(r->stream && r->tar);
-        /* Only filters that start no other program. A missing one shows as an unknown format. */
-        (void)archive_read_support_filter_gzip(r->stream);
-        (void)archive_read_support_filter_zstd(r->stream);
-        (void)archive_read_support_filter_xz(r->stream);
-        (void)archive_read_support_filter_bzip2(r->stream);
-        (void)archive_read_support_format_raw(r->stream);
+        POST(r->tar);
         (void)archive_read_support_format_tar(r->tar);
-        /* The first tar_reader_next returns these errors. */
-        if (archive_read_open_fd(r->stream, fd, READ_BYTES) != ARCHIVE_OK ||
-            archive_read_next_header(r->stream, &whole) != ARCHIVE_OK)
-                (void)fail(r, r->stream, "it cannot be read");
-        else if (archive_read_open(r->tar, r, NULL, feed, NULL) != ARCHIVE_OK)
+        /* The first tar_reader_next returns this error. */
+        if (archive_read_open(r->tar, r, NULL, feed, NULL) != ARCHIVE_OK)
                 (void)fail(r, r->tar, "it cannot be read");
         return r;
 }
@@ -84,7 +69,7 @@ void tar_reader_free(struct tar_reader *r) {
         if (!r)
                 return;
         (void)archive_read_free(r->tar); /* nothing was written */
-        (void)archive_read_free(r->stream);
+        tar_stream_free(r->stream);
         g_byte_array_unref(r->window);
         free(r);
 }
@@ -230,7 +215,8 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
         int64_t start = archive_read_header_position(r->tar);
 
         if (code == ARCHIVE_EOF && archive_filter_bytes(r->tar, 0) > start)
-                return 0;
+                return tar_stream_finish(r->stream) < 0 ? fail(r, NULL, tar_stream_fault(r->stream))
+                                                        : 0;
         if (code == ARCHIVE_EOF)
                 return fail(r, NULL, "it was cut short: it has no end mark");
         if (code != ARCHIVE_OK && code != ARCHIVE_WARN)

@@ -1,0 +1,23 @@
+/* tar_stream.h (private to cli): the bytes of an archive, decompressed and checked against the
+ * checksums of gzip, zstd, xz or bzip2. One thread. */
+#pragma once
+
+#include "base/base.h"
+#include <sys/types.h>
+
+#define TAR_FAULT_SIZE 256
+
+struct tar_stream *tar_stream_new(int fd); /* the caller keeps fd */
+void tar_stream_free(struct tar_stream *s);
+DEFINE_FREEP(tar_stream_free, struct tar_stream)
+
+/* Returns the length of the next block, which is valid until the next call; 0 at the end; or
+ * -EBADMSG, after which nothing more can be read. */
+ssize_t tar_stream_read(struct tar_stream *s, const void **ret);
+/* Reads a compressed stream to its end, where the checksum is. 0 or -EBADMSG. */
+errint_t tar_stream_finish(struct tar_stream *s);
+const char *tar_stream_fault(const struct tar_stream *s); /* the reason for -EBADMSG */
+
+/* Checks a regular file in advance, and seeks back. -EBADMSG with a reason if it is damaged. A pipe
+ * passes, and so does a file that is only cut short: what can be read of it is sound. */
+errint_t tar_stream_verify(int fd, char ret_fault[TAR_FAULT_SIZE]);
