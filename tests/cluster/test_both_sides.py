@@ -3,7 +3,8 @@ loser's changes and undoes nothing that only the winner changed."""
 from cluster import TWO_NODE, on
 
 TOKEN_MS = 1000
-BEFORE = 'mkdir d next; for f in f h d/f; do echo old >$f; done; echo next >next/f; ln h h2'
+BEFORE = ('mkdir d next; for f in f h d/f; do echo old >$f; done; echo next >next/f; ln h h2; '
+          'ln next/f link')
 # The winner's commands, the loser's commands, and what must hold afterwards.
 CASES = [
     ('mv d prev; mv next d', 'touch d/new', 'grep next d/f; test -e d/new -a -e prev/f'),
@@ -16,6 +17,7 @@ CASES = [
     ('mv f d/moved', 'rm -r d; mkdir d', 'test -e d/moved -a ! -e d/f'),
     ('true', 'cp -p h t; mv t h', 'test ! h -ef h2'),
     ('true', 'ln d/f g; ln f d/g', 'test g -ef d/f -a d/g -ef f'),
+    ('true', 'mv next moved', 'test moved/f -ef link'),
 ]
 
 
