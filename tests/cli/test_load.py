@@ -195,7 +195,7 @@ def gzip_streams_of_any_shape(t):
              bytes(rng.choice([0, 1, 10240])), 0)
         eq((d.mnt / 'f').read_bytes() == content, True, seed)
     data = gzip.compress(archive(member('f', b'whole'), member('g', rng.randbytes(600000))))
-    eq('cut short' in load(d, data[:400000], 1), True)
+    eq('truncated' in load(d, data[:400000], 1), True)
     eq(((d.mnt / 'f').read_bytes(), (d.mnt / 'g').exists()), (b'whole', False))
 
 

@@ -28,21 +28,17 @@ struct tar_stream {
 };
 
 /* Keeps the first reason: later ones follow from it. */
-static errint_t fail(struct tar_stream *s, const char *what, const char *why) {
+static errint_t fail(struct tar_stream *s, const char *prefix, const char *why) {
         if (!s->fault[0])
-                (void)snprintf(s->fault, sizeof(s->fault), "%s: %s", what, why);
+                (void)snprintf(s->fault, sizeof(s->fault), "%s%s", prefix, why);
         return -EBADMSG;
-}
-
-static errint_t fail_to_decompress(struct tar_stream *s, const char *why) {
-        return fail(s, s->input_ended ? "it was cut short" : "it is damaged", why);
 }
 
 static errint_t fail_in_libarchive(struct tar_stream *s) {
         char why[200];
 
         tar_fault(s->archive, "it cannot be decompressed", why, sizeof(why));
-        return fail_to_decompress(s, why);
+        return fail(s, s->input_ended ? "" : "it is damaged: ", why);
 }
 
 /* Reads until there are at least n unused bytes, or the input ends. */
@@ -53,7 +49,7 @@ static errint_t fill(struct tar_stream *s, size_t n) {
                 if (got < 0 && errno == EINTR)
                         continue;
                 if (got < 0)
-                        return fail(s, "it cannot be read", strerror(errno));
+                        return fail(s, "it cannot be read: ", strerror(errno));
                 s->input_ended = got == 0;
                 s->z.avail_in += (uInt)got;
                 s->bytes_read += (uint64_t)got;
@@ -80,9 +76,9 @@ static ssize_t inflate_block(struct tar_stream *s) {
                 int code = inflate(&s->z, Z_NO_FLUSH);
                 s->between_members = code == Z_STREAM_END;
                 if (code == Z_BUF_ERROR)
-                        return fail_to_decompress(s, "truncated gzip input");
+                        return fail(s, "", "truncated gzip input");
                 if (code != Z_OK && code != Z_STREAM_END)
-                        return fail(s, "it is damaged: gzip", s->z.msg ? s->z.msg : zError(code));
+                        return fail(s, "it is damaged: ", s->z.msg ? s->z.msg : zError(code));
         }
         return (ssize_t)(BLOCK_BYTES - s->z.avail_out);
 }
@@ -170,7 +166,7 @@ errint_t tar_stream_verify(int fd, char ret_fault[TAR_FAULT_SIZE]) {
         CLEANUP(tar_stream_freep) struct tar_stream *s = tar_stream_new(fd);
         errint_t r = tar_stream_finish(s) < 0 && !s->input_ended ? -EBADMSG : 0;
         if (lseek(fd, start, SEEK_SET) < 0)
-                r = fail(s, "it cannot be read", strerror(errno));
+                r = fail(s, "it cannot be read: ", strerror(errno));
         if (r < 0)
                 memcpy(ret_fault, s->fault, TAR_FAULT_SIZE);
         return r;
