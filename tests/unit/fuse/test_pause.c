@@ -209,6 +209,7 @@ START_TEST(evicted_names_are_not_stale) {
         char name[LIMIT_NAME + 1], path[LIMIT_NAME + 3];
         ck_assert(!fixture_exists(&f, "d/first"));
         int dir = open(fixture_path(&f, "d"), O_PATH | O_CLOEXEC);
+        ck_assert_int_ge(dir, 0);
         struct dentry_value value;
         unsigned n = 0;
         while (dentries_get(f.edge->dentries, dentry_name(d, "first"), &value)) {
