@@ -5,7 +5,7 @@ pkg_check_modules(CMAP REQUIRED IMPORTED_TARGET libcmap) # `doctor` reads corosy
 add_executable(coterie ${cli_sources})
 target_include_directories(coterie PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store PkgConfig::LIBARCHIVE
-  PkgConfig::CMAP)
+  PkgConfig::ZLIB PkgConfig::CMAP)
 target_compile_definitions(coterie PRIVATE COTERIE_VERSION="${PROJECT_VERSION}")
 install(TARGETS coterie DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 

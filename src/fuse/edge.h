@@ -31,6 +31,7 @@
 struct notify;
 struct hold;
 struct pauses;
+struct revalidator;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
 };
@@ -123,6 +124,7 @@ struct fuse_edge {
         struct notify *notify;
         struct dentries *dentries;
         struct pauses *pauses;
+        struct revalidator *revalidator;
         struct replay replay;
         struct hold *hold;
         struct enc init; /* the kernel's INIT request, for a successor */
