@@ -9,13 +9,13 @@
 #include "guardian/crash.h"
 #include "logging.h"
 #include "mountpoint.h"
+#include "new_files.h"
 #include "rundir.h"
 #include "service.h"
 #include "user_mount.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -42,26 +42,6 @@ static void read_boot_id(char *buf, size_t size) {
 
         buf[n > 0 ? n : 0] = '\0';
         buf[strcspn(buf, "\n")] = '\0';
-}
-
-static const char *const database_suffixes[] = {"", "-oplog", "-content", "-ballast", "-journal", "-wal", "-shm", NOTE_SUFFIX};
-
-static void database_file(const struct daemon *d, size_t i, char *path, size_t size) {
-        (void)snprintf(path, size, "%s%s", d->options->db.text, database_suffixes[i]);
-}
-
-/* What a failed start may remove again: never a file that was there before, not even beside a database that was not. */
-static void note_new_files(struct daemon *d) {
-        char path[OPTION_TEXT_MAX + 16];
-        struct stat st;
-
-        for (size_t i = 0; i < ARRAY_LEN(database_suffixes); i++) {
-                database_file(d, i, path, sizeof(path));
-                if (lstat(path, &st) < 0 ? errno == ENOENT : i == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
-                        d->new_files |= 1u << i;
-        }
-        if (!(d->new_files & 1u))
-                d->new_files = 0;
 }
 
 static const char *database_remedy(errint_t error, bool looks) {
@@ -112,7 +92,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
         struct state *state = shared_state_write(d->state);
 
         read_boot_id(boot_id, sizeof(boot_id));
-        note_new_files(d);
+        d->new_files = new_files_find(o->db.text);
         errint_t error = store_open_sqlite(&config, state, &d->loaded, &d->store);
         if (!d->feed_begun)
                 feed_begin(d->feed, state->pos);
@@ -552,16 +532,6 @@ static void stop_requests(struct daemon *d) {
         (void)engine_quiesce(d->engine, STOP_QUIESCE_MS);
 }
 
-static void remove_fresh_database(struct daemon *d) {
-        char path[OPTION_TEXT_MAX + 16];
-
-        for (size_t i = 0; i < ARRAY_LEN(database_suffixes); i++)
-                if (d->new_files & 1u << i) {
-                        database_file(d, i, path, sizeof(path));
-                        (void)unlink(path); /* those that are there */
-                }
-}
-
 errint_t daemon_stop(struct daemon *d, bool failed) {
         errint_t error = 0;
 
@@ -599,7 +569,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         if (d->store)
                 d->store->ops->close(d->store);
         if (failed)
-                remove_fresh_database(d);
+                new_files_remove(d->options->db.text, d->new_files);
         if (failed)
                 logging_discard();
         shared_state_free(d->state);

@@ -1,4 +1,4 @@
-/* lock_request.h: a lock request that has not been answered. For locks.c and lock_handover.c. */
+/* lock_request.h: unanswered lock requests and their owners. For locks.c and lock_handover.c. */
 #pragma once
 
 #include "internal.h"
@@ -20,3 +20,17 @@ struct lock_request {
         uint64_t granted_seq; /* 0: not yet */
         bool has_sibling;     /* its owner has made another request for the file meanwhile */
 };
+
+static inline struct lock_owner self(struct fs *fs, uint64_t owner) {
+        struct lock_owner o = {.owner = owner};
+        backend_of(fs)->self(backend_of(fs)->ctx, &o.node, &o.incarnation);
+        return o;
+}
+
+static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool flock) {
+        struct lock_owner o = self(fs, owner);
+        const struct state *s = shared_state_read(fs->config.state);
+        bool held = locks_held(s->locks, ino, &o, flock);
+        shared_state_done_read(fs->config.state);
+        return held;
+}

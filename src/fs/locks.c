@@ -17,20 +17,6 @@
 #define RETRIES   16u
 #define SETTLE_MS 1000u
 
-static struct lock_owner self(struct fs *fs, uint64_t owner) {
-        struct lock_owner o = {.owner = owner};
-        backend_of(fs)->self(backend_of(fs)->ctx, &o.node, &o.incarnation);
-        return o;
-}
-
-static bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool flock) {
-        struct lock_owner o = self(fs, owner);
-        const struct state *s = shared_state_read(fs->config.state);
-        bool held = locks_held(s->locks, ino, &o, flock);
-        shared_state_done_read(fs->config.state);
-        return held;
-}
-
 static errint_t admit(struct fs *fs, const struct op *op, struct lock_ticket *ret) {
         struct lock_owner o = self(fs, op->lock.owner);
         errint_t r = lock_budget_admit(fs->lock_budget, shared_state_read(fs->config.state), &o, op, ret);

@@ -3,6 +3,7 @@
 
 #include "hold.h"
 #include "notify_internal.h"
+#include "revalidate.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -35,7 +36,7 @@ bool fuse_edge_is_notifying(struct fuse_edge *e) {
         (void)pthread_mutex_lock(&n->lock);
         bool queued = n->first || n->inodes.head || n->lane_order.head || n->doubts.head;
         (void)pthread_mutex_unlock(&n->lock);
-        return queued || hold_is_notifying(e->hold);
+        return queued || hold_is_notifying(e->hold) || revalidator_is_busy(e->revalidator);
 }
 
 bool fuse_edge_freeze(struct fuse_edge *e) {

@@ -107,6 +107,10 @@ void hold_leave(struct hold *h, enum hold_verdict verdict) {
                 (void)atomic_fetch_sub(&h->handling, 1);
 }
 
+bool hold_is_on(const struct hold *h) {
+        return atomic_load(&h->holding);
+}
+
 void hold_track(struct hold *h, const struct fuse_in_header *in) {
         if (in->opcode != FUSE_SETLKW && !(in->opcode == FUSE_READ && fs_is_virtual(in->nodeid)))
                 return;

@@ -26,6 +26,7 @@ enum hold_verdict { HOLD_HELD, HOLD_READS, HOLD_COUNTED };
 /* Unless the request is held, call hold_leave after handling it. */
 enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in);
 void hold_leave(struct hold *h, enum hold_verdict verdict);
+bool hold_is_on(const struct hold *h);
 void hold_track(struct hold *h, const struct fuse_in_header *in);
 void hold_answered(struct hold *h, uint64_t unique);
 /* Writes a notification. Waits while the gate is closed; -ENODEV after hold_end. */

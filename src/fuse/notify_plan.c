@@ -1,4 +1,5 @@
 /* notify_plan.c: decides which names a change makes stale, and queues their tasks. */
+#include "hold.h"
 #include "notify_internal.h"
 
 struct plan {
@@ -136,7 +137,7 @@ void plan_inode(struct notify *n, struct batch *b, uint64_t ino) {
 
 void notify_trim(struct notify *n) {
         struct plan p = {.n = n, .job = NAME_EVICT};
-        if (!dentries_over_limit(n->edge->dentries))
+        if (!dentries_over_limit(n->edge->dentries) || hold_is_on(n->edge->hold))
                 return;
         queue_init(&p.found);
         (void)pthread_mutex_lock(&n->lock);

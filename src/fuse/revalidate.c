@@ -46,6 +46,13 @@ void revalidator_stop(struct revalidator *r) {
         (void)pthread_mutex_unlock(&r->lock);
 }
 
+bool revalidator_is_busy(struct revalidator *r) {
+        (void)pthread_mutex_lock(&r->lock);
+        bool busy = r->running.head != NULL;
+        (void)pthread_mutex_unlock(&r->lock);
+        return busy;
+}
+
 void revalidator_free(struct revalidator *r) {
         (void)pthread_cond_destroy(&r->ended);
         (void)pthread_mutex_destroy(&r->lock);

@@ -13,6 +13,7 @@ struct revalidator;
 struct revalidator *revalidator_new(struct fuse_edge *e);
 /* Waits for all threads. Their requests must be served. */
 void revalidator_stop(struct revalidator *r);
+bool revalidator_is_busy(struct revalidator *r);
 void revalidator_free(struct revalidator *r);
 
 struct revalidation;
