@@ -7,12 +7,14 @@ median pause is 500 ms or more."""
 import argparse
 import contextlib
 import os
+import signal
 import statistics
 import subprocess
 import sys
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
@@ -83,10 +85,11 @@ def writer(path: Path) -> Callable[[], object]:
 
 def measure(target: Target, files: int, restarts: int) -> list[float]:
     tree = target.mounts[0]
-    paths = [tree / f'd{i // 100}' / f'f{i}' for i in range(files)]
-    for path in paths:
-        path.parent.mkdir(exist_ok=True)
-        path.write_bytes(os.urandom(1024))
+    paths = [tree / f'd{i % 100}' / f'f{i}' for i in range(files)]
+    for directory in {path.parent for path in paths}:
+        directory.mkdir()
+    with ThreadPoolExecutor(32) as pool:
+        list(pool.map(lambda path: path.write_bytes(os.urandom(1024)), paths))
     calls = [writer(mount / f'written{i}') for i, mount in enumerate(target.mounts)]
     # Another process holds them: each child of this one would close them, which is a request.
     held = [os.open(path, os.O_RDONLY) for path in paths[:1000]]
@@ -112,6 +115,7 @@ def main() -> int:
         parser.error('--files and --restarts must be at least 1')
     if not (args.bin / 'coteried').exists():
         parser.error(f'no coteried in {args.bin}; build it, or give --bin')
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # the daemons are stopped
     with tempfile.TemporaryDirectory(dir='/var/tmp') as work:
         with (cluster if args.cluster else standalone)(args.bin.resolve(), Path(work)) as target:
             pauses = measure(target, args.files, args.restarts)

@@ -150,12 +150,16 @@ errint_t rundir_open(const char *path, struct rundir **ret, struct fault *f) {
 errint_t rundir_adopt(const char *path, int pid_file, bool made, struct rundir **ret, struct fault *f) {
         char text[32];
         int len = snprintf(text, sizeof(text), "%ld\n", (long)getpid());
+        struct rundir *r = rundir_new(path);
 
-        if (read_pid(pid_file) != getpid() && (pwrite(pid_file, text, (size_t)len, 0) != len || ftruncate(pid_file, len) < 0))
-                return fault_set(f, 1, -errno, "cannot write %s/" PID_FILE "; free space there", path);
-        *ret = rundir_new(path);
-        (*ret)->pid_fd = pid_file;
-        (*ret)->made = made;
+        if (read_pid(pid_file) != getpid() && (pwrite(pid_file, text, (size_t)len, 0) != len || ftruncate(pid_file, len) < 0)) {
+                errint_t error = fault_set(f, 1, -EIO, "cannot write %s; free space there", r->pid_path);
+                rundir_close(r);
+                return error;
+        }
+        r->pid_fd = pid_file;
+        r->made = made;
+        *ret = r;
         return 0;
 }
 
