@@ -11,7 +11,7 @@ from metrics import ROOT
 # What each command takes, so that it gets as far as asking the daemon; the others need none.
 ASK = {'status': [], 'members': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
-       'stop': []}
+       'restart': [], 'stop': []}
 ALONE = {'check', 'restore', 'doctor', 'bench', 'probe-sync', 'completion', 'version'}
 # Arguments that are none, beside an option and a row of words.
 WRONG = {'lock': [['x'], ['x', '--'], ['x', '--ttl', 'y', '--', 'true']], 'cluster': [['init', '--db'], ['rename', '1'], ['conf'], ['conf', 'put'], ['remove'],

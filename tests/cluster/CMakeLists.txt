@@ -39,7 +39,7 @@ foreach(entry restart restart_long)
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} restart)
 endforeach()
 set_tests_properties(cluster.restart PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
-set_tests_properties(cluster.restart_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_RESTARTS=100)
+set_tests_properties(cluster.restart_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_LONG=1)
 
 # Also SQLite in WAL mode under a partition, and opened on all nodes at once.
 add_test(NAME cluster.open_files_long

@@ -1,5 +1,6 @@
-"""`coterie restart` in a cluster. COTERIE_RESTARTS is the number of restarts under load;
+"""`coterie restart` in a cluster. COTERIE_LONG=1: 100 restarts under load, and the slow cases.
 COTERIE_SEED repeats a run."""
+import errno
 import fcntl
 import json
 import os
@@ -10,15 +11,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 import restart_load
 from cluster import TWO_NODE, on
-from harness import eq
+from harness import eq, fails
 from inotify_watch import IN_CREATE
 from open_files import Process, Python
 from redirect_cases import PAUSE
 from test_inotify import Watcher
+from test_upgrade import start_released
 
 # A restart that a loaded machine drags out must not count as a failure of the node.
 OPTIONS = ('--ack-timeout', '60s', '--read-only-grace', '120s')
-RESTARTS = int(os.environ.get('COTERIE_RESTARTS', '6'))
+LONG = bool(os.environ.get('COTERIE_LONG'))
+RESTARTS = 100 if LONG else 5
 
 
 def nodes(c):
@@ -159,23 +162,27 @@ def a_redirection_stays_one_change(c):
     eq((trees[1] / 'conf').read_text(), 'a\n')
 
 
-def a_successor_that_dies_costs_no_lock_and_no_write(c):
-    trees = directory(c, 'fallback')
-    real, c.bin = c.bin, c.dir / 'installed'
+def with_broken_successor(c, name, script):
+    """Starts node 1 from a path where the script then passes for the new daemon."""
+    real, c.bin = c.bin, c.dir / name
     c.bin.mkdir()
     try:
-        for name in 'coterie', 'coteried':
-            (c.bin / name).symlink_to(real / name)
+        for program in 'coterie', 'coteried':
+            (c.bin / program).symlink_to(real / program)
         c.coterie(1, 'stop')
         c.boot(1)
         c.wait_primary(nodes(c), 60, c.count)
-        trees[0] = c.mnt(1) / 'fallback'
         (c.bin / 'coteried').unlink()
         (c.bin / 'coteried').write_text(
-            '#!/bin/sh\n[ "$1" != --can-resume ] || exec %s/coteried "$@"\nexit 1\n' % real)
+            '#!/bin/sh\n[ "$1" != --can-resume ] || exec %s/coteried "$@"\n%s\n' % (real, script))
         (c.bin / 'coteried').chmod(0o755)
     finally:
         c.bin = real
+    return directory(c, name)
+
+
+def a_successor_that_dies_costs_no_lock_and_no_write(c):
+    trees = with_broken_successor(c, 'dies', 'exit 1')
     load = restart_load.everything(trees, 1)
     with open(trees[0] / 'held', 'w') as f:
         fcntl.flock(f, fcntl.LOCK_EX)
@@ -188,6 +195,44 @@ def a_successor_that_dies_costs_no_lock_and_no_write(c):
         client.verify(trees[0])
     c.coterie(1, 'stop')
     c.boot(1)
+
+
+def peers_go_on_without_a_successor_that_hangs(c):
+    trees = with_broken_successor(c, 'hangs', 'exec sleep 1000')
+    for n in nodes(c):
+        c.coterie(n, 'set', 'ack_timeout=2s')
+    (trees[0] / 'file').write_text('old')
+    with open(trees[0] / 'lock', 'wb', buffering=0) as f, ThreadPoolExecutor() as pool:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        eq((trees[0] / 'file').read_text(), 'old')
+        with Python(c, 2) as peer:
+            peer.do('fd = os.open("/mnt/hangs/lock", os.O_RDONLY)')
+            done = pool.submit(c.coterie, 1, 'restart', '--within', 15, check=False)
+            peer.do('fcntl.flock(fd, fcntl.LOCK_EX)')
+            (trees[1] / 'file').write_text('new')
+            assert 'did not take over in time' in done.result().stderr, done.result().stderr
+            c.wait_primary(nodes(c), 60, c.count)
+            eq((trees[0] / 'file').read_text(), 'new')
+            fails(errno.EIO, f.write, b'the lock was lost')
+    c.down()
+
+
+def locks_go_on_beside_the_first_release(c):
+    start_released(c)
+    c.coterie(1, 'stop')
+    c.boot(1)
+    trees = directory(c, 'mixed')
+    eq(c.coterie(2, 'restart', check=False).returncode, 2, 'it cannot hand over')
+    load = restart_load.Load([restart_load.Editor(trees[0], '.', 'own', 1)])
+    with open(trees[0] / 'lock', 'w') as f:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        for i in range(3):
+            restart(c, 1)
+            (trees[1] / 'file').write_text(str(i))
+            eq((trees[0] / 'file').read_text(), str(i))
+        assert is_locked(trees[1] / 'lock')
+    load.end()
+    c.down()
 
 
 @on(TWO_NODE)
@@ -215,3 +260,6 @@ TESTS = [(restarts_under_load_match_the_model, 120 + 5 * RESTARTS),
          (a_successor_that_dies_costs_no_lock_and_no_write, 120),
          (two_nodes_restart_in_turn_and_together, 120 + RESTARTS),
          (the_last_of_two_nodes_stays_writable, 120)]
+if LONG:
+    TESTS += [(peers_go_on_without_a_successor_that_hangs, 120),
+              (locks_go_on_beside_the_first_release, 900)]
