@@ -26,6 +26,8 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
                 error = tree_lookup(s->tree, parent, name, strlen(name), &e.ino);
         if (error == 0)
                 error = attr_of(fs, s->tree, e.ino, &e.attr);
+        if (error == 0 && r->ops->found)
+                r->ops->found(r, e.ino);
         shared_state_done_read(fs->config.state);
         if (error < 0 && error != -ENOENT) {
                 r->ops->err(r, error);

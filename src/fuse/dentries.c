@@ -34,6 +34,7 @@ struct dentry_op {
         enum dentry_op_kind kind;
         struct key from, to;
         uint64_t since;
+        int32_t pid;
         GList link; /* in `renames` */
         char text[];
 };
@@ -135,6 +136,7 @@ static void put_unsure(struct dentries *d, const struct key *key) {
         const struct entry *e = find(d, key);
         struct dentry_value value = e ? e->value : (struct dentry_value){0};
         value.unsure = true;
+        value.pid = 0;
         put(d, key, value);
 }
 
@@ -213,12 +215,20 @@ static bool may_cache(const struct dentries *d, const struct key *key, struct de
 /* `replaces`: the kernel holds the directory's lock, and overwrites what it had. */
 static bool grant(struct dentries *d, const struct key *key, struct dentry_value value,
                   uint64_t since, bool replaces) {
-        const struct entry *old = find(d, key);
+        struct entry *old = find(d, key);
         d->highest_ino = MAX_OF(d->highest_ino, value.ino);
         bool cached = may_cache(d, key, value, since);
         value.unsure = old && !replaces && (old->value.unsure || old->value.ino != value.ino);
-        if (cached || old)
+        if (cached) {
                 put(d, key, value);
+        } else if (old && replaces) {
+                erase(d, old);
+        } else if (old) {
+                uint64_t stamp = old->value.stamp;
+                value.pid = old->value.pid;
+                put(d, key, value);
+                old->value.stamp = stamp;
+        }
         return cached;
 }
 
@@ -321,9 +331,10 @@ static void rename_begin(struct dentries *d, struct dentry_op *op) {
 }
 
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
-                                    struct dentry_name name, struct dentry_name to) {
+                                    struct dentry_name name, struct dentry_name to, int32_t pid) {
         struct dentry_op *op = xmalloc(sizeof(*op) + name.len + to.len);
-        *op = (struct dentry_op){.table = d, .kind = kind, .since = d->clock, .link.data = op};
+        *op = (struct dentry_op){
+                .table = d, .kind = kind, .since = d->clock, .pid = pid, .link.data = op};
         name.text = memcpy(op->text, name.text, name.len);
         op->from = key_of(d, name);
         if (is_rename(op)) {
@@ -347,6 +358,7 @@ static void rename_done(struct dentries *d, const struct dentry_op *op) {
         const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
         struct dentry_value moved = from ? from->value : (struct dentry_value){0};
         struct dentry_value other = to ? to->value : (struct dentry_value){0};
+        moved.pid = other.pid = op->pid;
         assign(d, &op->to, from ? &moved : NULL);
         assign(d, &op->from, to && op->kind == DENTRY_EXCHANGE ? &other : NULL);
 }
@@ -373,6 +385,7 @@ void dentries_op_end(struct dentry_op *op, errint_t error) {
 bool dentries_op_grant(struct dentry_op *op, struct dentry_value value) {
         struct dentries *d = op->table;
         LOCK_SCOPE(d);
+        value.pid = op->pid;
         bool cached = !d->shared || grant(d, &op->from, value, op->since, true);
         free(op);
         return cached;

@@ -43,7 +43,8 @@ struct dentry_value {
         uint64_t ino; /* 0: the name does not exist */
         bool is_dir;
         bool unsure;    /* the kernel may have another inode under this name */
-        uint64_t stamp; /* changes with every update */
+        uint64_t stamp; /* changes whenever the name may have got a new lifetime */
+        int32_t pid;    /* the thread whose request did that; 0: unknown */
 };
 
 struct dentries;
@@ -80,7 +81,7 @@ enum dentry_op_kind { DENTRY_ADD, DENTRY_REMOVE, DENTRY_RENAME, DENTRY_EXCHANGE 
 struct dentry_op;
 /* `to` is used by the last two kinds. The names are copied. */
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
-                                    struct dentry_name name, struct dentry_name to);
+                                    struct dentry_name name, struct dentry_name to, int32_t pid);
 /* Both end the request, before its reply is written, and free `op`. */
 void dentries_op_end(struct dentry_op *op, errint_t error);
 bool dentries_op_grant(struct dentry_op *op, struct dentry_value value);

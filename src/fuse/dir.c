@@ -29,6 +29,7 @@ static bool fill(void *ctx, const char *name, size_t len, uint64_t cookie, uint3
                         struct dentry_name dentry = {.dir = l->dir, .text = name, .len = len};
                         bool cache = entry->cacheable && !replay_holds(l->edge, l->dir, name, len) &&
                                      dentries_grant(l->edge->dentries, dentry, edge_dentry_value(entry), l->since);
+                        notify_known(l->edge->notify, entry->ino);
                         edge_entry_out(l->edge, entry, cache, &out);
                 }
                 memcpy(at, &out, sizeof(out));

@@ -47,6 +47,7 @@ struct edge_req {
         bool loses_setuid;      /* a WRITE that changes the mode */
         bool fleeting;          /* a LOOKUP or GETATTR whose answer the kernel must not keep */
         const char *name;       /* of a LOOKUP */
+        bool counted;           /* a LOOKUP whose inode is known already (known.h) */
         uint64_t since;         /* of a LOOKUP: dentries_clock before it began */
         struct dentry_op *op;   /* the change of a name that it asks for; NULL: none */
         bool waits;             /* may be answered later: on the heap */
@@ -177,6 +178,6 @@ void edge_req_wait_all(struct fuse_edge *e, const struct timespec *until); /* CL
 bool edge_req_needs(struct fuse_edge *e, uint64_t seq, uint64_t dir, uint64_t since_ns);
 bool edge_req_holds(struct fuse_edge *e, uint64_t dir); /* a waiting request holds this directory's lock; 0: any lock */
 void edge_req_orphan_all(struct fuse_edge *e);            /* answers EIO to all that wait, and waits for answers under way */
-/* `cache_name`: the name was granted by the table of names. */
+/* `cache_name`: the name was granted by the table of names. The caller counts the inode with notify_known. */
 void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, bool cache_name, struct fuse_entry_out *out);
 struct dentry_value edge_dentry_value(const struct fs_entry *entry);

@@ -49,6 +49,7 @@ struct task {
         uint64_t replay_seq; /* the name is left alone until replays have got this far */
         bool pauses;         /* pause its directory at once */
         struct revalidation *revalidation; /* NULL: not tried */
+        uint64_t stamp;                    /* of the name when that began */
         bool paused;         /* it holds a pause of its directory */
         bool content; /* an inode: until it is notified, its content is shown as it was before */
         uint8_t name_len;

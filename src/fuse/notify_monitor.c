@@ -6,6 +6,8 @@
 #include "base/env.h"
 #include "thread_state.h"
 
+#include <signal.h>
+
 #define MONITOR_NS     UINT64_C(2000000)
 #define MONITOR_MAX_NS UINT64_C(50000000)   /* a longer gap between two looks counts as this much */
 #define SUSPECT_NS     UINT64_C(10000000)   /* a paused request may be what blocks the directory */
@@ -99,39 +101,49 @@ static void probe_lane(struct notify *n, uint64_t dir) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+/* Another request has held the lock since, or the thread that got the reply has gone on. */
+static bool is_applied(struct notify *n, const struct lane *lane, struct dentry_value cached) {
+        if (cached.stamp <= lane->applied_stamp)
+                return true;
+        return cached.pid > 0 && (pause_holds_thread(n->edge->pauses, lane->dir, cached.pid) ||
+                                  (kill(cached.pid, 0) < 0 && errno == ESRCH));
+}
+
 /* Returns as revalidation_result does; -EBUSY: the name waits for a replay; -ETIME: a reply about
  * it may still be on its way into the kernel, and would outlast a revalidation. */
 static errint_t revalidate_task(struct notify *n, const struct lane *lane, struct task *t,
                                 bool anonymous) {
         struct dentry_name name = task_name(t);
         struct dentry_value cached;
-        if (t->revalidation)
-                return revalidation_result(t->revalidation);
+        if (t->revalidation) {
+                errint_t r = revalidation_result(t->revalidation);
+                if (r == 0)
+                        dentries_remove(n->edge->dentries, name, t->stamp);
+                return r;
+        }
         if (!name_is_ready(n, t))
                 return -EBUSY;
         if (!dentries_get(n->edge->dentries, name, &cached))
                 return 0;
-        if (cached.stamp > lane->applied_stamp &&
+        if (!is_applied(n, lane, cached) &&
             !(anonymous && notify_watched_ns(n) - t->queued_ns >= APPLIED_NS))
                 return -ETIME;
         if (dentry_name_equal(name, dentry_listing(lane->dir)))
                 return 0;
+        t->stamp = cached.stamp;
         t->revalidation = revalidation_start(n->edge->revalidator, name);
         return -EINPROGRESS;
 }
 
 /* Ends the pauses of names that the kernel has revalidated. Returns the state of the next one. */
 static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool anonymous) {
-        errint_t first = 0;
+        errint_t r = 0;
         size_t done = 0;
         (void)pthread_mutex_lock(&n->lock);
         struct lane *lane = lane_find(n, dir);
-        for (struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next) {
-                errint_t r = t->paused ? revalidate_task(n, lane, t, anonymous) : 0;
-                first = first < 0 ? first : r;
-                if (r < 0 && r != -EINPROGRESS)
-                        break;
-                if (t->paused && first == 0) {
+        for (struct task *t = lane ? lane->tasks.head : NULL; t && r == 0; t = t->next) {
+                r = t->paused ? revalidate_task(n, lane, t, anonymous) : 0;
+                if (t->paused && r == 0) {
                         t->paused = false;
                         lane->paused--;
                         done++;
@@ -140,7 +152,7 @@ static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool anonymous) 
         (void)pthread_mutex_unlock(&n->lock);
         while (done-- > 0)
                 pause_end(n->edge->pauses, dir);
-        return first;
+        return r;
 }
 
 /* A suspect may hold the lock that the invalidation waits for. */

@@ -125,6 +125,16 @@ bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) 
         return d != NULL;
 }
 
+bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid) {
+        bool found = false;
+        (void)pthread_mutex_lock(&p->lock);
+        const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
+        for (const GList *l = d ? d->held.head : NULL; l && !found; l = l->next)
+                found = ((const struct held *)l->data)->pid == pid;
+        (void)pthread_mutex_unlock(&p->lock);
+        return found;
+}
+
 struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir) {
         struct pause_suspects found = {0};
         (void)pthread_mutex_lock(&p->lock);

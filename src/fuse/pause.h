@@ -26,6 +26,8 @@ bool pause_active(struct pauses *p, uint64_t dir);
  * `locked`: a waiting request holds the directory's lock, so this thread does not. */
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
 
+bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid);
+
 /* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
  * invalidation that it waits for. Requests that may be of this kind are called suspects. */
 struct pause_suspects {

@@ -172,6 +172,7 @@ static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, u
                 (void)answer(e, in, -ENOENT, NULL, 0);
                 return;
         }
+        notify_known(e->notify, ino);
         edge_entry_out(e, &entry, false, &out);
         out.attr_valid = 0;
         if (answer(e, in, 0, &out, sizeof(out)))
@@ -244,7 +245,7 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (ours && w.n == 2) {
                 struct dentry_name from = dentry_name(w.dir[0], w.name[0]), to = dentry_name(w.dir[1], w.name[1]);
                 bool exchange = in->opcode == FUSE_RENAME2 && (((const struct fuse_rename2_in *)(in + 1))->flags & RENAME_EXCHANGE);
-                dentries_op_end(dentries_op_begin(e->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to), 0);
+                dentries_op_end(dentries_op_begin(e->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to, 0), 0);
         }
         if (!ours)
                 (void)answer(e, in, -ECANCELED, NULL, 0);

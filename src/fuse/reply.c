@@ -290,7 +290,6 @@ void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, boo
         if (entry->ino != 0) {
                 attr_out(&entry->attr, &out->attr);
                 out->generation = fs_generation(e->config.fs, entry->ino);
-                notify_known(e->notify, entry->ino);
         } else if (out->entry_valid != 0) {
                 metric_add(e->config.metrics, METRIC_NEGATIVE_ENTRIES, 1);
         }
@@ -331,6 +330,8 @@ static void reply_err(struct fs_reply *r, int error) {
 static void reply_entry(struct fs_reply *r, const struct fs_entry *entry) {
         CLEANUP(answered) struct edge_req q = take(r);
         struct fuse_entry_out out = {0};
+        if (q.req && entry->ino != 0 && !q.counted)
+                notify_known(q.edge->notify, entry->ino);
         if (q.req)
                 edge_entry_out(q.edge, entry, grant_name(&q, entry), &out);
         if (q.req && fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0) {
@@ -368,6 +369,7 @@ static void reply_create(struct fs_reply *r, const struct fs_entry *entry, const
         } out = {0};
         if (q.req) {
                 out.open = open_out(&q, o);
+                notify_known(q.edge->notify, entry->ino);
                 edge_entry_out(q.edge, entry, grant_name(&q, entry), &out.entry);
         }
         if (q.req && fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0) {
@@ -438,6 +440,12 @@ static void reply_placed(struct fs_reply *r, struct position pos) {
         atomic_store(&q->placed_epoch, pos.epoch);
 }
 
+static void reply_found(struct fs_reply *r, uint64_t ino) {
+        struct edge_req *q = r->ctx;
+        notify_known(q->edge->notify, ino);
+        q->counted = true;
+}
+
 const struct fs_reply_ops edge_reply_ops = {
         .err = reply_err,
         .entry = reply_entry,
@@ -452,6 +460,7 @@ const struct fs_reply_ops edge_reply_ops = {
         .lock = reply_lock,
         .poll = reply_poll,
         .placed = reply_placed,
+        .found = reply_found,
         .credentials = edge_credentials,
 };
 

@@ -95,7 +95,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
 static struct edge_req *name_req_begin(fuse_req_t req, enum dentry_op_kind kind, uint64_t parent, const char *name) {
         struct edge_req *q = edge_req_begin(req);
         if (strlen(name) <= LIMIT_NAME) /* a longer one is refused */
-                q->op = dentries_op_begin(q->edge->dentries, kind, dentry_name(parent, name), (struct dentry_name){0});
+                q->op = dentries_op_begin(q->edge->dentries, kind, dentry_name(parent, name), (struct dentry_name){0}, fuse_req_ctx(req)->pid);
         return q;
 }
 
@@ -174,7 +174,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
         struct dentry_name from = dentry_name(parent, name), to = dentry_name(new_parent, new_name);
         if (from.len <= LIMIT_NAME && to.len <= LIMIT_NAME) {
                 bool exchange = flags & RENAME_EXCHANGE;
-                q->op = dentries_op_begin(q->edge->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to);
+                q->op = dentries_op_begin(q->edge->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to, c.pid);
                 notify_renaming(q->edge->notify, from, to);
                 if (exchange)
                         notify_renaming(q->edge->notify, to, from);

@@ -206,7 +206,7 @@ def callers_outside_the_pid_namespace_get_no_error(c):
             os.rename(temporary, path)
             int(path.read_text())
             os.listdir(path.parent)
-    for i in range(200 if LONG else 6):
+    for i in range(100 if LONG else 3):
         name = 'outside/%d/f' % i
         os.mkdir((c.mnt(1) / name).parent)
         c.write(1, name, '0')

@@ -37,7 +37,7 @@ static unsigned change(const char *name) {
 }
 
 static struct dentry_op *begin(enum dentry_op_kind kind, const char *from, const char *to) {
-        return dentries_op_begin(table, kind, dentry_name(DIR, from), dentry_name(DIR, to));
+        return dentries_op_begin(table, kind, dentry_name(DIR, from), dentry_name(DIR, to), 0);
 }
 
 START_TEST(a_change_finds_the_name_or_the_reply_gets_no_lifetime) {

@@ -114,6 +114,30 @@ START_TEST(an_inode_that_is_found_again_does_not_go_stale) {
 }
 END_TEST
 
+static void *replace_a(void *unused) {
+        uint64_t seq = 0;
+        struct op op = {.kind = OP_RENAME,
+                        .rename = {.parent = INO_ROOT, .name = op_name_of("b"), .new_parent = INO_ROOT, .new_name = op_name_of("a")}};
+        ck_assert_int_eq(fixture_remote_async(&f, &op, &seq).error, 0);
+        return unused;
+}
+
+/* The file is replaced between the lookup that found it and the open. */
+START_TEST(a_file_that_was_found_can_be_opened) {
+        pthread_t other_node;
+        fixture_remote_write(&f, fixture_remote_create(&f, INO_ROOT, "a", S_IFREG | 0644), "old");
+        fixture_remote_write(&f, fixture_remote_create(&f, INO_ROOT, "b", S_IFREG | 0644), "new");
+        atomic_store(&hold_answer, true);
+        pid_t reader = SH("[ \"$(cat \"$1/a\")\" = old ]", "sh", f.mountpoint);
+        wait_delayed();
+        ck_assert_int_eq(pthread_create(&other_node, NULL, replace_a, NULL), 0);
+        usleep(50000); /* it would be done by now, if it could pass the lookup */
+        atomic_store(&delayed, 2);
+        ck_assert_int_eq(pthread_join(other_node, NULL), 0);
+        ck_assert_int_eq(fixture_wait_exit(reader, HANGS_MS), 0);
+}
+END_TEST
+
 START_TEST(a_late_listing_does_not_go_stale) {
         uint64_t d = fixture_remote_create(&f, INO_ROOT, "d", S_IFDIR | 0755), seq = 0;
         for (int i = 0; i < 3; i++)
@@ -292,6 +316,7 @@ Suite *suite_late(void) {
         tcase_add_checked_fixture(c, setup, teardown);
         tcase_add_test(c, a_late_reply_does_not_go_stale);
         tcase_add_test(c, an_inode_that_is_found_again_does_not_go_stale);
+        tcase_add_test(c, a_file_that_was_found_can_be_opened);
         tcase_add_test(c, a_late_listing_does_not_go_stale);
         tcase_add_test(c, late_attributes_of_a_listing_do_not_go_stale);
         tcase_add_test(c, a_change_is_seen_whole_or_not_at_all);

@@ -83,6 +83,8 @@ struct fs_reply_ops {
         /* NULL: nobody wants to know. Before one of the others, and perhaps several times, of which the last counts: its operation was applied as
          * one of those up to `pos`, and in that epoch the answer waits for nothing that comes after it. Locks are held. */
         void (*placed)(struct fs_reply *r, struct position pos);
+        /* NULL, or called before the `entry` of a lookup, under the state's read lock: a removal that follows can ask kernel_knows. */
+        void (*found)(struct fs_reply *r, uint64_t ino);
         bool (*credentials)(const struct fs_caller *c, struct fs_credentials *ret); /* false or NULL: unknown. Not a reply; no lock is held */
 };
 /* Somebody polls a file that has nothing for him. One of the two is called, once, from any thread; the waker is gone then. */
