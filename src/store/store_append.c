@@ -134,6 +134,7 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
         if (error == 0 && goes_to_extents(s, r))
                 error = write_content(s, &r->op->payload, direct, &rec);
         (void)pthread_mutex_lock(&s->lock);
+        s->stamps |= raised >= OPLOG_STAMP_FEATURE_LEVEL;
         if (error == 0)
                 error = append_to_log(s, &rec);
         if (error == 0) {
@@ -161,6 +162,11 @@ bool store_must_wait(const struct store *base) {
 /* What the log says, which knows nothing of earlier lives, and may remember another history's numbers. Under lock. */
 static uint64_t known_seq(const struct sqlite_store *s, uint64_t seq) {
         return MIN_OF(MAX_OF(seq, s->opened_seq), s->pos.seq);
+}
+
+void store_stamp(struct sqlite_store *s, uint64_t seq) {
+        if (s->stamps && !s->replacing)
+                oplog_set_stamp(s->log, oplog_stamp_of(seq, s->promised, s->adopted));
 }
 
 /* Contents of records up to content_ok_seq are on the medium. A record may become durable before its content (it was appended meanwhile):
@@ -199,10 +205,12 @@ errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq) {
                 r = oplog_flush(s->log, &seq);
         (void)pthread_rwlock_unlock(&s->log_use);
         (void)pthread_mutex_lock(&s->lock);
-        if (r < 0)
+        if (r < 0) {
                 s->since_barrier += since;
-        else
+        } else {
                 *ret_seq = known_seq(s, MIN_OF(seq, s->content_ok_seq));
+                store_stamp(s, *ret_seq);
+        }
         (void)pthread_mutex_unlock(&s->lock);
         return r;
 }
@@ -230,6 +238,8 @@ errint_t store_write_out(struct store *base, uint64_t *ret_seq) {
                 s->since_barrier = 0;
         }
         *ret_seq = known_seq(s, seq);
+        if (durable)
+                store_stamp(s, *ret_seq);
         (void)pthread_mutex_unlock(&s->lock);
         return 0;
 }
@@ -268,8 +278,10 @@ errint_t store_set_promised(struct store *base, uint64_t promised) {
         struct sqlite_store *s = STORE_OF(base);
         errint_t r = append_epoch(s, OPLOG_PROMISED, promised);
         (void)pthread_mutex_lock(&s->lock);
-        if (r == 0)
+        if (r == 0) {
                 s->promised = MAX_OF(s->promised, promised);
+                store_stamp(s, 0);
+        }
         (void)pthread_mutex_unlock(&s->lock);
         return r;
 }
@@ -278,8 +290,10 @@ errint_t store_set_adopted(struct store *base, uint64_t epoch) {
         struct sqlite_store *s = STORE_OF(base);
         errint_t r = append_epoch(s, OPLOG_ADOPTED, epoch);
         (void)pthread_mutex_lock(&s->lock);
-        if (r == 0)
+        if (r == 0) {
                 s->adopted = MAX_OF(s->adopted, epoch);
+                store_stamp(s, 0);
+        }
         (void)pthread_mutex_unlock(&s->lock);
         return r < 0 ? r : store_remembers(s);
 }

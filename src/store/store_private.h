@@ -27,6 +27,7 @@
 
 #include "ballast.h"
 #include "home/home.h"
+#include "oplog/oplog_stamp.h"
 #include "pool.h"
 #include "reuse.h"
 
@@ -187,6 +188,7 @@ struct sqlite_store {
                                 not do: another history that is taken over may have lower ones */
         bool replacing;      /* the state is of another history than the home: the next checkpoint writes all of it */
         uint64_t promised, adopted;
+        bool stamps; /* the feature level allows them in the log */
         enum sync_level level;
         bool direct;
         bool content_new;         /* content was written since the last content flush began */
@@ -249,6 +251,7 @@ errint_t store_read_log(struct store *base, uint64_t from_seq,
 errint_t store_trouble(struct sqlite_store *s, errint_t error); /* remembers it; returns it */
 errint_t store_usable(const struct sqlite_store *s);            /* under lock: -EROFS, or the trouble */
 void store_move_half(struct sqlite_store *s);  /* under lock: appending goes on in the other half, which is free */
+void store_stamp(struct sqlite_store *s, uint64_t seq); /* under lock: operations up to seq are durable, and so are the epochs */
 errint_t store_flush_content(struct sqlite_store *s);
 errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq); /* content, then log */
 uint64_t store_random(void);
@@ -283,9 +286,11 @@ struct replayed {
         uint32_t chain[2];
         bool used[2];     /* the half holds records */
         bool cut;         /* what follows is not taken */
-        char reason[192]; /* why, in words */
+        char reason[192]; /* why, in words; also of a torn end. Empty: nothing was left behind */
+        char damage[192]; /* what was durable and cannot be replayed, in words; empty: nothing */
 };
-errint_t store_replay(struct sqlite_store *s, const struct store_config *config, struct state *state, struct replayed *ret);
+errint_t store_replay(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *loaded,
+                      struct replayed *ret); /* files whose durable content is damaged are added to loaded->damaged */
 
 /* store_sqlite.c */
 /* Opens for reading, tells every fault, closes. Errors as store_open_sqlite. */

@@ -1,5 +1,6 @@
 /* store_replay.c: what the log has and the home has not, applied again. Records that the home has are passed over; the first one that is
- * not the next, or whose content is not what it says, ends it. An intact record that cannot be understood is never cut off: -ENOTSUP. */
+ * not the next, or whose content is not what it says, ends it. An intact record that cannot be understood is never cut off: -ENOTSUP.
+ * Nor is anything that a stamp proves to have been durable (oplog_stamp.h): that is damage. */
 #include "store_private.h"
 
 #include <stdio.h>
@@ -12,6 +13,10 @@ struct replay {
         struct replayed *out;
         unsigned half;
         uint64_t home_seq;
+        struct store_loaded *loaded;
+        struct oplog_stamp durable; /* the highest stamp */
+        uint64_t stamps_end[2];
+        bool content_damaged; /* of the record at hand */
         struct change_set changes;
 };
 #define REPLAY_END (-ECANCELED) /* ends it, without being an error */
@@ -37,6 +42,27 @@ static errint_t take_epoch(struct replay *x, const struct oplog_record *r) {
         return 0;
 }
 
+/* A durable record whose content is damaged: the store is only read from here on. Zeros stand in for the content, so that the later
+ * operations can be rescued, and the file is listed as damaged. */
+static errint_t pass_damaged_content(struct replay *x, const struct oplog_record *r) {
+        if (!x->out->damage[0])
+                (void)snprintf(x->out->damage, sizeof(x->out->damage), "the content of operation %ju in the content file has a bad checksum",
+                               (uintmax_t)r->pos.seq); /* fits */
+        x->s->read_only = x->content_damaged = true;
+        return 0;
+}
+
+static void list_damaged(struct store_loaded *l, uint64_t ino) {
+        size_t at = 0;
+        while (at < l->n_damaged && l->damaged[at] < ino)
+                at++;
+        if (at < l->n_damaged && l->damaged[at] == ino)
+                return;
+        l->damaged = xrealloc(l->damaged, (l->n_damaged + 1) * sizeof(*l->damaged));
+        memmove(l->damaged + at + 1, l->damaged + at, (l->n_damaged++ - at) * sizeof(*l->damaged));
+        l->damaged[at] = ino;
+}
+
 /* Its extents are in use from here on, whatever becomes of the operation. */
 static errint_t read_extents(struct replay *x, const struct oplog_record *r, void **ret_payload, struct oplog_record *placed) {
         struct sqlite_store *s = x->s;
@@ -46,6 +72,8 @@ static errint_t read_extents(struct replay *x, const struct oplog_record *r, voi
         if (!s->content)
                 return cut(x, r, "names the content file, which is missing");
         errint_t e = content_read(s->content, r->extents, r->n_extents, payload, r->payload_len, r->payload_crc);
+        if (e == -EBADMSG && r->pos.seq <= x->durable.seq)
+                e = pass_damaged_content(x, r);
         if (e == -EBADMSG)
                 return cut(x, r, "names content that is not in the content file");
         if (e < 0)
@@ -68,14 +96,21 @@ static errint_t read_extents(struct replay *x, const struct oplog_record *r, voi
 
 static errint_t apply_record(struct replay *x, const struct oplog_record *r, const void *payload, struct oplog_record *placed) {
         struct op op;
-        cleanup_free void *scratch = NULL;
+        cleanup_free void *scratch = NULL, *zeros = NULL;
         struct op_result result;
         const struct position before = x->state->pos;
         errint_t e = op_decode(r->head, r->head_len, payload, r->payload_len, &op, &scratch);
         if (e == -EBADMSG || (e == 0 && (op.payload.form != r->form || op.payload.raw_len != r->raw_len)))
                 return -ENOTSUP;
+        if (e == 0 && x->content_damaged) {
+                zeros = calloc(1, r->raw_len);
+                op.payload = (struct op_payload){.form = FORM_RAW, .raw_len = r->raw_len, .data = zeros, .len = r->raw_len};
+                e = zeros ? 0 : -ENOMEM;
+        }
         if (e == 0)
                 e = state_apply(x->state, r->pos.epoch, &op, r->head, r->head_len, &x->changes, &result);
+        if (e == 0 && x->content_damaged && x->changes.n > 0)
+                list_damaged(x->loaded, op.kind == OP_ADOPT ? op.adopt.ino : op.write.ino);
         if (e == -EBADMSG)
                 return -ENOTSUP;
         if (e < 0)
@@ -101,6 +136,7 @@ static errint_t take_operation(struct replay *x, const struct oplog_record *r) {
                 return cut(x, r, "does not follow it");
         placed.extents = NULL;
         placed.n_extents = 0;
+        x->content_damaged = false;
         errint_t e = r->kind == OPLOG_OP_EXTENTS ? read_extents(x, r, &payload, &placed) : 0;
         if (e == 0)
                 e = apply_record(x, r, payload ? payload : r->payload, &placed);
@@ -115,7 +151,10 @@ static errint_t take(void *ctx, const struct oplog_record *r) {
         const uint64_t half_size = oplog_half_size(x->s->log), at = (r->log_offset - OPLOG_PAGE) % half_size;
         store_show(x->config->progress, STORE_CHECK_LOG, (x->half == x->s->meta.half ? 0 : half_size) + at, 2 * half_size);
         x->out->used[x->half] = true;
-        return r->kind == OPLOG_ADOPTED || r->kind == OPLOG_PROMISED ? take_epoch(x, r) : take_operation(x, r);
+        errint_t e = r->kind == OPLOG_ADOPTED || r->kind == OPLOG_PROMISED ? take_epoch(x, r) : take_operation(x, r);
+        if (e == 0)
+                x->out->end[x->half] = at + r->log_len;
+        return e;
 }
 
 static errint_t replay_half(struct replay *x, unsigned half) {
@@ -130,12 +169,42 @@ static errint_t replay_half(struct replay *x, unsigned half) {
         return r;
 }
 
-errint_t store_replay(struct sqlite_store *s, const struct store_config *config, struct state *state, struct replayed *ret) {
-        struct replay x = {.s = s, .config = config, .state = state, .out = ret, .home_seq = s->meta.pos.seq};
+static bool continues(const struct replay *x, unsigned half) {
+        uint64_t end = x->out->end[half];
+        if (x->stamps_end[half] > 0)
+                return x->stamps_end[half] > (end + OPLOG_PAGE - 1) / OPLOG_PAGE * OPLOG_PAGE;
+        return oplog_seems_to_continue(x->s->log, half, x->s->salt[half], end, x->state->pos.seq);
+}
+
+/* Replay has ended: is something missing that was durable, or are there records behind a gap? */
+static void judge_end(struct replay *x) {
+        struct replayed *out = x->out;
+        const struct oplog_stamp reached = oplog_stamp_of(x->state->pos.seq, x->s->promised, x->s->adopted);
+        const unsigned first = x->s->meta.half;
+        if (reached.seq < x->durable.seq)
+                (void)snprintf(out->damage, sizeof(out->damage), "operations up to %ju were on disk, but replay ends after %ju",
+                               (uintmax_t)x->durable.seq, (uintmax_t)reached.seq); /* fits */
+        else if (reached.epochs < x->durable.epochs)
+                (void)snprintf(out->damage, sizeof(out->damage), "the record of an epoch after operation %ju is unreadable",
+                               (uintmax_t)reached.seq); /* fits */
+        else if (!out->cut) /* a cut brings new salts, so that the next start does not find those records again */
+                out->cut = continues(x, 1 - first) || (!out->used[1 - first] && continues(x, first));
+        if (out->cut && !out->reason[0])
+                (void)snprintf(out->reason, sizeof(out->reason), "the log is cut behind operation %ju: the next record is missing",
+                               (uintmax_t)reached.seq); /* fits */
+}
+
+errint_t store_replay(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *loaded,
+                      struct replayed *ret) {
+        struct replay x = {.s = s, .config = config, .state = state, .out = ret, .home_seq = s->meta.pos.seq, .loaded = loaded};
+        for (unsigned h = 0; h < 2; h++)
+                x.stamps_end[h] = oplog_find_stamps(s->log, h, s->salt[h], &x.durable);
         change_set_init(&x.changes);
         errint_t r = replay_half(&x, s->meta.half);
         if (r == 0 && !ret->cut)
                 r = replay_half(&x, 1 - s->meta.half);
         change_set_done(&x.changes);
+        if (r == 0)
+                judge_end(&x);
         return r;
 }

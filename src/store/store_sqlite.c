@@ -1,4 +1,5 @@
 /* store_sqlite.c: the store of store.h: log, content file and home put together; see store_private.h for how. Opening. */
+#include "cut_copy.h"
 #include "store_private.h"
 
 #include "base/log.h"
@@ -313,14 +314,35 @@ static errint_t replay(struct opening *o, struct state *state, struct replayed *
                 say(o, s->log_path, "is not applied: on a tree that lacks more than contents, its operations could mean other files");
                 return 0;
         }
-        errint_t r = store_replay(s, o->config, state, x);
+        errint_t r = store_replay(s, o->config, state, o->out, x);
         if (r == -ENOTSUP)
                 return refuse(o, r, s->log_path, "has an intact record that this program cannot read: use a newer one; left as it is");
         if (r < 0)
                 return refuse(o, r, s->log_path, strerror(-r));
-        if (x->reason[0])
+        if (x->damage[0]) {
+                char why[384];
+                (void)snprintf(why, sizeof(why),
+                               "synced data is damaged: %s. Nothing was changed; see \"Damaged database\" in OPERATIONS.md to recover",
+                               x->damage); /* fits */
+                if (o->faults > 0)
+                        say(o, s->log_path, why);
+                damaged(o, s->log_path, why);
+        } else if (x->reason[0]) {
                 say(o, s->log_path, x->reason);
+        }
         return 0;
+}
+
+/* The cut looks like a power cut's, but damage to what was synced last looks the same. */
+static void save_cut(struct sqlite_store *s, const struct replayed *x) {
+        unsigned first = s->meta.half, half = x->end[1 - first] > 0 ? 1 - first : first;
+        cut_copy_save(&(struct cut_copy){.disk = s->disk,
+                                         .path = s->path,
+                                         .content = s->content,
+                                         .half_size = oplog_half_size(s->log),
+                                         .half = half,
+                                         .end = x->end[half],
+                                         .other_half_follows = half == first});
 }
 
 /* The first thing that a running store writes anew: that it is running, in which boot, and a new salt for each half without records, so
@@ -385,6 +407,7 @@ static errint_t start(struct opening *o, const struct state *state, const struct
         r = s->disk->ops->sync_dir(s->disk, s->path); /* the names of all files */
         if (r < 0)
                 return refuse(o, r, s->path, strerror(-r));
+        store_stamp(s, s->pos.seq);
         if (content_is_sparse(s->content))
                 (void)content_shrink(s->content); /* any free unit may be a hole, which a reservation must not count on */
         (void)store_hold_ballast(s);              /* if there is no room for it, reservations say so */
@@ -430,6 +453,9 @@ static errint_t open_all(struct opening *o, struct state *state) {
         out->adopted = s->adopted;
         if (s->read_only)
                 return 0;
+        if (x.reason[0])
+                save_cut(s, &x);
+        s->stamps = state_feature_level(state) >= OPLOG_STAMP_FEATURE_LEVEL;
         s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
         return s->deferred ? start_deferred(o) : start(o, state, &x);
 }

@@ -195,7 +195,11 @@ static int live(uint64_t seed) {
         struct lives x = {.seed = seed, .boot_id = "0"};
         int bad = 0;
         x.disk = simdisk_new(&(struct simdisk_config){.capacity = RIG_SMALL_DISK, .seed = seed, .sector = seed % 3 ? 512 : 4096});
-        rig_init(&x.r, &(struct store_config){.path = "d/db", .log_size = 64 * KIB, .boot_id = x.boot_id, .disk = simdisk_disk(x.disk)});
+        rig_init(&x.r, &(struct store_config){.path = "d/db",
+                                              .log_size = 64 * KIB,
+                                              .feature_level = RIG_FEATURE_LEVEL(seed),
+                                              .boot_id = x.boot_id,
+                                              .disk = simdisk_disk(x.disk)});
         x.r.random = seed;
         for (uint64_t i = 60 + rig_random(&x.r, 200); i > 0 && !bad; i--) {
                 if (!x.r.store) {

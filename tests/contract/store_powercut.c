@@ -50,8 +50,12 @@ static void run_begin(struct run *x, enum sync_level level, uint64_t seed, const
         *x = (struct run){.what = what, .seed = seed};
         x->disk = simdisk_new(&(struct simdisk_config){.capacity = RIG_SMALL_DISK, .seed = seed, .history = true});
         x->told = g_array_new(FALSE, FALSE, sizeof(struct told));
-        rig_init(&x->r, &(struct store_config){
-                                .path = "d/db", .level = level, .log_size = LOG_SIZE, .boot_id = "1", .disk = simdisk_disk(x->disk)});
+        rig_init(&x->r, &(struct store_config){.path = "d/db",
+                                               .level = level,
+                                               .log_size = LOG_SIZE,
+                                               .feature_level = RIG_FEATURE_LEVEL(seed),
+                                               .boot_id = "1",
+                                               .disk = simdisk_disk(x->disk)});
         x->r.random = seed;
 }
 static void run_end(struct run *x) {

@@ -17,7 +17,7 @@ void rig_init(struct rig *r, const struct store_config *config) {
         r->config.metrics = &r->metrics;
         r->digests = g_array_new(FALSE, FALSE, sizeof(struct hash128));
         change_set_init(&r->changes);
-        state_init(&r->state);
+        state_init_at_level(&r->state, config->feature_level);
         note_digest(r);
 }
 

@@ -2,6 +2,7 @@
  * digest of the state at every position there ever was, so that whatever comes back after a crash can be told to be one of them. */
 #pragma once
 
+#include "core/feature.h"
 #include "store/store.h"
 #include "store_memory.h"
 
@@ -9,6 +10,9 @@
 
 /* For disks that are copied by the thousand: never full, but the content file grows by an eighth of this, not by 4 MiB of zeros. */
 #define RIG_SMALL_DISK (2 * MIB)
+
+/* Half of the seeds run at the newest feature level, whose log has stamps. */
+#define RIG_FEATURE_LEVEL(seed) (((seed) + 1) / 2 % 2 ? FEATURE_LEVEL_NEWEST : 0)
 
 struct rig {
         struct store_config config;

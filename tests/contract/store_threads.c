@@ -72,6 +72,7 @@ static int round_of(uint64_t seed, bool memory, int operations) {
         rig_init(&r, &(struct store_config){.path = "d/db",
                                             .level = (enum sync_level)(seed % 3),
                                             .log_size = 256 * KIB,
+                                            .feature_level = RIG_FEATURE_LEVEL(seed),
                                             .boot_id = "1",
                                             .disk = simdisk_disk(disk)});
         r.backing = backing;

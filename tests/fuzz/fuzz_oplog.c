@@ -4,6 +4,7 @@
  * Checked: nothing is read out of bounds; what does not decode leaves the walk where it was; what decodes encodes to the very same bytes
  * (unless it states a position that follows by itself), and moves the walk on alike; a header that decodes encodes to itself. */
 #include "oplog/oplog_format.h"
+#include "oplog/oplog_stamp.h"
 
 #include "base/hash.h"
 #include <string.h>
@@ -32,9 +33,22 @@ static void check_encoding(const struct oplog_walk *before, const struct oplog_w
         enc_done(&front);
 }
 
+/* Any bytes, given a checksum that fits, are a stamp if the version is right, and then encode to themselves. */
+static void check_stamp(const uint8_t *p, uint32_t key) {
+        uint8_t in[OPLOG_STAMP_SIZE], out[OPLOG_STAMP_SIZE];
+        struct oplog_stamp stamp = {0};
+        memcpy(in, p, sizeof(in));
+        le_put(in + sizeof(in) - 4, crc32c(key, in, sizeof(in) - 4), 4);
+        POST(oplog_stamp_decode(in, key, &stamp) == (in[0] == OPLOG_STAMP_VERSION));
+        oplog_stamp_encode(stamp, key, out);
+        POST(in[0] != OPLOG_STAMP_VERSION || memcmp(in, out, sizeof(in)) == 0);
+}
+
 static void walk_half(const uint8_t *p, size_t n, uint8_t salt) {
         struct oplog_walk walk;
         oplog_walk_init(&walk, salt);
+        if (n >= OPLOG_STAMP_SIZE)
+                check_stamp(p + n - OPLOG_STAMP_SIZE, walk.key);
         for (uint64_t at = 0, end = 0; at < n;) {
                 struct oplog_walk before = walk;
                 struct oplog_record r;

@@ -9,7 +9,7 @@ import threading
 import time
 
 from daemon import wait_until
-from harness import at_least, at_most, eq, fails, test
+from harness import at_least, eq, fails, test
 from machine import syncfs
 from workload import difference, snapshot
 
@@ -371,33 +371,61 @@ def log_size_is_whole_pages(t):
     eq(os.stat(str(d.db) + '-oplog').st_size, 4096 + 1500000 // 8192 * 8192)
 
 
-@test(timeout=280)
-def damaged_log_tail_is_cut(t):
-    t.on_coterie()
-    d = t.daemon()
-    for i in range(50):
-        write(d.mnt / ('f%02d' % i), b'content %d' % i)
+def spoil(d, suffix, data):
+    """Changes two bytes of `data` where it lies in a file of the database."""
+    path = d.db.with_name(d.db.name + suffix)
+    whole = bytearray(path.read_bytes())
+    at = whole.index(data[:64]) + 3
+    whole[at:at + 2] = bytes(b ^ 0xff for b in whole[at:at + 2])
+    path.write_bytes(whole)
+
+
+def killed_after_four_syncs(t, name, size):
+    d = t.daemon(name)
+    contents = [os.urandom(size) for _ in range(4)]
+    for i, data in enumerate(contents):
+        write(d.mnt / ('f%d' % i), data)
     d.kill()
-    log = d.db.with_name(d.db.name + '-oplog')
-    data = log.read_bytes()
-    used = len(data.rstrip(b'\0'))
     d.detach()
-    places = [data.index(b'content %d' % i) for i in (45, 30) if b'content %d' % i in data]
-    at_least(len(places), 1, 'contents found in the log')
-    for place in places:
-        damaged = bytearray(data)
-        damaged[place] ^= 1
-        log.write_bytes(damaged)
+    return d, contents
+
+
+@test(timeout=280)
+def damage_to_synced_data_is_not_cut(t):
+    t.on_coterie()
+    for suffix, size, index, readable in (('-oplog', 200, 2, [0, 1]), ('-content', 70000, 0, [1, 2, 3])):
+        d, contents = killed_after_four_syncs(t, 'd' + suffix, size)
+        spoil(d, suffix, contents[index])
+        before = {p.name: p.read_bytes() for p in d.db.parent.iterdir()}
+        checked = d.check()
+        eq((checked.returncode, checked.stdout.count('synced data is damaged')), (1, 1), checked.stdout)
         d.start()
-        names = sorted(os.listdir(d.mnt))
-        at_least(len(names), 10, 'files before the damage')
-        eq(names, ['f%02d' % i for i in range(len(names))], 'a prefix')
-        for name in names[:-1]:
-            eq((d.mnt / name).read_bytes(), b'content %d' % int(name[1:]))
-        d.kill()
-        d.detach()
-        break
-    at_most(used, len(data), 'used part of the log')
+        for words in ('read-only for rescue', 'synced data is damaged', 'Damaged database'):
+            eq(words in d.log_tail(), True, d.log_tail())
+        fails(errno.EROFS, os.mkdir, d.mnt / 'new')
+        for i in readable:
+            eq((d.mnt / ('f%d' % i)).read_bytes() == contents[i], True, 'f%d' % i)
+        if suffix == '-content':
+            fails(errno.EIO, (d.mnt / 'f0').read_bytes)
+        d.stop()
+        eq({p.name: p.read_bytes() for p in d.db.parent.iterdir()} == before, True, 'the files are untouched')
+
+
+@test(timeout=280)
+def damaged_log_tail_is_cut_and_saved(t):
+    """Nothing was written after the last sync, so damage to it looks like a power cut during it."""
+    t.on_coterie()
+    for suffix, size in (('-oplog', 200), ('-content', 70000)):
+        d, contents = killed_after_four_syncs(t, 'd' + suffix, size)
+        spoil(d, suffix, contents[3])
+        d.start()
+        eq('the cut part of the log is saved in' in d.log_tail(), True, d.log_tail())
+        for i in range(3):
+            eq((d.mnt / ('f%d' % i)).read_bytes() == contents[i], True, 'f%d' % i)
+        write(d.mnt / 'goes on', os.urandom(size))
+        d.stop()
+        eq(contents[3][5:] in d.db.with_name(d.db.name + '-cut' + suffix).read_bytes(), True, 'the rest is in the copy')
+        eq(d.check().returncode, 0)
 
 
 @test

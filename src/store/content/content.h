@@ -35,6 +35,7 @@ errint_t content_write_again(struct content *c, const struct oplog_extent *e, si
 uint64_t content_live_bytes(const struct content *c); /* whole units, as the two below */
 uint64_t content_dead_bytes(const struct content *c); /* superseded, not yet free */
 uint64_t content_file_size(const struct content *c);
+bool content_unit_is_free(const struct content *c, uint64_t offset);
 /* Makes sure that units for one content of so many bytes exist on disk, beside those of all other reservations; -ENOSPC. Released, with the
  * same number, after content_write has used them or when they are not needed. */
 errint_t content_reserve(struct content *c, uint64_t bytes);

@@ -327,3 +327,7 @@ uint64_t content_file_size(const struct content *c) {
         HOLD(&unconst(c)->lock);
         return c->map.total * CONTENT_UNIT;
 }
+bool content_unit_is_free(const struct content *c, uint64_t offset) {
+        HOLD(&unconst(c)->lock);
+        return map_is_free(&c->map, offset / CONTENT_UNIT, 1);
+}

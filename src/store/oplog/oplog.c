@@ -205,11 +205,19 @@ static errint_t flush_file(struct oplog *l, bool done_by_write) {
         return r;
 }
 
+/* Puts the stamp at the end of the padding, if a zero remains between it and the last record. */
+static void stamp_padding(struct oplog *l, struct oplog_span *s, uint64_t end) {
+        HOLD(&l->lock);
+        if ((l->stamp.seq > 0 || l->stamp.epochs > 0) && end - s->end > OPLOG_STAMP_SIZE)
+                oplog_stamp_encode(l->stamp, s->walk.key, s->data + (end - s->base) - OPLOG_STAMP_SIZE);
+}
+
 /* Writes inflight. Under `writing`. */
 static errint_t write_inflight(struct oplog *l) {
         struct oplog_span *s = &l->inflight;
         uint64_t end = round_up(s->end, l->unit), counted = l->level == LEVEL_FILE ? s->base : MAX_OF(s->base, s->counted);
         memset(s->data + (s->end - s->base), 0, end - s->end);
+        stamp_padding(l, s, end);
         errint_t r = failpoint("store.log.write");
         if (r == 0)
                 r = disk_pwrite(l->writer, s->data, end - s->base, oplog_half_at(l, s->half) + s->base);
@@ -336,6 +344,7 @@ void oplog_drop_pending(struct oplog *l, uint64_t seq) {
         HOLD(&l->lock);
         span_free(&l->parked);
         l->pending.seq = l->seq_written = seq;
+        l->stamp = (struct oplog_stamp){0}; /* another history may have lower numbers */
         struct oplog_walk walk = l->walk_written;
         begin_at(l, l->half, l->end_written, &walk, true); /* a reader looks there, and nothing that counts lies there */
         l->writes_flushed = l->writes;

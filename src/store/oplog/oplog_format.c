@@ -11,6 +11,7 @@ void oplog_walk_init(struct oplog_walk *w, uint64_t salt) {
         uint8_t bytes[8];
         le_put(bytes, salt, 8);
         *w = (struct oplog_walk){.chain = crc32c(0, bytes, sizeof bytes), .salt = (uint16_t)salt};
+        w->key = w->chain;
 }
 
 void oplog_header_encode(uint8_t out[OPLOG_HEADER_SIZE], const uint8_t id[OPLOG_ID_SIZE], uint64_t size) {

@@ -19,6 +19,7 @@
  *   ADOPTED     3   always absolute: the adopted epoch, the sequence of the last operation
  *   PROMISED    4   always absolute: the promised epoch, likewise
  *   RESTART     5   u64, random: a record behind it fits behind no other; sequence 0 in `low`
+ * The padding of a write may end in a stamp: oplog_stamp.h.
  * A small operation costs 8 bytes besides head and payload (9 with 128 bytes or more, one more with a payload). */
 #pragma once
 
@@ -34,6 +35,7 @@
 /* Where a chain of records has come to. */
 struct oplog_walk {
         uint32_t chain;
+        uint32_t key; /* the chain at the start of the half */
         uint16_t salt;
         bool has_seq;         /* an operation was met: last.seq says what comes next */
         bool has_epoch;       /* it is the record before: a relative position may follow */

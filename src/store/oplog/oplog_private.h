@@ -3,6 +3,7 @@
 #pragma once
 
 #include "oplog_format.h"
+#include "oplog_stamp.h"
 #include <pthread.h>
 
 /* Bytes of a half on their way to the file: data[0] belongs at `base`; what is before `from` is in the file already (the start of a page
@@ -53,6 +54,7 @@ struct oplog {
         errint_t error;                         /* of the first write or flush that failed */
         struct oplog_mark *marks[2];            /* per half, one per page; NULL: not known */
         struct oplog_walk replayed[2];          /* where replay has ended; has_seq: it met operations */
+        struct oplog_stamp stamp;               /* for the next writes; zeros: none */
         struct enc front;
 };
 
