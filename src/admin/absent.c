@@ -65,10 +65,11 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
                 engine_force(cluster->engine);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
         cluster_reason(cluster, &s, reason, sizeof(reason));
+        bool few_votes = strcmp(reason, REPL_FEW_VOTES_REASON) == 0;
         json_t *o =
-                json_pack("{s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
+                json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
                           inquorate || s.repl.holding, "quorate", info.connected && info.quorate,
-                          "absent", text(absent), "reason", text(reason));
+                          "few_votes", few_votes, "absent", text(absent), "reason", text(reason));
         cleanup_free char *body = json_dumps(o, 0);
         json_decref(o);
         POST(body != NULL);

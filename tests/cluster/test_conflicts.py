@@ -83,6 +83,8 @@ def a_node_that_cannot_save_stays_read_only(c):
     eq((c.is_refused(2), c.read(2, 'unsaved') == text), (True, True))
     wait_alarm(c, BOTH, 1)
     c.wait(lambda: directory in c.reason(2), 20, lambda: c.reason(2))
+    forced = c.coterie(2, '--timeout', 2, 'cluster', 'force-quorum', check=False).stderr
+    eq(('cannot save' in forced, 'corosync' in forced), (True, False), forced)
     c.wait(lambda: 'cannot save' in c.read(1, '.coterie/log'), 20, 'node 1 logs the failure')
     for command in ('status', 'doctor', 'conflicts', 'log'):
         out = c.coterie(1, command, check=False).stdout

@@ -137,6 +137,11 @@ def an_empty_cluster_joins_the_one_with_data(c):
 
 def work_under_a_forced_quorum_survives(c):
     assert not json.loads(c.coterie(3, 'cluster', 'force-quorum', '--json').stdout)['forced']
+    for n in 1, 2:
+        c.coterie(n, 'stop')
+    c.wait(lambda: 'no quorum of votes' in c.reason(3), 60, lambda: c.reason(3))
+    refused = c.coterie(3, '--timeout', 2, 'cluster', 'force-quorum', check=False).stderr
+    assert 'start coteried or stop corosync' in refused, refused
     c.shutdown(1, 2)
     c.wait(lambda: c.status(3)['cluster']['votes'] == 1, 60, 'node 3 is alone')
     force(c, 3, 'node 1 (node1), node 2 (node2)')

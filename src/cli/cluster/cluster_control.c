@@ -76,7 +76,7 @@ int cli_cluster_force_quorum(const struct cli *cli) {
                         return cli_fail(
                                 cli, CTL_NO_QUORUM, "the node is still read-only: %s%s",
                                 cli_text(answer, "reason"),
-                                is_set(answer, "quorate")
+                                is_set(answer, "few_votes")
                                         ? "; on nodes that run only corosync, start coteried or stop corosync"
                                         : "");
         }

@@ -34,17 +34,19 @@ static void sync_four(struct bed *b, size_t size) {
         }
 }
 
+static struct sqlite_store *store_of(const struct bed *b) {
+        static_assert(offsetof(struct sqlite_store, base) == 0, "the cast needs it first");
+        return (struct sqlite_store *)b->r.store;
+}
+
 static struct record_place place_of(const struct bed *b, uint64_t seq) {
-        const struct sqlite_store *s = STORE_OF(b->r.store);
+        const struct sqlite_store *s = store_of(b);
         const struct record_index *index = &s->index[s->half];
         return index->places[seq - index->first_seq];
 }
 
 static uint64_t extent_of(const struct bed *b, const char *name) {
-        return file_find(STORE_OF(b->r.store), rig_lookup(&b->r, name))
-                ->pieces[0]
-                .extents[0]
-                .offset;
+        return file_find(store_of(b), rig_lookup(&b->r, name))->pieces[0].extents[0].offset;
 }
 
 static void flip(struct bed *b, const char *path, uint64_t at) {
@@ -152,7 +154,7 @@ START_TEST(stamps_begin_with_the_upgrade) {
         struct oplog_stamp stamp = {0};
         begin(&b, 1, LEVEL_FILESYSTEM);
         sync_four(&b, 20);
-        struct sqlite_store *s = STORE_OF(b.r.store);
+        struct sqlite_store *s = store_of(&b);
         ck_assert_uint_eq(oplog_find_stamps(s->log, 0, s->salt[0], &stamp), 0);
         OK(rig_setting(&b.r, FEATURE_LEVEL_NAME, "2"));
         OK(rig_barrier(&b.r));

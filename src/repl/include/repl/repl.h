@@ -199,6 +199,7 @@ struct repl_progress { /* of catching up; donor 0: none is under way */
         bool writing; /* all is here and being written */
 };
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
+#define REPL_FEW_VOTES_REASON "the members of this view hold no quorum of votes" /* although corosync is quorate */
 struct repl_status {
         const char *state; /* the machine's state in words */
         bool primary;
