@@ -92,9 +92,9 @@ void cut_copy_save(const struct cut_copy *cut) {
                 log_warning("store: %s: cannot save the cut part of the log: %s", cut->path,
                             strerror(-r));
         else if (incomplete)
-                log_warning(
-                        "store: only some of the cut part of the log is saved in %s-cut-oplog and %s-cut-content",
-                        cut->path, cut->path);
+                log_warning("store: only some of the cut part of the log is saved in %s-cut-oplog "
+                            "and %s-cut-content",
+                            cut->path, cut->path);
         else
                 log_notice("store: the cut part of the log is saved in %s-cut-oplog and "
                            "%s-cut-content",
