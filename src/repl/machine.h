@@ -8,8 +8,8 @@
  *   expel.c     who owes what, back-off         conflict.c lost requests and reused inode numbers
  *   standing.c  what a node claims in STATE     takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
- *   closes.c     notices that a writer has closed a file
  *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
+ *   closes.c     notices that a writer has closed a file
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
