@@ -89,7 +89,7 @@ def measure(target: Target, files: int, restarts: int) -> list[float]:
     for directory in {path.parent for path in paths}:
         directory.mkdir()
     with ThreadPoolExecutor(32) as pool:
-        list(pool.map(lambda path: path.write_bytes(os.urandom(1024)), paths))
+        list(pool.map(Path.write_bytes, paths, (os.urandom(1024) for _ in paths)))
     calls = [writer(mount / f'written{i}') for i, mount in enumerate(target.mounts)]
     # Another process holds them: each child of this one would close them, which is a request.
     held = [os.open(path, os.O_RDONLY) for path in paths[:1000]]
