@@ -258,12 +258,8 @@ END_TEST
 
 /* Starting and stopping leaves nothing behind: descriptors, threads. */
 static unsigned count_entries(const char *dir) {
-        char command[128];
-        (void)snprintf(command, sizeof(command), "ls %s | wc -l", dir);
-        FILE *p = popen(command, "re");
         unsigned n = 0;
-        ck_assert_int_eq(fscanf(p, "%u", &n), 1);
-        pclose(p);
+        (void)fixture_listed(dir, "", &n);
         return n;
 }
 
