@@ -77,6 +77,10 @@ static errint_t too_busy(struct fault *f) {
         return fault_set(f, 1, -EBUSY, "operations under way did not end in time; try again later");
 }
 
+errint_t quiesce_stalled(struct fault *f) {
+        return fault_set(f, 1, -EBUSY, "the ring is stalled; run `coterie doctor` and repair that");
+}
+
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
         q->deadline_ms = now_ms() + q->timeout_ms;
         herald_pause(q->herald, true);
@@ -93,6 +97,8 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
                 bool ended = operations_have_ended(q);
                 if (ended && freeze(q))
                         break;
+                if (engine_ring_stalled(q->engine))
+                        return quiesce_stalled(f);
                 if (!ended && !fuse_edge_is_notifying(q->edge)) {
                         clear_at_ms = now_ms();
                 } else if (now_ms() > clear_at_ms + BLOCKED_MS) {

@@ -34,3 +34,5 @@ errint_t quiesce_commands(struct quiesce *q, struct fault *f);
 errint_t quiesce_mount(struct quiesce *q, struct fault *f);
 /* Undoes both, however far they came. An error means that a thread could not be started. */
 errint_t quiesce_undo(struct quiesce *q);
+/* The refusal while the ring is stalled: operations that were sent cannot end. */
+errint_t quiesce_stalled(struct fault *f);

@@ -72,6 +72,8 @@ static errint_t check_ready(struct daemon *d, struct fault *f) {
         if (status.store_reason[0] && !d->loaded.read_only)
                 return fault_set(f, 1, -EROFS, "the database cannot be written: %s",
                                  status.store_reason);
+        if (status.repl.stalled)
+                return quiesce_stalled(f);
         if (images_expire(d->admin.images) >= 0)
                 return fault_set(f, 1, -EBUSY, "a backup or dump is running; try again later");
         return 0;
@@ -152,6 +154,10 @@ static errint_t start_standby(struct restart *r, struct fault *f) {
         r->call = (struct successor_call){
                 .argv = d->origin->argv, .link = {.file = w->file}, .fds = &w->fds};
         errint_t error = standby_start(&r->call, &r->placed);
+        if (error == -ECHILD)
+                return fault_set(f, 1, error,
+                                 "the standby process did not get ready, perhaps because corosync "
+                                 "does not answer; run `coterie doctor`");
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start the standby process: %s",
                                  strerror(-error));

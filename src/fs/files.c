@@ -173,6 +173,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         errint_t error = write_check(fs, h, writeback);
         if (error == 0 && writeback)
                 error = mapping_write_back(h);
+        if (error == 0 && !writeback)
+                error = redirect_writing(h, c);
         if (error == 0 && n > 0) {
                 cleanup_free uint8_t *merged = writeback ? page_merge(h->node, offset, p, n) : NULL;
                 struct gather_args w = {.what = GATHER_WRITE,
@@ -322,6 +324,7 @@ void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r) {
         struct handle *h = handle_of(fh);
         struct node *n = h->node;
         uint64_t unused = 0;
+        bool truncates = redirect_released(h);
         (void)ino;
         if (h->kind == HANDLE_FILE && atomic_load(&n->overlay)) {
                 const struct state *s = shared_state_read(fs->config.state);
@@ -334,7 +337,7 @@ void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r) {
                 shared_state_done_read(fs->config.state);
                 if (unused > 0)
                         backend_of(fs)->release(backend_of(fs)->ctx, unused);
-                if ((!orphan && last_writer) || redirect_pending(h))
+                if ((!orphan && last_writer) || truncates)
                         (void)node_flush(n); /* an error stays with the inode, or is logged */
         }
         writers_released(h);

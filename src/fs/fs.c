@@ -179,6 +179,8 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
         mapping_changed(fs, changes);
+        if (!local)
+                redirect_changed(fs, changes);
         if (backend_of(fs)->kernel_knows)
                 forget_past(fs, changes, seq, local);
         for (size_t i = 0; i < changes->n; i++) {

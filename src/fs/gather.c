@@ -309,6 +309,7 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
         }
         g->time = w->now;
         g->redirect = (struct redirect){0};
+        n->withdrawn = NULL;
         g->kill_suid = g->kill_suid || w->kill_suid;
         set_overlay(n, true);
         account_view(n, t);

@@ -79,6 +79,7 @@ struct node {
         _Atomic bool gone; /* its number may be another file's: written under both locks, and under the state's. -ESTALE for whoever has it */
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         struct holders holders;
+        _Atomic(const struct handle *) withdrawn; /* whose held truncation was withdrawn, until the next local change; only compared */
         GSList *opening; /* see opening.h */
         struct writers writers;
         struct mapping mapping;

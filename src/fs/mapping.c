@@ -277,6 +277,9 @@ static void open_decided(struct flight *f, const struct op_result *r) {
                 n->mapping.may_hold = true;
                 n->mapping.granted = n->mapping.granted || error == 0;
                 (void)pthread_mutex_unlock(&n->lock);
+        } else if (claims && error == -ENOENT) { /* unlinked: no other node shares its content */
+                set_mode(h, MAPPING_MODE_NONE);
+                error = 0;
         } else if (!unknown) {
                 error = open_unclaimed(h, c);
         }

@@ -47,6 +47,51 @@ bool redirect_holds_timer(struct node *n, uint64_t now_ms) {
         return true;
 }
 
-bool redirect_pending(struct handle *h) {
-        return current(h->node).handle == h;
+bool redirect_released(struct handle *h) {
+        struct node *n = h->node;
+        (void)pthread_mutex_lock(&n->lock);
+        bool pending = n->g.redirect.handle == h;
+        if (n->withdrawn == h)
+                n->withdrawn = NULL;
+        (void)pthread_mutex_unlock(&n->lock);
+        return pending;
+}
+
+/* A write of the same bytes changes only the times, and sets both. */
+static bool is_write(struct fs *fs, const struct change *c) {
+        struct attr a;
+        if (c->kind != CHANGE_ATTR)
+                return c->kind == CHANGE_CONTENT;
+        errint_t error = tree_getattr(shared_state_read(fs->config.state)->tree, c->ino, &a);
+        shared_state_done_read(fs->config.state);
+        return error == 0 && a.mtime.sec == a.ctime.sec && a.mtime.nsec == a.ctime.nsec;
+}
+
+void redirect_changed(struct fs *fs, const struct change_set *changes) {
+        for (size_t i = 0; i < changes->n && atomic_load(&fs->overlays) != 0; i++) {
+                CLEANUP(node_unrefp) struct node *n = node_find(fs, changes->items[i].ino);
+                if (!n || current(n).held_until_ms == 0 || !is_write(fs, &changes->items[i]))
+                        continue;
+                uint64_t unused = 0;
+                (void)pthread_mutex_lock(&n->lock);
+                if (n->g.redirect.held_until_ms != 0) {
+                        n->withdrawn = n->g.redirect.handle;
+                        unused = gather_drop(n);
+                }
+                (void)pthread_mutex_unlock(&n->lock);
+                if (unused > 0)
+                        backend_of(fs)->release(backend_of(fs)->ctx, unused);
+        }
+}
+
+errint_t redirect_writing(struct handle *h, const struct fs_caller *c) {
+        struct node *n = h->node;
+        if (atomic_load(&n->withdrawn) != h)
+                return 0;
+        struct gather_args w = {
+                .what = GATHER_TRUNCATE, .now = fs_now(n->fs), .caller = handle_caller(h, c)};
+        errint_t error = node_change(n, &w);
+        if (error == 0) /* the kernel has the other node's size and pages */
+                backend_of(n->fs)->invalidate_inode(backend_of(n->fs)->ctx, n->ino);
+        return error;
 }

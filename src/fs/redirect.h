@@ -8,8 +8,7 @@
  * Private to fs. Any thread, with no lock held. */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "fs/fs.h"
 
 #define REDIRECT_HOLD_MS 60000u
 
@@ -28,5 +27,10 @@ void redirect_truncated(struct node *n, const struct handle *h);
 bool redirect_holds_close(struct handle *h, int32_t pid);
 /* gather_time has passed. True: the truncation stays gathered, and the timer will come again. */
 bool redirect_holds_timer(struct node *n, uint64_t now_ms);
-/* True if the release of this handle has to send its truncation. */
-bool redirect_pending(struct handle *h);
+/* True if the release of this handle has to send its truncation. Ends its redirection. */
+bool redirect_released(struct handle *h);
+/* Another node's operation was applied. A held truncation must neither hide nor erase what that
+ * wrote, so it is withdrawn. */
+void redirect_changed(struct fs *fs, const struct change_set *changes);
+/* Before a write: a generator whose truncation was withdrawn still replaces the whole file. */
+errint_t redirect_writing(struct handle *h, const struct fs_caller *c);

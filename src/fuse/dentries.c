@@ -29,13 +29,20 @@ struct contention {
         uint64_t established; /* directories up to this number are cached */
         uint64_t next_established, next_ms;
 };
+/* A name that an exchange has marked as unsure, and what it was before. */
+struct mark {
+        bool existed;
+        struct dentry_value before;
+        uint64_t stamp;
+};
 struct dentry_op {
         struct dentries *table;
         enum dentry_op_kind kind;
         struct key from, to;
         uint64_t since;
         int32_t pid;
-        GList link; /* in `renames` */
+        struct mark marks[2]; /* of an exchange: `from` and `to` */
+        GList link;           /* in `renames` */
         char text[];
 };
 struct dentries {
@@ -320,14 +327,35 @@ static bool is_rename(const struct dentry_op *op) {
         return op->kind == DENTRY_RENAME || op->kind == DENTRY_EXCHANGE;
 }
 
+static struct mark mark_unsure(struct dentries *d, const struct key *key) {
+        const struct entry *e = find(d, key);
+        struct mark m = {.existed = e != NULL, .before = e ? e->value : (struct dentry_value){0}};
+        put_unsure(d, key);
+        m.stamp = d->stamps;
+        return m;
+}
+
+/* Takes the mark back, unless the name has changed since. */
+static void unmark(struct dentries *d, const struct key *key, const struct mark *m) {
+        struct entry *e = find(d, key);
+        if (!e || e->value.stamp != m->stamp || e->value.ino != m->before.ino)
+                return;
+        if (m->existed)
+                e->value.unsure = m->before.unsure;
+        else
+                erase(d, e);
+}
+
 /* A renamed entry keeps its lifetime, so the new name counts as cached from the start. */
 static void rename_begin(struct dentries *d, struct dentry_op *op) {
         LOCK_SCOPE(d);
         g_queue_push_tail_link(&d->renames, &op->link);
-        if (find(d, &op->from))
+        if (op->kind == DENTRY_EXCHANGE && (find(d, &op->from) || find(d, &op->to))) {
+                op->marks[0] = mark_unsure(d, &op->from);
+                op->marks[1] = mark_unsure(d, &op->to);
+        } else if (find(d, &op->from)) {
                 put_unsure(d, &op->to);
-        if (op->kind == DENTRY_EXCHANGE && find(d, &op->to))
-                put_unsure(d, &op->from);
+        }
 }
 
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
@@ -355,6 +383,8 @@ static void assign(struct dentries *d, const struct key *key, const struct dentr
 }
 
 static void rename_done(struct dentries *d, const struct dentry_op *op) {
+        unmark(d, &op->from, &op->marks[0]);
+        unmark(d, &op->to, &op->marks[1]);
         const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
         struct dentry_value moved = from ? from->value : (struct dentry_value){0};
         struct dentry_value other = to ? to->value : (struct dentry_value){0};

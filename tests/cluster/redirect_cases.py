@@ -125,6 +125,24 @@ def emptying_is_visible_on_return(c):
         c.wait(lambda: c.read(2, conf) == '', 10, 'the release sends the truncation')
 
 
+def a_held_truncation_yields_to_a_later_write(c):
+    directory, d = fresh(c, 'yield')
+    conf = f'{directory}/conf'
+    for mode, text, shown in (('w', 'other node\n', 'other node\n'), ('w', 'old\n', 'old\n'),
+                              ('a', 'more\n', 'old\nmore\n')):
+        for output, result in ('true', shown), ('echo x', 'x\n'):
+            c.write(1, conf, 'old\n')
+            with shell(c, 'bash', f'{{ {PAUSE}; {output}; }} >/mnt/{conf}') as p:
+                eq(p.hear(), 'paused')
+                with open(c.mnt(2) / conf, mode) as f:
+                    f.write(text)
+                eq([c.read(n, conf) for n in (1, 2, 3)], [shown] * 3)
+                p.say()
+            c.coterie(1, 'sync')
+            eq([c.read(n, conf) for n in (2, 3)], [result] * 2, f'{mode} {text!r}, {output}')
+            c.wait(lambda: c.read(1, conf) == result, 10, 'the writer shows it too')
+
+
 def a_dead_node_closes(c):
     directory, d = fresh(c, 'dead')
     with Watcher(c, 2, directory) as w, Python(c, 3) as p:
@@ -151,4 +169,5 @@ def an_open_file_does_not_outlast_the_mount(c):
 
 TESTS = [(a_slow_generator_is_one_change, 120), (only_the_last_close_is_told, 120),
          (a_killed_writer_closes, 60), (emptying_is_visible_on_return, 60),
+         (a_held_truncation_yields_to_a_later_write, 60),
          (a_dead_node_closes, 90), (an_open_file_does_not_outlast_the_mount, 90)]

@@ -78,7 +78,7 @@ START_TEST(a_rename_moves_the_entry) {
         dentries_op_end(begin(DENTRY_EXCHANGE, "x", "y"), 0);
         struct dentry_value value;
         ck_assert(dentries_get(table, dentry_name(DIR, "x"), &value));
-        ck_assert_uint_eq(value.ino, 2);
+        ck_assert(value.ino == 2 && !value.unsure && !has("y"));
         dentries_op_end(begin(DENTRY_REMOVE, "x", ""), -EROFS);
         ck_assert(has("x"));
         dentries_op_end(begin(DENTRY_REMOVE, "x", ""), 0);
