@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 EXEMPT = Path('tools/lint-exempt.txt')
@@ -56,13 +57,18 @@ def run(command: list[str], files: list[str]) -> bool:
     if not shutil.which(command[0]):
         print(f'{command[0]} is not installed; run tools/install-packages.sh --tests')
         return False
-    if not files:
-        return True
-    done = subprocess.run(command + files, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, errors='replace')
-    if done.returncode != 0:
-        print(done.stdout)
-    return done.returncode == 0
+
+    def check(paths: list[str]) -> bool:
+        done = subprocess.run(command + paths, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, errors='replace')
+        if done.returncode != 0:
+            print(done.stdout)
+        return done.returncode == 0
+
+    if command[0] != CLANG_TIDY:
+        return not files or check(files)
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        return all(list(pool.map(check, ([path] for path in files))))
 
 
 def main() -> int:

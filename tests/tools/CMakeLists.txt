@@ -6,4 +6,5 @@ foreach(what shell clang style)
     COMMAND ${CMAKE_SOURCE_DIR}/cmake/lint.sh ${what} ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 endforeach()
 set_tests_properties(tools.scripts lint.sources lint.shell PROPERTIES LABELS full TIMEOUT 1200)
+set_tests_properties(lint.sources PROPERTIES COST 300 PROCESSORS 2) # clang-tidy takes minutes: start first
 set_tests_properties(lint.clang lint.style PROPERTIES LABELS nightly TIMEOUT 1200)
