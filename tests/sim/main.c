@@ -59,7 +59,7 @@ static void usage(FILE *to) {
                     "  --store KIND      mem or sqlite (drawn)\n"
                     "  --script NAME     a scripted fault schedule instead of drawn faults; `all`: each in turn; --list-scripts\n"
                     "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed; `all`: the last six\n"
-                    "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N]: so many seeds of each, one after the other\n"
+                    "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
@@ -114,6 +114,8 @@ struct plan {
         int script;                    /* -1 none, -2 all in turn */
         uint64_t mem, sqlite, scripts; /* --plan: how many of each, one after the other */
         uint64_t clusters;
+        uint64_t extra; /* further seeds of one schedule, for a branch that only it reaches */
+        int extra_script;
         bool keep_going, probes;
         uint64_t min_probe;
 };
@@ -129,8 +131,10 @@ static struct sim_config plan_config(const struct plan *p, uint64_t k) {
                         config.store = k >= p->mem;
                 else if (k < p->mem + p->sqlite + p->scripts)
                         config.script = (int)(k % script_count());
-                else
+                else if (k < p->count - p->extra)
                         config.cluster = CLUSTER_KINDS;
+                else
+                        config.script = p->extra_script;
         }
         if (config.cluster == CLUSTER_KINDS) /* all */
                 config.cluster = 1 + (unsigned)(config.seed % (CLUSTER_KINDS - 1));
@@ -273,6 +277,19 @@ static bool number(const char *text, uint64_t low, uint64_t high, uint64_t *ret)
         return errno == 0 && *text && !*end && *ret >= low && *ret <= high;
 }
 
+static bool parse_plan(const char *text, struct plan *p) {
+        char script[32] = "";
+        int n = sscanf(text, "mem:%" SCNu64 ",sqlite:%" SCNu64 ",script:%" SCNu64 ",cluster:%" SCNu64 ",%31[a-z_]:%" SCNu64, &p->mem,
+                       &p->sqlite, &p->scripts, &p->clusters, script, &p->extra);
+
+        p->count = p->mem + p->sqlite + p->scripts + p->clusters + p->extra;
+        p->extra_script = -1;
+        for (unsigned k = 0; k < script_count(); k++)
+                if (strcmp(script, script_name(k)) == 0)
+                        p->extra_script = (int)k;
+        return p->count > 0 && (n == 3 || n == 4 || (n == 6 && p->extra_script >= 0));
+}
+
 static bool take_option(struct plan *p, int c, const char *arg) {
         uint64_t v = 0;
         bool ok = true;
@@ -324,10 +341,7 @@ static bool take_option(struct plan *p, int c, const char *arg) {
                 p->probes = true;
                 break;
         case 'N':
-                ok = sscanf(arg, "mem:%" SCNu64 ",sqlite:%" SCNu64 ",script:%" SCNu64 ",cluster:%" SCNu64, &p->mem, &p->sqlite, &p->scripts,
-                            &p->clusters) >= 3;
-                p->count = p->mem + p->sqlite + p->scripts + p->clusters;
-                ok = ok && p->count > 0;
+                ok = parse_plan(arg, p);
                 break;
         case 'H':
                 ok = number(arg, 0, UINT64_MAX, &p->config.hash_seed);

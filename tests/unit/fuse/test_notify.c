@@ -200,6 +200,11 @@ static void mark(void *ctx, uint64_t seq) {
 START_TEST(what_the_kernel_does_not_know_is_clear_at_once) {
         uint64_t d = fixture_remote_create(&f, INO_ROOT, "d", S_IFDIR | 0755), seq = 0;
         struct op create_op = {.kind = OP_CREATE, .create = {.parent = d, .name = op_name_of("x"), .mode = S_IFREG | 0644}};
+        for (bool draining = true; draining; usleep(100)) { /* the thread that called the last change clear would take the next one too */
+                pthread_mutex_lock(&f.edge->notify->lock);
+                draining = f.edge->notify->draining;
+                pthread_mutex_unlock(&f.edge->notify->lock);
+        }
         uint64_t ino = fixture_remote_async(&f, &create_op, &seq).ino;
         ck_assert(fixture_wait_clear(&f, seq, 0));
         ck_assert(fixture_wait_clear(&f, fixture_remote_write_async(&f, ino, "unseen"), 0));
