@@ -332,6 +332,7 @@ void fuse_edge_stop(struct fuse_edge *e) {
         (void)pthread_mutex_lock(&e->lock);
         e->stopping = true;
         (void)pthread_mutex_unlock(&e->lock);
+        pauses_stop(e->pauses);
         bool unmounted = e->mounted && edge_unmount(e->mountpoint, e->mount);
         struct timespec until = after_ms(STOP_WAIT_MS);
         edge_req_wait_all(e, &until);

@@ -31,6 +31,7 @@ struct pauses {
         _Atomic unsigned n;   /* of dirs; read without the lock */
         pthread_mutex_t lock; /* guards all that follows */
         GHashTable *dirs;
+        bool stopped;
         struct restarted restarted[RESTARTED_MAX];
         unsigned next_restarted;
         uint64_t anonymous_ns; /* when threads without a number were last restarted */
@@ -60,6 +61,20 @@ static void answer_all(GQueue *ready) {
                 else
                         fs_getattr(h->q->fs, &(struct fs_caller){0}, h->q->ino, reply);
         }
+}
+
+void pauses_stop(struct pauses *p) {
+        GQueue ready = G_QUEUE_INIT;
+        GHashTableIter at;
+        gpointer value = NULL;
+        (void)pthread_mutex_lock(&p->lock);
+        p->stopped = true;
+        g_hash_table_iter_init(&at, p->dirs);
+        while (g_hash_table_iter_next(&at, NULL, &value))
+                for (struct paused *d = value; d->held.head;)
+                        g_queue_push_tail(&ready, g_queue_pop_head(&d->held));
+        (void)pthread_mutex_unlock(&p->lock);
+        answer_all(&ready);
 }
 
 void pause_begin(struct pauses *p, uint64_t dir) {
@@ -109,7 +124,7 @@ static struct restarted *restarted_of(struct pauses *p, int32_t pid, uint64_t no
 
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) {
         (void)pthread_mutex_lock(&p->lock);
-        struct paused *d = g_hash_table_lookup(p->dirs, &q->ino);
+        struct paused *d = p->stopped ? NULL : g_hash_table_lookup(p->dirs, &q->ino);
         if (d) {
                 uint64_t now = env_monotonic_ns(env_system());
                 struct restarted *r = restarted_of(p, pid, now);

@@ -14,6 +14,8 @@
 struct pauses;
 struct pauses *pauses_new(void);
 void pauses_free(struct pauses *p); /* after every pause has ended */
+/* The mount is ending: answers all held requests and holds no more. Unmounting opens the root. */
+void pauses_stop(struct pauses *p);
 
 /* Pauses of one directory end in the order in which they began. A request waits only for those
  * that began before it. */

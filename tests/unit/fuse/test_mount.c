@@ -194,7 +194,7 @@ START_TEST(stops_while_an_operation_waits) {
         fixture_wait_held(&f, 1);
         /* Expiring this name is held up by the client, and must not hold up the end. */
         struct op op = {.kind = OP_CREATE, .create = {.parent = INO_ROOT, .name = op_name_of("d"), .mode = S_IFREG | 0644}};
-        ck_assert_int_eq(fixture_remote_async(&f, &op, NULL).error, 0);
+        ck_assert_int_eq(fixture_remote(&f, &op).error, 0); /* the root is paused now */
         fixture_unmount(&f);
         ck_assert_int_eq(fixture_wait_exit(client, HANGS_MS), 7); /* EIO, and no D state */
         fixture_let_go(&f);                                       /* its end comes after the edge is gone: nothing happens */
