@@ -18,7 +18,8 @@ HANGS = 60
 LONG = bool(os.environ.get('COTERIE_LONG'))
 ROUNDS = int(os.environ.get('COTERIE_ROUNDS', 60))
 TOKEN_MS = 20000
-OPTIONS = ('--ack-timeout=%ds' % HANGS,)
+# Losing a node takes token and consensus, which is more than the default stall_timeout here.
+OPTIONS = ('--ack-timeout=%ds' % HANGS, '--stall-timeout=%ds' % (3 * HANGS))
 KERNELS = {2: '--epoch=no', 3: '--expire=no'}
 SERVICE = Path(__file__).resolve().parent / 'service.py'
 
