@@ -78,7 +78,7 @@ static errint_t too_busy(struct fault *f) {
 }
 
 errint_t quiesce_stalled(struct fault *f) {
-        return fault_set(f, 1, -EBUSY, "the ring is stalled; run `coterie doctor` and repair that");
+        return fault_set(f, 1, -EBUSY, "the ring is stalled; run coterie doctor and repair that");
 }
 
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {

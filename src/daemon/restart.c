@@ -157,7 +157,7 @@ static errint_t start_standby(struct restart *r, struct fault *f) {
         if (error == -ECHILD)
                 return fault_set(f, 1, error,
                                  "the standby process did not get ready, perhaps because corosync "
-                                 "does not answer; run `coterie doctor`");
+                                 "does not answer; run coterie doctor");
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start the standby process: %s",
                                  strerror(-error));
