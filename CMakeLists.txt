@@ -26,7 +26,7 @@ pkg_check_modules(SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 pkg_check_modules(MOUNT REQUIRED IMPORTED_TARGET mount)
 pkg_check_modules(CHECK IMPORTED_TARGET check)
 
-set(COTERIE_LAYERS base core repl store net fs fuse ctl config engine inotify guardian admin daemon cli)
+set(COTERIE_LAYERS base core repl repo store net fs fuse ctl config engine inotify guardian admin daemon cli profile)
 foreach(layer ${COTERIE_LAYERS})
   add_subdirectory(src/${layer})
 endforeach()

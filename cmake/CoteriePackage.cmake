@@ -1,14 +1,16 @@
 # Packages: tools/package.sh configures for /usr and runs `cpack -G DEB`, which makes
 #   coteried      the daemon, mount.coterie, units, an example of a configuration
 #   coterie       the command, its completions
+#   coterie-pmxcfs  the daemon with the pmxcfs profile, and its unit
 #   coterie-doc   the documents
-# and coteried-dbgsym, coterie-dbgsym. `cpack --config CPackSourceConfig.cmake -G TGZ` makes the source tarball.
+# and coteried-dbgsym, coterie-dbgsym, coterie-pmxcfs-dbgsym.
+# `cpack --config CPackSourceConfig.cmake -G TGZ` makes the source tarball.
 set(CPACK_PACKAGE_NAME coterie)
 set(CPACK_PACKAGE_VENDOR "The Coterie developers")
 set(CPACK_PACKAGE_CONTACT "The Coterie developers <maintainers@coterie.example>" CACHE STRING "maintainer of the packages")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "cluster configuration filesystem")
 set(CPACK_SET_DESTDIR ON)
-set(CPACK_COMPONENTS_ALL daemon cli doc)
+set(CPACK_COMPONENTS_ALL daemon cli pmxcfs doc)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_GROUPING IGNORE)
 set(CPACK_VERBATIM_VARIABLES ON)
@@ -34,6 +36,13 @@ set(CPACK_DEBIAN_DAEMON_DESCRIPTION "${common}This is the daemon and the helper 
 set(CPACK_DEBIAN_CLI_PACKAGE_NAME coterie)
 set(CPACK_DEBIAN_CLI_PACKAGE_RECOMMENDS coteried)
 set(CPACK_DEBIAN_CLI_DESCRIPTION "${common}This is the command that looks after it.")
+set(CPACK_DEBIAN_PMXCFS_PACKAGE_NAME coterie-pmxcfs)
+set(CPACK_DEBIAN_PMXCFS_PACKAGE_DEPENDS "fuse3, coterie (= ${PROJECT_VERSION}-1)")
+set(CPACK_DEBIAN_PMXCFS_PACKAGE_RECOMMENDS "corosync (>= 3), rrdcached")
+set(CPACK_DEBIAN_PMXCFS_PACKAGE_SUGGESTS coterie-doc)
+set(CPACK_DEBIAN_PMXCFS_DESCRIPTION "${common}This is the daemon with the interface of pmxcfs, for Proxmox VE's clients.")
+set(CPACK_DEBIAN_PMXCFS_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/postinst
+  ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/prerm)
 set(CPACK_DEBIAN_DOC_PACKAGE_NAME coterie-doc)
 set(CPACK_DEBIAN_DOC_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_DOC_PACKAGE_SECTION doc)
@@ -48,13 +57,13 @@ endforeach()
 string(TIMESTAMP package_date "%a, %d %b %Y %H:%M:%S +0000" UTC)
 configure_file(${CMAKE_SOURCE_DIR}/cmake/package/changelog.in ${CMAKE_BINARY_DIR}/package/changelog @ONLY)
 execute_process(COMMAND gzip -9nf ${CMAKE_BINARY_DIR}/package/changelog)
-foreach(pair daemon=coteried cli=coterie doc=coterie-doc)
+foreach(pair daemon=coteried cli=coterie pmxcfs=coterie-pmxcfs doc=coterie-doc)
   string(REGEX MATCH "^[^=]*" component ${pair})
   string(REGEX MATCH "[^=]*$" package ${pair})
   install(FILES ${CMAKE_BINARY_DIR}/package/changelog.gz DESTINATION share/doc/${package} RENAME changelog.Debian.gz COMPONENT ${component})
   install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/copyright DESTINATION share/doc/${package} COMPONENT ${component})
 endforeach()
-file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md)
+file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md ${CMAKE_SOURCE_DIR}/docs/*.svg)
 install(FILES ${documents} ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/NEWS.md DESTINATION share/doc/coterie-doc COMPONENT doc)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/decisions ${CMAKE_SOURCE_DIR}/docs/monitoring DESTINATION share/doc/coterie-doc COMPONENT doc)
 # A configuration that is there already stays.

@@ -24,8 +24,11 @@ endfunction()
 coterie_unit(base base)
 coterie_unit(core core)
 coterie_unit(repl repl reftree)
+target_link_options(unit_repl PRIVATE -Wl,--wrap=tree_xattrs_encode,--wrap=enc_bytes,--wrap=sha256_add) # test_portions.c
+coterie_unit(repo repo)
 coterie_unit(store store)
 coterie_unit(net net)
+target_link_options(unit_net PRIVATE -Wl,--wrap=votequorum_getinfo,--wrap=cpg_model_initialize) # corosync.c
 coterie_unit(fs fs)
 coterie_unit(fuse fuse)
 if(TARGET unit_fuse)
@@ -45,6 +48,8 @@ coterie_unit(daemon daemon handover_rig)
 if(TARGET unit_daemon)
   target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c
 endif()
+coterie_unit(profile profile_rig)
+set_tests_properties(unit.profile PROPERTIES LABELS quick) # slow under ASan, so only nightly there
 # These count heap bytes or install signal handlers, which a sanitizer prevents.
 set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-too")
 # Minutes each under ASan, so only the nightly tier runs them there.
@@ -53,7 +58,7 @@ set_tests_properties(unit.fs unit.repl unit.store PROPERTIES LABELS quick)
 set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON)
 
 # Every other kind of test has a folder with its own CMakeLists.txt.
-foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster amplification tools)
+foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster profile amplification tools)
   add_subdirectory(${kind})
 endforeach()
 

@@ -189,7 +189,7 @@ process_of() { # NODE daemon|corosync|qdevice -> pid outside
 is_running() { (process_of "$@") >/dev/null 2>&1; }
 pids_in() { pids_of "$(readlink "/proc/$(init_pid "$1")/ns/pid")"; } # every process of the node, seen from outside
 pids_of() { # every process of this PID namespace
-        { find /proc -maxdepth 3 -path '/proc/[0-9]*/ns/pid' -printf '%l %h\n' 2>/dev/null || true; } | # some end meanwhile
+        { find /proc/[0-9]*/ns/pid -maxdepth 0 -printf '%l %h\n' 2>/dev/null || true; } | # some end meanwhile
                 awk -v want="$1" '$1 == want { split($2, part, "/"); print part[3] }'
 }
 

@@ -4,13 +4,13 @@
 set -euo pipefail
 
 build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev nettle-dev
-       libarchive-dev zlib1g-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev systemtap-sdt-dev check sqlite3 python3"
-tests="acl attr binutils bpftrace corosync e2fsprogs fuse3 git gnuplot-nox iproute2 jq kmod libacl1-dev man-db procps prometheus psmisc rsync shellcheck util-linux xfsprogs zstd
+       libarchive-dev zlib1g-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev libqb-dev librrd-dev systemtap-sdt-dev check sqlite3 python3"
+tests="acl attr binutils bpftrace ca-certificates corosync e2fsprogs fuse3 git gnuplot-nox iproute2 jq kmod libacl1-dev man-db procps prometheus psmisc rsync shellcheck util-linux xfsprogs zstd
        ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof mercurial
        moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
-       btrfs-progs bzip2 fish xz-utils zsh"
+       btrfs-progs bzip2 fish rrdcached rrdtool strace xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
-full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 mypy systemd"
+full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
 nightly="clang-format cppcheck lintian qemu-system-x86 spin"
 
 wanted=$build
@@ -42,15 +42,15 @@ export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp)
 temporary=("$log")
 trap 'rm -f "${temporary[@]}"' EXIT
-# The tests run their own quorum device in namespaces: keep the packages from starting one on the host.
+# The tests run their own quorum device and rrdcached in namespaces: keep the packages from starting one on the host.
 device_services=()
 for package in "${missing[@]}"; do
-        [[ $package != corosync-q* ]] || device_services+=("$package")
+        [[ $package != corosync-q* && $package != rrdcached ]] || device_services+=("$package")
 done
 policy=/usr/sbin/policy-rc.d
 if [ ${#device_services[@]} -gt 0 ] && [ ! -e $policy ] && [ ! -L $policy ]; then
         temporary+=("$policy")
-        printf '#!/bin/sh\ncase "$*" in *corosync-q*) exit 101 ;; esac\n' >$policy
+        printf '#!/bin/sh\ncase "$*" in *corosync-q* | *rrdcached*) exit 101 ;; esac\n' >$policy
         chmod 755 $policy
 fi
 echo "installing: ${missing[*]}"

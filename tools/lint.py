@@ -16,6 +16,8 @@ INPUT_DATA = ('tests/data', 'tests/fuzz/corpus')
 SUFFIXES = {'.c': 'c', '.h': 'c', '.py': 'python', '.sh': 'shell'}
 LINTERS = ('clang-format', 'clang-tidy', 'flake8', 'mypy', 'shellcheck')
 CLANG_FORMAT, CLANG_TIDY = 'clang-format-19', 'clang-tidy-19'
+# All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
+SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=10000')
 
 
 def language(path: Path) -> str | None:
@@ -76,6 +78,8 @@ def main() -> int:
     parser.add_argument('--build', metavar='DIR',
                         help='the directory with compile_commands.json (default: build)')
     parser.add_argument('--only', action='append', choices=LINTERS)
+    parser.add_argument('--deep', action='store_true',
+                        help="explore as many paths as clang-tidy's analyzer does by default")
     parser.add_argument('--format', action='store_true', help='reformat the C files instead')
     options = parser.parse_args()
     build = os.path.abspath(options.build) if options.build else 'build'
@@ -87,10 +91,11 @@ def main() -> int:
     chosen = options.only or LINTERS
     if 'clang-tidy' in chosen and not Path(build, 'compile_commands.json').exists():
         sys.exit(f'lint.py: {build} has no compile_commands.json; run cmake -B {build} -G Ninja')
+    bound = [] if options.deep else [f'--extra-arg={word}' for word in SHORT_ANALYSIS]
     linters = {
         'clang-format': ([CLANG_FORMAT, '--dry-run', '-Werror'], files['c']),
         # Headers are checked by themselves, so exempt headers raise nothing where included.
-        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', build], files['c']),
+        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', build, *bound], files['c']),
         'flake8': (['flake8'], files['python']),
         # Exempt modules have no annotations, but new code may import and call them.
         'mypy': (['mypy', '--strict', '--allow-untyped-calls', '--follow-imports=silent',

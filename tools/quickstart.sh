@@ -1,6 +1,6 @@
 #!/bin/bash
 # Shows Coterie on this machine: installs packages, builds, mounts a standalone tree at ./mnt, copies /etc into it, verifies the copy,
-# restarts the daemon, verifies again, reports, and leaves it mounted. Safe to run again.
+# restarts the daemon, verifies again, deletes the copy and brings it back, reports, and leaves it mounted. Safe to run again.
 # usage: sudo tools/quickstart.sh            set it up (or up again) and verify
 #        sudo tools/quickstart.sh --stop     unmount; the tree stays in ./var and comes back with the next run
 set -euo pipefail
@@ -51,7 +51,7 @@ seconds() { # FROM TO
         awk -v a="$1" -v b="$2" 'BEGIN { printf "%.2f", b - a }'
 }
 verify() {
-        python3 tests/lib/compare_trees.py /etc "$mnt/etc" || die "the copy of /etc in $mnt/etc differs from /etc"
+        python3 tests/lib/compare_trees.py "$@" /etc "$mnt/etc" || die "the copy of /etc in $mnt/etc differs from /etc"
 }
 
 case ${1:-} in
@@ -119,6 +119,14 @@ again=$(now)
 [ "$(verify)" = "$counts" ] || die "the copy has other counts after the restart"
 echo "verified again after a restart of the daemon"
 
+position=$("$bin/coterie" --run-dir "$run" status --json | python3 -c 'import json, sys; print("%(epoch)d.%(sequence)d" % json.load(sys.stdin))')
+echo "deleting the copy:  rm -rf $mnt/etc"
+rm -rf "${mnt:?}/etc"
+echo "bringing it back:   coterie revert $mnt/etc --to $position"
+"$bin/coterie" --run-dir "$run" revert "$mnt/etc" --to "$position" | tail -n 1
+[ "$(verify --reverted)" = "$counts" ] || die "the copy has other counts after the revert"
+echo "verified again after the revert"
+
 read -r files directories symlinks others bytes <<<"$counts"
 cat <<END
 
@@ -132,6 +140,7 @@ cat <<END
 It is mounted at $mnt. Look at it:
   ls -l $mnt/etc
   $bin/coterie --run-dir $run status
+  $bin/coterie --run-dir $run history $mnt/etc/passwd
 Stop it:
   sudo tools/quickstart.sh --stop
 END

@@ -44,6 +44,17 @@ build() {
         echo "built    $dir in $((SECONDS - began)) s"
 }
 
+# Optimised, the simulator runs three times as fast. GCC then warns falsely; the release build has the warnings as errors.
+asan_build=(build/asan all -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_C_FLAGS_DEBUG=-g1 -O1" -DCOTERIE_WERROR=OFF "-DCOTERIE_SANITIZE=address,undefined")
+tsan_build=(build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=thread)
+
+# Makes the sanitizer builds in the processor time that the release tests leave. Their errors are reported by the later calls of build.
+build_ahead() {
+        renice -n 19 -p $BASHPID
+        build "${asan_build[@]}"
+        build "${tsan_build[@]}"
+}
+
 # run DIR CTEST_OPTION...: runs the entries that the options choose and counts their tests from CTest's report. Time limits only end what
 # hangs: they are far above what a test takes, on a slow machine too that others use as well.
 run() {
@@ -93,13 +104,15 @@ fi
 if build build all -DCMAKE_BUILD_TYPE=Release; then
         unlabelled=$(ctest --test-dir build -N -LE '^(quick|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
         [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, full or nightly: $unlabelled"
+        [ "$tier" = quick ] || build_ahead >/dev/null &
         COTERIE_TIMEOUT_FACTOR=3 run build "${release[@]}"
+        wait
 fi
 if [ "$tier" != quick ]; then
-        if build build/asan all -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=address,undefined; then
+        if build "${asan_build[@]}"; then
                 COTERIE_TIMEOUT_FACTOR=8 run build/asan "${asan[@]}"
         fi
-        if build build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=thread; then
+        if build "${tsan_build[@]}"; then
                 # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
                 ctest=(setarch --addr-no-randomize ctest)
                 COTERIE_TIMEOUT_FACTOR=8 run build/tsan -L '^tsan$'

@@ -54,7 +54,8 @@ def commands(bin_dir):
         if not re.match(r'  [a-z]', line):
             continue
         name = line.split()[0]
-        usage, summary, text = ask(bin_dir, 'coterie', name, '--help').split('\n', 2)
+        head, text = ask(bin_dir, 'coterie', name, '--help').split('\n\n', 1)
+        usage, summary = re.sub(r'\n +', ' ', head).split('\n')
         arguments = usage.split(' ', 3)[3] if usage.count(' ') > 2 else ''
         out += ['.It Ic %s%s' % (name, ' No ' + escape(arguments) if arguments.strip() else ''), escape(summary[:1].upper() + summary[1:]) + '.']
         more = blocks(text.strip('\n'))
@@ -65,7 +66,7 @@ def commands(bin_dir):
 
 def options(bin_dir):
     """A list item for each option of the configuration file: two lines of `coteried --help`."""
-    lines = ask(bin_dir, 'coteried', '--help').split('\n')
+    lines = re.sub(r'\n {19}(?!\(.*\)\n(?:  \S|\n))', ' ', ask(bin_dir, 'coteried', '--help')).split('\n')  # unwrapped
     at = next(i for i, line in enumerate(lines) if line.startswith('Options,')) + 1
     out = ['.Bl -tag -width Ds']
     while at + 1 < len(lines) and lines[at].startswith('  '):

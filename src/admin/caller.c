@@ -2,21 +2,65 @@
 #include "admin/caller.h"
 
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+/* Opening /proc/PID/comm costs several times as much as reading it, so the last ones stay open.
+ * Such a descriptor follows exec(2) and never reads a later process with the same id. A slot holds
+ * pid << 32 | fd, or 0; a thread takes an entry out while it uses it. */
+static _Atomic uint64_t recent[CALLER_KEPT_MAX];
+static _Atomic unsigned next_victim;
+
+static int take_recent(int32_t pid) {
+        for (size_t i = 0; i < ARRAY_LEN(recent); i++) {
+                uint64_t entry = atomic_load(&recent[i]);
+                if (entry >> 32 == (uint64_t)pid &&
+                    atomic_compare_exchange_strong(&recent[i], &entry, 0))
+                        return (int)(uint32_t)entry;
+        }
+        return -1;
+}
+
+static void keep_recent(int32_t pid, int fd) {
+        uint64_t entry = (uint64_t)pid << 32 | (uint32_t)fd;
+
+        for (size_t i = 0; i < ARRAY_LEN(recent); i++) {
+                uint64_t empty = 0;
+                if (atomic_load(&recent[i]) == 0 &&
+                    atomic_compare_exchange_strong(&recent[i], &empty, entry))
+                        return;
+        }
+        size_t victim = atomic_fetch_add(&next_victim, 1) % ARRAY_LEN(recent);
+        entry = atomic_exchange(&recent[victim], entry);
+        if (entry != 0)
+                (void)close((int)(uint32_t)entry); /* only read */
+}
+
+static ssize_t read_name(int32_t pid, char *name, size_t size) {
+        cleanup_fd int fd = take_recent(pid);
+        ssize_t n = fd < 0 ? -1 : pread(fd, name, size, 0);
+
+        if (n < 0) {
+                char path[48];
+                cleanup_fdp_(&fd);
+                (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
+                fd = open(path, O_RDONLY | O_CLOEXEC);
+                n = fd < 0 ? -1 : pread(fd, name, size, 0);
+        }
+        if (n >= 0)
+                keep_recent(pid, steal_fd(&fd));
+        return n;
+}
+
 void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
-        char path[48], name[LIMIT_PROGRAM + 1];
+        char name[LIMIT_PROGRAM + 1];
 
         memset(program, 0, LIMIT_PROGRAM);
         if (pid <= 0)
                 return;
-        (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
-                return;
-        ssize_t n = read(fd, name, sizeof(name));
+        ssize_t n = read_name(pid, name, sizeof(name));
         while (n > 0 && name[n - 1] == '\n')
                 n--;
         if (n > 0)

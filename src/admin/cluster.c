@@ -8,20 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_SIZE]) {
-        for (size_t i = 0; i < CLUSTER_ID_SIZE; i++)
-                if (id[i])
-                        return false;
-        return true;
-}
-
-void cluster_id_make(uint8_t ret[CLUSTER_ID_SIZE]) {
-        for (size_t i = 0; i < CLUSTER_ID_SIZE; i += sizeof(uint64_t)) {
-                uint64_t r = env_random64(env_system());
-                memcpy(ret + i, &r, sizeof(r));
-        }
-}
-
 bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret) {
         if (cluster->standalone)
                 return false;
@@ -49,6 +35,7 @@ static void waiting_reason(const struct cluster *cluster, const struct repl_stat
 /* Without a connection the transport knows better than the machine why. */
 void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
         struct net_cluster_info info = {0};
+        bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
 
         if (s->store_reason[0])
                 (void)snprintf(buf, size, "%s", s->store_reason);
@@ -56,10 +43,13 @@ void cluster_reason(const struct cluster *cluster, const struct engine_status *s
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);
         else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate))
                 waiting_reason(cluster, &s->repl, buf, size);
-        else if (!s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0)
+        else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
+                (void)snprintf(buf, size, "no quorum; this node is empty and waits for the cluster's tree");
+        else if (empty)
                 (void)snprintf(
                         buf, size,
-                        "%s; this node is empty: it receives the tree of the others; `coterie cluster init` on one node founds a cluster",
+                        "%s; this node is empty and waits for the cluster's tree; to create a cluster, run `coterie cluster init` on one "
+                        "node",
                         s->repl.reason);
         else if (g_str_has_suffix(s->repl.reason, "conflicts directory beside the database")) /* replication knows no paths */
                 (void)snprintf(buf, size, "%s (%s" CONFLICTS_SUFFIX ")", s->repl.reason, cluster->db);
@@ -92,7 +82,7 @@ static void init_done(void *ctx, errint_t error) {
         struct ctl_call *c = ctx;
 
         if (error == -EEXIST)
-                ctl_call_fail(c, CTL_FAILED, "this node belongs to a cluster already; `coterie members` shows it");
+                ctl_call_fail(c, CTL_FAILED, "this node already belongs to a cluster; see `coterie members`");
         else if (error < 0)
                 ctl_call_fail(c, CTL_FAILED, "the database cannot be written: %s", strerror(-error));
         else

@@ -6,6 +6,8 @@
 #include "base/text.h"
 #include "base/utc.h"
 #include "report_locks.h"
+#include "rules.h"
+#include "txn.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -100,16 +102,46 @@ static void set_replicated(struct ctl_call *c, const struct setting_info *info, 
         engine_submit(targets_of(c)->cluster->engine, &op, setting_done, c, NULL);
 }
 
+/* Operations carry plain numbers, which every version reads alike. Other text is returned as it is. */
+static const char *without_unit(const struct setting_info *info, const char *value, char number[SETTING_TEXT_MAX]) {
+        bool seconds = strcmp(info->unit, "seconds") == 0;
+        uint64_t n = 0;
+
+        if (info->fault)
+                return value;
+        if (info->max == 1 && (strcmp(value, "on") == 0 || strcmp(value, "off") == 0))
+                return strcmp(value, "on") == 0 ? "1" : "0";
+        if (seconds ? parse_duration(value, &n) < 0 || n % 1000 != 0 : parse_bytes(value, &n) < 0)
+                return value;
+        (void)snprintf(number, SETTING_TEXT_MAX, "%llu", (unsigned long long)(seconds ? n / 1000 : n));
+        return number;
+}
+
 static bool replicated_takes(struct ctl_call *c, const struct setting_info *info, const char *value) {
         struct settings tried;
-        char quoted[96];
+        char quoted[96], number[SETTING_TEXT_MAX];
+        const char *plain = without_unit(info, value, number);
 
         settings_default(&tried);
-        if (settings_set(&tried, info->name, strlen(info->name), value, strlen(value)) == 0)
+        if (settings_set(&tried, info->name, strlen(info->name), plain, strlen(plain)) == 0)
                 return true;
-        ctl_call_fail(c, CTL_USAGE, "%s: bad value %s; valid: %llu to %llu%s%s, with K, M or G, or nothing for the default", info->name,
+        if (info->fault) {
+                ctl_call_fail(c, CTL_USAGE, "%s: bad value %s: %s", info->name, log_quote(value, strlen(value), quoted, sizeof(quoted)),
+                              info->fault(value, strlen(value)));
+                return false;
+        }
+        char unit[48];
+        (void)snprintf(unit, sizeof(unit), "%s", info->unit);
+        if (strcmp(info->unit, "bytes") == 0) {
+                char high[32];
+                format_bytes(info->max, high, sizeof(high));
+                (void)snprintf(unit, sizeof(unit), "whole bytes (%s)", high);
+        }
+        ctl_call_fail(c, CTL_USAGE, "%s: bad value %s; valid: %llu to %llu%s%s, as %s, or nothing for the default", info->name,
                       log_quote(value, strlen(value), quoted, sizeof(quoted)), (unsigned long long)info->min, (unsigned long long)info->max,
-                      info->unit[0] ? " " : "", info->unit);
+                      unit[0] ? " " : "", unit,
+                      info->max == 1 ? "on or off" :
+                      strcmp(info->unit, "seconds") == 0 ? DURATION_SYNTAX : info->unit[0] ? BYTES_SYNTAX : "a number such as 5000 or 64K");
         return false;
 }
 
@@ -137,17 +169,19 @@ static void no_setting(struct ctl_call *c, const char *name) {
         for (size_t i = 0; i < n; i++)
                 nearest_offer(&near, name, m[i].name);
         (void)log_quote(name, strlen(name), quoted, sizeof(quoted));
-        if (near.name)
-                ctl_call_fail(c, CTL_USAGE, "no setting is named %s; did you mean \"%s\"?", quoted, near.name);
+        if (options_find(name) && !mount_setting_find(options_find(name)->name))
+                ctl_call_fail(c, CTL_USAGE, "%s needs a restart: change it in this node's configuration file", quoted);
+        else if (near.name)
+                ctl_call_fail(c, CTL_USAGE, "unknown setting %s; did you mean \"%s\"?", quoted, near.name);
         else
-                ctl_call_fail(c, CTL_USAGE, "no setting is named %s; `coterie get` lists them", quoted);
+                ctl_call_fail(c, CTL_USAGE, "unknown setting %s; `coterie get` lists them", quoted);
 }
 
 /* With "check" nothing is set: whoever sets several asks for all of them first. */
 static void run_set(struct ctl_call *c) {
         const char *name = ctl_call_word(c, 0), *value = ctl_call_word(c, 1);
         const struct setting_info *info = settings_find(name, strlen(name));
-        char reason[OPTIONS_REASON];
+        char reason[OPTIONS_REASON], number[SETTING_TEXT_MAX];
 
         if (ctl_call_count(c) > 2 && strcmp(ctl_call_word(c, 2), "check") != 0)
                 ctl_call_fail(c, CTL_USAGE, "usage: set NAME VALUE [check]");
@@ -155,12 +189,14 @@ static void run_set(struct ctl_call *c) {
                 no_setting(c, name);
         else if (strcmp(name, FEATURE_LEVEL_NAME) == 0)
                 ctl_call_fail(c, CTL_USAGE, "%s cannot be set; `coterie cluster upgrade` raises it", name);
+        else if (strcmp(name, HISTORY_FORGET_NAME) == 0)
+                ctl_call_fail(c, CTL_USAGE, "%s cannot be set; use `coterie history forget PATH`", name);
         else if (info ? !replicated_takes(c, info, value) : !mount_takes(c, name, value))
                 return; /* answered */
         else if (ctl_call_count(c) > 2)
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
         else if (info)
-                set_replicated(c, info, value);
+                set_replicated(c, info, without_unit(info, value, number));
         else if (mount_setting_set(targets_of(c)->settings, name, value, set_done, c, reason) < 0)
                 ctl_call_fail(c, CTL_USAGE, "%s", reason);
 }
@@ -190,12 +226,9 @@ static json_t *describe_change(struct net *net, const struct setting_change *cha
         return o;
 }
 
-static json_t *describe_replicated(struct net *net, const struct settings *s, const struct setting_change *change,
-                                   const struct setting_info *info) {
-        json_t *o = json_object();
+static void describe_number(json_t *o, const struct settings *s, const struct setting_info *info) {
         char valid[64];
 
-        set_text(o, "name", info->name);
         (void)json_object_set_new(o, "value", json_integer((json_int_t)settings_get(s, info)));
         (void)json_object_set_new(o, "default", json_integer((json_int_t)info->def));
         (void)json_object_set_new(o, "min", json_integer((json_int_t)info->min));
@@ -203,6 +236,24 @@ static json_t *describe_replicated(struct net *net, const struct settings *s, co
         set_text(o, "unit", info->unit);
         (void)snprintf(valid, sizeof(valid), "%llu to %llu", (unsigned long long)info->min, (unsigned long long)info->max);
         set_text(o, "valid", valid);
+}
+
+static void describe_text(json_t *o, const struct settings *s, const struct setting_info *info) {
+        char value[SETTING_TEXT_MAX];
+
+        settings_text(s, info, value);
+        set_text(o, "value", value);
+        set_text(o, "default", "");
+        set_text(o, "unit", info->unit);
+        set_text(o, "valid", info->valid);
+}
+
+static json_t *describe_replicated(struct net *net, const struct settings *s, const struct setting_change *change,
+                                   const struct setting_info *info) {
+        json_t *o = json_object();
+
+        set_text(o, "name", info->name);
+        (info->fault ? describe_text : describe_number)(o, s, info);
         set_text(o, "scope", "cluster");
         (void)json_object_set_new(o, "changed", describe_change(net, change));
         set_text(o, "help", info->help);
@@ -227,6 +278,11 @@ static json_t *describe_mount(struct mount_settings *settings, const struct moun
         return o;
 }
 
+/* Others are changed by commands of their own. */
+static bool is_listed(const struct setting_info *info) {
+        return strcmp(info->name, FEATURE_LEVEL_NAME) != 0 && strcmp(info->name, HISTORY_FORGET_NAME) != 0;
+}
+
 static void run_get(struct ctl_call *c) {
         const struct command_targets *t = targets_of(c);
         const char *wanted = ctl_call_count(c) > 0 ? ctl_call_word(c, 0) : NULL;
@@ -245,7 +301,7 @@ static void run_get(struct ctl_call *c) {
         }
         shared_state_done_read(t->state);
         for (size_t i = 0; i < settings_count(); i++)
-                if (wanted ? strcmp(wanted, settings_info(i)->name) == 0 : strcmp(FEATURE_LEVEL_NAME, settings_info(i)->name) != 0)
+                if (wanted ? strcmp(wanted, settings_info(i)->name) == 0 : is_listed(settings_info(i)))
                         (void)json_array_append_new(list, describe_replicated(t->cluster->net, &now, &changes[i], settings_info(i)));
         for (size_t i = 0; i < n; i++)
                 if (!wanted || strcmp(wanted, m[i].name) == 0)
@@ -316,6 +372,18 @@ static void run_cluster(struct ctl_call *c) {
         cluster_command(targets_of(c)->cluster, c);
 }
 
+static void run_rule(struct ctl_call *c) {
+        rules_command(targets_of(c), c);
+}
+
+static void run_history(struct ctl_call *c) {
+        history_command(targets_of(c)->history, c);
+}
+
+static void run_txn(struct ctl_call *c) {
+        txn_command(targets_of(c)->cluster, targets_of(c)->fs, c);
+}
+
 static void run_image(struct ctl_call *c) {
         images_command(targets_of(c)->images, c);
 }
@@ -331,12 +399,15 @@ const struct ctl_command daemon_commands[] = {
         {"sync", 0, 1, "sync [checkpoint]", run_sync, NULL},
         {"set", 2, 3, "set NAME VALUE [check]", run_set, NULL},
         {"get", 0, 1, "get [NAME]", run_get, ""},
+        {"rule", 1, 5, RULE_USAGE, run_rule, NULL},
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
+        {"txn", 1, 1, "txn TABLE-LENGTH", run_txn, NULL},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"restart", 1, 1, "restart TIME-LIMIT", run_restart, NULL},
+        {"history", 2, 6, "history list|compare|state|content|forget ...", run_history, NULL},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL},
         {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},

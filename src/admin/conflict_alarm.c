@@ -12,6 +12,8 @@
 
 #define TAG     "coteried-conflicts"
 #define TICK_MS 1000
+#define QUIET_MS                                                                                   \
+        5000 /* while no node holds records; a node status or a change of role ends the wait */
 /* Also of the entry that ends an alarm: within one severity the log drops older entries first. */
 #define SEVERITY LOG_LEVEL_WARNING
 /* In the node status while saving fails: the number of records, saved or not. */
@@ -235,7 +237,7 @@ int conflict_alarm_tick(struct conflict_alarm *a) {
                 correct(a, &logged, actual.items[i]);
         if (own.records == 0)
                 correct(a, &logged, own);
-        return TICK_MS;
+        return logged.n > 0 || actual.n > 0 ? TICK_MS : QUIET_MS;
 }
 
 /* --- the command */

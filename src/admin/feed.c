@@ -294,15 +294,15 @@ void feed_command(struct feed_server *s, struct ctl_call *c) {
         CLEANUP(watcher_freep) struct watcher *w = watcher_new();
 
         if (set_filters(w, c) < 0) {
-                ctl_call_fail(c, CTL_USAGE, "a path of the tree is absolute, without \".\" and \"..\"");
+                ctl_call_fail(c, CTL_USAGE, "a path in the tree must be absolute, without \".\" and \"..\"");
                 return;
         }
         if (!now && position_parse(from, &since) < 0) {
-                ctl_call_fail(c, CTL_USAGE, "a position is EPOCH.SEQUENCE");
+                ctl_call_fail(c, CTL_USAGE, "a position has the form EPOCH.SEQUENCE");
                 return;
         }
         if (!reserve(s)) {
-                ctl_call_fail(c, CTL_FAILED, "%u watch already", WATCHERS_MAX);
+                ctl_call_fail(c, CTL_FAILED, "too many watchers (the limit is %u)", WATCHERS_MAX);
                 return;
         }
         if (now)

@@ -1,7 +1,8 @@
 /* images.c: the whole state at one position, given to `coterie backup` and `coterie dump` bit by bit: frozen by `image begin`, fetched by
  * `image next` until an answer is empty. One at a time: a frozen image keeps old contents in memory. It is dropped when the client says
  * `image end`, or has not asked for a while; another one may have its turn earlier. The client fetches, so a slow one fills no queue here.
- */
+ *
+ * The main loop freezes it, a portion per turn, so writers never wait for more than one portion. */
 #include "admin/images.h"
 
 #include "base/env.h"
@@ -13,9 +14,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define IMAGE_IDLE_MS UINT64_C(60000)
-#define IMAGE_TURN_MS UINT64_C(10000) /* who has not asked for so long gives way: it was interrupted, most likely */
-#define IMAGE_ANSWER  (1u * 1024u * 1024u)
+#define IMAGE_IDLE_MS  UINT64_C(60000)
+#define IMAGE_TURN_MS  UINT64_C(10000) /* who has not asked for so long gives way: it was interrupted, most likely */
+#define IMAGE_PORTION  (128 * KIB)     /* of records: about 2,000 files */
+#define IMAGE_PAUSE_MS 1               /* between portions under the lock, which a writer needs several times per call */
+#define IMAGE_ANSWER   (1u * 1024u * 1024u)
 static_assert(IMAGE_ANSWER + IMAGE_FRAME_MAX + CTL_MESSAGE_MAX < CTL_REPLY_MAX, "an answer and the frame that ends it fit in a reply");
 
 struct images {
@@ -23,7 +26,12 @@ struct images {
         pthread_mutex_t lock;
         struct image *image; /* protected by lock, and what follows */
         uint64_t token, used_ms;
-        struct ctl_call *beginning; /* the call that waits for freeze() */
+        struct ctl_call *beginning; /* the call that waits for the image */
+        bool flushed;               /* the main loop may freeze it */
+
+        /* The image that is being frozen. The main loop changes `copying` under the state's read lock, the engine under its write lock. */
+        struct image *copying;
+        struct image *preparing; /* then; the main loop's alone */
 };
 
 struct images *images_new(const struct images_config *config) {
@@ -37,6 +45,8 @@ void images_free(struct images *i) {
         if (!i)
                 return;
         image_free(i->image);
+        image_free(i->copying);
+        image_free(i->preparing);
         (void)pthread_mutex_destroy(&i->lock);
         free(i);
 }
@@ -47,13 +57,13 @@ static void drop(struct images *i) { /* lock held */
         i->token = 0;
 }
 
-int images_expire(struct images *i) {
+static int expire(struct images *i) {
         int wait = -1;
         uint64_t now = env_monotonic_ms(env_system());
 
         (void)pthread_mutex_lock(&i->lock);
         if (i->image && now >= i->used_ms + IMAGE_IDLE_MS) {
-                log_notice("a backup or dump was not finished: its client has not asked for %u s", (unsigned)(IMAGE_IDLE_MS / 1000u));
+                log_notice("a backup or dump was abandoned: its client sent no request for %u s", (unsigned)(IMAGE_IDLE_MS / 1000u));
                 drop(i);
         } else if (i->image) {
                 wait = (int)(i->used_ms + IMAGE_IDLE_MS - now);
@@ -77,49 +87,92 @@ static void begun(struct ctl_call *c, const struct image_info *info, uint64_t to
         ctl_call_reply(c, CTL_OK, "", text, (size_t)n);
 }
 
-/* The state and the epoch it belongs to: another history may be taken over between the two looks. */
-static errint_t take(struct images *i, struct image **ret) {
-        struct engine_status before, after;
-
-        engine_status(i->config.engine, &after);
-        do {
-                before = after;
-                image_free(*ret);
-                *ret = NULL;
-                const struct state *state = shared_state_read(i->config.state);
-                errint_t error = image_take(state, before.repl.adopted, ret);
-                shared_state_done_read(i->config.state);
-                if (error < 0)
-                        return error;
-                engine_status(i->config.engine, &after);
-        } while (after.repl.adopted != before.repl.adopted);
-        return 0;
+void images_applied(struct images *i, const struct tree *t, const struct change_set *changes) {
+        if (i && i->copying)
+                image_note(i->copying, t, changes);
 }
 
-static void freeze(void *ctx) {
-        struct images *i = ctx;
-        struct image *image = NULL;
+void images_replaced(struct images *i) {
+        if (i)
+                image_free(steal_pointer(&i->copying)); /* the next portion begins again */
+}
+
+static void copy_portion(struct images *i) {
+        struct engine_status before, after;
+
+        engine_status(i->config.engine, &before);
+        const struct state *state = shared_state_read(i->config.state);
+        if (!i->copying)
+                i->copying = image_begin(state);
+        if (!image_copy(i->copying, state, before.repl.adopted, IMAGE_PORTION))
+                i->preparing = steal_pointer(&i->copying);
+        shared_state_done_read(i->config.state);
+        engine_status(i->config.engine, &after);
+        if (after.repl.adopted != before.repl.adopted) /* the state may belong to either epoch */
+                image_free(steal_pointer(&i->preparing));
+}
+
+static void finish(struct images *i) {
+        CLEANUP(image_freep) struct image *image = steal_pointer(&i->preparing);
         struct image_info info;
-        errint_t error = take(i, &image);
+        errint_t error = image_finish(image);
 
         (void)pthread_mutex_lock(&i->lock);
         struct ctl_call *c = steal_pointer(&i->beginning);
+        i->flushed = false;
         if (error == 0) {
-                i->image = image;
+                image_info(image, &info);
+                i->image = steal_pointer(&image);
                 i->used_ms = env_monotonic_ms(env_system());
                 do
                         i->token = env_random64(env_system());
                 while (i->token == 0);
-                image_info(image, &info);
         }
         uint64_t token = i->token;
         (void)pthread_mutex_unlock(&i->lock);
-        if (error < 0) {
-                ctl_call_fail(c, CTL_FAILED, "the state cannot be frozen: %s", strerror(-error));
+        if (error < 0)
+                ctl_call_fail(c, CTL_FAILED, "cannot take a snapshot: %s", strerror(-error));
+        else
+                begun(c, &info, token);
+}
+
+int images_tick(struct images *i) {
+        (void)pthread_mutex_lock(&i->lock);
+        bool freezing = i->flushed;
+        (void)pthread_mutex_unlock(&i->lock);
+        if (!freezing)
+                return expire(i);
+        if (!i->preparing)
+                copy_portion(i);
+        else if (!image_prepare(i->preparing, IMAGE_PORTION))
+                finish(i);
+        return i->preparing ? 0 : IMAGE_PAUSE_MS;
+}
+
+bool images_in_use(struct images *i) {
+        (void)pthread_mutex_lock(&i->lock);
+        bool in_use = i->beginning || i->image;
+        (void)pthread_mutex_unlock(&i->lock);
+        return in_use;
+}
+
+void images_stop(struct images *i) {
+        if (!i)
                 return;
-        }
-        waker_wake(i->config.wake); /* there is something to expire */
-        begun(c, &info, token);
+        (void)pthread_mutex_lock(&i->lock);
+        struct ctl_call *c = steal_pointer(&i->beginning);
+        (void)pthread_mutex_unlock(&i->lock);
+        if (c)
+                ctl_call_fail(c, CTL_FAILED, "the daemon is stopping; try again after it has restarted");
+}
+
+static void flushed(void *ctx) {
+        struct images *i = ctx;
+
+        (void)pthread_mutex_lock(&i->lock);
+        i->flushed = true;
+        (void)pthread_mutex_unlock(&i->lock);
+        waker_wake(i->config.wake);
 }
 
 static void begin(struct ctl_call *c, struct images *i) {
@@ -135,9 +188,9 @@ static void begin(struct ctl_call *c, struct images *i) {
         }
         (void)pthread_mutex_unlock(&i->lock);
         if (busy)
-                ctl_call_fail(c, CTL_FAILED, "another backup or dump is running; one at a time");
+                ctl_call_fail(c, CTL_FAILED, "another backup or dump is running; try again later");
         else
-                fs_flush_all(i->config.fs, freeze, i); /* what was written and not closed yet belongs to it */
+                fs_flush_all(i->config.fs, flushed, i); /* what was written and not closed yet belongs to it */
 }
 
 /* --- image next, image end */
@@ -156,8 +209,8 @@ static void next(struct ctl_call *c, struct images *i, uint64_t token, bool skip
         }
         (void)pthread_mutex_unlock(&i->lock);
         if (error < 0)
-                ctl_call_fail(c, CTL_FAILED, "the frozen state is gone: %s",
-                              error == -ESTALE ? "it was not asked for in time" : strerror(-error));
+                ctl_call_fail(c, CTL_FAILED, "the snapshot is no longer available: %s",
+                              error == -ESTALE ? "it was not read in time" : strerror(-error));
         else
                 ctl_call_reply(c, CTL_OK, "", e.data, e.len);
 }

@@ -124,14 +124,14 @@ static void reply_held(struct lease *l, const char *still) {
 
         (void)log_quote(l->name, strlen(l->name), quoted, sizeof(quoted));
         if (!f.held) {
-                reply(l, CTL_FAILED, "%s was held by another a moment ago", quoted);
+                reply(l, CTL_FAILED, "%s was held by another process a moment ago", quoted);
                 return;
         }
         (void)net->ops->node_name(net, f.holder.owner.node, node, sizeof(node)); /* unknown: "-" */
         (void)log_quote(f.holder.program, strlen(f.holder.program), program, sizeof(program));
         reply(l, CTL_FAILED, "%s is %sheld by process %d (%s) on node %u (%s) since %s%s", quoted, still, (int)f.holder.pid, program,
               f.holder.owner.node, node, utc_text(f.holder.since.sec, when),
-              f.holder.orphaned ? ", whose daemon or node is gone: it ends when its time is over" : "");
+              f.holder.orphaned ? ", whose daemon or node is offline: the lease ends when it expires" : "");
 }
 
 /* --- operations */
@@ -213,7 +213,7 @@ static void kept(struct lease *l, const struct op_result *r) {
         else if (r->error != -ESTALE)
                 reply_error(l, r->error, CTL_NO_QUORUM);
         else {
-                reply(l, CTL_FAILED, "its time was over, and it was taken away");
+                reply(l, CTL_FAILED, "it expired and was revoked");
                 leave(l);
                 l->phase = GONE;
         }
@@ -224,7 +224,7 @@ static void dropped(struct lease *l, const struct op_result *r, uint64_t now) {
                 l->retry_ms = now + LEASE_RETRY_MS;
                 return;
         }
-        reply(l, r->error == 0 ? CTL_OK : CTL_FAILED, "%s", r->error == 0 ? "dropped" : "its time was over, and it was taken away");
+        reply(l, r->error == 0 ? CTL_OK : CTL_FAILED, "%s", r->error == 0 ? "dropped" : "it expired and was revoked");
         leave(l);
         l->phase = GONE;
 }
@@ -511,16 +511,16 @@ void lease_command(struct lease_server *s, struct ctl_call *c) {
         bool forever = strcmp(wait, "forever") == 0;
 
         if (!op_name_valid(name, strlen(name))) {
-                ctl_call_fail(c, CTL_USAGE, "a lease's name has 1 to %u bytes, no slash, and is not \".\" or \"..\"", LIMIT_NAME);
+                ctl_call_fail(c, CTL_USAGE, "a lease name must be 1 to %u bytes long, contain no slash, and not be \".\" or \"..\"", LIMIT_NAME);
                 return;
         }
         if (!milliseconds(ctl_call_word(c, 1), LEASE_TTL_MAX_MS, &ttl_ms) || ttl_ms < LEASE_TTL_MIN_MS ||
             (!forever && !milliseconds(wait, LIMIT_LEASE_TTL_MS, &wait_ms))) {
-                ctl_call_fail(c, CTL_USAGE, "usage: lease NAME TTL_MS forever|WAIT_MS; a time to live is 1 s to 24 h");
+                ctl_call_fail(c, CTL_USAGE, "usage: lease NAME TTL_MS forever|WAIT_MS; the time to live is 1 s to 24 h");
                 return;
         }
         if (!reserve(s)) {
-                ctl_call_fail(c, CTL_FAILED, "%u leases are held or waited for through this daemon already", LEASES_MAX);
+                ctl_call_fail(c, CTL_FAILED, "too many leases are held or awaited on this node (the limit is %u)", LEASES_MAX);
                 return;
         }
         struct lease *l = NEW(struct lease);

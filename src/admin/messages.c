@@ -131,7 +131,7 @@ errint_t messages_say(struct messages *m, const struct op_caller *caller, uint8_
         if (!take_token(m, &refused))
                 return -EAGAIN;
         if (refused > 0)
-                say(m, SEVERITY_WARN, "%" PRIu64 " messages of this node were refused: more than %u a second", refused, RATE_PER_S);
+                say(m, SEVERITY_WARN, "messages from this node dropped: %" PRIu64 " (more than %u per second)", refused, RATE_PER_S);
         submit(m, caller, severity, own_tag, tag_len, text, len, done, ctx);
         return 0;
 }
@@ -171,13 +171,13 @@ static void tell_members(struct messages *m, const struct repl_status *s) {
                                 expelled = expelled || s->members[j].node == m->members[i];
                         name_of(m, m->members[i], name, sizeof(name));
                         say(m, SEVERITY_WARN, "node %u (%s) %s", m->members[i], name,
-                            expelled ? "was expelled: it did not answer in time" : "is no member any more");
+                            expelled ? "was expelled: it did not answer in time" : "left the cluster");
                 }
                 for (size_t i = 0; i < n; i++) {
                         if (has(m->members, m->n_members, now[i]))
                                 continue;
                         name_of(m, now[i], name, sizeof(name));
-                        say(m, SEVERITY_NOTE, "node %u (%s) is a member", now[i], name);
+                        say(m, SEVERITY_NOTE, "node %u (%s) joined the cluster", now[i], name);
                 }
         }
         memcpy(m->members, now, n * sizeof(now[0]));
@@ -215,7 +215,7 @@ void messages_role(struct messages *m, bool primary, const char *reason) {
         engine_status(m->cluster->engine, &s);
         tell_members(m, &s.repl);
         if (m->away_since_ms && now - m->away_since_ms >= AWAY_MIN_MS)
-                say(m, SEVERITY_NOTE, "primary again after %" PRIu64 " s%s%s", (now - m->away_since_ms) / 1000u, m->longest[0] ? ": " : "",
+                say(m, SEVERITY_NOTE, "writable again after %" PRIu64 " s%s%s", (now - m->away_since_ms) / 1000u, m->longest[0] ? ": " : "",
                     m->longest);
         m->away_since_ms = 0;
         m->was_primary = true;
@@ -361,11 +361,11 @@ static void append_command(struct messages *m, struct ctl_call *c) {
         if (r == -EINVAL)
                 ctl_call_fail(c, CTL_USAGE, "the message is empty");
         else if (r == -E2BIG)
-                ctl_call_fail(c, CTL_USAGE, "the message has more than %u bytes", LIMIT_LOG_TEXT);
+                ctl_call_fail(c, CTL_USAGE, "the message is longer than %u bytes", LIMIT_LOG_TEXT);
         else if (r == -ENAMETOOLONG)
-                ctl_call_fail(c, CTL_USAGE, "the tag has more than %u bytes", LIMIT_LOG_TAG);
+                ctl_call_fail(c, CTL_USAGE, "the tag is longer than %u bytes", LIMIT_LOG_TAG);
         else if (r == -EAGAIN)
-                ctl_call_fail(c, CTL_FAILED, "too many messages: a node says %u at once, %u a second in the long run", RATE_BURST,
+                ctl_call_fail(c, CTL_FAILED, "too many messages: the limit per node is a burst of %u, then %u per second", RATE_BURST,
                               RATE_PER_S);
         else if (r < 0)
                 cluster_fail_call(m->cluster, c, r, "");

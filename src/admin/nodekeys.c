@@ -35,6 +35,10 @@ void nodekeys_free(struct nodekeys *k) {
         free(k);
 }
 
+uint32_t nodekeys_self(struct nodekeys *k) {
+        return k->net->ops->node_id(k->net);
+}
+
 errint_t nodekeys_set(struct nodekeys *k, const char *key, const void *value, size_t n) {
         struct enc next;
         struct timestamp now;
@@ -133,14 +137,14 @@ static void set_command(struct nodekeys *k, struct ctl_call *c, bool remove) {
 
         (void)log_quote(key, strlen(key), quoted, sizeof(quoted));
         if (r == -EINVAL)
-                ctl_call_fail(c, CTL_USAGE, "%s is no key: up to %u letters, digits, '.', '_' and '-', the first one no '.'", quoted,
+                ctl_call_fail(c, CTL_USAGE, "invalid key %s: use up to %u letters, digits, '.', '_' and '-', and do not start with '.'", quoted,
                               NODESTATUS_KEY_MAX);
         else if (r == -EFBIG)
-                ctl_call_fail(c, CTL_USAGE, "the value has more than %u bytes", NODESTATUS_VALUE_MAX);
+                ctl_call_fail(c, CTL_USAGE, "the value is longer than %u bytes", NODESTATUS_VALUE_MAX);
         else if (r == -ENOSPC)
-                ctl_call_fail(c, CTL_FAILED, "no room: a node has up to %u keys, %u bytes altogether", NODESTATUS_KEYS, NODESTATUS_MAX);
+                ctl_call_fail(c, CTL_FAILED, "limit reached: a node can have %u keys and %u bytes in total", NODESTATUS_KEYS, NODESTATUS_MAX);
         else if (r == -ENOENT)
-                ctl_call_fail(c, CTL_FAILED, "there is no key %s", quoted);
+                ctl_call_fail(c, CTL_FAILED, "no such key: %s", quoted);
         else if (r < 0)
                 ctl_call_fail(c, CTL_FAILED, "%s", strerror(-r));
         else
@@ -197,7 +201,7 @@ static void get_command(struct nodekeys *k, struct ctl_call *c) {
         }
         if (node[0] && json_array_size(root) == 0) {
                 char quoted[96];
-                ctl_call_fail(c, CTL_FAILED, "no member is named %s; `coterie members` lists them",
+                ctl_call_fail(c, CTL_FAILED, "unknown member %s; `coterie members` lists them",
                               log_quote(node, strlen(node), quoted, sizeof(quoted)));
         } else {
                 cleanup_free char *body = json_dumps(root, JSON_INDENT(2));

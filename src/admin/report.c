@@ -2,6 +2,7 @@
 #include "admin/report.h"
 
 #include "config/small_vm.h"
+#include "fs/restrictions.h"
 #include "report_locks.h"
 #include "report_metrics.h"
 #include <jansson.h>
@@ -44,6 +45,23 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                 if (engine_clock_behind(src->cluster->engine, r->members[i].node, &behind))
                         set(m, "clock_behind_ms", json_integer(behind));
                 (void)json_array_append_new(list, m); /* a new array and a new object */
+        }
+        return list;
+}
+
+/* The configured nodes that are not members. Without corosync, none are known. */
+static json_t *offline(const struct report_sources *src, const struct repl_status *r) {
+        cleanup_free struct net_nodelist *nodes = xmalloc(sizeof(*nodes));
+        json_t *list = json_array();
+
+        if (src->cluster->standalone || src->cluster->net->ops->nodelist(src->cluster->net, nodes) < 0)
+                return list;
+        for (size_t i = 0; i < nodes->n; i++) {
+                bool present = nodes->node[i].id == src->cluster->net->ops->node_id(src->cluster->net);
+                for (size_t j = 0; j < r->n_members; j++)
+                        present = present || r->members[j].node == nodes->node[i].id;
+                if (!present)
+                        (void)json_array_append_new(list, json_pack("{soso}", "node", number(nodes->node[i].id), "name", text(nodes->node[i].name)));
         }
         return list;
 }
@@ -197,6 +215,18 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(root, "cluster", c);
 }
 
+bool report_writable(const struct report_sources *src) {
+        return fs_writable(src->fs) == 0;
+}
+
+/* Why a node that could write does not: "" unless its profile restricts it. */
+static const char *restriction(const struct report_sources *src) {
+        if (report_writable(src) || src->options->read_only.number || engine_writable(src->cluster->engine) < 0)
+                return "";
+        return fs_removable(src->fs) == 0 ? "only removals are allowed until the tree is repaired; the daemon's log names the paths"
+                                          : "the profile is still being set up";
+}
+
 char *report_status(const struct report_sources *src) {
         struct engine_status s;
         json_t *root = json_object();
@@ -211,13 +241,14 @@ char *report_status(const struct report_sources *src) {
         set(root, "uptime_seconds", number((env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u));
         set(root, "mountpoint", text(src->options->mountpoint));
         set(root, "database", text(src->options->db.text));
+        set(root, "config_file", text(src->options->config_file ? src->options->config_file : ""));
         set(root, "run_dir", text(src->options->run_dir.text));
         set(root, "state", json_string(s.repl.state));
         set(root, "primary", json_boolean(s.repl.primary));
-        set(root, "writable", json_boolean(engine_writable(src->cluster->engine) == 0 && !src->options->read_only.number));
+        set(root, "writable", json_boolean(report_writable(src)));
         set(root, "stalled", json_boolean(s.repl.stalled));
         cluster_reason(src->cluster, &s, reason, sizeof(reason));
-        set(root, "reason", text(reason));
+        set(root, "reason", text(reason[0] ? reason : restriction(src)));
         add_cluster(src, &s.repl, root);
         if (s.repl.progress.donor)
                 add_progress(&s.repl.progress, root);
@@ -230,6 +261,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "queued_events", number(s.queued));
         set(root, "queued_messages", number(s.unsent));
         set(root, "members", members(src, &s.repl));
+        set(root, "offline", offline(src, &s.repl));
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
         set(root, "conflicts", conflicts_object(src));

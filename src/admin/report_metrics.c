@@ -40,28 +40,28 @@ static void print_tree(const struct report_sources *src, FILE *f) {
         tree_usage(state->tree, &usage);
         shared_state_done_read(src->state);
         const struct gauge gauges[] = {
-                {"sequence", "last operation applied", seq},           {"inodes", "inodes in use", usage.inodes},
-                {"inodes_limit", "most inodes", usage.inodes_max},     {"tree_bytes", "bytes in use as df counts them", usage.bytes},
-                {"tree_bytes_limit", "largest tree", usage.bytes_max},
+                {"sequence", "sequence number of the last operation applied", seq},           {"inodes", "inodes in use", usage.inodes},
+                {"inodes_limit", "limit on the number of inodes", usage.inodes_max},     {"tree_bytes", "bytes in use, as df counts them", usage.bytes},
+                {"tree_bytes_limit", "limit on the size of the tree", usage.bytes_max},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
 
 static void print_node(const struct report_sources *src, FILE *f, const struct engine_status *s) {
         const struct gauge gauges[] = {
-                {"primary", "1: this node can write", s->repl.primary},
-                {"writable", "1: programs can write here", engine_writable(src->cluster->engine) == 0 && !src->options->read_only.number},
-                {"store_failed", "1: the store refuses everything", s->store_failed && !src->looks},
-                {"stalled", "1: the ring makes no progress, and calls fail", s->repl.stalled},
-                {"store_waiting", "1: operations wait for the store", s->stalled},
+                {"primary", "1 if this node is in the primary partition", s->repl.primary},
+                {"writable", "1 if the mount is writable", report_writable(src)},
+                {"store_failed", "1 if the database has failed and refuses writes", s->store_failed && !src->looks},
+                {"stalled", "1 if the corosync ring is stalled and calls fail", s->repl.stalled},
+                {"store_waiting", "1 if operations are waiting for the disk", s->stalled},
                 {"epoch", "epoch of the last operation applied", s->repl.epoch},
-                {"stable_sequence", "last operation that every member of the synced set confirmed", s->repl.stable_seq},
-                {"written_sequence", "last operation that is as durable here as the sync level says", s->written_seq},
-                {"flushed_sequence", "last operation known to be on the medium here", s->flushed_seq},
-                {"requests_waiting", "operations and barriers under way", s->in_flight},
-                {"queue_events", "events that wait for the replication machine", s->queued},
-                {"queue_messages", "messages that the transport did not take yet", s->unsent},
-                {"uptime_seconds", "since the daemon started", (env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u},
+                {"stable_sequence", "last operation confirmed by all synced members", s->repl.stable_seq},
+                {"written_sequence", "last operation that is as durable on this node as the sync level requires", s->written_seq},
+                {"flushed_sequence", "last operation known to be on this node's disk", s->flushed_seq},
+                {"requests_waiting", "operations and barriers in progress", s->in_flight},
+                {"queue_events", "events queued for replication", s->queued},
+                {"queue_messages", "messages queued for corosync", s->unsent},
+                {"uptime_seconds", "time since the daemon started", (env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
@@ -71,9 +71,9 @@ static void print_notify(const struct report_sources *src, FILE *f) {
 
         herald_status(atomic_load(src->herald), &s);
         const struct gauge gauges[] = {
-                {"notify_queued", "changes of other nodes that wait to be told to who watches files", s.queued},
-                {"notify_watched", "inodes that somebody watches, as of the last look", s.watched},
-                {"notify_hung", "1: the herald process does not answer", s.hung},
+                {"notify_queued", "changes from other nodes queued for inotify watchers", s.queued},
+                {"notify_watched", "watched inodes at the last scan", s.watched},
+                {"notify_hung", "1 if the herald process is not responding", s.hung},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
@@ -93,19 +93,19 @@ static void print_conflicts(const struct report_sources *src, FILE *f) {
                               (unsigned long long)holders.items[i].records);
                 everywhere += holders.items[i].records;
         }
-        (void)fputs("# HELP coterie_conflict_holder_save_failed 1: the node cannot save its conflict records and stays read-only\n"
+        (void)fputs("# HELP coterie_conflict_holder_save_failed 1 if the node cannot save its conflict records and stays read-only\n"
                     "# TYPE coterie_conflict_holder_save_failed gauge\n",
                     f);
         for (size_t i = 0; i < holders.n; i++)
                 (void)fprintf(f, "coterie_conflict_holder_save_failed{node=\"%u\"} %d\n", holders.items[i].node,
                               holders.items[i].save_failed);
         const struct gauge gauges[] = {
-                {"conflict_records", "conflict records that nobody has applied or dropped", count.records},
-                {"conflict_bytes", "size of these", count.bytes},
+                {"conflict_records", "conflict records not yet applied or dropped", count.records},
+                {"conflict_bytes", "size of the open conflict records", count.bytes},
                 {"conflict_records_in_memory", "conflict records that could not be written", count.waiting},
                 {"conflict_records_in_cluster", "open conflict records on all nodes", everywhere},
                 {"kept_versions", "saved versions that raise no alarm", count.kept},
-                {"kept_version_bytes", "size of these", count.kept_bytes},
+                {"kept_version_bytes", "size of the open conflict records", count.kept_bytes},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
@@ -116,7 +116,7 @@ static void print_disk(const struct report_sources *src, FILE *f) {
         if (statvfs(src->options->db.text, &fs) < 0)
                 return;
         const struct gauge gauges[] = {
-                {"database_free_bytes", "room on the filesystem that holds the database", (uint64_t)fs.f_bavail * fs.f_frsize},
+                {"database_free_bytes", "free space on the filesystem that holds the database", (uint64_t)fs.f_bavail * fs.f_frsize},
                 {"database_size_bytes", "size of the filesystem that holds the database", (uint64_t)fs.f_blocks * fs.f_frsize},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
@@ -124,10 +124,10 @@ static void print_disk(const struct report_sources *src, FILE *f) {
 
 static void print_progress(FILE *f, const struct repl_progress *p) {
         const struct gauge gauges[] = {
-                {"catching_up", "1: this node fetches what it lacks", p->donor != 0},
-                {"catching_up_received_bytes", "what came so far", p->received},
-                {"catching_up_missing_objects", "objects asked for or known to be missing", p->known},
-                {"catching_up_target_sequence", "the donor's position, 0: not known yet", p->to_seq},
+                {"catching_up", "1 if this node is catching up", p->donor != 0},
+                {"catching_up_received_bytes", "bytes received in this catch-up", p->received},
+                {"catching_up_missing_objects", "objects requested or known to be missing", p->known},
+                {"catching_up_target_sequence", "position of the source node; 0 if not known yet", p->to_seq},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
@@ -158,17 +158,17 @@ static void print_members(const struct report_sources *src, FILE *f, const struc
                 expelled += r->members[i].expelled;
         }
         const struct gauge gauges[] = {
-                {"members", "members of the view", r->n_members},
+                {"members", "members that are online", r->n_members},
                 {"members_synced", "members that every write waits for", synced},
-                {"members_expelled", "members that made no progress and are waited for no more", expelled},
+                {"members_expelled", "members expelled for making no progress", expelled},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
-        head(f, "member_acked_sequence", "gauge", "last operation that a member confirmed");
+        head(f, "member_acked_sequence", "gauge", "last operation confirmed by the member");
         for (size_t i = 0; i < r->n_members; i++)
                 print_member(src, f, "member_acked_sequence", r->members[i].node, (double)r->members[i].acked_seq, 0);
         if (src->options->standalone.number)
                 return;
-        head(f, "member_clock_behind_seconds", "gauge", "how far a member's clock is behind, as its last operations tell");
+        head(f, "member_clock_behind_seconds", "gauge", "how far the member's clock is behind, estimated from its last operations");
         for (size_t i = 0; i < r->n_members; i++) {
                 int64_t ms;
                 if (engine_clock_behind(src->cluster->engine, r->members[i].node, &ms))
@@ -182,13 +182,13 @@ static void print_cluster(const struct report_sources *src, FILE *f) {
         if (!cluster_info(src->cluster, &info))
                 return;
         const struct gauge gauges[] = {
-                {"cluster_connected", "1: connected to corosync", info.connected},
-                {"cluster_quorate", "1: corosync says that there is a quorum", info.connected && info.quorate},
-                {"cluster_votes", "votes here", info.total_votes},
+                {"cluster_connected", "1 if connected to corosync", info.connected},
+                {"cluster_quorate", "1 if corosync reports a quorum", info.connected && info.quorate},
+                {"cluster_votes", "votes present", info.total_votes},
                 {"cluster_votes_expected", "votes of all nodes", info.expected_votes},
-                {"cluster_votes_needed", "votes of a quorum", info.quorum_votes},
-                {"cluster_quorum_weak", "1: two quorums need not share a node", info.weak},
-                {"cluster_quorum_lowered", "1: the quorum was lowered to half of all votes or less", info.lowered},
+                {"cluster_votes_needed", "votes needed for a quorum", info.quorum_votes},
+                {"cluster_quorum_weak", "1 if two partitions can both have a quorum", info.weak},
+                {"cluster_quorum_lowered", "1 if the quorum was lowered to half of all votes or less", info.lowered},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
@@ -209,7 +209,7 @@ static void print_counters(FILE *f, const struct metrics *m) {
 }
 
 static void print_errors(FILE *f, const struct metrics *m) {
-        head(f, "request_errors_total", "counter", "requests of the kernel that were answered with an error");
+        head(f, "request_errors_total", "counter", "kernel requests that failed");
         for (int e = 1; e < (int)METRIC_ERRNOS; e++)
                 if (get(&m->errors[e]) > 0 && strerrorname_np(e))
                         (void)fprintf(f, PREFIX "request_errors_total{errno=\"%s\"} %llu\n", strerrorname_np(e),
@@ -222,8 +222,8 @@ static void print_kinds(FILE *f, const struct metrics *m) {
                 size_t offset;
         } of[] = {
                 {"records_by_kind_total", "operations in the log", offsetof(struct metrics_kind, records)},
-                {"record_bytes_by_kind_total", "their records, without padding", offsetof(struct metrics_kind, log_bytes)},
-                {"record_content_bytes_by_kind_total", "their content in the content file", offsetof(struct metrics_kind, content_bytes)},
+                {"record_bytes_by_kind_total", "size of the log records, without padding", offsetof(struct metrics_kind, log_bytes)},
+                {"record_content_bytes_by_kind_total", "size of the logged operations' data in the content file", offsetof(struct metrics_kind, content_bytes)},
         };
 
         for (size_t i = 0; i < ARRAY_LEN(of); i++) {
@@ -272,7 +272,7 @@ static void print_histograms(FILE *f, const struct metrics *m) {
                         head(f, info->family, "histogram", info->help);
                 print_histogram(f, info->family, info->label, info->value, &m->histograms[i]);
         }
-        head(f, "request_seconds", "histogram", "from reading a request of the kernel to its answer");
+        head(f, "request_seconds", "histogram", "time from reading a kernel request to replying");
         for (int i = 0; i < REQUEST_COUNT; i++) {
                 uint64_t counts[HISTOGRAM_BUCKETS];
                 if (read_buckets(&m->requests[i], counts) > 0) /* kinds that there were */

@@ -10,19 +10,19 @@
 #define CONTROL_GROUP "control_group" /* not settable with `coterie set`: who is let in is said in the file */
 
 static const struct mount_setting settings[] = {
-        {"sync_level", "what is durable before an operation is acknowledged: none, filesystem, file"},
+        {"sync_level", "durability of an acknowledged operation: none, filesystem, file"},
         {"sync_method", "how log writes are made durable"},
-        {"direct", "O_DIRECT for the log at level file"},
-        {"padding", "records at level file are padded to so many bytes"},
-        {"commit_interval", "at level filesystem a barrier comes at least so often"},
-        {"commit_bytes", "and after so many bytes since the last one"},
-        {"gather_time", "writes to an open file become one operation after so long, or at close"},
-        {"ack_timeout", "a member that makes no progress for so long is expelled"},
-        {"forgetful_wait", "how long a quorum that needs a forgetful member waits for the others"},
-        {"read_only_grace", "how long a request waits for a quorum to come back"},
-        {"stall_timeout", "calls fail when corosync's ring makes no progress for so long"},
-        {"send_window", "bytes sent and not yet acknowledged by all"},
-        {"log_level", "how much is logged: error, warning, notice, info, debug"},
+        {"direct", "use O_DIRECT for the log at sync level file"},
+        {"padding", "pad log records to this size at sync level file"},
+        {"commit_interval", "at sync level filesystem, flush at least this often"},
+        {"commit_bytes", "at sync level filesystem, also flush after this many bytes"},
+        {"gather_time", "commit writes to an open file after this long, or at close"},
+        {"ack_timeout", "expel a member that makes no progress for this long"},
+        {"forgetful_wait", "how long to wait for offline nodes if the quorum relies on a node that may have lost writes"},
+        {"read_only_grace", "how long a request waits for the quorum to return"},
+        {"stall_timeout", "fail calls when the corosync ring makes no progress for this long"},
+        {"send_window", "limit on bytes sent but not yet acknowledged by all members"},
+        {"log_level", "log verbosity: error, warning, notice, info, debug"},
 };
 
 const struct mount_setting *mount_settings(size_t *ret_n) {
@@ -166,7 +166,7 @@ static void reload_control_group(struct mount_settings *s, struct options *fresh
 
         if (strcmp(now->text, fresh->control_group.text) == 0 && now->number == fresh->control_group.number)
                 return;
-        log_notice("configuration: %s was %s, is %s", CONTROL_GROUP, now->text[0] ? now->text : "nobody",
+        log_notice("configuration: %s changed from %s to %s", CONTROL_GROUP, now->text[0] ? now->text : "nobody",
                    fresh->control_group.text[0] ? fresh->control_group.text : "nobody");
         (void)pthread_mutex_lock(&s->lock);
         struct option_value before = *now;
@@ -182,14 +182,14 @@ void mount_settings_reload(struct mount_settings *s) {
 
         errint_t error = options_reload(s->config.options, &fresh, reason);
         if (error < 0)
-                log_error("configuration not read again: %s", reason);
+                log_error("configuration not reloaded: %s", reason);
         for (size_t i = 0; error == 0 && i < ARRAY_LEN(settings); i++) {
                 char before[OPTION_TEXT_MAX], after[OPTION_TEXT_MAX];
                 mount_setting_text(s, settings[i].name, before, sizeof(before));
                 options_text(&fresh, options_find(settings[i].name), after, sizeof(after));
                 if (strcmp(before, after) == 0)
                         continue;
-                log_notice("configuration: %s was %s, is %s", settings[i].name, before, after);
+                log_notice("configuration: %s changed from %s to %s", settings[i].name, before, after);
                 error = mount_setting_set(s, settings[i].name, after, reloaded, (void *)(uintptr_t)settings[i].name, reason);
                 if (error < 0)
                         log_error("configuration: %s", reason);

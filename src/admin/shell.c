@@ -38,9 +38,12 @@ static void *read_interpreter(void *arg) {
         (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)q->pid);
         cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd >= 0)
-                (void)!read(fd, command, sizeof(command) - 1); /* else it stays empty */
+                (void)!read(fd, command, sizeof(command) - 2); /* else it stays empty */
         const char *slash = strrchr(command, '/');
-        g_async_queue_push(q->answer, g_strdup(slash ? slash + 1 : command));
+        const char *name = slash ? slash + 1 : command;
+        if (strcmp(name, "busybox") == 0) /* the applet is the next argument */
+                name += strlen(name) + 1;
+        g_async_queue_push(q->answer, g_strdup(name));
         g_async_queue_unref(q->answer);
         free(q);
         (void)atomic_fetch_sub(&readers, 1);

@@ -51,8 +51,15 @@ void *xmalloc(size_t size) {
         return must(malloc(size ? size : 1));
 }
 
+/* Before 2.41, glibc's calloc passes over the thread's cache of small blocks, which malloc uses. */
 void *xcalloc(size_t n, size_t size) {
-        return must(n && size ? calloc(n, size) : calloc(1, 1));
+        size_t bytes;
+
+        if (__builtin_mul_overflow(n, size, &bytes) || bytes > 1024)
+                return must(calloc(n, size));
+        void *p = xmalloc(bytes);
+        explicit_bzero(p, bytes); /* the compiler would turn malloc and memset into calloc */
+        return p;
 }
 
 void *xrealloc(void *p, size_t size) {

@@ -78,13 +78,18 @@ void enc_u64(struct enc *e, uint64_t v) {
 }
 
 void enc_varint(struct enc *e, uint64_t v) {
-        uint8_t buf[VARINT_MAX];
+        uint8_t spare[VARINT_MAX];
+        const bool fits = !e->err && MIN_OF(e->cap, e->max) >= e->len + VARINT_MAX;
+        uint8_t *buf = fits ? e->data + e->len : spare;
         size_t n = 0;
 
         for (; v >= 0x80; v >>= 7)
                 buf[n++] = (uint8_t)(v | 0x80);
         buf[n++] = (uint8_t)v;
-        enc_raw(e, buf, n);
+        if (fits)
+                e->len += n;
+        else
+                enc_raw(e, buf, n);
 }
 
 void enc_svarint(struct enc *e, int64_t v) {
@@ -174,17 +179,20 @@ struct hash128 dec_hash128(struct dec *d) {
 }
 
 uint64_t dec_varint(struct dec *d) {
+        const size_t most = d->err ? 0 : MIN_OF(dec_left(d), (size_t)VARINT_MAX);
         uint64_t v = 0;
 
-        for (unsigned i = 0; i < VARINT_MAX; i++) {
-                uint8_t byte = dec_u8(d);
+        for (unsigned i = 0; i < most; i++) {
+                uint8_t byte = d->p[i];
                 bool last = byte < 0x80;
                 /* One value has one form: no trailing zero group, and the tenth byte holds bit 63 alone. */
-                if (d->err || (last && byte == 0 && i > 0) || (i == VARINT_MAX - 1 && byte > 1))
+                if ((last && byte == 0 && i > 0) || (i == VARINT_MAX - 1 && byte > 1))
                         break;
                 v |= (uint64_t)(byte & 0x7f) << (7 * i);
-                if (last)
+                if (last) {
+                        d->p += i + 1;
                         return v;
+                }
         }
         dec_fail(d);
         return 0;

@@ -42,12 +42,12 @@ static char *trim(char *s) {
 }
 
 /* A comment begins at the start of a line or behind a blank. */
-static char *comment_in(char *s, bool starts_line) {
+static char *comment_in(char *s, char mark, bool starts_line) {
         bool may = starts_line;
 
         for (char *p = s; *p;) {
                 size_t n = blank_at(p);
-                if (*p == '#' && may)
+                if (*p == mark && may)
                         return p;
                 may = n > 0;
                 p += n > 0 ? n : 1;
@@ -80,7 +80,7 @@ static const char *next_line(struct keyfile *k) {
                 return "the file is too long";
         while ((c = getc(k->f)) != EOF && c != '\n' && c != '\r') {
                 if (c == '\0')
-                        return "a zero byte: this is no text, or not in UTF-8";
+                        return "the file contains a NUL byte; save it as UTF-8 text";
                 if (n + 1 == KEYFILE_LINE)
                         return "the line is too long";
                 k->text[n++] = (char)c;
@@ -99,12 +99,12 @@ static errint_t take_quoted(char *value, const char **ret, char reason[KEYFILE_R
         char *end = strchr(value + 1, value[0]);
 
         if (!end) {
-                (void)snprintf(reason, KEYFILE_REASON, "a quote without its other one in %s; add it, or write none", show(value).text);
+                (void)snprintf(reason, KEYFILE_REASON, "unmatched quote in %s; close it or remove it", show(value).text);
                 return -EINVAL;
         }
         const char *rest = skip_blanks(end + 1);
         if (*rest && *rest != '#') {
-                (void)snprintf(reason, KEYFILE_REASON, "%s stands behind the quotes; put it between them", show(rest).text);
+                (void)snprintf(reason, KEYFILE_REASON, "unexpected %s after the closing quote; move it inside the quotes", show(rest).text);
                 return -EINVAL;
         }
         *end = '\0';
@@ -113,14 +113,20 @@ static errint_t take_quoted(char *value, const char **ret, char reason[KEYFILE_R
 }
 
 static errint_t take_line(char *line, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]) {
-        char *name = skip_blanks(line), *value = strchr(name, '='), *comment = comment_in(name, true);
+        char *name = skip_blanks(line), *value = strchr(name, '='), *comment = comment_in(name, '#', true);
 
+        if (*name == ';')
+                return 0;
         if (comment && (!value || comment < value)) {
                 *comment = '\0';
                 value = NULL;
         }
         if (!value && !*(name = trim(name)))
                 return 0;
+        if (*name == '[') {
+                (void)snprintf(reason, KEYFILE_REASON, "sections are not supported; remove this line");
+                return -EINVAL;
+        }
         if (!value) {
                 (void)snprintf(reason, KEYFILE_REASON, "no '=' in %s; write name = value", show(name).text);
                 return -EINVAL;
@@ -132,11 +138,16 @@ static errint_t take_line(char *line, const char **ret_name, const char **ret_va
                 if (error < 0)
                         return error;
         } else {
-                if ((comment = comment_in(value, false)))
+                if ((comment = comment_in(value, '#', false)))
                         *comment = '\0';
                 *ret_value = trim(value);
+                if (comment_in(value, ';', false)) {
+                        (void)snprintf(reason, KEYFILE_REASON, "';' does not start a comment in %s; use '#', or put the value in quotes",
+                                       show(*ret_value).text);
+                        return -EINVAL;
+                }
                 if (is_typographic_quote(*ret_value)) {
-                        (void)snprintf(reason, KEYFILE_REASON, "typographic quotes in %s; write \" or none", show(*ret_value).text);
+                        (void)snprintf(reason, KEYFILE_REASON, "typographic quotes in %s; use \" or no quotes", show(*ret_value).text);
                         return -EINVAL;
                 }
         }

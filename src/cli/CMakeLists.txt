@@ -2,12 +2,29 @@
 # that, so that there is one implementation of what a sound database is.
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 pkg_check_modules(CMAP REQUIRED IMPORTED_TARGET libcmap) # `doctor` reads corosync's statistics
+
+# The path rule that gives pmxcfs's behaviour, as the header pmxcfs_rules.h.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS pmxcfs/pmxcfs.rules)
+file(STRINGS pmxcfs/pmxcfs.rules rule_lines REGEX "^[a-z]")
+list(JOIN rule_lines "\\n" rule_text)
+configure_file(pmxcfs/pmxcfs_rules.h.in generated/pmxcfs_rules.h @ONLY)
+add_library(coterie_pmxcfs_rules INTERFACE)
+target_include_directories(coterie_pmxcfs_rules INTERFACE ${CMAKE_CURRENT_BINARY_DIR}/generated)
+
 add_executable(coterie ${cli_sources})
 target_include_directories(coterie PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store PkgConfig::LIBARCHIVE
-  PkgConfig::ZLIB PkgConfig::CMAP)
+target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store coterie_config coterie_repo PkgConfig::LIBARCHIVE
+  PkgConfig::ZLIB PkgConfig::CMAP PkgConfig::SQLITE coterie_pmxcfs_rules)
 target_compile_definitions(coterie PRIVATE COTERIE_VERSION="${PROJECT_VERSION}")
 install(TARGETS coterie DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
+
+foreach(unit coterie-backup.service coterie-backup.timer)
+  file(READ ${CMAKE_SOURCE_DIR}/systemd/${unit} text)
+  string(REPLACE /usr/bin/ ${CMAKE_INSTALL_FULL_BINDIR}/ text "${text}")
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/systemd/${unit} CONTENT "${text}" @ONLY)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/systemd/${unit})
+  install(FILES ${CMAKE_BINARY_DIR}/systemd/${unit} DESTINATION lib/systemd/system COMPONENT cli)
+endforeach()
 
 # Completion scripts, from the same table as --help.
 set(completions)

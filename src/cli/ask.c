@@ -1,6 +1,9 @@
 /* ask.c: talking to the daemon, and how failures look. */
 #include "progress.h"
 
+#include "base/text.h"
+#include <glib.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
 #include <unistd.h>
@@ -26,24 +29,80 @@ static int unknown_option(const struct cli *cli, const char *option, size_t n, c
 
         (void)log_quote(option, n, quoted, sizeof(quoted));
         if (near[0])
-                return cli_fail(cli, CTL_USAGE, "unknown option %s; did you mean \"%s\"? coterie %s --help says more", quoted, near,
+                return cli_fail(cli, CTL_USAGE, "unknown option %s; did you mean \"%s\"? See coterie %s --help", quoted, near,
                                 cli->command);
         return cli_fail(cli, CTL_USAGE, "unknown option %s; coterie %s --help lists them", quoted, cli->command);
 }
 
-int cli_usage(const struct cli *cli) {
+/* Whether the usage or the help shows the option with a value, as in "--db FILE". */
+static bool takes_value(const struct cli_command *c, const char *option, size_t n) {
+        g_autofree char *text = g_strconcat(c->arguments, "\n", c->help, NULL);
+        g_autofree char *shown = g_strdup_printf("%.*s ", (int)n, option);
+
+        for (const char *p = text; (p = strstr(p, shown)); p++)
+                if (g_ascii_isupper(p[n + 1]))
+                        return true;
+        return false;
+}
+
+static const struct cli_command *running(const struct cli *cli) {
         const struct cli_command *c = cli_commands;
-        char near[64];
 
         while (strcmp(c->name, cli->command) != 0)
                 c++; /* it is there: it runs */
+        return c;
+}
+
+int cli_usage(const struct cli *cli) {
+        const struct cli_command *c = running(cli);
+        char near[64];
+
         for (int i = 0; i < cli->argc && strcmp(cli->argv[i], "--") != 0; i++) {
                 size_t n = strcspn(cli->argv[i], "=");
                 if (strncmp(cli->argv[i], "--", 2) == 0 && !cli_knows_option(c, cli->argv[i], n, near))
                         return unknown_option(cli, cli->argv[i], n, near);
+                const char *value = cli->argv[i][n] ? cli->argv[i] + n + 1 : i + 1 < cli->argc ? cli->argv[i + 1] : "";
+                if (cli->argv[i][0] == '-' && n > 1 && !value[0] && takes_value(c, cli->argv[i], n))
+                        return cli_fail(cli, CTL_USAGE, "%.*s needs a value; usage: coterie %s %s; see coterie %s --help", (int)n,
+                                        cli->argv[i], c->name, c->arguments, c->name);
         }
-        return cli_fail(cli, CTL_USAGE, "usage: coterie %s%s%s; coterie %s --help says more", c->name, c->arguments[0] ? " " : "",
+        return cli_fail(cli, CTL_USAGE, "usage: coterie %s%s%s; see coterie %s --help", c->name, c->arguments[0] ? " " : "",
                         c->arguments, c->name);
+}
+
+int cli_unexpected(const struct cli *cli, const char *word) {
+        const struct cli_command *c = running(cli);
+        char quoted[96];
+
+        if (word[0] == '-')
+                return cli_usage(cli);
+        return cli_fail(cli, CTL_USAGE, "unexpected argument %s; usage: coterie %s %s; see coterie %s --help",
+                        log_quote(word, strlen(word), quoted, sizeof(quoted)), c->name, c->arguments, c->name);
+}
+
+struct counted counted(uint64_t n, const char *one, const char *several) {
+        struct counted c;
+        (void)snprintf(c.text, sizeof(c.text), "%" PRIu64 " %s", n, n == 1 ? one : several);
+        return c;
+}
+
+int cli_missing(const struct cli *cli, const char *what) {
+        return cli_fail(cli, CTL_USAGE, "%s is missing; coterie %s --help shows the usage", what, cli->command);
+}
+
+int cli_done(const struct cli *cli, const char *fmt, ...) {
+        va_list ap;
+
+        if (cli->json)
+                return 0;
+        progress_pause();
+        va_start(ap, fmt);
+        (void)vprintf(fmt, ap);
+        va_end(ap);
+        (void)putchar('\n');
+        (void)fflush(stdout);
+        progress_resume();
+        return 0;
 }
 
 int cli_bad_value(const struct cli *cli, const char *option, const char *value, const char *valid) {
@@ -68,26 +127,25 @@ int cli_fail_asking(const struct cli *cli, errint_t error) {
         case -ENOTDIR:
         case -ENAMETOOLONG: /* longer than a daemon takes */
                 return cli_fail(cli, CTL_NO_DAEMON,
-                                "no coteried runs with the run directory %s; start it, or give the right one with --run-dir", cli->run_dir);
+                                "coteried is not running (run directory %s); start it, or use --run-dir", cli->run_dir);
         case -EACCES:
                 return cli_fail(
                         cli, CTL_FAILED,
-                        "no right to speak with the daemon at %s; run as root, as the daemon's user, or (to look only) as a member of its "
-                        "control_group",
+                        "permission denied: %s/control.sock (run as root or the daemon's user; members of control_group have read-only access)",
                         cli->run_dir);
         case -ECONNRESET:
                 return cli_fail(cli, CTL_NO_DAEMON,
-                                "the daemon closed the connection; it may be stopping, or you are not among those who may ask it");
+                                "the daemon closed the connection; it may be stopping, or you may lack permission");
         case -ETIMEDOUT:
                 return cli_fail(cli, CTL_FAILED,
-                                "the daemon at %s gives no sign of life for %llu s: it is stopped (kill -CONT continues it) or hangs; "
-                                "--timeout waits longer",
+                                "the daemon at %s has not responded for %llu s: it is stopped (resume it with kill -CONT) or hung; use "
+                                "--timeout to wait longer",
                                 cli->run_dir, (unsigned long long)cli->timeout_ms / 1000u);
         case -EINTR: /* ^C: whoever ended it knows */
                 return CTL_FAILED;
         case -EPROTO:
                 return cli_fail(cli, CTL_FAILED,
-                                "the daemon speaks another version of the control protocol; use the coterie that came with it");
+                                "the daemon uses a different control protocol; use the same version of coterie and coteried");
         default:
                 return cli_fail(cli, CTL_FAILED, "%s", strerror(-error));
         }
@@ -122,7 +180,7 @@ int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json
         if (exit != 0)
                 return exit;
         *ret = json_loadb(result.body, result.len, JSON_DECODE_ANY, &error);
-        return *ret ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's answer is not JSON: %s", error.text);
+        return *ret ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's reply is not valid JSON: %s", error.text);
 }
 
 json_t *cli_ask_quietly(const struct cli *cli, uint64_t timeout_ms, size_t n, const char *const *words) {
@@ -143,8 +201,21 @@ uint64_t cli_number(const json_t *o, const char *key) {
         return (uint64_t)json_integer_value(json_object_get(o, key));
 }
 
+void cli_dump_json(const json_t *j, FILE *f, size_t flags) {
+        cleanup_free char *json = json_dumps(j, flags);
+        const char *end = json ? json + strlen(json) : NULL;
+
+        for (const char *p = json; p != end; p = g_utf8_next_char(p)) {
+                size_t n = *p == '\n' ? 1 : text_unit((const uint8_t *)p, (size_t)(end - p));
+                if (n > 0)
+                        (void)fwrite(p, 1, n, f);
+                else /* only within a string, and below U+10000 */
+                        (void)fprintf(f, "\\u%04x", g_utf8_get_char(p));
+        }
+}
+
 void cli_print_json(const json_t *j) {
-        (void)json_dumpf(j, stdout, JSON_INDENT(2));
+        cli_dump_json(j, stdout, JSON_INDENT(2));
         (void)fputc('\n', stdout);
 }
 

@@ -169,10 +169,10 @@ static void zsh(void) {
 
 static void fish(void) {
         (void)printf("# fish completion of coterie\n"
-                     "complete -c coterie -n __fish_use_subcommand -l run-dir -r -d 'of the daemon'\n"
-                     "complete -c coterie -n __fish_use_subcommand -l timeout -x -d 'seconds for a sign of life'\n"
+                     "complete -c coterie -n __fish_use_subcommand -l run-dir -r -d 'run directory of the daemon'\n"
+                     "complete -c coterie -n __fish_use_subcommand -l timeout -x -d 'seconds to wait for the daemon'\n"
                      "complete -c coterie -l json -d 'print JSON'\n"
-                     "complete -c coterie -l help -d 'of coterie, or of a command'\n");
+                     "complete -c coterie -l help -d 'show help'\n");
         for (size_t i = 0; i < cli_commands_n; i++) {
                 CLEANUP(words_done) struct words w;
                 const char *name = cli_commands[i].name;
@@ -200,5 +200,5 @@ int cli_completion(struct cli *cli, int argc, char **argv) {
                         shells[i].print();
                         return 0;
                 }
-        return cli_usage(cli);
+        return argc == 0 ? cli_missing(cli, "the shell (bash, zsh or fish)") : cli_usage(cli);
 }

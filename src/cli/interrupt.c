@@ -13,9 +13,9 @@ static void on_signal(int number) {
         atomic_store(&seen, true);
 }
 
-static void handle_by(void (*handler)(int number)) {
+static void handle_by(void (*handler)(int number), int flags) {
         static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-        struct sigaction before, ours = {.sa_handler = handler, .sa_flags = SA_RESTART};
+        struct sigaction before, ours = {.sa_handler = handler, .sa_flags = flags};
 
         for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
                 if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
@@ -24,7 +24,11 @@ static void handle_by(void (*handler)(int number)) {
 
 void interrupt_catch(void) {
         ctl_gives_up = interrupted;
-        handle_by(on_signal);
+        handle_by(on_signal, SA_RESTART);
+}
+
+void interrupt_breaks_calls(void) {
+        handle_by(on_signal, 0);
 }
 
 bool interrupted(void) {
@@ -45,5 +49,5 @@ static void remove_and_end(int number) {
 void interrupt_removes(const char *path) {
         atomic_store(&unfinished, path);
         if (path)
-                handle_by(remove_and_end);
+                handle_by(remove_and_end, SA_RESTART);
 }

@@ -1,6 +1,7 @@
 /* main.c: coterie: options, the command, exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum. */
 #include "progress.h"
 
+#include "base/units.h"
 #include "base/nearest.h"
 #include "base/user_dirs.h"
 
@@ -8,30 +9,58 @@
 #include <string.h>
 #include <unistd.h>
 
-static void print_help(FILE *f) {
-        struct table *t = table_new(2);
+#define GROUP_SIZE 10
 
-        (void)fprintf(f, "usage: coterie [--run-dir DIRECTORY] [--timeout SECONDS] [--json] COMMAND [ARGUMENTS]\n\n");
-        for (size_t i = 0; i < cli_commands_n; i++) {
-                char left[32];
-                (void)snprintf(left, sizeof(left), "  %s", cli_commands[i].name);
-                table_row(t, (const char *const[]){left, cli_commands[i].summary});
-        }
-        table_print(t, f);
-        table_free(t);
-        (void)fprintf(f, "\n  --run-dir DIRECTORY  of the daemon ($COTERIE_RUN_DIR, a user's own, or /run/coterie)\n"
-                         "  --timeout SECONDS    for a sign of life from the daemon (10)\n"
-                         "  --json               print JSON\n"
-                         "  --help               of coterie; coterie COMMAND --help: its arguments, and examples\n"
-                         "  --version            print the version\n\n"
-                         "exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum\n");
-}
+/* A command that is in no group is listed under the last one. */
+static const struct {
+        const char *title, *names[GROUP_SIZE];
+} groups[] = {
+        {"Check the state", {"status", "members", "doctor", "usage", "locks"}},
+        {"Manage the cluster and the daemon", {"cluster", "get", "set", "rule", "sync", "restart", "stop"}},
+        {"Change files and undo changes", {"put", "apply", "history", "show", "diff", "revert", "conflicts"}},
+        {"Back up, restore and migrate", {"backup", "restore", "repo", "dump", "load", "import", "export", "check"}},
+        {"Coordinate nodes", {"lock", "watch", "log", "node"}},
+        {"Monitor and measure", {"top", "metrics", "trace", "bench", "probe-sync"}},
+        {"Other", {"completion", "version"}},
+};
 
 static const struct cli_command *find(const char *name) {
         for (size_t i = 0; i < cli_commands_n; i++)
                 if (strcmp(cli_commands[i].name, name) == 0)
                         return &cli_commands[i];
         return NULL;
+}
+
+static bool is_grouped(const char *name) {
+        for (size_t g = 0; g < ARRAY_LEN(groups); g++)
+                for (size_t i = 0; i < GROUP_SIZE && groups[g].names[i]; i++)
+                        if (strcmp(groups[g].names[i], name) == 0)
+                                return true;
+        return false;
+}
+
+static void print_command(FILE *f, const struct cli_command *command) {
+        if (command)
+                (void)fprintf(f, "  %-10s  %s\n", command->name, command->summary);
+}
+
+static void print_help(FILE *f) {
+        (void)fprintf(f, "usage: coterie [--run-dir DIRECTORY] [--timeout DURATION] [--json] COMMAND [ARGUMENTS]\n");
+        for (size_t g = 0; g < ARRAY_LEN(groups); g++) {
+                (void)fprintf(f, "\n%s:\n", groups[g].title);
+                for (size_t i = 0; i < GROUP_SIZE && groups[g].names[i]; i++)
+                        print_command(f, find(groups[g].names[i]));
+        }
+        for (size_t i = 0; i < cli_commands_n; i++)
+                if (!is_grouped(cli_commands[i].name))
+                        print_command(f, &cli_commands[i]);
+        (void)fprintf(f, "\nOptions:\n"
+                         "  --run-dir DIRECTORY  the daemon's run directory ($COTERIE_RUN_DIR, your own, or /run/coterie)\n"
+                         "  --timeout DURATION   how long to wait for the daemon to respond (10s)\n"
+                         "  --json               print JSON\n"
+                         "  --help               show this help; after a command, its arguments and examples\n"
+                         "  --version            print the version\n\n"
+                         "exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum, 5 condition failed\n");
 }
 
 static int unknown_command(const struct cli *cli, const char *name) {
@@ -42,6 +71,8 @@ static int unknown_command(const struct cli *cli, const char *name) {
         for (size_t i = 0; i < cli_commands_n; i++)
                 nearest_offer(&near, name, cli_commands[i].name);
         (void)log_quote(name, strlen(name), quoted, sizeof(quoted));
+        if (name[0] == '/') /* mount.fuse runs us if mount.fuse.coterie is missing */
+                return cli_fail(cli, CTL_USAGE, "unknown command %s; to mount it, use the filesystem type \"coterie\"", quoted);
         if (near.name)
                 return cli_fail(cli, CTL_USAGE, "unknown command %s; did you mean \"%s\"?", quoted, near.name);
         return cli_fail(cli, CTL_USAGE, "unknown command %s; coterie --help lists them", quoted);
@@ -49,7 +80,7 @@ static int unknown_command(const struct cli *cli, const char *name) {
 
 /* What was printed has to arrive. */
 static int finish(const struct cli *cli, int exit) {
-        const char *why = fflush(stdout) != 0 ? strerror(errno) : ferror(stdout) ? "some of it could not be written" : NULL;
+        const char *why = fflush(stdout) != 0 ? strerror(errno) : ferror(stdout) ? "write error" : NULL;
 
         return why && exit == 0 ? cli_fail(cli, CTL_FAILED, "standard output: %s", why) : exit;
 }
@@ -65,8 +96,7 @@ static int run(struct cli *cli, const struct cli_command *command, int argc, cha
                         continue;
                 }
                 if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
-                        (void)printf("usage: coterie %s%s%s\n%s\n\n%s", command->name, command->arguments[0] ? " " : "", command->arguments,
-                                     command->summary, command->help);
+                        cli_print_command_help(command);
                         return finish(cli, 0);
                 }
                 if (strcmp(argv[i], "--json") == 0)
@@ -90,16 +120,6 @@ static int bad_option(const struct cli *cli, const char *option) {
                         return cli_fail(cli, CTL_USAGE, "%s needs a value; coterie --help shows the usage", valued[i]);
         return cli_fail(cli, CTL_USAGE, "unknown option %s; coterie --help shows the usage",
                         log_quote(option, strlen(option), quoted, sizeof(quoted)));
-}
-
-static bool set_timeout(struct cli *cli, const char *value) {
-        char *end;
-        unsigned long seconds = strtoul(value, &end, 10);
-
-        if (value[0] < '0' || value[0] > '9' || *end || seconds < 1 || seconds > 86400)
-                return false;
-        cli->timeout_ms = seconds * UINT64_C(1000);
-        return true;
 }
 
 /* The number of one that is closed would go to the next file that is opened, and what we print into that. */
@@ -133,8 +153,8 @@ int main(int argc, char **argv) {
                 if ((value = cli_value("--run-dir", argc, argv, &i))) {
                         cli.run_dir = value;
                 } else if ((value = cli_value("--timeout", argc, argv, &i))) {
-                        if (!set_timeout(&cli, value))
-                                return cli_bad_value(&cli, "--timeout", value, "1 to 86400 seconds");
+                        if (parse_duration_within(value, 1000, 86400000, &cli.timeout_ms) < 0)
+                                return cli_bad_value(&cli, "--timeout", value, "1s to 24h");
                 } else if (strcmp(argv[i], "--json") == 0) {
                         cli.json = true;
                 } else if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {

@@ -3,28 +3,22 @@
 #include "cli.h"
 #include "progress.h"
 
+#include "base/units.h"
+
 #include <inttypes.h>
 #include <string.h>
 
-#define WITHIN_S     30u
-#define WITHIN_MAX_S 3600u
-#define PHASES       4u /* that may each take the whole time limit, the fallback included */
+#define WITHIN_MS     30000u
+#define WITHIN_MAX_MS 3600000u
+#define PHASES        4u /* that may each take the whole time limit, the fallback included */
 
-static bool parse_seconds(const char *text, uint64_t *ret) {
-        char *end = NULL;
-
-        *ret = strtoull(text, &end, 10);
-        return text[0] >= '0' && text[0] <= '9' && *end == '\0' && *ret >= 1 &&
-               *ret <= WITHIN_MAX_S;
-}
-
-static int ask(struct cli *cli, uint64_t within_s) {
+static int ask(struct cli *cli, uint64_t within_ms) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
         cleanup_fd int fd = -1;
         char limit[32];
 
-        (void)snprintf(limit, sizeof(limit), "%" PRIu64 "s", within_s);
-        cli->timeout_ms += PHASES * within_s * 1000u; /* a restart gives no signs of life */
+        (void)snprintf(limit, sizeof(limit), "%" PRIu64 "ms", within_ms);
+        cli->timeout_ms += PHASES * within_ms; /* a restart gives no signs of life */
         progress_step(cli, "restarting the daemon", 0, PROGRESS_SHARE);
         errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
         if (error == 0)
@@ -34,21 +28,22 @@ static int ask(struct cli *cli, uint64_t within_s) {
                 return cli_fail_asking(cli, error);
         if (r.status == CTL_USAGE) /* the time limit is valid, so it is the command */
                 return cli_fail(cli, CTL_USAGE, CTL_RESTART_TOO_OLD);
-        return r.status == CTL_OK ? 0 : cli_fail(cli, (int)r.status, "%s", r.message);
+        return r.status == CTL_OK ? cli_done(cli, "restarted the daemon")
+                                  : cli_fail(cli, (int)r.status, "%s", r.message);
 }
 
 int cli_restart(struct cli *cli, int argc, char **argv) {
-        uint64_t within_s = WITHIN_S;
+        uint64_t within_ms = WITHIN_MS;
 
         for (int i = 0; i < argc; i++) {
                 const char *value = cli_value("--within", argc, argv, &i);
                 if (!value)
                         return cli_usage(cli);
-                if (!parse_seconds(value, &within_s))
-                        return cli_bad_value(cli, "--within", value, "1 to 3600");
+                if (parse_duration_within(value, 1000, WITHIN_MAX_MS, &within_ms) < 0)
+                        return cli_bad_value(cli, "--within", value, "1s to 1h");
         }
         /* A daemon that is stopped or hangs is reported within the usual time. */
         CLEANUP(ctl_result_done) struct ctl_result alive = {0};
         int exit = cli_ask(cli, 1, (const char *const[]){"status"}, &alive);
-        return exit != 0 ? exit : ask(cli, within_s);
+        return exit != 0 ? exit : ask(cli, within_ms);
 }

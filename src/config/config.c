@@ -4,6 +4,9 @@
 #include "base/keyfile.h"
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
+
+#define CONFIG_PACKAGED "/etc/coterie/coterie.conf"
 
 static_assert(OPTION_TEXT_MAX + 64u < KEYFILE_LINE, "a line has room for the longest value");
 
@@ -22,13 +25,17 @@ errint_t config_read_stream(struct options *o, FILE *f, const char *path, char r
                 if (!name && !ferror(f))
                         return 0;
                 if (!name) {
-                        (void)snprintf(reason, OPTIONS_REASON, "%.300s: cannot be read: is it a file?", path);
+                        (void)snprintf(reason, OPTIONS_REASON, "%.300s: cannot be read; is it a regular file?", path);
                         return -EIO;
                 }
                 if (options_set(o, name, value, what) < 0)
                         break;
         }
         return say_where(path, k.line, what, reason);
+}
+
+const char *config_installed(void) {
+        return access(CONFIG_PACKAGED, F_OK) < 0 && access(CONFIG_OF_PREFIX, F_OK) == 0 ? CONFIG_OF_PREFIX : CONFIG_PACKAGED;
 }
 
 errint_t config_read(struct options *o, const char *path, char reason[OPTIONS_REASON]) {

@@ -2,7 +2,10 @@
 #include "config/options.h"
 
 #include "base/nearest.h"
+#include "base/wrap.h"
+#include "core/settings.h"
 
+#include <glib.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -33,7 +36,7 @@ static bool has_text(const struct option_info *info) {
 
 static bool same_name(const char *a, const char *b) {
         for (; *a && *b; a++, b++)
-                if ((*a == '-' ? '_' : *a) != *b)
+                if ((*a == '-' ? '_' : g_ascii_tolower(*a)) != *b)
                         return false;
         return *a == *b;
 }
@@ -56,7 +59,9 @@ static errint_t unknown(const char *name, char reason[OPTIONS_REASON]) {
                         nearest_offer(&near, name + 2, table[i].name);
         }
         (void)log_quote(name, strlen(name), quoted, sizeof(quoted));
-        if (near.name)
+        if (settings_find(name, strlen(name)))
+                (void)snprintf(reason, OPTIONS_REASON, "%s is a cluster-wide setting; change it with `coterie set`", name);
+        else if (near.name)
                 (void)snprintf(reason, OPTIONS_REASON, "unknown option %s; did you mean \"%s\"?", quoted, near.name);
         else
                 (void)snprintf(reason, OPTIONS_REASON, "unknown option %s; coteried --help lists them", quoted);
@@ -129,7 +134,7 @@ void options_valid(const struct option_info *info, char *buf, size_t size) {
                 (void)snprintf(buf, size, "%s to %s", low, high);
                 break;
         case OPTION_GROUP:
-                (void)snprintf(buf, size, "a group of this system, by name or number, or nothing");
+                (void)snprintf(buf, size, "a group name or number on this system, or empty");
                 break;
         case OPTION_TEXT:
                 (void)snprintf(buf, size, "%llu to %llu bytes of text", (unsigned long long)info->min, (unsigned long long)info->max);
@@ -143,11 +148,13 @@ errint_t options_set(struct options *o, const char *name, const char *value, cha
 
         if (!info)
                 return unknown(name, reason);
-        if (parse_value(info, value, &v) < 0 || v < info->min || v > info->max) {
+        errint_t error = parse_value(info, value, &v);
+        if (error < 0 || v < info->min || v > info->max) {
                 char quoted[96], valid[160];
+                const char *syntax = info->type == OPTION_BYTES ? ", as " BYTES_SYNTAX : info->type == OPTION_DURATION ? ", as " DURATION_SYNTAX : "";
                 options_valid(info, valid, sizeof(valid));
-                (void)snprintf(reason, OPTIONS_REASON, "%s: bad value %s; valid: %s", info->name,
-                               log_quote(value, strlen(value), quoted, sizeof(quoted)), valid);
+                (void)snprintf(reason, OPTIONS_REASON, "%s: bad value %s; valid: %s%s", info->name,
+                               log_quote(value, strlen(value), quoted, sizeof(quoted)), valid, error == -EINVAL ? syntax : "");
                 return -EINVAL;
         }
         struct option_value *to = value_of(o, info);
@@ -227,9 +234,13 @@ void options_done(struct options *o) {
 static bool is_foreign_word(const char *word) {
         static const char *const words[] = {"defaults", "auto",       "noauto",   "user",       "nouser", "users", "owner",
                                             "group",    "nofail",     "fail",     "_netdev",    "rw",     "atime", "noatime",
-                                            "relatime", "norelatime", "diratime", "nodiratime", "async",  "loud",  "silent"};
-        if (strncasecmp(word, "x-", 2) == 0 || strncmp(word, "comment=", 8) == 0)
-                return true;
+                                            "relatime", "norelatime", "diratime", "nodiratime", "async",  "loud",  "silent",
+                                            "lazytime", "nolazytime", "strictatime", "nostrictatime", "iversion", "noiversion", "nomand",
+                                            "allow_other", "default_permissions", "nonempty"};
+        static const char *const prefixes[] = {"x-", "comment=", "user=", "user_id=", "group_id=", "max_read="};
+        for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+                if (strncasecmp(word, prefixes[i], strlen(prefixes[i])) == 0)
+                        return true;
         for (size_t i = 0; i < ARRAY_LEN(words); i++)
                 if (strcmp(word, words[i]) == 0)
                         return true;
@@ -244,8 +255,12 @@ static errint_t set_word(struct options *o, char *word, char reason[OPTIONS_REAS
                 return 0;
         if (strcmp(word, "ro") == 0)
                 return options_set(o, "read_only", "yes", reason);
+        if (strcmp(word, "sync") == 0 || strcmp(word, "dirsync") == 0)
+                return options_set(o, "sync_level", "file", reason);
+        if (strncmp(word, "fsname=", strlen("fsname=")) == 0)
+                return options_set(o, "source", value + 1, reason);
         if (strcmp(word, "remount") == 0) {
-                (void)snprintf(reason, OPTIONS_REASON, "a mounted tree takes no other mount options: unmount it and mount it again");
+                (void)snprintf(reason, OPTIONS_REASON, "mount options cannot be changed while mounted: unmount and mount again");
                 return -EINVAL;
         }
         if (value) {
@@ -351,7 +366,7 @@ static errint_t take_argument(struct options *o, const char *arg, char reason[OP
         char quoted[96];
 
         if (o->mountpoint) {
-                (void)snprintf(reason, OPTIONS_REASON, "one mount point only, and %s came after it",
+                (void)snprintf(reason, OPTIONS_REASON, "unexpected argument %s after the mount point",
                                log_quote(arg, strlen(arg), quoted, sizeof(quoted)));
                 return -EINVAL;
         }
@@ -389,6 +404,8 @@ errint_t options_parse(struct options *o, int argc, char **argv, char reason[OPT
         }
         if (error < 0 || o->help || o->version || o->keep_network)
                 return error;
+        if (o->check_config && !o->config_file && o->n_late == 0 && !o->mountpoint)
+                o->config_file = xstrdup(config_installed());
         if (o->config_file) {
                 error = config_read(o, o->config_file, reason);
                 if (error < 0 || (error = set_all_late(o, o, reason)) < 0)
@@ -418,23 +435,26 @@ errint_t options_reload(const struct options *from, struct options *ret, char re
         return error < 0 ? error : set_all_late(ret, from, reason);
 }
 
+#define HELP_INDENT 19u /* the column of the descriptions */
+
 void options_usage(int fd) {
         dprintf(fd, "usage: coteried [--standalone] --db FILE [OPTIONS] MOUNTPOINT\n"
-                    "Mounts a Coterie tree; returns when the mount answers. Stop it with SIGTERM or `coterie stop`.\n\n"
+                    "Mount a Coterie tree; returns when it is ready. Stop it with SIGTERM or `coterie stop`.\n\n"
                     "  -f, --foreground     stay in the foreground, log to standard error\n"
-                    "      --config FILE    read options from FILE (name = value); the command line wins\n"
-                    "      --check-config   check the options and the file, do nothing else\n"
-                    "      --keep-network   for the unit file: hand the system's network to the service manager, for the daemon\n"
-                    "      --restart DIR    for package scripts, by itself: as `coterie --run-dir DIR restart`\n"
+                    "      --config FILE    read options from FILE (name = value); the command line overrides them\n"
+                    "      --check-config   only check the options and the file; by itself, the installed file\n"
+                    "      --keep-network   for the unit files: pass the network namespace to the service manager\n"
+                    "      --restart DIR    for package scripts: the same as `coterie --run-dir DIR restart`\n"
                     "  -o NAME=VALUE,…      options as for mount(8)\n"
-                    "  -h, --help           this text\n"
-                    "  -V, --version        the version\n\n"
+                    "  -h, --help           show this help\n"
+                    "  -V, --version        print the version\n\n"
                     "Options, as --name-of-option VALUE, in -o or in the file:\n");
         for (size_t i = 0; i < ARRAY_LEN(table); i++) {
                 char valid[160];
                 options_valid(&table[i], valid, sizeof(valid));
-                dprintf(fd, "  %-16s %s\n  %-16s (%s%s%s)\n", table[i].name, table[i].help, "", valid, table[i].def[0] ? "; default " : "",
+                cleanup_free char *help = wrap_text(table[i].help, HELP_INDENT, HELP_WIDTH);
+                dprintf(fd, "  %-16s %s\n  %-16s (%s%s%s)\n", table[i].name, help, "", valid, table[i].def[0] ? "; default " : "",
                         table[i].def);
         }
-        dprintf(fd, "\nexample:\n  coteried --standalone --db /var/lib/coterie/tree.db /etc/coterie.d\n");
+        dprintf(fd, "\nexample:\n  coteried --standalone --db /var/lib/coterie/tree.db /etc/cluster.d\n");
 }

@@ -21,10 +21,21 @@ static void name_blocks_free(struct name_block *b) {
         }
 }
 
+static void steps_free(struct change_set *s) {
+        for (size_t i = 0; i < s->n_steps; i++) {
+                blob_unref(s->steps[i].old_content);
+                free(s->steps[i].old_xattrs);
+        }
+        free(steal_pointer(&s->steps));
+        s->n_steps = s->cap_steps_ = 0;
+}
+
 void change_set_done(struct change_set *s) {
+        steps_free(s);
         name_blocks_free(s->names_);
         free(s->items);
         free(s->locks);
+        version_list_done(&s->versions);
         *s = (struct change_set){0};
 }
 
@@ -35,12 +46,20 @@ void change_set_reset(struct change_set *s) {
                 b->next = NULL;
                 b->used = 0;
         }
+        if (s->n_steps > 0) { /* a transaction's items may take megabytes */
+                steps_free(s);
+                free(steal_pointer(&s->items));
+                s->cap_ = 0;
+        }
         s->n = s->n_locks = 0;
+        s->limit = NULL;
+        version_list_done(&s->versions);
 }
 
 void change_set_copy(struct change_set *to, const struct change_set *from) {
         change_set_reset(to);
         to->origin = from->origin;
+        to->limit = from->limit;
         for (size_t i = 0; i < from->n; i++) {
                 const struct change *c = &from->items[i];
                 struct change *copy = change_set_add(to, c->kind, c->ino);
@@ -51,6 +70,25 @@ void change_set_copy(struct change_set *to, const struct change_set *from) {
         }
         for (size_t i = 0; i < from->n_locks; i++)
                 change_set_lock(to, &from->locks[i]);
+        for (size_t i = 0; i < from->n_steps; i++) {
+                struct change_step step = from->steps[i];
+                (void)blob_ref(step.old_content);
+                if (step.old_xattrs)
+                        step.old_xattrs = memcpy(xmalloc(step.old_xattrs_len), step.old_xattrs, step.old_xattrs_len);
+                change_set_step(to, &step);
+        }
+}
+
+size_t change_set_parts(const struct change_set *s) {
+        return MAX_OF(s->n_steps, (size_t)1);
+}
+
+struct change_set change_set_part(const struct change_set *s, size_t i) {
+        PRE(i < change_set_parts(s));
+        if (s->n_steps == 0)
+                return *s;
+        return (struct change_set){
+                .items = s->items + s->steps[i].first, .n = s->steps[i].n, .steps = &s->steps[i], .n_steps = 1, .origin = s->origin};
 }
 
 void change_set_lock(struct change_set *s, const struct lock_event *event) {
@@ -71,8 +109,7 @@ struct change *change_set_add(struct change_set *s, enum change_kind kind, uint6
         return c;
 }
 
-void change_set_name(struct change_set *s, struct change *c, const char *name, size_t len) {
-        PRE(len <= UINT16_MAX);
+static const char *keep_text(struct change_set *s, const char *name, size_t len) {
         struct name_block *b = s->names_;
         if (!b || b->cap - b->used < len + 1) {
                 size_t cap = MAX_OF(len + 1, (size_t)1000);
@@ -84,6 +121,20 @@ void change_set_name(struct change_set *s, struct change *c, const char *name, s
         memcpy(text, name, len);
         text[len] = '\0';
         b->used += len + 1;
-        c->name = text;
+        return text;
+}
+
+void change_set_name(struct change_set *s, struct change *c, const char *name, size_t len) {
+        PRE(len <= UINT16_MAX);
+        c->name = keep_text(s, name, len);
         c->name_len = (uint16_t)len;
+}
+
+void change_set_step(struct change_set *s, const struct change_step *step) {
+        if (s->n_steps == s->cap_steps_) {
+                s->cap_steps_ = s->cap_steps_ ? 2 * s->cap_steps_ : 1;
+                s->steps = xrealloc(s->steps, s->cap_steps_ * sizeof(*s->steps));
+        }
+        s->steps[s->n_steps] = *step;
+        s->steps[s->n_steps++].path = keep_text(s, step->path, strlen(step->path));
 }

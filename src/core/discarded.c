@@ -1,6 +1,10 @@
 /* discarded.c: see core/discarded.h. */
 #include "core/discarded.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
 struct discarded_item *discarded_add(struct discarded *d) {
         if (d->n == d->cap) {
                 d->cap = d->cap ? 2 * d->cap : 16;
@@ -8,6 +12,24 @@ struct discarded_item *discarded_add(struct discarded *d) {
         }
         d->items[d->n] = (struct discarded_item){0};
         return &d->items[d->n++];
+}
+
+void discarded_set_value(struct discarded_item *item, const struct settings *s,
+                         const struct setting_info *info) {
+        char text[SETTING_TEXT_MAX];
+
+        settings_text(s, info, text);
+        item->value = settings_get(s, info);
+        item->text = info->fault && text[0] ? xstrdup(text) : NULL;
+}
+
+void discarded_value_text(const struct discarded_item *item, char ret[SETTING_TEXT_MAX]) {
+        const struct setting_info *info = settings_find(item->path, strlen(item->path));
+
+        if (info && info->fault)
+                (void)snprintf(ret, SETTING_TEXT_MAX, "%s", item->text ? item->text : "");
+        else
+                (void)snprintf(ret, SETTING_TEXT_MAX, "%" PRIu64, item->value);
 }
 
 void discarded_free(struct discarded *d) {

@@ -2,6 +2,7 @@
 #include "core/feature.h"
 
 #include "core/op_traits.h"
+#include "core/rule.h"
 #include "core/settings.h"
 
 static const struct setting_info *setting_of(const struct op *op) {
@@ -11,6 +12,13 @@ static const struct setting_info *setting_of(const struct op *op) {
 
 unsigned feature_level_needed(const struct op *op) {
         const struct setting_info *info = setting_of(op);
+        if ((op->kind == OP_ADOPT && op->adopt.how != ADOPT_TMPFILE) ||
+            (op->kind == OP_RESERVE_INO && op->reserve_ino.extra > 0))
+                return FEATURE_LEVEL_TEMP;
+        if (op_breaks_lock(op) ||
+            (op->kind == OP_SETXATTR &&
+             xattr_is_reserved(op->setxattr.name.text, op->setxattr.name.len)))
+                return FEATURE_LEVEL_RULES;
         return info ? info->level : MAX_OF(op_traits(op->kind)->level, FEATURE_LEVEL_FIRST);
 }
 

@@ -87,11 +87,13 @@ static void set_path(struct feed_event *ev, struct feed_text path) {
         ev->n_paths = path.len > 0;
 }
 
+/* Also of a temporary name, which only its node had. */
 static void of_rename(const struct op *op, const struct change_set *changes, const struct tree *t, struct room *room,
                       struct feed_event *ev) {
-        ev->kind = op->rename.flags & RENAME_EXCHANGE ? FEED_EXCHANGE : FEED_RENAME;
-        ev->from = under(t, room, op->rename.parent, &op->rename.name);
-        set_path(ev, under(t, room, op->rename.new_parent, &op->rename.new_name));
+        bool temp = op->kind == OP_ADOPT;
+        ev->kind = !temp && op->rename.flags & RENAME_EXCHANGE ? FEED_EXCHANGE : FEED_RENAME;
+        ev->from = temp ? under(t, room, op->adopt.from_parent, &op->adopt.from) : under(t, room, op->rename.parent, &op->rename.name);
+        set_path(ev, temp ? under(t, room, op->adopt.parent, &op->adopt.name) : under(t, room, op->rename.new_parent, &op->rename.new_name));
         for (size_t i = 0; i < changes->n && ev->kind == FEED_RENAME; i++)
                 ev->replaced |= changes->items[i].kind == CHANGE_ENTRY_DEL && changes->items[i].ino != ev->ino;
         if (ev->from.len == 0)
@@ -106,6 +108,24 @@ static void of_inode(enum feed_kind kind, const struct tree *t, struct room *roo
                 paths_of(in, room, ev);
 }
 
+static void of_step(const struct change_step *step, const struct tree *t, struct feed_event *ev) {
+        const struct inode *in = inode_find(t, step->ino);
+        const struct attr *old = &step->old;
+        ev->ino = in ? in->ino : old->ino;
+        ev->dir = S_ISDIR(old->mode);
+        ev->replaced = step->kind == STEP_REPLACE;
+        set_path(ev, (struct feed_text){step->path, strlen(step->path)});
+        if (!in)
+                ev->kind = FEED_DELETE;
+        else if (step->kind != STEP_UPDATE)
+                ev->kind = S_ISREG(old->mode) && S_ISREG(in->mode) ? FEED_WRITE : FEED_CREATE;
+        else if (in->mode != old->mode || in->uid != old->uid || in->gid != old->gid || in->mtime_sec != old->mtime.sec ||
+                 in->mtime_nsec != old->mtime.nsec)
+                ev->kind = FEED_ATTR;
+        else
+                ev->kind = FEED_XATTR;
+}
+
 static bool of_kind(const struct op *op, const struct change_set *changes, const struct tree *t, struct room *room, struct feed_event *ev) {
         switch (op->kind) {
         case OP_CREATE:
@@ -113,8 +133,10 @@ static bool of_kind(const struct op *op, const struct change_set *changes, const
                 set_path(ev, under(t, room, op->create.parent, &op->create.name));
                 return true;
         case OP_ADOPT:
-                ev->kind = FEED_CREATE;
-                set_path(ev, under(t, room, op->adopt.parent, &op->adopt.name));
+                if (op->adopt.how == ADOPT_RENAME || op->adopt.how == ADOPT_RENAME_NOREPLACE)
+                        of_rename(op, changes, t, room, ev);
+                else
+                        of_inode(FEED_CREATE, t, room, ev);
                 return true;
         case OP_LINK:
                 ev->kind = FEED_LINK;
@@ -147,6 +169,9 @@ static bool of_kind(const struct op *op, const struct change_set *changes, const
                 ev->kind = FEED_SETTING;
                 ev->name = text_of(&op->setting.name);
                 return true;
+        case OP_TXN:
+                of_step(changes->steps, t, ev);
+                return true;
         default: /* numbers, locks, log entries: nothing of the tree */
                 return false;
         }
@@ -170,7 +195,7 @@ bool feed_event_of(const struct op *op, const struct op_result *result, const st
         ret->program[LIMIT_PROGRAM] = '\0';
         ret->ino = result->ino;
         ret->size = 0;
-        ret->links = 0;
+        ret->links = ret->part = ret->parts = 0;
         ret->name = ret->from = (struct feed_text){0};
         ret->n_paths = 0;
         if (!of_kind(op, changes, t, &room, ret))
@@ -186,7 +211,7 @@ bool feed_event_of(const struct op *op, const struct op_result *result, const st
 
 /* --- as bytes */
 
-enum { FLAG_DIR = 1, FLAG_REPLACED = 2 };
+enum { FLAG_DIR = 1, FLAG_REPLACED = 2, FLAG_PART = 4 };
 
 static void enc_text(struct enc *e, struct feed_text t) {
         enc_bytes(e, t.text, t.len);
@@ -194,7 +219,7 @@ static void enc_text(struct enc *e, struct feed_text t) {
 
 void feed_event_encode(const struct feed_event *ev, struct enc *e) {
         enc_u8(e, (uint8_t)ev->kind);
-        enc_u8(e, (uint8_t)((ev->dir ? FLAG_DIR : 0) | (ev->replaced ? FLAG_REPLACED : 0)));
+        enc_u8(e, (uint8_t)((ev->dir ? FLAG_DIR : 0) | (ev->replaced ? FLAG_REPLACED : 0) | (ev->parts ? FLAG_PART : 0)));
         enc_varint(e, ev->pos.epoch);
         enc_varint(e, ev->pos.seq);
         enc_varint(e, ev->prev.epoch);
@@ -214,6 +239,10 @@ void feed_event_encode(const struct feed_event *ev, struct enc *e) {
         enc_varint(e, ev->n_paths);
         for (size_t i = 0; i < ev->n_paths; i++)
                 enc_text(e, ev->paths[i]);
+        if (ev->parts == 0)
+                return;
+        enc_varint(e, ev->part);
+        enc_varint(e, ev->parts);
 }
 
 static struct feed_text dec_text(struct dec *d, size_t max) {
@@ -258,6 +287,12 @@ errint_t feed_event_decode(const void *p, size_t n, struct feed_event *ret) {
                 dec_fail(&d);
         for (; d.err == 0 && ev.n_paths < paths; ev.n_paths++)
                 ev.paths[ev.n_paths] = dec_text(&d, FEED_PATH_BYTES);
+        if (flags & FLAG_PART) {
+                ev.part = dec_u32v(&d);
+                ev.parts = dec_u32v(&d);
+                if (ev.part == 0 || ev.part > ev.parts)
+                        dec_fail(&d);
+        }
         errint_t error = dec_finish(&d);
         if (error < 0)
                 return error;

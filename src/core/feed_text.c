@@ -194,6 +194,10 @@ void feed_event_json(const struct feed_event *ev, struct enc *e) {
         put(e, feed_kind_text(ev->kind));
         enc_u8(e, '"');
         members_of_paths(e, ev);
+        if (ev->parts > 0) {
+                member_number(e, "part", ev->part);
+                member_number(e, "parts", ev->parts);
+        }
         member_number(e, "node", ev->node);
         member_number(e, "uid", ev->uid);
         member_number(e, "gid", ev->gid);

@@ -1,6 +1,8 @@
 /* lineage.c: see core/lineage.h. */
 #include "core/lineage.h"
 
+#include "core/op_traits.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -87,12 +89,12 @@ static void free_last_slot(struct lineage *l, const struct lineage_mark *old) {
 }
 
 static uint64_t first_ino_of_epoch(const struct lineage *l, uint64_t epoch, const struct op *op,
-                                   uint64_t next_ino) {
+                                   const struct change_set *changes, uint64_t next_ino) {
         if (l->n > 0 && lineage_head(l).epoch == epoch)
                 return l->marks[l->n - 1].first_ino;
-        bool created = op->kind == OP_CREATE ||
-                       (op->kind == OP_RENAME && (op->rename.flags & RENAME_WHITEOUT));
-        return next_ino - created;
+        for (size_t i = 0; i < changes->n && op_kind_has(op->kind, OP_ALLOCATES_INO); i++)
+                next_ino -= changes->items[i].kind == CHANGE_INODE_NEW;
+        return next_ino;
 }
 
 void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struct op *op,
@@ -113,7 +115,7 @@ void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struc
         m.earliest_ns = MIN_OF(m.earliest_ns, time);
         m.latest_ns = MAX_OF(m.latest_ns, time);
         m.unstamped |= lineage_unstamped(op);
-        m.first_ino = first_ino_of_epoch(l, epoch, op, next_ino);
+        m.first_ino = first_ino_of_epoch(l, epoch, op, changes, next_ino);
         touches_record(&l->touches, seq, op, changes, m.first_ino);
         free_last_slot(l, old);
         l->marks[l->n - 1] = m;

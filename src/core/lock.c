@@ -43,7 +43,10 @@ static bool room_for(const struct lock_apply *a, size_t growth) {
         const struct locks_usage *u = &a->l->usage;
         if (growth == 0 || growth > SIZE_MAX / 2) /* none, or fewer than before */
                 return true;
-        return u->ranges + u->flocks + u->leases + growth <= a->settings->locks_max;
+        if (u->ranges + u->flocks + u->leases + growth <= a->settings->locks_max)
+                return true;
+        a->changes->limit = "locks_max";
+        return false;
 }
 
 static const struct claim *held_against(const struct place *p, const struct claim *c) {
@@ -117,6 +120,8 @@ static void freed(struct lock_apply *a, struct place *p) {
 }
 
 static errint_t queue(struct lock_apply *a, struct place *p, struct claim *c) {
+        if (a->l->usage.waits >= a->settings->lock_waits_max)
+                a->changes->limit = "lock_waits_max";
         if (a->l->usage.waits >= a->settings->lock_waits_max || a->op->origin.number == 0)
                 return -ENOLCK;
         c->number = a->result.offset = a->op->origin.number;

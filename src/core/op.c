@@ -17,7 +17,7 @@ bool op_names_number(const struct op *op, uint64_t first, uint64_t end) {
                 if (ino >= first && ino < end)
                         return true;
         }
-        return false;
+        return op->kind == OP_ADOPT && adopt_has_source(op->adopt.how) && op->adopt.from_parent >= first && op->adopt.from_parent < end;
 }
 
 errint_t op_name_check(const struct op_name *name) {
@@ -90,7 +90,8 @@ static errint_t payload_check(const struct op *op) {
         const struct op_payload *p = &op->payload;
         if (!op_kind_has(op->kind, OP_HAS_PAYLOAD))
                 return p->raw_len == 0 && p->len == 0 && p->form == FORM_RAW ? 0 : -EINVAL;
-        if (p->raw_len > OP_PAYLOAD_MAX || p->len > OP_PAYLOAD_MAX)
+        uint64_t max = op->kind == OP_TXN ? OP_PAYLOAD_MAX : OP_CONTENT_MAX;
+        if (p->raw_len > max || p->len > max)
                 return -E2BIG;
         switch (p->form) {
         case FORM_RAW:
@@ -128,7 +129,10 @@ static errint_t adopt_check(const struct op *op) {
                 return -EINVAL;
         if (!timestamp_valid(a->atime) || !timestamp_valid(a->mtime) || !timestamp_valid(a->ctime))
                 return -EINVAL;
-        return op_name_check(&op->adopt.name);
+        if ((unsigned)op->adopt.how > ADOPT_LINK || op->adopt.reserve > (op->adopt.how == ADOPT_TMPFILE ? 0 : LIMIT_RESERVED_INOS))
+                return -EINVAL;
+        errint_t r = op_name_check(&op->adopt.name);
+        return r == 0 && adopt_has_source(op->adopt.how) ? op_name_check(&op->adopt.from) : r;
 }
 
 static errint_t setting_check(const struct op *op) {
@@ -153,8 +157,9 @@ static errint_t kind_check(const struct op *op) {
         errint_t r;
         switch (op->kind) {
         case OP_NOTHING:
-        case OP_RESERVE_INO:
                 return 0;
+        case OP_RESERVE_INO:
+                return op->reserve_ino.extra < LIMIT_RESERVED_INOS ? 0 : -EINVAL;
         case OP_CREATE:
                 r = op_name_check(&op->create.name);
                 return r < 0 ? r : create_check(op);
@@ -192,6 +197,8 @@ static errint_t kind_check(const struct op *op) {
                 return op_name_check(&op->lease_drop.name);
         case OP_LOG:
                 return clusterlog_check_text(op->log.severity, op->log.tag, op->log.tag_len, op->log.text, op->log.text_len);
+        case OP_TXN:
+                return txn_check(op);
         case OP_KIND_COUNT:
         default:
                 return -EINVAL;

@@ -3,6 +3,7 @@
 #include "op_internal.h"
 
 #include "core/op_traits.h"
+#include "core/txn.h"
 #include <string.h>
 #include <sys/stat.h>
 
@@ -121,7 +122,7 @@ static void decode_setxattr(struct dec *d, unsigned bits, struct op *op) {
                 op->setxattr.mode = dec_varint32(d);
 }
 
-static void decode_adopt(struct dec *d, struct op *op) {
+static void decode_adopt(struct dec *d, unsigned bits, struct op *op) {
         struct attr *a = &op->adopt.attr;
         op->adopt.ino = a->ino = dec_varint(d);
         op->adopt.parent = dec_varint(d);
@@ -134,6 +135,28 @@ static void decode_adopt(struct dec *d, struct op *op) {
         a->ctime = dec_timestamp(d);
         op->payload.raw_len = a->size = dec_varint(d);
         op->adopt.xattrs = dec_bytes(d, OP_HEAD_MAX, &op->adopt.xattrs_len);
+        if (!(bits & HEAD_ADOPT_TEMP))
+                return;
+        op->adopt.how = (enum adopt_how)dec_u8(d);
+        op->adopt.reserve = dec_varint32(d);
+        if (op->adopt.how == ADOPT_TMPFILE)
+                dec_fail(d);
+        if (!adopt_has_source(op->adopt.how))
+                return;
+        op->adopt.from_parent = op->adopt.parent + (uint64_t)dec_svarint(d);
+        op->adopt.from = dec_name(d);
+}
+
+static void decode_txn(struct dec *d, struct op *op) {
+        uint64_t len = dec_varint(d);
+        op->payload.raw_len = op->payload.len;
+        op->txn.table_len = (size_t)len;
+        if (len <= TXN_TABLE_IN_HEAD)
+                op->txn.table = dec_raw(d, (size_t)len);
+        else if (len <= op->payload.len && op->payload.data)
+                op->txn.table = op->payload.data + op->payload.len - len;
+        else
+                dec_fail(d);
 }
 
 static void decode_lock(struct dec *d, unsigned bits, struct op *op) {
@@ -219,6 +242,12 @@ static errint_t decode_body(struct dec *d, unsigned bits, struct op *op, void **
         case OP_RMDIR:
                 op->unlink.parent = dec_varint(d);
                 op->unlink.name = dec_name(d);
+                if (bits & HEAD_RMDIR_LOCK) {
+                        op->rmdir.lock = dec_varint(d);
+                        op->rmdir.renewed = dec_varint(d);
+                        if (op->rmdir.lock == 0)
+                                dec_fail(d);
+                }
                 return 0;
         case OP_RENAME:
                 decode_rename(d, op);
@@ -236,7 +265,7 @@ static errint_t decode_body(struct dec *d, unsigned bits, struct op *op, void **
                 op->removexattr.name = dec_name(d);
                 return 0;
         case OP_ADOPT:
-                decode_adopt(d, op);
+                decode_adopt(d, bits, op);
                 return 0;
         case OP_SETTING:
                 op->setting.name = dec_name(d);
@@ -256,8 +285,14 @@ static errint_t decode_body(struct dec *d, unsigned bits, struct op *op, void **
                 op->log.tag = (const char *)dec_bytes(d, LIMIT_LOG_TAG, &op->log.tag_len);
                 op->log.text = (const char *)dec_bytes(d, LIMIT_LOG_TEXT, &op->log.text_len);
                 return 0;
-        case OP_NOTHING:
+        case OP_TXN:
+                decode_txn(d, op);
+                return 0;
         case OP_RESERVE_INO:
+                if (bits & HEAD_RESERVE_EXTRA && (op->reserve_ino.extra = dec_varint32(d)) == 0)
+                        dec_fail(d);
+                return 0;
+        case OP_NOTHING:
         case OP_KIND_COUNT:
                 return 0;
         }
@@ -277,12 +312,12 @@ errint_t op_decode(const void *head, size_t head_len, const void *payload_data, 
                 return -EBADMSG;
         op.kind = (enum op_kind)kind;
         op.payload.form = bits & HEAD_ZSTD && op_kind_has(op.kind, OP_HAS_PAYLOAD) ? FORM_ZSTD : FORM_RAW;
+        op.payload.data = payload_data;
+        op.payload.len = payload_len;
         decode_common(&d, &op);
         errint_t r = decode_body(&d, bits, &op, &scratch);
         if (r < 0)
                 return r;
-        op.payload.data = payload_data;
-        op.payload.len = payload_len;
         if (dec_finish(&d) < 0 || op_check(&op) < 0)
                 return -EBADMSG;
         *ret = op;

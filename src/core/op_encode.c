@@ -11,13 +11,15 @@
  *   CREATE       v parent · bytes name · v mode · v uid · v gid · [device: v rdev] · [symlink: bytes target]
  *                · [ACL_ACCESS: bytes] · [ACL_DEFAULT: bytes]
  *   LINK         v ino · v parent · bytes name
- *   UNLINK RMDIR v parent · bytes name
+ *   UNLINK RMDIR v parent · bytes name · [RMDIR with LOCK: v ino, not 0 · v renewed]
  *   RENAME       v parent · bytes name · s new_parent - parent (wrapping) · bytes new_name · v flags
  *   SETATTR      v ino · v mask · what the mask names, in this order: v mode · v uid · v gid · time atime · time mtime
  *   WRITE        v ino · [KEEP: v keep] · [SIZE: v size] · v extents · each: v gap after the end of the one before · v length * 2 + kind
  *   SETXATTR     v ino · bytes name · bytes value · v flags · [SET_MODE: v mode]
  *   REMOVEXATTR  v ino · bytes name
  *   ADOPT        v ino · v parent · bytes name · v mode · v uid · v gid · time atime · time mtime · time ctime · v size · bytes xattrs
+ *                · [TEMP: u8 how · v reserve · [how > 1: s from_parent - parent (wrapping) · bytes from]]
+ *   RESERVE_INO  [EXTRA: v extra]
  *   SETTING      bytes name · bytes text
  *   LOCK UNLOCK  v ino · u64 owner · [not WHOLE: v start · v end - start]
  *   WITHDRAW     v number
@@ -26,12 +28,14 @@
  *   LEASE_KEEP   bytes name · v token
  *   LEASE_DROP   bytes name · v token · v kept
  *   LOG          u8 severity · bytes tag · bytes text
- *   NOTHING, RESERVE_INO: nothing
+ *   TXN          v length of the table · [at most TXN_TABLE_IN_HEAD: the table (core/txn.h)]
+ *   NOTHING: nothing
  *
  * Nothing may follow. Every head has exactly one operation and every operation exactly one head. A layout never changes; a new one
  * is a new kind or a new bit, which an older decoder refuses. */
 #include "op_internal.h"
 
+#include "core/txn.h"
 #include <string.h>
 #include <sys/stat.h>
 
@@ -101,6 +105,14 @@ static void encode_adopt(const struct op *op, struct enc *e) {
         enc_timestamp(e, a->ctime);
         enc_varint(e, op->payload.raw_len);
         enc_bytes(e, op->adopt.xattrs, op->adopt.xattrs_len);
+        if (op->adopt.how == ADOPT_TMPFILE)
+                return;
+        enc_u8(e, (uint8_t)op->adopt.how);
+        enc_varint(e, op->adopt.reserve);
+        if (!adopt_has_source(op->adopt.how))
+                return;
+        enc_svarint(e, (int64_t)(op->adopt.from_parent - op->adopt.parent));
+        enc_name(e, &op->adopt.from);
 }
 
 static void encode_setxattr(const struct op *op, struct enc *e) {
@@ -134,6 +146,15 @@ static uint8_t head_bits(const struct op *op) {
                 bits |= op->write.flags & WRITE_APPEND ? HEAD_WRITE_APPEND : 0;
                 bits |= op->write.flags & WRITE_KILL_SUID ? HEAD_WRITE_KILL_SUID : 0;
                 bits |= op->write.flags & WRITE_NO_MTIME ? HEAD_WRITE_NO_MTIME : 0;
+                break;
+        case OP_ADOPT:
+                bits |= op->adopt.how != ADOPT_TMPFILE ? HEAD_ADOPT_TEMP : 0;
+                break;
+        case OP_RMDIR:
+                bits |= op_breaks_lock(op) ? HEAD_RMDIR_LOCK : 0;
+                break;
+        case OP_RESERVE_INO:
+                bits |= op->reserve_ino.extra > 0 ? HEAD_RESERVE_EXTRA : 0;
                 break;
         case OP_SETXATTR:
                 bits |= op->setxattr.set_mode ? HEAD_XATTR_SET_MODE : 0;
@@ -223,6 +244,10 @@ static void encode_body(const struct op *op, struct enc *e) {
         case OP_RMDIR:
                 enc_varint(e, op->unlink.parent);
                 enc_name(e, &op->unlink.name);
+                if (op_breaks_lock(op)) {
+                        enc_varint(e, op->rmdir.lock);
+                        enc_varint(e, op->rmdir.renewed);
+                }
                 break;
         case OP_RENAME:
                 encode_rename(op, e);
@@ -261,8 +286,16 @@ static void encode_body(const struct op *op, struct enc *e) {
                 enc_bytes(e, op->log.tag, op->log.tag_len);
                 enc_bytes(e, op->log.text, op->log.text_len);
                 break;
-        case OP_NOTHING:
+        case OP_TXN:
+                enc_varint(e, op->txn.table_len);
+                if (op->txn.table_len <= TXN_TABLE_IN_HEAD)
+                        enc_raw(e, op->txn.table, op->txn.table_len);
+                break;
         case OP_RESERVE_INO:
+                if (op->reserve_ino.extra > 0)
+                        enc_varint(e, op->reserve_ino.extra);
+                break;
+        case OP_NOTHING:
         case OP_KIND_COUNT:
                 break;
         }

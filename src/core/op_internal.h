@@ -14,6 +14,9 @@ enum {
         HEAD_WRITE_APPEND = 8,
         HEAD_WRITE_KILL_SUID = 16,
         HEAD_WRITE_NO_MTIME = 32,
+        HEAD_ADOPT_TEMP = 2,
+        HEAD_RESERVE_EXTRA = 2,
+        HEAD_RMDIR_LOCK = 2,
         HEAD_XATTR_SET_MODE = 2,
         HEAD_XATTR_KILL_SGID = 4,
         HEAD_LOCK_EXCLUSIVE = 2,
@@ -29,4 +32,5 @@ enum {
 /* The rules that an operation keeps, whoever made it; encoder, decoder and apply all refuse what breaks them. 0, -EINVAL,
  * -ENAMETOOLONG, -E2BIG. */
 errint_t op_check(const struct op *op);
+errint_t txn_check(const struct op *op); /* txn.c */
 errint_t op_name_check(const struct op_name *name);

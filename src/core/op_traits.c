@@ -1,6 +1,7 @@
 /* op_traits.c: see core/op_traits.h. */
 #include "core/op_traits.h"
 
+#include "core/feature.h"
 #include "op_internal.h"
 
 #define INODE(field)         .ino = offsetof(struct op, field)
@@ -24,6 +25,7 @@ static const struct op_traits traits[] = {
                        .targets = {{ENTRY(unlink.parent, unlink.name)}}},
         [OP_RMDIR] = {.name = "rmdir",
                       .flags = OP_USES_BALLAST | OP_KEPT_IF_LOST,
+                      .head_bits = HEAD_RMDIR_LOCK,
                       .n_paths = 1,
                       .targets = {{ENTRY(rmdir.parent, rmdir.name)}}},
         [OP_RENAME] = {.name = "rename",
@@ -50,10 +52,12 @@ static const struct op_traits traits[] = {
                             .flags = OP_EDITS_INODE | OP_USES_BALLAST | OP_KEPT_IF_LOST,
                             .n_paths = 1,
                             .targets = {{INODE(removexattr.ino)}}},
-        [OP_RESERVE_INO] = {.name = "reserve-ino", .flags = OP_ALLOCATES_INO},
+        [OP_RESERVE_INO] = {.name = "reserve-ino",
+                            .flags = OP_ALLOCATES_INO,
+                            .head_bits = HEAD_RESERVE_EXTRA},
         [OP_ADOPT] = {.name = "adopt",
                       .flags = OP_HAS_PAYLOAD | OP_KEPT_IF_LOST,
-                      .head_bits = HEAD_ZSTD,
+                      .head_bits = HEAD_ZSTD | HEAD_ADOPT_TEMP,
                       .n_paths = 1,
                       .targets = {{ENTRY(adopt.parent, adopt.name)}, {INODE(adopt.ino)}}},
         [OP_SETTING] = {.name = "setting", .flags = OP_USES_BALLAST | OP_KEPT_IF_LOST},
@@ -73,6 +77,9 @@ static const struct op_traits traits[] = {
         [OP_LEASE_KEEP] = {.name = "lease-keep", .flags = OP_EDITS_LOCKS | OP_USES_BALLAST},
         [OP_LEASE_DROP] = {.name = "lease-drop", .flags = OP_EDITS_LOCKS | OP_USES_BALLAST},
         [OP_LOG] = {.name = "log"},
+        [OP_TXN] = {.name = "txn",
+                    .flags = OP_HAS_PAYLOAD | OP_ALLOCATES_INO | OP_KEPT_IF_LOST | OP_SKIPS_KERNEL,
+                    .level = FEATURE_LEVEL_TXN},
 };
 _Static_assert(ARRAY_LEN(traits) == OP_KIND_COUNT, "every kind needs a row");
 

@@ -1,11 +1,19 @@
 /* settings.c: see core/settings.h. */
 #include "core/settings.h"
 
+#include "base/hash.h"
+#include "core/temp_names.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 static const struct setting_info table[] = {
-#define X(field, name, level, def, min, max, unit, help) {name, unit, help, def, min, max, offsetof(struct settings, field), level},
+#define X(field, name, level, def, min, max, unit, help) {name, unit, help, def, min, max, offsetof(struct settings, field), level, NULL, NULL},
         SETTINGS_TABLE(X)
+#undef X
+#define X(field, name, level, fault, valid, help) {name, "", help, 0, 0, 0, offsetof(struct settings, field), level, fault, valid},
+                SETTINGS_TEXT_TABLE(X)
 #undef X
 };
 
@@ -35,12 +43,34 @@ static uint64_t *setting_slot(struct settings *s, const struct setting_info *inf
 }
 
 uint64_t settings_get(const struct settings *s, const struct setting_info *info) {
-        return *(const uint64_t *)(const void *)((const char *)s + info->offset);
+        const char *slot = (const char *)s + info->offset;
+        if (info->fault)
+                return slot[0] ? hash128_of(slot, strlen(slot)).lo | 1 : 0;
+        return *(const uint64_t *)(const void *)slot;
+}
+
+void settings_text(const struct settings *s, const struct setting_info *info, char ret[SETTING_TEXT_MAX]) {
+        if (info->fault)
+                memcpy(ret, (const char *)s + info->offset, SETTING_TEXT_MAX);
+        else
+                (void)snprintf(ret, SETTING_TEXT_MAX, "%" PRIu64, settings_get(s, info));
 }
 
 void settings_default(struct settings *ret) {
+        *ret = (struct settings){0};
         for (size_t i = 0; i < ARRAY_LEN(table); i++)
-                *setting_slot(ret, &table[i]) = table[i].def;
+                if (!table[i].fault)
+                        *setting_slot(ret, &table[i]) = table[i].def;
+}
+
+static errint_t set_text(struct settings *s, const struct setting_info *info, const char *text, size_t len) {
+        char *slot = (char *)s + info->offset;
+        if (len >= SETTING_TEXT_MAX || info->fault(text, len))
+                return -EINVAL;
+        memset(slot, 0, SETTING_TEXT_MAX);
+        if (len > 0)
+                memcpy(slot, text, len);
+        return 0;
 }
 
 /* Decimal digits and at most one suffix; nothing else, no sign, no space. */
@@ -78,6 +108,8 @@ errint_t settings_set(struct settings *s, const char *name, size_t name_len, con
         const struct setting_info *info = settings_find(name, name_len);
         if (!info)
                 return -EINVAL;
+        if (info->fault)
+                return set_text(s, info, text, len);
         uint64_t value = info->def;
         if (len > 0) {
                 errint_t r = parse_amount(text, len, &value);

@@ -56,19 +56,30 @@ static void add(struct touches *t, uint64_t key, uint64_t seq) {
         t->items[t->n++] = (struct touch){key, seq};
 }
 
-void touches_record(struct touches *t, uint64_t seq, const struct op *op,
-                    const struct change_set *changes, uint64_t first_ino) {
+static void record_part(struct touches *t, uint64_t seq, const struct op *op,
+                        const struct change_set *changes, uint64_t first_ino) {
+        const struct change_step *step = changes->n_steps > 0 ? changes->steps : NULL;
+        bool creates = step ? step->kind == STEP_CREATE : op->kind == OP_CREATE;
+        bool edits = step ? step->kind == STEP_UPDATE : op_kind_has(op->kind, OP_EDITS_INODE);
         bool only_times = op->kind == OP_SETATTR &&
                           !(op->setattr.mask & ~(uint32_t)(SETATTR_ATIME | SETATTR_MTIME));
 
-        for (size_t i = 0; i < changes->n && op->kind != OP_CREATE; i++) {
+        for (size_t i = 0; i < changes->n && !creates; i++) {
                 const struct change *c = &changes->items[i];
                 if (!c->is_dir && c->ino >= first_ino)
                         continue;
                 if (c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL)
                         add(t, touch_key_name(c->parent, c->name, c->name_len), seq);
-                else if (op_kind_has(op->kind, OP_EDITS_INODE) && !(c->is_dir && only_times))
+                else if (edits && !(c->is_dir && only_times))
                         add(t, touch_key_inode(c->ino), seq);
+        }
+}
+
+void touches_record(struct touches *t, uint64_t seq, const struct op *op,
+                    const struct change_set *changes, uint64_t first_ino) {
+        for (size_t i = 0; i < change_set_parts(changes); i++) {
+                const struct change_set part = change_set_part(changes, i);
+                record_part(t, seq, op, &part, first_ino);
         }
 }
 

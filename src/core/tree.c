@@ -196,6 +196,7 @@ void tree_free(struct tree *t) {
         ordvec_done(&t->order);
         clusterlog_free(t->log);
         free(t->setting_changes);
+        free(t->rules);
         free(t);
 }
 

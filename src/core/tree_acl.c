@@ -10,8 +10,31 @@ static unsigned get16(const uint8_t *p) {
         return (unsigned)p[0] | (unsigned)p[1] << 8;
 }
 
+static bool is_acl(const uint8_t *value, size_t len) {
+        return len >= ACL_HEADER && (len - ACL_HEADER) % ACL_ENTRY == 0 && get16(value) == ACL_VERSION && get16(value + 2) == 0;
+}
+
+bool acl_permissions(const uint8_t *value, size_t len, uint32_t *ret_mode, bool *ret_extended) {
+        uint32_t mode = 0;
+        if (!is_acl(value, len))
+                return false;
+        *ret_extended = false;
+        for (size_t at = ACL_HEADER; at < len; at += ACL_ENTRY) {
+                unsigned tag = get16(value + at), perm = get16(value + at + 2) & 7;
+                if (tag == TAG_USER_OBJ)
+                        mode |= perm << 6;
+                else if (tag == TAG_OTHER)
+                        mode |= perm;
+                else if (tag == TAG_GROUP_OBJ || tag == TAG_MASK) /* the mask comes later */
+                        mode = (mode & ~070u) | perm << 3;
+                *ret_extended |= tag == TAG_MASK;
+        }
+        *ret_mode = mode;
+        return true;
+}
+
 bool acl_chmod(uint8_t *value, size_t len, uint32_t mode) {
-        if (len < ACL_HEADER || (len - ACL_HEADER) % ACL_ENTRY != 0 || get16(value) != ACL_VERSION || get16(value + 2) != 0)
+        if (!is_acl(value, len))
                 return false;
         bool mask = false, changed = false;
         for (size_t at = ACL_HEADER; at < len; at += ACL_ENTRY)

@@ -3,7 +3,9 @@
  *
  * Errors and times are those that Linux's VFS and ext4 give, checks in their order. */
 #include "op_internal.h"
+#include "rule_apply.h"
 #include "tree_internal.h"
+#include "tree_versions.h"
 
 #include "base/compress.h"
 #include "core/op_traits.h"
@@ -33,6 +35,8 @@ void apply_change_entry(struct apply *a, enum change_kind kind, const struct ino
                 return;
         c->parent = parent->ino;
         change_set_name(a->changes, c, name->text, name->len);
+        if (kind != CHANGE_INODE_NEW)
+                versions_note_entry(a, parent, name, child, kind == CHANGE_ENTRY_DEL);
 }
 
 struct touched apply_touch(struct inode *in) {
@@ -103,7 +107,7 @@ static void dir_changed(struct inode *dir, struct timestamp time) {
 
 /* --- new names --- */
 
-/* A new inode comes under a name: last step of CREATE and ADOPT. */
+/* A new inode comes under a name: last step of CREATE. */
 static void new_inode_named(struct apply *a, struct inode *parent, const struct op_name *name, struct inode *in) {
         in->change_seq = in->content_seq = a->seq;
         inode_add(a->t, in);
@@ -118,10 +122,11 @@ static void new_inode_named(struct apply *a, struct inode *parent, const struct 
         a->result.ino = in->ino;
 }
 
-static void take_next_ino(struct apply *a) {
+uint64_t apply_take_numbers(struct apply *a, uint64_t count) {
         a->t->digest = hash128_sub(a->t->digest, digest_next_ino(a->t->next_ino));
-        a->t->next_ino++;
+        a->t->next_ino += count;
         a->t->digest = hash128_add(a->t->digest, digest_next_ino(a->t->next_ino));
+        return a->t->next_ino - count;
 }
 
 /* What RENAME_WHITEOUT leaves in the old place: the device 0,0 of whoever renamed. */
@@ -135,7 +140,7 @@ void apply_whiteout(struct apply *a, struct inode *parent, const struct op_name 
         inode_set_atime(in, op->time);
         inode_set_mtime(in, op->time);
         inode_set_ctime(in, op->time);
-        take_next_ino(a);
+        (void)apply_take_numbers(a, 1);
         new_inode_named(a, parent, name, in);
         a->result.ino = moved;
 }
@@ -153,7 +158,7 @@ static errint_t create_xattrs(struct apply *a, struct xattrs **ret) {
         if (r < 0)
                 return apply_fatal(a, r);
         *ret = both ? steal_pointer(&both) : steal_pointer(&access);
-        return xattrs_len(*ret) > a->t->settings.xattr_inode_max ? -ENOSPC : 0;
+        return xattrs_len(*ret) > a->t->settings.xattr_inode_max ? apply_limit(a, "xattr_inode_max", -ENOSPC) : 0;
 }
 
 static errint_t apply_create(struct apply *a) {
@@ -169,20 +174,23 @@ static errint_t apply_create(struct apply *a) {
         }
         cleanup_free struct xattrs *xattrs = NULL;
         CLEANUP(blob_unrefp) struct blob *target = NULL;
+        struct rule_attrs attrs = {op->create.mode, op->create.uid, op->create.gid};
         r = create_xattrs(a, &xattrs);
+        if (r == 0)
+                r = rule_on_create(a, parent, op->create.name, &attrs, &xattrs);
         if (r < 0)
                 return r;
         r = blob_from_bytes(op->create.target.text, op->create.target.len, &target);
         if (r < 0)
                 return apply_fatal(a, r);
-        r = apply_room(a, op->create.uid, INODE_BYTES + op->create.name.len + blob_allocated(target) + xattrs_len(xattrs), 1);
+        r = apply_room(a, attrs.uid, INODE_BYTES + op->create.name.len + blob_allocated(target) + xattrs_len(xattrs), 1);
         if (r < 0)
                 return r;
         if (a->t->next_ino >= INO_RESERVED)
                 return -ENOSPC;
-        struct inode *in = inode_new(a->t->next_ino, op->create.mode);
-        in->uid = op->create.uid;
-        in->gid = op->create.gid;
+        struct inode *in = inode_new(a->t->next_ino, attrs.mode);
+        in->uid = attrs.uid;
+        in->gid = attrs.gid;
         in->rdev = op->create.rdev;
         in->nlink = inode_is_dir(in) ? 2 : 1;
         inode_set_atime(in, op->time);
@@ -191,7 +199,7 @@ static errint_t apply_create(struct apply *a) {
         if (target)
                 in->content = steal_pointer(&target);
         in->xattrs = steal_pointer(&xattrs);
-        take_next_ino(a);
+        (void)apply_take_numbers(a, 1);
         new_inode_named(a, parent, &op->create.name, in);
         return 0;
 }
@@ -210,7 +218,9 @@ static errint_t apply_link(struct apply *a) {
                 return -EPERM;
         if (in->nlink >= LIMIT_LINKS)
                 return -EMLINK;
-        r = apply_room(a, in->uid, op->link.name.len, 0);
+        r = rule_on_link(a, in, parent, op->link.name);
+        if (r == 0)
+                r = apply_room(a, in->uid, op->link.name.len, 0);
         if (r < 0)
                 return r;
         struct touched was_parent = apply_touch(parent), was = apply_touch(in);
@@ -222,65 +232,6 @@ static errint_t apply_link(struct apply *a) {
         apply_settle(a, &was);
         apply_settle(a, &was_parent);
         a->result.ino = in->ino;
-        return 0;
-}
-
-static errint_t adopt_check(const struct apply *a, const struct inode *parent) {
-        const struct op *op = a->op;
-        if (op->adopt.ino <= INO_ROOT || op->adopt.ino >= a->t->next_ino || !xattrs_valid(op->adopt.xattrs, op->adopt.xattrs_len))
-                return -EINVAL;
-        if (inode_find(a->t, op->adopt.ino) || entry_find(a->t, parent->ino, op->adopt.name.text, op->adopt.name.len))
-                return -EEXIST;
-        if (op->payload.raw_len > a->t->settings.file_size_max)
-                return -EFBIG;
-        return op->adopt.xattrs_len > a->t->settings.xattr_inode_max ? -ENOSPC : 0;
-}
-
-/* A file without a name (O_TMPFILE) gets one. On the node that made it, it is an orphan until now, perhaps with files open: pins go by
- * number. So the new inode takes the place of whatever is left locally under that number, of any kind. */
-static errint_t apply_adopt(struct apply *a) {
-        const struct op *op = a->op;
-        const struct attr *attr = &op->adopt.attr;
-        struct inode *parent = NULL;
-        errint_t r = apply_dir(a, op->adopt.parent, &parent);
-        if (r == 0)
-                r = adopt_check(a, parent);
-        if (r < 0)
-                return r;
-        const uint8_t *data = NULL;
-        cleanup_free void *scratch = NULL;
-        CLEANUP(blob_unrefp) struct blob *content = NULL;
-        cleanup_free struct xattrs *xattrs = NULL;
-        r = apply_payload(a, &data, &scratch);
-        if (r < 0)
-                return r;
-        r = blob_from_bytes(data, (size_t)op->payload.raw_len, &content);
-        if (r == 0)
-                r = xattrs_copy(op->adopt.xattrs, op->adopt.xattrs_len, &xattrs);
-        if (r < 0)
-                return apply_fatal(a, r);
-        r = apply_room(a, attr->uid, INODE_BYTES + op->adopt.name.len + blob_allocated(content) + xattrs_len(xattrs), 1);
-        if (r < 0)
-                return r;
-        orphan_drop(a->t, op->adopt.ino);
-        struct inode *in = inode_new(op->adopt.ino, attr->mode);
-        in->content = steal_pointer(&content);
-        in->xattrs = steal_pointer(&xattrs);
-        in->uid = attr->uid;
-        in->gid = attr->gid;
-        in->nlink = 1;
-        inode_set_atime(in, attr->atime);
-        inode_set_mtime(in, attr->mtime);
-        inode_set_ctime(in, op->time);
-        new_inode_named(a, parent, &op->adopt.name, in);
-        return 0;
-}
-
-static errint_t apply_reserve_ino(struct apply *a) {
-        if (a->t->next_ino >= INO_RESERVED)
-                return -ENOSPC;
-        a->result.ino = a->t->next_ino;
-        take_next_ino(a);
         return 0;
 }
 
@@ -301,6 +252,9 @@ static errint_t apply_unlink(struct apply *a) {
                 return rmdir ? -ENOTDIR : -EISDIR;
         if (rmdir && child->dir->entries.live > 0)
                 return -ENOTEMPTY;
+        r = lock_on_rmdir(a, child);
+        if (r < 0)
+                return r;
         struct touched was = apply_touch(parent);
         a->result.ino = child->ino;
         apply_change_entry(a, CHANGE_ENTRY_DEL, parent, name, child);
@@ -369,6 +323,7 @@ static errint_t apply_to_inode(struct apply *a, uint64_t ino, bool orphan) {
         if (!in || (orphan && !inode_is_orphan(in)))
                 return -ENOENT;
         a->result.ino = ino;
+        versions_note_inode(a, in);
         switch (a->op->kind) {
         case OP_SETATTR:
                 return apply_setattr(a, in);
@@ -411,6 +366,8 @@ static errint_t apply_kind(struct apply *a) {
                 return apply_setting(a);
         case OP_LOG:
                 return apply_log(a);
+        case OP_TXN:
+                return apply_txn(a);
         case OP_NOTHING:
                 return 0;
         case OP_LOCK: /* not of the tree: lock.h */
@@ -430,7 +387,7 @@ static errint_t apply_answer(struct apply *a, errint_t r, struct op_result *ret)
         if (a->fatal)
                 return a->fatal;
         a->result.error = r;
-        if (r < 0)
+        if (r < 0 && a->op->kind != OP_TXN) /* which says what entry failed */
                 a->result.ino = a->result.offset = 0;
         *ret = a->result;
         return 0;
@@ -466,7 +423,9 @@ errint_t tree_apply(struct tree *t, const struct op *op, uint64_t seq, struct ch
         errint_t r = op_check(op);
         if (r == 0)
                 r = apply_kind(&a);
+        lock_after_apply(&a);
         mark_changed(t, changes, seq);
+        versions_finish(&a);
         return apply_answer(&a, r, ret);
 }
 

@@ -57,7 +57,7 @@ static errint_t check_dir(struct check *c, const struct inode *dir) {
                 if (e->parent != dir || !op_name_valid(e->name, e->len))
                         return fault(c, "directory %ju: entry %ju is damaged", INO(dir), (uintmax_t)cookie);
                 if (entry_find(c->t, dir->ino, e->name, e->len) != e)
-                        return fault(c, "directory %ju: the name of entry %ju is there twice or not found", INO(dir), (uintmax_t)cookie);
+                        return fault(c, "directory %ju: the name of entry %ju is duplicated or missing", INO(dir), (uintmax_t)cookie);
                 if (inode_find(c->t, e->child->ino) != e->child)
                         return fault(c, "directory %ju: entry %ju names an inode that is not in the tree", INO(dir), (uintmax_t)cookie);
                 subdirs += inode_is_dir(e->child);
@@ -118,7 +118,7 @@ static errint_t check_local(const struct check *c) {
         for (uint32_t i = 0; i < t->orphans.cap; i++) {
                 const struct inode *in = t->orphans.slots[i];
                 if (in && (!inode_is_orphan(in) || in->nlink != 0 || in->names || inode_find(t, in->ino)))
-                        return fault(c, "orphan %ju is not one", INO(in));
+                        return fault(c, "inode %ju is wrongly listed as an orphan", INO(in));
         }
         uint64_t orphans = 0;
         for (uint32_t i = 0; i < t->pins.cap; i++) {
@@ -140,7 +140,7 @@ static errint_t check_sums(const struct check *c) {
         if (c->bytes != t->bytes)
                 return fault(c, "%ju bytes counted, %ju found", (uintmax_t)t->bytes, (uintmax_t)c->bytes);
         if (!users_equal(&c->users, &t->users))
-                return fault(c, "what users own is counted wrongly");
+                return fault(c, "the per-user usage counts are wrong");
         if (!clusterlog_is_sound(t->log))
                 return fault(c, "the cluster log is damaged");
         if (!hash128_equal(tree_digest(t), tree_digest_recompute(t)))
@@ -148,7 +148,7 @@ static errint_t check_sums(const struct check *c) {
         for (size_t i = 0; i < settings_count(); i++) {
                 const struct setting_info *info = settings_info(i);
                 uint64_t value = settings_get(&t->settings, info);
-                if (value < info->min || value > info->max)
+                if (!info->fault && (value < info->min || value > info->max))
                         return fault(c, "setting %s is %ju", info->name, (uintmax_t)value);
         }
         return 0;

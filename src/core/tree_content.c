@@ -39,7 +39,7 @@ static errint_t plan_make(struct apply *a, const struct inode *in, struct plan *
          * where it is cut off again: it bounds the payload. */
         uint64_t reach = MAX_OF(p->size, p->end);
         if (reach > p->old_size && reach > a->t->settings.file_size_max)
-                return -EFBIG;
+                return apply_limit(a, "file_size_max", -EFBIG);
         return 0;
 }
 

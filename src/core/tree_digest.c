@@ -5,7 +5,7 @@
  *   'C' u64 ino · blob_digest lo, hi                      files and symlinks that are not empty
  *   'X' u64 ino, chained with the encoded xattrs          inodes that have any
  *   'E' u64 parent, cookie, ino · name
- *   'S' u64 value · name                                  settings that are not at their default
+ *   'S' u64 value · name                                  settings that are not at their default; of a text, settings_get's hash
  *   'N' u64 next inode number
  *   'L' the encoded entry                                 of the cluster log (clusterlog.h)
  *

@@ -64,6 +64,7 @@ struct tree {
         struct settings settings;
         struct setting_change *setting_changes; /* one per setting, in their order */
         struct clusterlog *log;
+        struct rule_set *rules; /* parsed from the root's xattrs; NULL: none */
         uint64_t next_ino, bytes, hash_seed;
         struct ptrtab users; /* struct tree_user: whoever owns something. Their sums are `bytes` and the inodes */
         struct hash128 digest;
@@ -151,6 +152,8 @@ static inline size_t xattrs_len(const struct xattrs *x) {
 #define XATTR_ACL_DEFAULT "system.posix_acl_default"
 /* What chmod(2) does to an access ACL; false: there is nothing to change (or it is not an ACL). Writes into value. */
 bool acl_chmod(uint8_t *value, size_t len, uint32_t mode);
+/* The permission bits that an ACL stands for; false: it is not an ACL. Extended: the bits do not say all of it. */
+bool acl_permissions(const uint8_t *value, size_t len, uint32_t *ret_mode, bool *ret_extended);
 
 /* --- apply --- */
 struct apply {
@@ -161,6 +164,12 @@ struct apply {
         struct op_result result;
         errint_t fatal; /* not decided: -ENOMEM, -EBADMSG */
 };
+/* Returns `error`, and notes which setting causes it. */
+static inline errint_t apply_limit(const struct apply *a, const char *setting, errint_t error) {
+        if (a->changes)
+                a->changes->limit = setting;
+        return error;
+}
 /* An inode's attributes are changed between apply_touch and apply_settle; nothing else may touch it in between. */
 struct touched {
         struct inode *inode;
@@ -174,12 +183,18 @@ void apply_change_entry(struct apply *a, enum change_kind kind, const struct ino
 /* Is there room for what `owner` is to have more? His limit first, as Linux has it; root's files have none, and root may exceed others'. */
 errint_t apply_room(const struct apply *a, uint32_t owner, uint64_t bytes_more, uint64_t inodes_more);  /* -EDQUOT, -ENOSPC */
 errint_t apply_quota(const struct apply *a, uint32_t owner, uint64_t bytes_more, uint64_t inodes_more); /* his limit alone: -EDQUOT */
+void apply_xattrs(struct apply *a, struct inode *in, struct xattrs *x); /* takes x */
 errint_t apply_fatal(struct apply *a, errint_t error);
 errint_t apply_dir(const struct apply *a, uint64_t ino, struct inode **ret); /* -ENOENT, -ENOTDIR */
 void apply_drop_name(struct apply *a, struct inode *child);                  /* a name of it is gone: one link less, or the end of it */
 errint_t apply_payload(struct apply *a, const uint8_t **ret, void **ret_scratch);
 void apply_whiteout(struct apply *a, struct inode *parent, const struct op_name *name); /* there is room for it */
 
+uint64_t apply_take_numbers(struct apply *a, uint64_t count); /* from the counter, which has them; returns the first */
+
+errint_t apply_adopt(struct apply *a);
+errint_t apply_reserve_ino(struct apply *a);
+errint_t apply_txn(struct apply *a);
 errint_t apply_rename(struct apply *a);
 errint_t apply_write(struct apply *a, struct inode *in);
 errint_t apply_setattr(struct apply *a, struct inode *in);

@@ -1,9 +1,10 @@
 /* tree_meta.c: OP_SETATTR, OP_SETXATTR, OP_REMOVEXATTR. */
+#include "rule_apply.h"
 #include "tree_internal.h"
 
 #include <sys/xattr.h> /* XATTR_CREATE, XATTR_REPLACE */
 
-static void change_xattrs(struct apply *a, struct inode *in, struct xattrs *x) {
+void apply_xattrs(struct apply *a, struct inode *in, struct xattrs *x) {
         inode_set_xattrs(a->t, in, x);
         if (!inode_is_orphan(in))
                 in->change_seq = a->seq;
@@ -30,10 +31,14 @@ errint_t apply_setattr(struct apply *a, struct inode *in) {
         const struct op *op = a->op;
         uint32_t mask = op->setattr.mask;
         bool given = mask & SETATTR_UID && op->setattr.uid != in->uid;
-        struct xattrs *acl = NULL;
-        errint_t r = given && !inode_is_orphan(in) ? apply_quota(a, op->setattr.uid, inode_owned(in), 1) : 0;
+        cleanup_free struct xattrs *acl = NULL;
+        errint_t r = rule_on_setattr(a, in, &mask);
+        if (r == 0 && given && !inode_is_orphan(in))
+                r = apply_quota(a, op->setattr.uid, inode_owned(in), 1);
         if (r == 0 && mask & SETATTR_MODE)
                 r = chmod_acl(a, in, op->setattr.mode, &acl);
+        if (r == 0)
+                r = lock_on_setattr(a, in, &acl);
         if (r < 0)
                 return r;
         struct touched was = apply_touch(in);
@@ -53,7 +58,7 @@ errint_t apply_setattr(struct apply *a, struct inode *in) {
         if ((mask & ~(uint32_t)SETATTR_KILL_SUID) != 0 || in->mode != old_mode) /* dropping bits that are not set is no change */
                 inode_set_ctime(in, op->time);
         if (acl)
-                change_xattrs(a, in, acl);
+                apply_xattrs(a, in, steal_pointer(&acl));
         apply_settle(a, &was);
         return 0;
 }
@@ -72,7 +77,11 @@ static errint_t setxattr_check(const struct apply *a, const struct inode *in) {
 
 errint_t apply_setxattr(struct apply *a, struct inode *in) {
         const struct op *op = a->op;
-        errint_t r = setxattr_check(a, in);
+        if (xattr_is_reserved(op->setxattr.name.text, op->setxattr.name.len))
+                return rule_apply(a, in);
+        errint_t r = rule_on_setxattr(a, in);
+        if (r == 0)
+                r = setxattr_check(a, in);
         if (r < 0)
                 return r;
         cleanup_free struct xattrs *x = NULL;
@@ -81,7 +90,7 @@ errint_t apply_setxattr(struct apply *a, struct inode *in) {
                 return apply_fatal(a, r);
         if (x->len > xattrs_len(in->xattrs)) {
                 if (x->len > a->t->settings.xattr_inode_max)
-                        return -ENOSPC;
+                        return apply_limit(a, "xattr_inode_max", -ENOSPC);
                 r = inode_is_orphan(in) ? 0 : apply_room(a, in->uid, x->len - xattrs_len(in->xattrs), 0);
                 if (r < 0)
                         return r;
@@ -96,7 +105,7 @@ errint_t apply_setxattr(struct apply *a, struct inode *in) {
                 return 0; /* what is there already: not even the ctime moves, as on ext4 */
         struct touched was = apply_touch(in);
         if (!same)
-                change_xattrs(a, in, steal_pointer(&x));
+                apply_xattrs(a, in, steal_pointer(&x));
         in->mode = (uint16_t)mode;
         inode_set_ctime(in, op->time);
         apply_settle(a, &was);
@@ -107,14 +116,14 @@ errint_t apply_removexattr(struct apply *a, struct inode *in) {
         const struct op_name *name = &a->op->removexattr.name;
         const uint8_t *old = NULL;
         size_t old_len = 0;
-        if (!xattrs_find(in->xattrs, name->text, name->len, &old, &old_len))
+        if (xattr_is_reserved(name->text, name->len) || !xattrs_find(in->xattrs, name->text, name->len, &old, &old_len))
                 return -ENODATA;
         struct xattrs *x = NULL;
         errint_t r = xattrs_drop(in->xattrs, name->text, name->len, &x);
         if (r < 0)
                 return apply_fatal(a, r);
         struct touched was = apply_touch(in);
-        change_xattrs(a, in, x);
+        apply_xattrs(a, in, x);
         inode_set_ctime(in, a->op->time);
         apply_settle(a, &was);
         return 0;

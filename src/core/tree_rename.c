@@ -1,4 +1,5 @@
 /* tree_rename.c: renameat2(2). Checks in the order of Linux's do_renameat2 and vfs_rename. */
+#include "rule_apply.h"
 #include "tree_internal.h"
 
 #include <stdio.h> /* RENAME_* */
@@ -152,12 +153,16 @@ errint_t apply_rename(struct apply *a) {
         if (m.target && m.target->child == m.source->child)
                 return 0; /* two names of one inode: rename(2) does nothing */
         if (a->op->rename.flags & RENAME_EXCHANGE) {
-                rename_exchange(a, &m);
-                return 0;
+                r = rule_on_rename(a, m.source, m.to, m.target);
+                if (r == 0)
+                        rename_exchange(a, &m);
+                return r;
         }
         r = rename_check_target(&m);
         if (r == 0)
                 r = rename_check_room(a, &m);
+        if (r == 0)
+                r = rule_on_rename(a, m.source, m.to, m.target);
         if (r < 0)
                 return r;
         rename_move(a, &m);

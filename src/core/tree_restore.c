@@ -1,5 +1,6 @@
 /* tree_restore.c: a tree from what a store or another member had, in any order. What comes from outside is checked here, as soon as it
  * can be: each inode by itself, each entry by itself, and at the end how they fit together (tree_check). */
+#include "rule_set.h"
 #include "tree_internal.h"
 
 #include <stdarg.h>
@@ -143,5 +144,8 @@ errint_t tree_restore_end(struct tree *t, uint64_t next_ino, char *ret_fault, si
                         return fault_at(ret_fault, fault_size, "directory %ju has two entries with one cookie", (uintmax_t)in->ino);
         }
         t->digest = hash128_sub(tree_digest_recompute(t), clusterlog_digest(t->log));
-        return tree_check(t, ret_fault, fault_size);
+        errint_t r = tree_check(t, ret_fault, fault_size);
+        if (r == 0 && rule_set_parse(inode_find(t, INO_ROOT)->xattrs, &t->rules) < 0)
+                return fault_at(ret_fault, fault_size, "a path rule is damaged");
+        return r;
 }

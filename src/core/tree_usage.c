@@ -177,8 +177,8 @@ errint_t apply_quota(const struct apply *a, uint32_t owner, uint64_t bytes_more,
                 return 0;
         tree_user(a->t, owner, &u);
         if (s->user_size_max > 0 && exceeds(u.bytes, bytes_more, s->user_size_max))
-                return -EDQUOT;
-        return s->user_inodes_max > 0 && exceeds(u.inodes, inodes_more, s->user_inodes_max) ? -EDQUOT : 0;
+                return apply_limit(a, "user_size_max", -EDQUOT);
+        return s->user_inodes_max > 0 && exceeds(u.inodes, inodes_more, s->user_inodes_max) ? apply_limit(a, "user_inodes_max", -EDQUOT) : 0;
 }
 
 errint_t apply_room(const struct apply *a, uint32_t owner, uint64_t bytes_more, uint64_t inodes_more) {
@@ -186,5 +186,7 @@ errint_t apply_room(const struct apply *a, uint32_t owner, uint64_t bytes_more, 
         errint_t r = apply_quota(a, owner, bytes_more, inodes_more);
         if (r < 0)
                 return r;
-        return exceeds(a->t->bytes, bytes_more, s->tree_size_max) || exceeds(a->t->order.live, inodes_more, s->inodes_max) ? -ENOSPC : 0;
+        if (exceeds(a->t->bytes, bytes_more, s->tree_size_max))
+                return apply_limit(a, "tree_size_max", -ENOSPC);
+        return exceeds(a->t->order.live, inodes_more, s->inodes_max) ? apply_limit(a, "inodes_max", -ENOSPC) : 0;
 }

@@ -3,6 +3,7 @@
 #include "tree_internal.h"
 
 #include "base/codec.h"
+#include "core/rule.h"
 
 struct xattr {
         const uint8_t *start; /* of the encoded attribute */
@@ -137,7 +138,7 @@ errint_t tree_xattr_each(const struct tree *t, uint64_t ino, tree_xattr_fn fn, v
         struct xattr x;
         dec_init(&d, in->xattrs ? in->xattrs->data : NULL, xattrs_len(in->xattrs));
         while (xattr_next(&d, &x))
-                if (!fn(ctx, x.name, x.len, x.value, x.value_len))
+                if (!xattr_is_reserved(x.name, x.len) && !fn(ctx, x.name, x.len, x.value, x.value_len))
                         break;
         return 0;
 }

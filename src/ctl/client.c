@@ -1,6 +1,8 @@
 /* client.c: asking the daemon. */
 #include "ctl/client.h"
 
+#include "attachment.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -38,13 +40,14 @@ void ctl_result_done(struct ctl_result *r) {
         *r = (struct ctl_result){0};
 }
 
-static errint_t send_all(int fd, const uint8_t *p, size_t n) {
+static errint_t send_all(int fd, const uint8_t *p, size_t n, int attached) {
         while (n > 0) {
-                ssize_t sent = send(fd, p, n, MSG_NOSIGNAL);
+                ssize_t sent = attachment_send(fd, p, n, attached);
                 if (sent < 0 && waits_on())
                         continue;
                 if (sent < 0)
                         return errno == EPIPE ? -ECONNRESET : errno == EAGAIN ? -ETIMEDOUT : -errno;
+                attached = -1;
                 p += sent;
                 n -= (size_t)sent;
         }
@@ -104,12 +107,16 @@ errint_t ctl_next(int fd, struct ctl_result *ret) {
         }
 }
 
-errint_t ctl_send(int fd, size_t n, const char *const *words) {
+errint_t ctl_send_attached(int fd, size_t n, const char *const *words, int attached) {
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, CTL_REQUEST_MAX + CTL_HEADER);
         errint_t error = ctl_request_encode(&e, n, words);
-        return error < 0 ? error : send_all(fd, e.data, e.len);
+        return error < 0 ? error : send_all(fd, e.data, e.len, attached);
+}
+
+errint_t ctl_send(int fd, size_t n, const char *const *words) {
+        return ctl_send_attached(fd, n, words, -1);
 }
 
 errint_t ctl_ask(int fd, size_t n, const char *const *words, struct ctl_result *ret) {

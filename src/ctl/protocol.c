@@ -115,7 +115,7 @@ errint_t ctl_answer_decode(const void *p, size_t n, struct ctl_answer *ret) {
         if (type == CTL_REPLY) {
                 uint8_t status = dec_u8(&d);
                 a.message = (const char *)dec_bytes(&d, CTL_MESSAGE_MAX, &a.message_len);
-                if (d.err < 0 || status > CTL_NO_QUORUM || status == CTL_NO_DAEMON)
+                if (d.err < 0 || status > CTL_CONDITION || status == CTL_NO_DAEMON)
                         return -EBADMSG;
                 a.status = (enum ctl_status)status;
         } else if (type != CTL_WAIT || dec_left(&d) > 0) {

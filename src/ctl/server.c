@@ -1,5 +1,6 @@
 /* server.c: the control socket's thread. */
 #include "access.h"
+#include "attachment.h"
 
 #include "base/altstack.h"
 #include "base/env.h"
@@ -25,6 +26,7 @@ struct client {
         uint8_t header[CTL_HEADER];
         uint8_t *in; /* the body that is being read; NULL: the header is */
         size_t in_len, in_want;
+        int attached; /* a descriptor that came with the request; -1: none */
         uint8_t *out;
         size_t out_len, out_at;
         bool busy;         /* a call is under way: nothing is read meanwhile */
@@ -40,6 +42,7 @@ struct ctl_call {
         uint64_t client;
         struct ctl_peer peer;
         struct ctl_request request;
+        int attached;
         struct enc reply;
 };
 
@@ -80,6 +83,10 @@ struct ctl_peer ctl_call_peer(const struct ctl_call *c) {
         return c->peer;
 }
 
+int ctl_call_attachment(const struct ctl_call *c) {
+        return c->attached;
+}
+
 void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len) {
         struct ctl_server *s = c->server;
 
@@ -87,7 +94,7 @@ void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *mess
         if (ctl_reply_encode(&c->reply, status, message, body, len) < 0) {
                 enc_reset(&c->reply);
                 c->reply.err = 0;
-                (void)ctl_reply_encode(&c->reply, CTL_FAILED, "the answer is too large", NULL, 0); /* this one fits */
+                (void)ctl_reply_encode(&c->reply, CTL_FAILED, "the reply is too large", NULL, 0); /* this one fits */
         }
         (void)pthread_mutex_lock(&s->lock);
         c->next = s->answered;
@@ -107,6 +114,7 @@ void ctl_call_fail(struct ctl_call *c, enum ctl_status status, const char *fmt, 
 }
 
 static void call_free(struct ctl_call *c) {
+        cleanup_fdp_(&c->attached);
         ctl_request_done(&c->request);
         enc_done(&c->reply);
         free(c);
@@ -116,7 +124,8 @@ static void call_free(struct ctl_call *c) {
 
 static void client_close(struct client *c) {
         if (c->fd >= 0)
-                (void)close(c->fd);
+                cleanup_fdp_(&c->attached);
+        cleanup_fdp_(&c->fd);
         free(c->in);
         free(c->out);
         *c = (struct client){.fd = -1};
@@ -188,7 +197,7 @@ static struct client *slot_for_reader(struct ctl_server *s) {
 
 static void turn_away(int fd, bool reader) {
         const char *why = reader ? "too many members of the control group are connected; try again later"
-                                 : "too many programs ask this daemon at the same time; try again later";
+                                 : "too many clients are connected to this daemon; try again later";
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, CTL_MESSAGE_MAX + 64);
@@ -213,6 +222,7 @@ static void accept_one(struct ctl_server *s) {
                              .id = ++s->next_id,
                              .peer = peer,
                              .group = group,
+                             .attached = -1,
                              .in_want = CTL_HEADER,
                              .idle_ms = env_monotonic_ms(env_system())};
 }
@@ -231,8 +241,7 @@ static void run_request(struct ctl_server *s, struct client *c, struct ctl_reque
                 return;
         }
         struct ctl_call *call = NEW(struct ctl_call);
-
-        *call = (struct ctl_call){.server = s, .client = c->id, .peer = c->peer, .request = *request};
+        *call = (struct ctl_call){.server = s, .client = c->id, .peer = c->peer, .request = *request, .attached = steal_fd(&c->attached)};
         c->busy = true;
         c->begun_ms = 0;
         c->told_ms = env_monotonic_ms(env_system());
@@ -241,7 +250,8 @@ static void run_request(struct ctl_server *s, struct client *c, struct ctl_reque
                 if (strcmp(command->name, request->words[0]) != 0)
                         continue;
                 if (call->peer.reader && !access_reads(command, request))
-                        ctl_call_fail(call, CTL_FAILED, "members of the control group may only look, and not at this; run it as root");
+                        ctl_call_fail(call, CTL_FAILED, "permission denied: members of the control group cannot use this command (run as "
+                                                        "root)");
                 else if (request->n - 1 < command->words_min || request->n - 1 > command->words_max)
                         ctl_call_fail(call, CTL_USAGE, "usage: %s", command->usage);
                 else
@@ -256,7 +266,7 @@ static void client_complete(struct ctl_server *s, struct client *c) {
         if (!c->in) {
                 size_t n;
                 if (ctl_frame_length(c->header, CTL_REQUEST_MAX, &n) < 0) {
-                        client_refuse(c, "not a request: bad length");
+                        client_refuse(c, "invalid request: bad length");
                         return;
                 }
                 c->in = xmalloc(n);
@@ -271,7 +281,7 @@ static void client_complete(struct ctl_server *s, struct client *c) {
         c->in_len = 0;
         c->in_want = CTL_HEADER;
         if (error < 0)
-                client_refuse(c, error == -EPROTO ? "this daemon speaks another version of the control protocol" : "not a request");
+                client_refuse(c, error == -EPROTO ? "this daemon uses a different version of the control protocol" : "invalid request");
         else
                 run_request(s, c, &request);
 }
@@ -279,7 +289,7 @@ static void client_complete(struct ctl_server *s, struct client *c) {
 static void client_read(struct ctl_server *s, struct client *c) {
         while (c->fd >= 0 && !c->busy && !c->out) {
                 uint8_t *to = (c->in ? c->in : c->header) + c->in_len;
-                ssize_t got = recv(c->fd, to, c->in_want - c->in_len, 0);
+                ssize_t got = attachment_receive(c->fd, to, c->in_want - c->in_len, c->peer.reader ? NULL : &c->attached);
                 if (got < 0 && errno == EINTR)
                         continue;
                 if (got < 0 && errno == EAGAIN)

@@ -5,7 +5,11 @@ target_compile_definitions(coterie_daemon PUBLIC COTERIE_VERSION="${PROJECT_VERS
 add_executable(coteried bin/main.c)
 target_link_libraries(coteried PRIVATE coterie_daemon)
 add_executable(mount.coterie bin/mount_coterie.c)
-target_link_libraries(mount.coterie PRIVATE coterie_base)
+target_link_libraries(mount.coterie PRIVATE coterie_base coterie_config PkgConfig::JANSSON)
+# For the type that findmnt shows.
+file(MAKE_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+file(CREATE_LINK mount.coterie ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/mount.fuse.coterie SYMBOLIC)
+install(FILES ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/mount.fuse.coterie DESTINATION ${CMAKE_INSTALL_SBINDIR} COMPONENT daemon)
 install(TARGETS coteried mount.coterie DESTINATION ${CMAKE_INSTALL_SBINDIR} COMPONENT daemon)
 foreach(unit coterie.service coterie@.service coterie-herald.service coterie-herald@.service) # where this installation has its programs and its configuration
   file(READ ${CMAKE_SOURCE_DIR}/systemd/${unit} text)

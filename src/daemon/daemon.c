@@ -47,13 +47,13 @@ static void read_boot_id(char *buf, size_t size) {
 static const char *database_remedy(errint_t error, bool looks) {
         switch (error) {
         case -ENOENT:
-                return looks ? "; none is made with --read-only" : "; create its directory first";
+                return looks ? "; --read-only does not create one" : "; create its directory first";
         case -EACCES:
         case -EPERM:
-                return "; run as root, or give another place with --db";
+                return "; run as root, or choose another path with --db";
         case -EROFS:
         case -ENOTDIR:
-                return "; give another place with --db";
+                return "; choose another path with --db";
         default:
                 return ""; /* the reason says it */
         }
@@ -83,6 +83,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
                                       .feature_level = FEATURE_LEVEL_NEWEST,
                                       .boot_id = boot_id,
                                       .may_wait = true,
+                                      .history = true,
                                       .disk = disk_system(),
                                       .read_only =
                                               o->standalone.number != 0 && o->read_only.number != 0, /* a look, which leaves no trace */
@@ -105,11 +106,11 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
                                : fault_set(f, 1, error, "database %s: %s", o->db.text, strerror(-error));
         d->looks = d->loaded.read_only && !d->loaded.reason[0];
         if (d->looks)
-                (void)snprintf(d->loaded.reason, sizeof(d->loaded.reason), "looked at alone (--read-only): nothing is written");
+                (void)snprintf(d->loaded.reason, sizeof(d->loaded.reason), "mounted with --standalone --read-only");
         else if (d->loaded.read_only)
                 log_error("mounted read-only for rescue: database %s", d->loaded.reason);
         else if (d->loaded.unclean)
-                log_notice("database was not closed properly; %llu operations replayed from the log",
+                log_notice("database was not closed properly; operations replayed from the log: %llu",
                            (unsigned long long)d->loaded.replayed);
         return 0;
 }
@@ -145,8 +146,8 @@ static errint_t found_cluster(struct daemon *d, struct fault *f) {
                 return 0;
         }
         if (has_one && disk_is_full(error)) { /* a full disk is no reason not to start */
-                log_warning("database %s has no room for a cluster id of its own: if it is of a cluster's member, do not write here and "
-                            "bring it back there; free space and restart coteried",
+                log_warning("database %s: no space to record a new cluster id; if it comes from a cluster member, do not write to it and "
+                            "then return it to that cluster; free space and restart coteried",
                             d->options->db.text);
                 return 0;
         }
@@ -215,7 +216,8 @@ static void make_fs(struct daemon *d) {
                                    .clustered = !d->options->standalone.number,
                                    .damaged = d->loaded.damaged,
                                    .n_damaged = d->loaded.n_damaged,
-                                   .feed = d->feed};
+                                   .feed = d->feed,
+                                   .root_files = extension_files(&d->extension)};
 
         d->fs = fs_new(&config);
 }
@@ -252,7 +254,7 @@ static void edge_ended(void *ctx, errint_t error) {
         if (error < 0)
                 log_error("the connection to the kernel broke: %s", strerror(-error));
         else
-                log_notice("unmounted from outside: stopping");
+                log_notice("unmounted externally: stopping");
         daemon_request_stop(d, error < 0 ? 1 : 0);
 }
 
@@ -321,7 +323,7 @@ static errint_t start_edge(struct daemon *d, struct fault *f) {
         return 0;
 }
 
-/* One node alone has no others, and on a read-only mount no call succeeds that would be told. */
+/* A standalone node needs it for transactions. On a read-only mount no call succeeds that would be told. */
 errint_t daemon_start_herald(struct daemon *d, struct fault *f) {
         const struct options *o = d->options;
         struct herald_config config = {.state = d->state,
@@ -333,11 +335,11 @@ errint_t daemon_start_herald(struct daemon *d, struct fault *f) {
                                        .edge = atomic_load(&d->edge)};
         struct herald *herald;
 
-        if (!o->notify.number || o->standalone.number || o->read_only.number || d->loaded.read_only)
+        if (!o->notify.number || o->read_only.number || d->loaded.read_only)
                 return 0;
         errint_t error = herald_start(&config, &herald);
         if (error < 0)
-                return fault_set(f, 1, error, "cannot start the thread that tells who watches files: %s", strerror(-error));
+                return fault_set(f, 1, error, "cannot start the inotify thread: %s", strerror(-error));
         atomic_store(&d->herald, herald);
         return 0;
 }
@@ -349,7 +351,7 @@ static void daemon_admit_group(void *ctx) {
         errint_t error = ctl_server_set_group(d->ctl, (uint32_t)group->number);
 
         if (error < 0)
-                log_warning("control_group: the control socket cannot be opened to %s: %s; only root can ask now", group->text,
+                log_warning("control_group: cannot give %s access to the control socket: %s; only root can connect", group->text,
                             strerror(-error));
         else if (group->number != GROUP_NONE)
                 rundir_admit(d->rundir, (uint32_t)group->number);
@@ -374,8 +376,6 @@ static void make_admin(struct daemon *d) {
                                        .wake = d->wake};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
 
-        d->cluster = (struct cluster){
-                .engine = d->engine, .net = d->net, .db = d->options->db.text, .standalone = d->options->standalone.number != 0};
         d->admin = (struct command_targets){.cluster = &d->cluster,
                                             .state = d->state,
                                             .fs = d->fs,
@@ -384,7 +384,9 @@ static void make_admin(struct daemon *d) {
                                             .settings = mount_settings_new(&settings),
                                             .messages = messages_new(&d->cluster, d->state),
                                             .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts, nodekeys),
+                                            .installer = conf_installer_new(d->state, nodekeys, d->options->corosync_conf.text),
                                             .nodekeys = nodekeys,
+                                            .history = history_server_new(&d->cluster, d->state, store_history(d->store)),
                                             .images = images_new(&images),
                                             .stop = stop_asked,
                                             .restart = daemon_request_restart,
@@ -393,6 +395,7 @@ static void make_admin(struct daemon *d) {
                                             .options = d->options,
                                             .settings = d->admin.settings,
                                             .state = d->state,
+                                            .fs = d->fs,
                                             .metrics = d->metrics,
                                             .conflicts = d->conflicts,
                                             .alarm = d->admin.alarm,
@@ -445,8 +448,11 @@ static errint_t open_rundir(struct daemon *d, struct fault *f) {
         const char *path = d->options->run_dir.text;
         errint_t error = rundir_open(path, &d->rundir, f);
 
-        for (unsigned tries = 0; error == -EBUSY && tries < DYING_TRIES && rundir_holder_is_dying(path); tries++) {
-                fuse_mount_cut(d->options->mountpoint);
+        for (unsigned tries = 0; error == -EBUSY && tries < DYING_TRIES; tries++) {
+                if (rundir_holder_is_dying(path))
+                        fuse_mount_cut(d->options->mountpoint);
+                else if (!rundir_holder_is_gone(path))
+                        break;
                 (void)usleep(DYING_WAIT_US);
                 error = rundir_open(path, &d->rundir, f);
         }
@@ -481,6 +487,10 @@ errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuati
         d->conflicts = conflicts_new(d->options->db.text);
         make_engine(d, continuation);
         d->net = cluster_net_new(d);
+        d->cluster = (struct cluster){
+                .engine = d->engine, .net = d->net, .db = d->options->db.text, .standalone = d->options->standalone.number != 0};
+        extension_create(&d->extension,
+                         &(struct extension_host){.options = d->options, .state = d->state, .cluster = &d->cluster, .wake = d->wake});
         make_fs(d);
         make_admin(d);
         if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
@@ -501,7 +511,7 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
         d->network = service_take_network();
         d->incarnation = env_random64(env_system());
         if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0 || (error = daemon_start_engine(d, f)) < 0 ||
-            (error = daemon_start_ctl(d, -1, f)) < 0 || (error = start_edge(d, f)) < 0)
+            (error = extension_start(&d->extension, f)) < 0 || (error = daemon_start_ctl(d, -1, f)) < 0 || (error = start_edge(d, f)) < 0)
                 return error;
         return daemon_start_herald(d, f);
 }
@@ -513,7 +523,7 @@ static void flush_gathered(struct daemon *d) {
 
         fs_shutdown(d->fs, completion_signal, flushed);
         if (!completion_wait(flushed, STOP_FLUSH_MS))
-                log_error("stopping without everything that was written: not flushed in %u ms", STOP_FLUSH_MS);
+                log_error("stopping with unsaved writes: not flushed in %u ms", STOP_FLUSH_MS);
 }
 
 /* The kernel's own dirty pages come as writes while the mount ends: so what is gathered is flushed again after it. */
@@ -542,6 +552,8 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 guardian_rest(d->guardian);
         if (d->ctl)
                 ctl_server_stop(d->ctl);
+        history_server_free(steal_pointer(&d->admin.history));
+        extension_stop(&d->extension, false);
         lease_server_stop(d->admin.leases);
         if (d->engine_started) {
                 stop_requests(d);
@@ -551,6 +563,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 if (error < 0)
                         log_error("the database could not be closed properly: %s; the next start replays the log", strerror(-error));
         }
+        images_stop(d->admin.images);
         feed_server_stop(d->admin.feed);
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_free(atomic_exchange(&d->edge, NULL)); /* stopped before the engine, which invalidates until it ends */

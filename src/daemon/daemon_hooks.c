@@ -7,6 +7,7 @@
 #include "admin/shell.h"
 #include "base/waker.h"
 #include "service.h"
+#include "store/history.h"
 #include <string.h>
 
 /* --- hooks of the engine */
@@ -18,7 +19,13 @@ static void hook_barrier_placed(void *ctx, void *done_ctx, struct position pos) 
         fs_barrier_placed(((struct daemon *)ctx)->fs, done_ctx, pos);
 }
 static void hook_operation(void *ctx, const struct engine_operation *o) {
-        feed_applied(((struct daemon *)ctx)->feed, o->pos, o->op, o->result, o->changes, o->tree);
+        struct daemon *d = ctx;
+
+        feed_applied(d->feed, o->pos, o->op, o->result, o->changes, o->tree);
+        images_applied(d->admin.images, o->tree, o->changes);
+        extension_applied(&d->extension, o);
+        if (o->result->error < 0 && o->changes && o->changes->limit && o->op->origin.node == d->net->ops->node_id(d->net))
+                (void)fs_limit(d->fs, o->changes->limit, o->result->error);
 }
 static bool hook_stable(void *ctx, uint64_t seq) {
         return feed_stable(((struct daemon *)ctx)->feed, seq);
@@ -37,12 +44,16 @@ static errint_t hook_save_discarded(void *ctx, const struct discarded *list) {
         errint_t r = conflict_dir_save(d->options->db.text, list);
 
         conflict_alarm_set_unsaved(d->admin.alarm, r < 0 ? list->n : 0);
+        waker_wake(d->wake);
         return r;
 }
 static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
 
+        history_replaced(store_history(d->store), old, engine_state(d->engine));
         fs_replaced(d->fs, old, lost_ino);
+        images_replaced(d->admin.images);
+        extension_replaced(&d->extension);
         feed_replaced(d->feed, engine_position(d->engine));
         herald_lost(atomic_load(&d->herald));
 }
@@ -86,6 +97,7 @@ static void hook_tick(void *ctx, uint64_t now_ms) {
 static void hook_role(void *ctx, bool primary, const char *reason) {
         struct daemon *d = ctx;
 
+        extension_role(&d->extension, primary);
         (void)pthread_mutex_lock(&d->lock);
         d->primary = primary;
         free(d->reason);
@@ -111,6 +123,9 @@ static void hook_close_notice(void *ctx, const struct close_notice *notice) {
         else
                 fs_close_asked(d->fs, notice);
 }
+static void hook_node_status(void *ctx) {
+        waker_wake(((struct daemon *)ctx)->wake); /* the main loop answers pings and installs corosync.conf */
+}
 static void hook_fatal(void *ctx, const char *reason) {
         (void)reason; /* logged where it came from */
         daemon_request_stop(ctx, 1);
@@ -133,6 +148,7 @@ void daemon_set_hooks(struct daemon *d) {
                                                            .role = hook_role,
                                                            .locks_stable = hook_locks_stable,
                                                            .close_notice = hook_close_notice,
+                                                           .node_status = hook_node_status,
                                                            .fatal = hook_fatal,
                                                            .ctx = d});
 }
@@ -188,7 +204,7 @@ static errint_t backend_virtual_text(void *ctx, const char *name, struct enc *e)
 
 static errint_t backend_writable_mount(void *ctx) {
         const struct daemon *d = engine_hooks_ctx(ctx);
-        return d->options->read_only.number ? -EROFS : engine_writable(ctx);
+        return d->options->read_only.number ? -EROFS : extension_writable(&d->extension, engine_writable(ctx));
 }
 
 struct fs_backend daemon_backend(struct daemon *d) {

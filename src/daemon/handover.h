@@ -26,6 +26,7 @@ enum handover_tag {
         SECTION_MOUNT = 9,
         SECTION_FILES = 10,
         SECTION_MACHINE = 11, /* written last: with it, the state is complete */
+        SECTION_EXTENSION = 15,
         SECTION_TAGS
 };
 

@@ -9,6 +9,7 @@
 #include "guardian/crash.h"
 #include "service.h"
 #include "standby.h"
+#include "admin/pong.h"
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
@@ -43,8 +44,13 @@ static void run(struct daemon *d, int signals) {
                                                                .hang_kill_ms = d->options->hang_kill.number});
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
-                int due_ms = sooner(images_expire(d->admin.images), conflict_alarm_tick(d->admin.alarm));
+                int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm));
+                if (!d->cluster.standalone) {
+                        due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
+                        pong_answer(d->admin.nodekeys);
+                }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
+                due_ms = sooner(due_ms, extension_tick(&d->extension));
                 int n = poll(fds, ARRAY_LEN(fds), sooner(due_ms, liveness_beat(&d->liveness)));
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);
@@ -71,6 +77,7 @@ struct launch {
         struct options *options;
         struct origin origin;
         struct resume *resume; /* NULL: it mounts anew */
+        const struct extension *extension;
 };
 
 static void init(struct daemon *d, const struct launch *l) {
@@ -80,6 +87,7 @@ static void init(struct daemon *d, const struct launch *l) {
         *d = (struct daemon){.options = o,
                              .origin = &l->origin,
                              .resume = l->resume,
+                             .extension.ops = l->extension,
                              .network = -1,
                              .restart.client = -1,
                              .started_ms = env_monotonic_ms(env_system()),
@@ -101,9 +109,11 @@ static void done(struct daemon *d) {
         (void)pthread_mutex_destroy(&d->lock);
         (void)pthread_cond_destroy(&d->changed);
         free(d->reason);
+        extension_free(&d->extension);
         images_free(d->admin.images);
         feed_free(d->feed);
         conflict_alarm_free(d->admin.alarm);
+        conf_installer_free(d->admin.installer);
         messages_free(d->admin.messages);
         nodekeys_free(d->admin.nodekeys);
         mount_settings_free(d->admin.settings);
@@ -197,7 +207,7 @@ static int wait_for_child(int fd) {
         }
         text[n] = '\0';
         if (n == 0) {
-                (void)fprintf(stderr, "coteried: it ended before the mount answered; run it with -f to see why\n");
+                (void)fprintf(stderr, "coteried: the daemon exited before the mount was ready; run it with -f to see why\n");
                 return 1;
         }
         if (text[0] != 0)
@@ -237,12 +247,12 @@ static bool set_failpoints(void) {
 
         if (!failpoints || failpoint_set(failpoints) == 0)
                 return true;
-        (void)fprintf(stderr, "coteried: COTERIE_FAILPOINTS is not understood; it is name=ERRNO@N[+];…\n");
+        (void)fprintf(stderr, "coteried: invalid COTERIE_FAILPOINTS; the syntax is name=ERRNO@N[+];…\n");
         return false;
 }
 
-int daemon_main(struct options *o, char **argv) {
-        struct launch l = {.options = o};
+int daemon_main(struct options *o, char **argv, const struct extension *extension) {
+        struct launch l = {.options = o, .extension = extension};
 
         if (!set_failpoints())
                 return 2;
@@ -253,9 +263,9 @@ int daemon_main(struct options *o, char **argv) {
         return status;
 }
 
-static int run_successor(const struct successor_link *link, char **argv) {
+static int run_successor(const struct successor_link *link, char **argv, const struct extension *extension) {
         CLEANUP(options_done) struct options o = {0};
-        struct launch l = {.options = &o};
+        struct launch l = {.options = &o, .extension = extension};
 
         if (!set_failpoints())
                 return 2;
@@ -265,7 +275,7 @@ static int run_successor(const struct successor_link *link, char **argv) {
         return status;
 }
 
-bool daemon_restart_main(int argc, char **argv, int *ret_status) {
+bool daemon_restart_main(int argc, char **argv, const struct extension *extension, int *ret_status) {
         struct successor_link link;
 
         if (argc == 3 && strcmp(argv[1], PROBE_ARGUMENT) == 0)
@@ -273,7 +283,7 @@ bool daemon_restart_main(int argc, char **argv, int *ret_status) {
         else if (successor_link_take(ENV_STANDBY, &link))
                 *ret_status = standby_main(&link, argv);
         else if (successor_link_take(ENV_RESUME, &link))
-                *ret_status = run_successor(&link, argv);
+                *ret_status = run_successor(&link, argv, extension);
         else
                 return false;
         return true;

@@ -89,7 +89,7 @@ static void log_to_journal(const struct options *o) {
 static errint_t log_to_file(const char *path, struct fault *f) {
         log_fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
         if (log_fd < 0)
-                return fault_set(f, 1, -errno, "cannot open the log file %s: %s; give another with --log-file", path, strerror(errno));
+                return fault_set(f, 1, -errno, "cannot open the log file %s: %s; choose another with --log-file", path, strerror(errno));
         log_path = xstrdup(path);
         log_set_sink(file_sink, NULL);
         return 0;

@@ -31,7 +31,7 @@ void mountpoint_warn_hidden(const char *path) {
         }
         (void)closedir(dir);
         if (n > 0)
-                log_warning("%s is not empty: the mount hides %zu entries: %s%s", path, n, list, n > NAMES_SHOWN ? ", …" : "");
+                log_warning("%s is not empty: the mount hides %zu entr%s: %s%s", path, n, n == 1 ? "y" : "ies", list, n > NAMES_SHOWN ? ", …" : "");
 }
 
 /* Before anything is written for a mount that cannot be. */
@@ -40,13 +40,13 @@ static errint_t fuse_device_check(const char *path, struct fault *f) {
         struct stat st;
 
         if (stat("/dev/fuse", &st) < 0 || !S_ISCHR(st.st_mode) || major(st.st_rdev) != 10 || minor(st.st_rdev) != 229)
-                return fault_set(f, 1, -ENODEV, "/dev/fuse is not there or not the FUSE device; load the module: modprobe fuse");
+                return fault_set(f, 1, -ENODEV, "/dev/fuse is missing or is not the FUSE device; load the module: modprobe fuse");
         if (access("/dev/fuse", R_OK | W_OK) < 0)
-                return fault_set(f, 1, -errno, "no right to open /dev/fuse: %s; run as root, or have root set its mode to 0666",
+                return fault_set(f, 1, -errno, "cannot open /dev/fuse: %s; run as root, or have root set its mode to 0666",
                                  strerror(errno));
         cleanup_fd int context = fsopen("fuse", FSOPEN_CLOEXEC); /* takes the same right as mount(2), and mounts nothing */
         if (context < 0 && errno == EPERM && geteuid() == 0)     /* other users mount through fusermount3 */
-                return fault_set(f, 1, -EPERM, "no rights to mount at %s: run as root (CAP_SYS_ADMIN)",
+                return fault_set(f, 1, -EPERM, "permission denied: cannot mount at %s; run as root (CAP_SYS_ADMIN)",
                                  log_quote(path, strlen(path), quoted, sizeof(quoted)));
         return 0;
 }
@@ -83,5 +83,5 @@ errint_t mountpoint_check_outside(const char *path, const char *what, const char
 
         if (!place || !place[0] || stat(path, &st) < 0 || !lies_in(place, &st))
                 return 0;
-        return fault_set(f, 1, -EINVAL, "%s %s lies in the mount point %s, which would hide it; give another place", what, place, path);
+        return fault_set(f, 1, -EINVAL, "%s %s is inside the mount point %s, which would hide it; choose another path", what, place, path);
 }

@@ -2,21 +2,18 @@
 #include "new_files.h"
 
 #include "config/options.h"
-#include "engine/note.h"
+#include "store/files.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
-
-static const char *const suffixes[] = {"",         "-oplog", "-content", "-ballast",
-                                       "-journal", "-wal",   "-shm",     NOTE_SUFFIX};
 
 unsigned new_files_find(const char *db) {
         char path[OPTION_TEXT_MAX + 16];
         unsigned mask = 0;
         struct stat st;
 
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                (void)snprintf(path, sizeof(path), "%s%s", db, suffixes[i]);
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                (void)snprintf(path, sizeof(path), "%s%s", db, store_files[i].suffix);
                 if (lstat(path, &st) < 0 ? errno == ENOENT
                                          : i == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
                         mask |= 1u << i;
@@ -27,8 +24,8 @@ unsigned new_files_find(const char *db) {
 void new_files_remove(const char *db, unsigned mask) {
         char path[OPTION_TEXT_MAX + 16];
 
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                (void)snprintf(path, sizeof(path), "%s%s", db, suffixes[i]);
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                (void)snprintf(path, sizeof(path), "%s%s", db, store_files[i].suffix);
                 if (mask & 1u << i)
                         (void)unlink(path); /* it may not have been created yet */
         }

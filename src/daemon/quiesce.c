@@ -26,7 +26,7 @@ errint_t quiesce_commands(struct quiesce *q, struct fault *f) {
         while (!ctl_server_is_drained(q->ctl))
                 if (!wait_a_moment(q))
                         return fault_set(f, 1, -EBUSY,
-                                         "other commands did not end in time; try again later");
+                                         "other commands did not finish in time; try again later");
         return 0;
 }
 
@@ -74,11 +74,13 @@ static bool freeze(struct quiesce *q) {
 }
 
 static errint_t too_busy(struct fault *f) {
-        return fault_set(f, 1, -EBUSY, "operations under way did not end in time; try again later");
+        return fault_set(f, 1, -EBUSY,
+                         "pending operations did not finish in time; try again later");
 }
 
 errint_t quiesce_stalled(struct fault *f) {
-        return fault_set(f, 1, -EBUSY, "the ring is stalled; run coterie doctor and repair that");
+        return fault_set(f, 1, -EBUSY,
+                         "the ring is stalled; run coterie doctor and fix that first");
 }
 
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {

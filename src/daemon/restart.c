@@ -51,7 +51,7 @@ void daemon_request_restart(void *daemon, int client, uint64_t timeout_ms) {
         struct daemon *d = daemon;
 
         if (atomic_exchange(&d->restart.busy, true)) {
-                daemon_restart_reply(client, CTL_FAILED, "a restart is already under way");
+                daemon_restart_reply(client, CTL_FAILED, "a restart is already in progress");
                 return;
         }
         d->restart.timeout_ms = timeout_ms;
@@ -74,7 +74,7 @@ static errint_t check_ready(struct daemon *d, struct fault *f) {
                                  status.store_reason);
         if (status.repl.stalled)
                 return quiesce_stalled(f);
-        if (images_expire(d->admin.images) >= 0)
+        if (images_in_use(d->admin.images))
                 return fault_set(f, 1, -EBUSY, "a backup or dump is running; try again later");
         return 0;
 }
@@ -155,9 +155,10 @@ static errint_t start_standby(struct restart *r, struct fault *f) {
                 .argv = d->origin->argv, .link = {.file = w->file}, .fds = &w->fds};
         errint_t error = standby_start(&r->call, &r->placed);
         if (error == -ECHILD)
-                return fault_set(f, 1, error,
-                                 "the standby process did not get ready, perhaps because corosync "
-                                 "does not answer; run coterie doctor");
+                return fault_set(
+                        f, 1, error,
+                        "the standby process did not become ready, perhaps because corosync is not responding; run coterie "
+                        "doctor");
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start the standby process: %s",
                                  strerror(-error));
@@ -189,6 +190,7 @@ static void shut_down(struct restart *r) {
 
         atomic_store(&d->stopping, true);
         guardian_rest(d->guardian);
+        extension_stop(&d->extension, true);
         intake_set(d->intake, INTAKE_DISCARD);
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_detach(r->quiesce.edge);
@@ -219,6 +221,7 @@ static errint_t save(struct restart *r) {
         handover_put(w, SECTION_MOUNT);
         fs_save(d->fs, &w->body);
         handover_put(w, SECTION_FILES);
+        extension_save(&d->extension, w);
         machine_record_encode(&machine, &w->body);
         handover_put(w, SECTION_MACHINE);
         return w->error;

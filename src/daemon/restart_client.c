@@ -16,7 +16,7 @@ int daemon_ask_restart(const char *run_dir) {
         if (error == 0)
                 error = ctl_ask(fd, 2, (const char *const[]){"restart", TIME_LIMIT}, &r);
         if (error < 0) {
-                (void)fprintf(stderr, "coteried: no answer from the daemon at %s: %s\n", run_dir,
+                (void)fprintf(stderr, "coteried: no response from the daemon at %s: %s\n", run_dir,
                               strerror(-error));
                 return CTL_NO_DAEMON;
         }

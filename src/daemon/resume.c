@@ -109,7 +109,8 @@ static errint_t load_feed(struct daemon *d, struct resume *r, struct fault *f) {
         r->changed = position_cmp(shared_state_read(d->state)->pos, r->machine.position) != 0;
         shared_state_done_read(d->state);
         if (r->changed && !r->failure)
-                return fault_set(f, 1, -ESTALE, "database %s is not as the old daemon left it",
+                return fault_set(f, 1, -ESTALE,
+                                 "database %s has changed since the old daemon closed it",
                                  d->options->db.text);
         if (r->changed)
                 return 0;
@@ -193,6 +194,8 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
         if (error == 0)
                 error = load_clients(d, r, f);
         if (error == 0)
+                error = extension_load(&d->extension, &r->state, f);
+        if (error == 0)
                 error = daemon_start_herald(d, f);
         return error < 0 ? error : fail_for_tests(r, f);
 }
@@ -246,6 +249,8 @@ errint_t daemon_resume(struct daemon *d, struct fault *f) {
         /* Waiting lock requests must be in place before an operation can grant them. */
         intake_set(d->intake, INTAKE_WAIT);
         errint_t error = daemon_start_engine(d, f);
+        if (error == 0)
+                error = extension_start(&d->extension, f);
         if (error == 0 && (error = serve(d, r)) < 0)
                 (void)fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         intake_set(d->intake, INTAKE_OPEN);

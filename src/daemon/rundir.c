@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -26,12 +27,24 @@ static long read_pid(int fd) {
         return strtol(text, NULL, 10);
 }
 
-bool rundir_holder_is_dying(const char *path) {
-        char name[4096], text[512];
+static long holder_of(const char *path) {
+        char name[4096];
 
         (void)snprintf(name, sizeof(name), "%s/" PID_FILE, path);
         cleanup_fd int fd = open(name, O_RDONLY | O_CLOEXEC);
-        long pid = fd >= 0 ? read_pid(fd) : 0;
+        return fd >= 0 ? read_pid(fd) : 0;
+}
+
+bool rundir_holder_is_gone(const char *path) {
+        long pid = holder_of(path);
+
+        return pid > 0 && kill((pid_t)pid, 0) < 0 && errno == ESRCH;
+}
+
+bool rundir_holder_is_dying(const char *path) {
+        char name[64], text[512];
+        long pid = holder_of(path);
+
         if (pid <= 0)
                 return false;
         (void)snprintf(name, sizeof(name), "/proc/%ld/stat", pid);
@@ -45,7 +58,7 @@ bool rundir_holder_is_dying(const char *path) {
 }
 
 static errint_t cannot_write(const struct rundir *r, struct fault *f) {
-        return fault_set(f, 1, -errno, "cannot write the run directory %s: %s; run as root, or give another with --run-dir", r->path,
+        return fault_set(f, 1, -errno, "cannot write to the run directory %s: %s; run as root, or choose another with --run-dir", r->path,
                          strerror(errno));
 }
 
@@ -55,10 +68,10 @@ static errint_t check_owner(const struct rundir *r, int fd, struct stat *st, str
         if (fd < 0 || fstat(fd, st) < 0)
                 return cannot_write(r, f);
         if (st->st_uid != 0 && st->st_uid != geteuid())
-                return fault_set(f, 1, -EPERM, "the run directory %s belongs to another user (%u); give another with --run-dir", r->path,
+                return fault_set(f, 1, -EPERM, "the run directory %s belongs to another user (%u); choose another with --run-dir", r->path,
                                  st->st_uid);
         if (S_ISDIR(st->st_mode) && st->st_mode & S_IWOTH)
-                return fault_set(f, 1, -EPERM, "everybody can write the run directory %s; chmod o-w it, or give another with --run-dir",
+                return fault_set(f, 1, -EPERM, "the run directory %s is world-writable; chmod o-w it, or choose another with --run-dir",
                                  r->path);
         return 0;
 }
@@ -93,7 +106,8 @@ static errint_t open_pid_file(struct rundir *r, int *ret, struct fault *f) {
                 if (mkdir(r->path, 0755) == 0)
                         r->made = true;
                 else if (errno != EEXIST)
-                        return fault_set(f, 1, -errno, "cannot make the run directory %s: %s; run as root, or give another with --run-dir",
+                        return fault_set(f, 1, -errno, "cannot create the run directory %s: %s; run as root, or choose another with "
+                                                       "--run-dir",
                                          r->path, strerror(errno));
                 errint_t error = open_checked(r, ret, f);
                 if (error != -ENOENT || tries == ENTER_TRIES)
@@ -112,7 +126,7 @@ static errint_t lock_pid_file(struct rundir *r, struct fault *f) {
                 if (flock(fd, LOCK_EX | LOCK_NB) < 0) {
                         long pid = read_pid(fd);
                         return fault_set(f, 1, -EBUSY,
-                                         "another coteried (pid %ld) uses the run directory %s; stop it, or give another with --run-dir",
+                                         "another coteried (pid %ld) uses the run directory %s; stop it, or choose another with --run-dir",
                                          pid, r->path);
                 }
                 /* The one before may have removed the file between our open and our lock. */
@@ -192,7 +206,8 @@ void rundir_admit(struct rundir *r, uint32_t gid) {
                 (void)chmod(r->path, 0755); /* it is as wide as this but for our umask */
         if (stat(r->path, &st) == 0 && !(st.st_mode & S_IXOTH) && !(st.st_gid == gid && st.st_mode & S_IXGRP))
                 log_warning(
-                        "control_group: its members do not get to the control socket: the run directory %s is closed to them; chmod 0755 %s",
+                        "control_group: its members cannot reach the control socket: they have no access to the run directory %s; chmod "
+                        "0755 %s",
                         r->path, r->path);
 }
 

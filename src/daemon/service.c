@@ -44,7 +44,8 @@ int daemon_keep_network(void) {
         if (error == 0) /* NOTIFY_SOCKET is not set */
                 error = -ENOENT;
         if (error < 0)
-                (void)fprintf(stderr, "coteried: cannot hand the system's network to a service manager: %s; this is for its unit files\n",
+                (void)fprintf(stderr, "coteried: cannot pass the network namespace to the service manager: %s; this option is for the "
+                                      "unit files\n",
                               strerror(-error));
         return error < 0 ? 1 : 0;
 }

@@ -111,7 +111,7 @@ errint_t successor_probe(const char *program, int file, uint64_t timeout_ms,
                 if (env_monotonic_ms(env_system()) >= deadline_ms) {
                         (void)kill(pid, SIGKILL); /* not reaped yet, so it is still ours */
                         (void)waitpid(pid, NULL, 0);
-                        return fault_set(f, 1, -ETIMEDOUT, "%s did not answer in time", program);
+                        return fault_set(f, 1, -ETIMEDOUT, "%s did not respond in time", program);
                 }
                 (void)probe_read(&p, p.output < 0 ? 1 : BEAT_MS);
                 beat(ctx);

@@ -17,7 +17,7 @@ errint_t user_mount_check(const struct options *o, struct fault *f) {
                                  "--standalone");
         if (o->dev.number || o->suid.number)
                 return fault_set(f, 1, -EPERM,
-                                 "only root can mount with dev or suid; leave these options out");
+                                 "only root can mount with dev or suid; remove these options");
         if (!fusermount_is_installed())
                 return fault_set(f, 1, -ENOENT,
                                  "fusermount3 is not in PATH; install the package fuse3, or run "
@@ -40,7 +40,7 @@ static bool is_empty_and_roots(struct shared_state *shared) {
 static void owner_changed(void *ctx, const struct op_result *result) {
         (void)ctx;
         if (result->error < 0)
-                log_warning("cannot give the new tree to its user: %s; restart coteried",
+                log_warning("cannot set the owner of the new tree: %s; restart coteried",
                             strerror(-result->error));
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "admin/commands.h"
+#include "extension_slot.h"
 #include "fault.h"
 #include "intake.h"
 #include "liveness.h"
@@ -46,6 +47,7 @@ struct daemon {
         struct cluster cluster;
         struct report_sources report;
         struct command_targets admin;
+        struct extension_slot extension;
 
         struct {
                 _Atomic bool busy;  /* from the request to the reply */
@@ -82,7 +84,7 @@ void daemon_guard_mount(struct daemon *d);
 errint_t daemon_start_herald(struct daemon *d, struct fault *f);
 
 /* restart.c */
-#define RESTART_FAILED "not restarted, the old daemon goes on: %s"
+#define RESTART_FAILED "not restarted, the old daemon is still running: %s"
 void daemon_request_restart(void *daemon, int client, uint64_t timeout_ms); /* any thread */
 /* Carries out a restart if one was requested. Does not return if that succeeds. */
 void daemon_restart(struct daemon *d);

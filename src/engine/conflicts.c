@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "core/conflict.h"
 #include "core/op_traits.h"
+#include "core/txn.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -25,6 +26,7 @@ struct record {
         char name[NAME_SIZE];
         size_t len;
         uint8_t *data;
+        struct discarded *paths; /* of a transaction, instead of data: it becomes one version 2 record per path */
 };
 struct conflicts {
         char *db, *directory;
@@ -50,6 +52,7 @@ struct conflicts *conflicts_new(const char *db) {
 }
 
 static void record_free(struct record *r) {
+        discarded_free(r->paths);
         free(r->data);
         free(r);
 }
@@ -69,6 +72,41 @@ void conflicts_free(struct conflicts *c) {
 }
 
 /* --- putting together */
+static void enqueue(struct conflicts *c, struct record *r) {
+        (void)pthread_mutex_lock(&c->lock);
+        bool room = c->waiting < RECORDS_MAX && c->waiting_bytes + r->len <= BYTES_MAX;
+        if (room) {
+                *c->tail = r;
+                c->tail = &r->next;
+                c->waiting++;
+                c->waiting_bytes += r->len;
+        } else {
+                c->given_up++;
+        }
+        (void)pthread_mutex_unlock(&c->lock);
+        if (!room)
+                record_free(r);
+}
+
+static void add_transaction(struct conflicts *c, const struct engine_conflict *lost, const struct op *op) {
+        CLEANUP(tree_freep) struct tree *empty = lost->old ? NULL : tree_new();
+        struct record *r = NEW(struct record);
+
+        r->paths = NEW(struct discarded);
+        r->paths->pos = lost->pos;
+        errint_t error = txn_list_wanted(lost->old ? lost->old->tree : empty, op, r->paths);
+        for (size_t i = 0; i < r->paths->n; i++)
+                r->len += r->paths->items[i].attr.size;
+        if (error == 0) {
+                enqueue(c, r);
+                return;
+        }
+        record_free(r);
+        (void)pthread_mutex_lock(&c->lock);
+        c->given_up++;
+        (void)pthread_mutex_unlock(&c->lock);
+}
+
 void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
         CLEANUP(enc_done) struct enc e = {0};
         cleanup_free char *path = NULL, *new_path = NULL;
@@ -82,6 +120,10 @@ void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
 
         if (op_decode(lost->head, lost->head_len, lost->payload.data, lost->payload.len, &op, &scratch) < 0)
                 return; /* it was decoded when it was applied */
+        if (op.kind == OP_TXN) {
+                add_transaction(c, lost, &op); /* it has no scratch */
+                return;
+        }
         bool wanted = op_kind_has(op.kind, OP_KEPT_IF_LOST);
         if (wanted && lost->old)
                 conflict_paths(lost->old->tree, &op, &path, &new_path);
@@ -102,19 +144,7 @@ void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
         r->data = steal_pointer(&e.data);
         r->len = e.len;
         e.len = e.cap = 0;
-        (void)pthread_mutex_lock(&c->lock);
-        bool room = c->waiting < RECORDS_MAX && c->waiting_bytes + r->len <= BYTES_MAX;
-        if (room) {
-                *c->tail = r;
-                c->tail = &r->next;
-                c->waiting++;
-                c->waiting_bytes += r->len;
-        } else {
-                c->given_up++;
-        }
-        (void)pthread_mutex_unlock(&c->lock);
-        if (!room)
-                record_free(r);
+        enqueue(c, r);
 }
 
 /* --- on the disk */
@@ -201,7 +231,7 @@ static errint_t write_all(struct conflicts *c, struct record **list) {
 
         if (error < 0)
                 return error;
-        while (*list && (error = write_record(dir->fd, *list)) == 0) {
+        while (*list && (error = (*list)->paths ? conflict_dir_save(c->db, (*list)->paths) : write_record(dir->fd, *list)) == 0) {
                 struct record *r = *list;
                 *list = r->next;
                 record_free(r);
@@ -226,7 +256,7 @@ void conflicts_write(struct conflicts *c) {
         c->given_up = 0;
         (void)pthread_mutex_unlock(&c->lock);
         if (given_up > 0)
-                log_error("%zu conflict records are lost: there are too many that could not be written", given_up);
+                log_error("conflict records lost because too many could not be written: %zu", given_up);
         if (!list)
                 return;
         errint_t error = write_all(c, &list);
@@ -236,7 +266,7 @@ void conflicts_write(struct conflicts *c) {
         }
         if (left == 0)
                 return;
-        log_error("%zu conflict records are in memory only: %s: %s", left, c->directory, strerror(-error));
+        log_error("conflict records held only in memory: %zu (%s: %s)", left, c->directory, strerror(-error));
         (void)pthread_mutex_lock(&c->lock); /* tried again with the next ones, and at the end */
         *end = c->first;
         c->tail = c->first ? c->tail : end;

@@ -2,6 +2,7 @@
 #include "engine_internal.h"
 
 #include "core/op_traits.h"
+#include "core/txn.h"
 #include <string.h>
 
 struct event *event_new(enum event_kind kind, size_t extra) {
@@ -355,7 +356,7 @@ static struct request *request_new(struct engine *e, enum repl_request_kind kind
 
 /* Operations that give room back, or that an administrator needs to get there, may use the ballast. */
 static bool frees_room(const struct op *op) {
-        return op_kind_has(op->kind, OP_USES_BALLAST) || (op->kind == OP_WRITE && op->write.n_extents == 0);
+        return op_kind_has(op->kind, OP_USES_BALLAST) || (op->kind == OP_WRITE && op->write.n_extents == 0) || txn_only_deletes(op);
 }
 
 /* Is the head within bounds whatever its origin will be? An operation that takes a number must be sent. */

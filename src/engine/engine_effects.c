@@ -116,7 +116,7 @@ static errint_t append(struct engine *e, const struct repl_effect *f) {
 static void effect_commit(struct engine *e, const struct repl_effect *f) {
         count_operation(e, f);
         if (e->hooks.changed)
-                e->hooks.changed(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, f->commit.local);
+                e->hooks.changed(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, f->commit.from_kernel);
         atomic_store(&e->appended_seq, f->commit.pos.seq);
         if (atomic_load(&e->failed))
                 return;
@@ -131,7 +131,7 @@ static void effect_commit(struct engine *e, const struct repl_effect *f) {
 
 static void effect_invalidate(struct engine *e, const struct repl_effect *f) {
         if (e->hooks.invalidate)
-                e->hooks.invalidate(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, f->commit.local);
+                e->hooks.invalidate(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, f->commit.from_kernel);
         else
                 engine_invalidated(e, f->commit.pos.seq);
 }
@@ -166,7 +166,7 @@ static void effect_role(struct engine *e, const struct repl_effect *f) {
         if (f->role.primary)
                 log_info("primary: epoch %llu", (unsigned long long)f->role.epoch);
         else if (f->role.settling)
-                log_debug("requests wait: %s", f->role.reason);
+                log_debug("requests are waiting: %s", f->role.reason);
         else if (f->role.stalled)
                 log_error("read-only: %s", f->role.reason);
         else
@@ -238,6 +238,10 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
                 if (e->hooks.locks_stable)
                         e->hooks.locks_stable(e->hooks.ctx, f->stable.seq);
                 break;
+        case EFFECT_NODE_STATUS:
+                if (e->hooks.node_status)
+                        e->hooks.node_status(e->hooks.ctx);
+                break;
         case EFFECT_CLOSE_NOTICE:
                 if (e->hooks.close_notice)
                         e->hooks.close_notice(e->hooks.ctx, &f->close_notice);
@@ -305,7 +309,7 @@ static void net_view(void *ctx, struct net_ring ring, const struct net_member *m
         USDT3(view_change, ring.node, ring.seq, n);
         engine_trace(e, "view: ring %u.%llu, %zu members", ring.node, (unsigned long long)ring.seq, n);
         if (kept < n)
-                log_error("the group has %zu members; at most %u are supported, the rest is not seen", n, REPL_MEMBERS_MAX);
+                log_error("the group has %zu members; at most %u are supported, the rest are ignored", n, REPL_MEMBERS_MAX);
         for (size_t i = 0; i < kept; i++)
                 to[i] = (struct repl_member){.node = members[i].node, .pid = members[i].pid};
         ev->repl.kind = REPL_VIEW;
@@ -348,8 +352,8 @@ static void closed_call(struct engine *e, void *ctx) {
 }
 
 static void net_closed(void *ctx, const char *reason) {
-        log_warning("the transport is gone: %s", reason);
-        engine_trace((struct engine *)ctx, "the transport is gone: %s", reason);
+        log_warning("disconnected from corosync: %s", reason);
+        engine_trace((struct engine *)ctx, "disconnected from corosync: %s", reason);
         engine_post_call(ctx, closed_call, NULL);
         post_plain(ctx, REPL_CLOSED);
 }

@@ -15,7 +15,7 @@
 #define ENGINE_SETTLE_EVERY 64u   /* steps between write-outs while the queue does not run empty */
 #define ENGINE_RETRY_MS 1000u     /* between checkpoints on a full disk */
 #define ENGINE_WAITING_MAX 4096u  /* events that may wait for room: beyond that, the node leaves the group until it has room */
-#define ENGINE_DISK_FULL "the disk that holds the database is full: free space on it, and the node resumes by itself"
+#define ENGINE_DISK_FULL "the disk that holds the database is full: free some space, and the node resumes automatically"
 #define ENGINE_STOP_MS 10000u     /* for a stuck store, before stop goes on without it */
 
 struct request {
@@ -120,6 +120,7 @@ struct engine {
         struct event_queue urgent, queue;
         uint64_t pending_written, pending_flushed, pending_invalidated; /* 0: none; coalesced events */
         uint64_t timer_at[ENGINE_TIMERS], tick_at;                      /* 0: not armed */
+        uint64_t sleeps_until;                                          /* of the engine's thread; 0: it is awake */
         bool want_write_out, want_barrier;
         uint64_t barrier_moves; /* barriers begun and ended: odd while one is under way */
         uint64_t retry_at; /* of a checkpoint that found the disk full; 0: none */

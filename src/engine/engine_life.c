@@ -60,6 +60,10 @@ bool engine_ring_stalled(const struct engine *e) {
         return atomic_load(&e->ring_stalled);
 }
 
+const struct state *engine_state(const struct engine *e) {
+        return e->shared;
+}
+
 struct position engine_position(const struct engine *e) {
         return e->shared->pos;
 }

@@ -123,7 +123,7 @@ static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
 
 static void rescue_over(struct engine *e) {
         atomic_store(&e->troubled, false);
-        log_notice("store: written again elsewhere; work goes on");
+        log_notice("store: the write succeeded at another location; resuming");
         while (e->retry) {
                 struct store_job *job = e->retry;
                 e->retry = job->next;
@@ -161,7 +161,7 @@ void engine_disk_full(struct engine *e) {
                 engine_update_stall(e);
         }
         if (!e->no_room_told)
-                log_error("store: no room on the disk for a checkpoint; free some, work goes on by itself then");
+                log_error("store: no disk space for a checkpoint; free some, and writes resume automatically");
         e->no_room_told = e->pauses = true;
         e->no_room = atomic_load(&e->troubled);
         if (e->no_room)
@@ -419,7 +419,7 @@ static void thread_write_out(struct engine *e) {
 static void flushed(struct engine *e, uint64_t seq, uint64_t took) {
         histogram_add(&e->config.metrics->histograms[HISTOGRAM_FLUSH_BARRIER], took);
         USDT2(log_flushed, seq, took);
-        engine_trace(e, "barrier: on the medium up to %llu, in %llu us", (unsigned long long)seq, (unsigned long long)took / 1000u);
+        engine_trace(e, "barrier: on disk up to %llu, in %llu us", (unsigned long long)seq, (unsigned long long)took / 1000u);
         engine_mark_flushed(e, seq);
 }
 

@@ -8,7 +8,7 @@ void timer_arm(struct engine *e, unsigned id, uint64_t at_ms) {
         PRE(id < ENGINE_TIMERS);
         engine_lock(e);
         e->timer_at[id] = at_ms;
-        if (at_ms != 0)
+        if (at_ms != 0 && at_ms < e->sleeps_until) /* most timers are moved or stopped long before they are due */
                 (void)pthread_cond_signal(&e->engine_cond);
         engine_unlock(e);
 }
@@ -73,12 +73,14 @@ void *engine_thread_main(void *arg) {
                 if (work_once(e))
                         continue;
                 uint64_t at = next_deadline(e);
+                e->sleeps_until = at == 0 ? UINT64_MAX : at;
                 if (at == 0) {
                         (void)pthread_cond_wait(&e->engine_cond, &e->lock);
                 } else {
                         struct timespec until = engine_deadline(at);
                         (void)pthread_cond_timedwait(&e->engine_cond, &e->lock, &until);
                 }
+                e->sleeps_until = 0;
         }
         engine_unlock(e);
         return NULL;

@@ -1,6 +1,7 @@
 /* attrs.c: stat, chmod, chown, utimensat, truncate, statfs. */
 #include "internal.h"
 #include "opening.h"
+#include "rule_locks.h"
 
 void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct fs_reply *r) {
         (void)c;
@@ -149,6 +150,8 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
                 set_nothing(fs, c, &a, r);
                 return;
         }
+        if (S_ISDIR(a.mode) && rule_locks_break(fs, c, ino, s, r))
+                return;
         CLEANUP(node_unrefp) struct node *n = size ? node_get(fs, ino) : node_find(fs, ino);
         uint64_t seen = n ? errors_seen(n) : 0;
         if (size)
@@ -186,6 +189,7 @@ void fs_statfs(struct fs *fs, struct fs_reply *r) {
         struct tree_usage u;
         const struct state *s = shared_state_read(fs->config.state);
         tree_usage(s->tree, &u);
+        u.inodes += temp_count(fs);
         shared_state_done_read(fs->config.state);
         uint64_t used = u.bytes + atomic_load(&fs->growth), left = u.bytes_max > used ? u.bytes_max - used : 0;
         struct statvfs st = {

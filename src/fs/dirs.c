@@ -1,5 +1,6 @@
 /* dirs.c: open directories. */
 #include "internal.h"
+#include "virtual/virtual_root.h"
 
 void fs_opendir(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct fs_reply *r) {
         struct attr a;
@@ -43,15 +44,18 @@ struct listing {
         const struct tree *tree;
         fs_fill_fn fill;
         void *ctx;
-        bool plus, root;
+        uint64_t dir;
+        bool plus, root, full;
 };
 
 static bool list_one(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino, uint32_t mode) {
         struct listing *l = ctx;
         bool dots = name[0] == '.' && (len == 1 || (len == 2 && name[1] == '.'));
-        struct fs_entry e = {.ino = dots ? 0 : ino, .cacheable = true};
+        struct fs_entry e = {.ino = dots ? 0 : ino, .cacheable = !temp_clashes(l->fs, l->tree, ino)};
         if (l->root && len == strlen(FS_VIRTUAL_DIR) && memcmp(name, FS_VIRTUAL_DIR, len) == 0)
                 return true; /* cannot be made through this layer; hidden if it came some other way */
+        if (l->root && root_file_named(l->fs, name, len) != 0)
+                return true;
         if (!l->plus)
                 return l->fill(l->ctx, name, len, cookie, mode, NULL, ino);
         if (attr_of(l->fs, l->tree, ino, &e.attr) < 0)
@@ -60,15 +64,31 @@ static bool list_one(void *ctx, uint64_t cookie, const char *name, size_t len, u
         return l->fill(l->ctx, name, len, cookie, mode, &e, ino);
 }
 
+static bool list_temporary(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino, uint32_t mode) {
+        struct listing *l = ctx;
+        l->full = !list_one(ctx, cookie, name, len, ino, mode);
+        return !l->full;
+}
+
+static bool list_unless_hidden(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino, uint32_t mode) {
+        struct listing *l = ctx;
+        l->full = temp_lookup(l->fs, l->tree, l->dir, name, len) == 0 && !list_one(ctx, cookie, name, len, ino, mode);
+        return !l->full;
+}
+
 errint_t fs_readdir(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, bool plus, fs_fill_fn fill, void *ctx) {
         (void)fh;
         fs_count(fs, METRIC_READDIRS, 1);
         if (fs_is_virtual(ino))
                 return virtual_readdir(fs, ino, offset, plus, fill, ctx);
         const struct state *s = shared_state_read(fs->config.state);
-        struct listing l = {.fs = fs, .tree = s->tree, .fill = fill, .ctx = ctx, .plus = plus, .root = ino == INO_ROOT};
-        errint_t r = tree_readdir(s->tree, ino, offset, list_one, &l);
+        struct listing l = {.fs = fs, .tree = s->tree, .fill = fill, .ctx = ctx, .dir = ino, .plus = plus, .root = ino == INO_ROOT};
+        errint_t r = tree_readdir(s->tree, ino, offset, list_unless_hidden, &l);
+        if (r == 0 && !l.full)
+                temp_readdir(fs, s->tree, ino, offset, list_temporary, &l);
         shared_state_done_read(fs->config.state);
+        if (r == 0 && !l.full && l.root)
+                root_files_list(fs, offset, plus, fill, ctx);
         return r;
 }
 

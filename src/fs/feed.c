@@ -5,7 +5,8 @@
  * overwrites. So that this order holds without fences, words are stored with release and loaded with acquire, which costs nothing on the
  * usual machines.
  *
- * Each event names the position of the one kept before it. A reader that has seen less than that has missed something. */
+ * Each event names the position of the one kept before it. A reader that has seen less than that has missed something.
+ * The events of a transaction share both positions; a reader has seen it after its last part. */
 #include "fs/feed.h"
 
 #include <stdatomic.h>
@@ -151,12 +152,18 @@ void feed_begin(struct feed *f, struct position pos) {
 void feed_applied(struct feed *f, struct position pos, const struct op *op, const struct op_result *result,
                   const struct change_set *changes, const struct tree *t) {
         PRE(f->begun);
-        if (feed_event_of(op, result, changes, t, pos, f->paths, &f->event)) {
-                append(f, &f->event, f->newest);
+        const struct position prev = f->newest;
+        for (size_t i = 0; i < change_set_parts(changes); i++) {
+                const struct change_set part = change_set_part(changes, i);
+                if (!feed_event_of(op, result, &part, t, pos, f->paths, &f->event))
+                        continue;
+                f->event.parts = (uint32_t)changes->n_steps;
+                f->event.part = changes->n_steps > 0 ? (uint32_t)i + 1 : 0;
+                append(f, &f->event, prev);
                 metric_add(f->metrics, METRIC_FEED_EVENTS, 1);
-        } else if (pos.epoch != f->newest.epoch) { /* what is stable is told by its sequence: the epoch is that of the record before */
-                append_mark(f, pos, f->newest);
         }
+        if (pos.epoch != f->newest.epoch) /* what is stable is told by its sequence: the epoch is that of the record before */
+                append_mark(f, pos, f->newest);
 }
 
 void feed_replaced(struct feed *f, struct position pos) {
@@ -248,6 +255,7 @@ void feed_since(struct feed *f, struct position since, struct feed_cursor *ret) 
 static void tell_gap(struct feed *f, struct feed_cursor *c, struct position to, struct feed_event *ret) {
         *ret = (struct feed_event){.kind = FEED_GAP, .prev = c->seen, .pos = to};
         c->seen = to;
+        c->part = 0;
         metric_add(f->metrics, METRIC_FEED_GAPS, 1);
 }
 
@@ -265,7 +273,13 @@ static bool take(struct feed *f, struct feed_cursor *c, uint64_t end, struct fee
         c->at = end;
         if (position_cmp(ev->pos, c->seen) <= 0)
                 return false;
-        c->seen = ev->pos;
+        if (ev->parts > 0 && ev->part != c->part + 1) {
+                tell_gap(f, c, ev->pos, ev);
+                return true;
+        }
+        c->part = ev->part < ev->parts ? ev->part : 0;
+        if (c->part == 0)
+                c->seen = ev->pos;
         c->settled = true;
         return ev->kind != FEED_MARK;
 }
@@ -275,7 +289,7 @@ bool feed_next(struct feed *f, struct feed_cursor *c, struct feed_room *room, st
                 uint64_t stable = atomic_load_explicit(&f->stable_seq, memory_order_acquire);
                 size_t bytes;
                 if (!feed_unread(f, c)) {
-                        if (c->settled && c->seen.seq < stable) /* operations that are no events */
+                        if (c->settled && c->part == 0 && c->seen.seq < stable) /* operations that are no events */
                                 c->seen.seq = stable;
                         return false;
                 }

@@ -176,9 +176,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (error == 0 && !writeback)
                 error = redirect_writing(h, c);
         if (error == 0 && n > 0) {
-                cleanup_free uint8_t *merged = writeback ? page_merge(h->node, offset, p, n) : NULL;
                 struct gather_args w = {.what = GATHER_WRITE,
-                                        .p = merged ? merged : p,
+                                        .p = p,
                                         .offset = offset,
                                         .length = n,
                                         .append = (flags & O_APPEND) && !writeback,
@@ -187,7 +186,7 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                                         .keep_caps = writeback,
                                         .now = fs_now(fs),
                                         .caller = handle_caller(h, writeback ? &h->opener : c)};
-                error = node_change(h->node, &w);
+                error = writeback ? page_merge_write(h->node, &w) : node_change(h->node, &w);
         }
         if (error < 0)
                 r->ops->err(r, error);
@@ -198,15 +197,15 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
 }
 
 /* Room for what fallocate(2) promises. It is a promise for the moment: holes take no room, here as on other sparse filesystems. */
-static errint_t allocate_room(struct fs *fs, uint64_t ino, const struct op_caller *c, uint64_t length) {
+static errint_t allocate_room(struct fs *fs, const struct node *n, const struct op_caller *c, uint64_t length) {
         const struct fs_backend *b = backend_of(fs);
         struct tree_usage u;
         const struct state *s = shared_state_read(fs->config.state);
         tree_usage(s->tree, &u);
-        errint_t r = quota_room(fs, s->tree, quota_owner(s->tree, ino), c, 0, length);
+        errint_t r = quota_room(fs, s->tree, quota_owner(s->tree, n), c, 0, length);
         shared_state_done_read(fs->config.state);
         if (r == 0 && u.bytes + atomic_load(&fs->growth) + length > u.bytes_max)
-                r = -ENOSPC;
+                r = fs_limit(fs, "tree_size_max", -ENOSPC);
         if (r == 0)
                 r = b->reserve(b->ctx, length, false);
         if (r == 0)
@@ -226,7 +225,7 @@ static errint_t allocate_extend(struct fs *fs, struct handle *h, uint64_t offset
         w->length = end > size ? end - size : 0;
         if (end > LIMIT_FILE_SIZE_MAX && end > size)
                 return -EFBIG;
-        return end > size ? allocate_room(fs, h->node->ino, &w->caller, end - size) : 0;
+        return end > size ? allocate_room(fs, h->node, &w->caller, end - size) : 0;
 }
 
 static errint_t allocate(struct fs *fs, struct handle *h, int mode, uint64_t offset, uint64_t length, struct gather_args *w) {
@@ -238,7 +237,7 @@ static errint_t allocate(struct fs *fs, struct handle *h, int mode, uint64_t off
                 r = allocate_extend(fs, h, offset, length, w);
                 break;
         case FALLOC_FL_KEEP_SIZE: /* the times move all the same */
-                r = allocate_room(fs, h->node->ino, &w->caller, length);
+                r = allocate_room(fs, h->node, &w->caller, length);
                 w->what = GATHER_TOUCH;
                 break;
         case FALLOC_FL_ZERO_RANGE:
@@ -309,12 +308,13 @@ void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs
                 r->ops->err(r, 0);
                 return;
         }
+        struct gate *g = gate_new(fs, r, finish_gate);
+        bool temporary = temp_publish(fs, h->node->ino, g);
         const struct state *s = shared_state_read(fs->config.state);
         bool orphan = tree_is_orphan(s->tree, h->node->ino);
         shared_state_done_read(fs->config.state);
-        struct gate *g = gate_new(fs, r, finish_gate);
         g->handle = handle_ref(h);
-        g->barrier = !orphan; /* it lives in memory alone */
+        g->barrier = temporary || !orphan; /* an unlinked file lives in memory alone */
         gate_fail(g, node_flush_behind(h->node, g));
         gate_pass(g);
 }

@@ -1,5 +1,6 @@
 /* flight.c: operations on their way: queued per inode, launched in order, applied, answered. */
 #include "internal.h"
+#include "rule_temp.h"
 
 #include "base/log.h"
 #include "core/op_traits.h"
@@ -54,7 +55,8 @@ void flight_unref(struct flight *f) {
 
 const void *flight_own(struct flight *f, const void *p, size_t n) {
         PRE(f->n_owned < FLIGHT_OWNED);
-        void *copy = xmalloc(n + 1);
+        char *copy = xmalloc(n + 1);
+        copy[n] = '\0';
         if (n > 0)
                 memcpy(copy, p, n);
         f->owned[f->n_owned++] = copy;
@@ -96,8 +98,8 @@ static struct op_result apply_to_orphan(const struct flight *f, struct tree *t) 
         struct op op = f->op;
         struct op_result result = {0};
         cleanup_free uint8_t *data = NULL;
-        errint_t r = 0;
-        if (f->kind == FLIGHT_CONTENT) {
+        errint_t r = rule_temp_edit(f->fs, t, &op);
+        if (r == 0 && f->kind == FLIGHT_CONTENT) {
                 r = edit_payload(&f->edit, f->source, &data, &op.payload.len);
                 op.payload.form = FORM_RAW;
                 op.payload.data = data;
@@ -233,6 +235,11 @@ static void launch_to_backend(struct flight *f) {
  * orphan then): else the older would overwrite the newer. */
 static bool flight_launch(struct flight *f, bool alone) {
         uint64_t ino;
+        if (f->node && atomic_load(&f->node->temp.in_doubt)) { /* see struct temp_mark */
+                if (alone)
+                        launch_to_backend(f);
+                return alone;
+        }
         if (f->node && changes_inode(&f->op, &ino)) {
                 const struct state *s = shared_state_read(f->fs->config.state);
                 bool orphan = changes_orphan(f, s->tree);
@@ -362,6 +369,9 @@ void flight_done(void *ctx, const struct op_result *result) {
         struct flight *f = ctx;
         struct op_result r = f->orphaned ? f->orphan_result : *result;
         waiting_remove(f->fs, &f->w);
+        f->not_unique = r.error == -ENOTUNIQ;
+        if (f->not_unique)
+                r.error = -EEXIST;
         if (f->failed < 0 && r.error == 0)
                 r.error = f->failed;
         if (f->kind == FLIGHT_CONTENT)

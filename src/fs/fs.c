@@ -1,7 +1,9 @@
 /* fs.c: the request layer as a whole: start, timer, end, and what it is told of changes. */
 #include "internal.h"
+#include "rule_locks.h"
 
 #include "base/log.h"
+#include "fs/restrictions.h"
 
 struct fs *fs_new(const struct fs_config *config) {
         struct fs *fs = NEW(struct fs);
@@ -20,8 +22,11 @@ struct fs *fs_new(const struct fs_config *config) {
         g_queue_init(&fs->dirty);
         fs->waiting = g_hash_table_new(g_int64_hash, g_int64_equal);
         fs->budget = budget_new();
+        fs->limit_log = limit_log_new();
         fs->lock_budget = lock_budget_new(fs->budget);
         fs->unlinked = unlinked_new();
+        fs->temps = temps_new();
+        fs->rule_locks = rule_locks_new();
         past_init(fs);
         history_init(fs);
         events_init(fs);
@@ -34,6 +39,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->started = fs_now(fs);
         fs->base = shared_state_read(config->state)->pos;
         shared_state_done_read(config->state);
+        rule_locks_restart(fs, fs->base.seq);
         return fs;
 }
 
@@ -56,9 +62,11 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         uint64_t next = 0;
         struct node *n;
         waiting_tick(fs, now_ms);
+        limit_log_write(fs->limit_log, now_ms);
         if (atomic_load(&fs->paused))
                 return;
         locks_tick(fs);
+        temp_tick(fs, now_ms);
         budget_log(fs->budget, now_ms);
         (void)pthread_mutex_lock(&fs->dirty_lock);
         size_t left = g_queue_get_length(&fs->dirty); /* each once */
@@ -76,7 +84,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
 
 static void finish_shutdown(struct gate *g, errint_t error) {
         if (error < 0)
-                log_warning("writes that were not closed could not be kept at the end: %s", strerror(-error));
+                log_warning("writes to files that were still open could not be saved at shutdown: %s", strerror(-error));
         g->on_done(g->ctx);
 }
 
@@ -107,6 +115,7 @@ void fs_free(struct fs *fs) {
                 (void)pthread_mutex_unlock(&n->lock);
                 node_unref(n);
         }
+        temps_free(fs);
         PRE(g_hash_table_size(fs->waiting) == 0);
         for (size_t i = 0; i < FS_SHARDS; i++) {
                 PRE(g_hash_table_size(fs->shards[i].nodes) == 0); /* else operations are under way */
@@ -122,8 +131,10 @@ void fs_free(struct fs *fs) {
         history_done(fs);
         events_done(fs);
         unlinked_free(fs->unlinked);
+        rule_locks_free(fs->rule_locks);
         lock_budget_free(fs->lock_budget);
         budget_free(fs->budget);
+        limit_log_free(fs->limit_log);
         (void)pthread_mutex_destroy(&fs->dirty_lock);
         (void)pthread_mutex_destroy(&fs->waiting_lock);
         (void)pthread_mutex_destroy(&fs->locks_lock);
@@ -134,7 +145,13 @@ void fs_free(struct fs *fs) {
 }
 
 errint_t fs_writable(struct fs *fs) {
-        return backend_of(fs)->writable(backend_of(fs)->ctx);
+        errint_t r = backend_of(fs)->writable(backend_of(fs)->ctx);
+        return r == FS_ONLY_REMOVALS ? -EACCES : r;
+}
+
+errint_t fs_removable(struct fs *fs) {
+        errint_t r = backend_of(fs)->writable(backend_of(fs)->ctx);
+        return r == FS_ONLY_REMOVALS ? 0 : r;
 }
 
 void fs_applied(struct fs *fs, void *done_ctx, const struct op_result *result) {
@@ -146,6 +163,13 @@ void fs_applied(struct fs *fs, void *done_ctx, const struct op_result *result) {
 
 void fs_log_refusals(struct fs *fs) {
         budget_log(fs->budget, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
+}
+
+errint_t fs_limit(struct fs *fs, const char *setting, errint_t error) {
+        const struct fs_backend *b = backend_of(fs);
+        if (limit_log_note(fs->limit_log, setting))
+                b->arm(b->ctx, b->monotonic_ms(b->ctx));
+        return error;
 }
 
 errint_t fs_refuse(struct fs *fs, enum budget_kind kind, uint32_t uid) {
@@ -179,8 +203,11 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
         mapping_changed(fs, changes);
-        if (!local)
+        rule_locks_changed(fs, changes, seq);
+        if (!local) {
                 redirect_changed(fs, changes);
+                temp_changed(fs, changes);
+        }
         if (backend_of(fs)->kernel_knows)
                 forget_past(fs, changes, seq, local);
         for (size_t i = 0; i < changes->n; i++) {

@@ -196,8 +196,27 @@ static uint64_t grown(uint64_t now, uint64_t before) {
         return now > before ? now - before : 0;
 }
 
+/* What the file adds to the tree if its content takes so many bytes. Under a temporary name, none of it is in the tree yet. */
+static uint64_t growth_at(const struct node *n, uint64_t allocated) {
+        return n->temp.overhead > 0 ? n->temp.overhead + allocated : grown(allocated, blob_allocated(n->base));
+}
+
 static void account_view(struct node *n, const struct tree *t) {
-        account(n, tree_is_orphan(t, n->ino) ? 0 : grown(view_allocated(n), blob_allocated(n->base)));
+        account(n, node_is_unlinked(n, t) ? 0 : growth_at(n, view_allocated(n)));
+}
+
+void gather_recount(struct node *n, const struct tree *t) {
+        struct orphan_usage u = {0};
+        if (n->temp.overhead == 0) {
+                if (tree_is_orphan(t, n->ino))
+                        gather_orphaned(n);
+                else
+                        gather_settled(n);
+                return;
+        }
+        (void)tree_orphan_usage(t, n->ino, &u);
+        quota_charge(n, quota_owner(t, n), n->growth);
+        account(n, growth_at(n, MAX_OF(u.content, gather_allocated(n))));
 }
 
 void gather_attr(struct node *n, struct blob *base, struct attr *a) {
@@ -237,7 +256,7 @@ static errint_t gather_begin(struct node *n, struct blob *base, struct gather_ar
         if (!n->g.dirty || edit_is_none(e))
                 return 0;
         bool append = w->what == GATHER_WRITE && w->append && e->size == BLOB_KEEP_ALL; /* after a truncation the end is known */
-        bool full = edit_is_full(e) || (w->what == GATHER_WRITE && e->data_bytes + w->length > OP_PAYLOAD_MAX);
+        bool full = edit_is_full(e) || (w->what == GATHER_WRITE && e->data_bytes + w->length > OP_CONTENT_MAX);
         if (!full && (w->what == GATHER_TOUCH || e->append == append))
                 return 0;
         w->queued = true;
@@ -246,13 +265,13 @@ static errint_t gather_begin(struct node *n, struct blob *base, struct gather_ar
 
 /* Would its owner and the tree still be within their limits if the view took so many bytes? */
 static errint_t room_for(const struct node *n, const struct tree *t, const struct op_caller *c, uint64_t allocated) {
-        uint64_t more = grown(allocated, blob_allocated(n->base));
+        uint64_t more = growth_at(n, allocated);
         struct tree_usage u;
         errint_t r = quota_room(n->fs, t, n->owner, c, n->owed, more);
         if (r < 0)
                 return r;
         tree_usage(t, &u);
-        return u.bytes + atomic_load(&n->fs->growth) - n->growth + more <= u.bytes_max ? 0 : -ENOSPC;
+        return u.bytes + atomic_load(&n->fs->growth) - n->growth + more <= u.bytes_max ? 0 : fs_limit(n->fs, "tree_size_max", -ENOSPC);
 }
 
 /* The same for what the view is to become. A limit may have been lowered: what takes no more than the file has already is let through. */
@@ -262,7 +281,7 @@ static errint_t room_for_next(struct node *n, const struct tree *t, const struct
                 return 0;
         if (!unlinked_may_grow(n, t, c->uid, now))
                 return budget_refuse(n->fs->budget, BUDGET_UNLINKED, c->uid);
-        if (tree_is_orphan(t, n->ino))
+        if (node_is_unlinked(n, t))
                 return 0;
         account_view(n, t);
         return room_for(n, t, c, now);
@@ -271,7 +290,7 @@ static errint_t room_for_next(struct node *n, const struct tree *t, const struct
 /* First by an upper bound, then exactly. */
 static errint_t gather_room(struct node *n, const struct tree *t, const struct extent *x, const struct gather_args *w) {
         uint64_t most = view_allocated(n) + growth_bound(x->length, 1);
-        if (unlinked_may_grow(n, t, w->caller.uid, most) && (tree_is_orphan(t, n->ino) || room_for(n, t, &w->caller, most) == 0))
+        if (unlinked_may_grow(n, t, w->caller.uid, most) && (node_is_unlinked(n, t) || room_for(n, t, &w->caller, most) == 0))
                 return 0;
         errint_t r = run_fold(n);
         CLEANUP(blob_unrefp) struct blob *next = NULL;
@@ -283,7 +302,7 @@ static errint_t gather_room(struct node *n, const struct tree *t, const struct e
 /* Room in the store was reserved for all that is gathered, by the caller, who holds no locks then. */
 static errint_t gather_reserved(const struct node *n, const struct tree *t, uint64_t more, struct gather_args *w) {
         uint64_t need = n->g.edit.data_bytes + more + 1024 /* the head */;
-        if (need <= n->g.reserved || tree_is_orphan(t, n->ino))
+        if (need <= n->g.reserved || node_is_unlinked(n, t))
                 return 0;
         w->want = need - n->g.reserved;
         return -EAGAIN;
@@ -318,11 +337,11 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
 
 static errint_t gather_write(struct node *n, const struct tree *t, struct gather_args *w) {
         uint64_t size = view_size(n), at = w->append ? size : w->offset, max = limits(t)->file_size_max;
-        if (w->length > OP_PAYLOAD_MAX || at > LIMIT_FILE_SIZE_MAX)
+        if (w->length > OP_CONTENT_MAX || at > LIMIT_FILE_SIZE_MAX)
                 return -EFBIG;
         struct extent x = {at, w->length, EXTENT_DATA};
         if (at + w->length > size && at + w->length > max)
-                return -EFBIG;
+                return fs_limit(n->fs, "file_size_max", -EFBIG);
         errint_t r = gather_room(n, t, &x, w);
         if (r == 0)
                 r = gather_reserved(n, t, w->length, w);
@@ -358,7 +377,7 @@ static errint_t view_edit(struct node *n, const struct tree *t, const struct op_
 static errint_t gather_truncate(struct node *n, const struct tree *t, const struct gather_args *w) {
         uint64_t size = view_size(n);
         if (w->length > size && w->length > limits(t)->file_size_max)
-                return -EFBIG;
+                return fs_limit(n->fs, "file_size_max", -EFBIG);
         if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL)
                 return 0; /* times alone: it must not cut what somebody else appends meanwhile */
         errint_t r = view_edit(n, t, &w->caller, w->length, NULL, w->length);
@@ -370,7 +389,7 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
 static errint_t gather_zero(struct node *n, const struct tree *t, const struct gather_args *w) {
         uint64_t size = view_size(n), end = w->keep_size ? MIN_OF(w->offset + w->length, size) : w->offset + w->length;
         if (end > size && end > limits(t)->file_size_max)
-                return -EFBIG;
+                return fs_limit(n->fs, "file_size_max", -EFBIG);
         if (w->offset >= end)
                 return 0;
         struct extent x = {w->offset, end - w->offset, EXTENT_ZERO};
@@ -386,7 +405,7 @@ errint_t gather_change(struct node *n, const struct tree *t, struct blob *base, 
                 r = view_sync(n, base);
         if (r < 0)
                 return r;
-        quota_charge(n, quota_owner(t, n->ino), n->growth);
+        quota_charge(n, quota_owner(t, n), n->growth);
         switch (w->what) {
         case GATHER_WRITE:
                 r = gather_write(n, t, w);
@@ -406,7 +425,7 @@ errint_t gather_change(struct node *n, const struct tree *t, struct blob *base, 
         }
         gather_stamp(n, t, w);
         uint64_t max = n->fs->config.gather_bytes_max;
-        bool frees_budget = view_allocated(n) < blob_allocated(base) && tree_is_orphan(t, n->ino); /* so apply it at once */
+        bool frees_budget = view_allocated(n) < blob_allocated(base) && node_is_unlinked(n, t); /* so apply it at once */
         if (!frees_budget && (max == 0 || n->g.edit.data_bytes < max))
                 return 0;
         w->queued = true;
@@ -440,11 +459,6 @@ static void queue_drop_sgid(struct node *n) {
         flight_queue(n, f);
 }
 
-/* Another node may have begun to store through a mapping since the bytes were accepted. */
-static errint_t still_unmapped(struct flight *f) {
-        return mapping_check_write(f->node);
-}
-
 errint_t gather_detach(struct node *n, struct blob *base) {
         struct gather *g = &n->g;
         struct blob *view = NULL;
@@ -464,7 +478,7 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 queue_drop_sgid(n);
         struct flight *f = flight_new(n->fs, n, NULL, OP_WRITE, NULL);
         f->kind = FLIGHT_CONTENT;
-        f->prepare = still_unmapped;
+        mapping_guard_write(f);
         f->op.caller = g->caller;
         f->op.time = g->time;
         f->edit = g->edit;
@@ -508,9 +522,12 @@ void gather_settled(struct node *n) {
                 set_overlay(n, false);
                 view_drop(n);
                 run_done(&n->g.run);
-                account(n, 0);
+                if (n->temp.overhead == 0)
+                        account(n, 0);
                 return;
         }
+        if (n->temp.overhead > 0)
+                return;
         /* The view is made again when somebody looks: here the state may be locked for writing. Until then, a bound. */
         uint64_t most = edit_growth_bound(&n->g.edit);
         for (const struct flight *f = n->queue; f; f = f->next)

@@ -43,6 +43,7 @@ static bool has_only_truncation(const struct node *n) {
 }
 
 void fs_flush_gathered(struct fs *fs) {
+        temp_publish_all(fs, NULL);
         if (atomic_load(&fs->overlays) == 0)
                 return;
         GPtrArray *all = node_all(fs);
@@ -170,6 +171,7 @@ void fs_save(struct fs *fs, struct enc *e) {
         history_save(fs, e);
         locks_save(fs, e);
         lock_budget_save(fs->lock_budget, e);
+        temp_save(fs, e);
 }
 
 /* --- loading */
@@ -324,22 +326,27 @@ static errint_t load_handles(struct fs *fs, struct dec *d) {
         return r;
 }
 
+static errint_t load_rest(struct fs *fs, struct dec *d) {
+        history_load(fs, d);
+        locks_load(fs, d);
+        lock_budget_load(fs->lock_budget, shared_state_read(fs->config.state), d);
+        shared_state_done_read(fs->config.state);
+        temp_load(fs, d);
+        return d->err;
+}
+
 errint_t fs_load(struct fs *fs, struct dec *d) {
         GArray *orphans = g_array_new(false, false, sizeof(struct loaded_orphan));
         errint_t r = load_orphans(fs, d, orphans);
 
         if (r == 0)
                 r = load_handles(fs, d);
+        if (r == 0)
+                r = load_rest(fs, d);
         for (guint i = 0; i < orphans->len; i++)
                 settle_orphan(fs, &g_array_index(orphans, struct loaded_orphan, i));
         g_array_unref(orphans);
-        if (r < 0)
-                return r;
-        history_load(fs, d);
-        locks_load(fs, d);
-        lock_budget_load(fs->lock_budget, shared_state_read(fs->config.state), d);
-        shared_state_done_read(fs->config.state);
-        return d->err;
+        return r;
 }
 
 static void truncate_again(const struct saved_truncation *t) {
@@ -369,4 +376,5 @@ void fs_resume(struct fs *fs) {
         for (const GSList *l = fs->resumed_truncations; l; l = l->next)
                 truncate_again(l->data);
         g_slist_free_full(steal_pointer(&fs->resumed_truncations), free);
+        temp_wake(fs);
 }

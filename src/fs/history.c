@@ -3,6 +3,7 @@
  * A number that a lost history gave to a file may be another file's now. The kernel knows inodes by it: of one that it had, nothing is
  * asked rightly until it has seen the present one, which another generation tells apart; by then it has dropped the old one. */
 #include "internal.h"
+#include "rule_locks.h"
 
 #include "core/sparse.h"
 
@@ -163,10 +164,12 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
         unlinked_clear(fs->unlinked);
         if (backend_of(fs)->kernel_knows)
                 past_follow(fs, now);
+        lost_ino = temp_first_lost(fs, now, lost_ino);
         GPtrArray *all = node_all(fs);
         for (guint i = 0; i < all->len; i++)
                 carry_over(g_ptr_array_index(all, i), now, old->tree, lost_ino);
         g_ptr_array_unref(all);
+        temp_replaced(fs, now, lost_ino);
         struct tree_usage had;
         tree_usage(old->tree, &had);
         if (lost_ino < had.next_ino)
@@ -175,4 +178,5 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
                 if (backend_of(fs)->kernel_knows(backend_of(fs)->ctx, ino))
                         inode_is_gone(fs, ino);
         locks_replaced(fs);
+        rule_locks_restart(fs, fs->base.seq);
 }

@@ -15,9 +15,11 @@
 #include "edit.h"
 #include "fs/fs.h"
 #include "handle_table.h"
+#include "limit_log.h"
 #include "lock_budget.h"
 #include "mapping.h"
 #include "redirect.h"
+#include "temp.h"
 #include "unlinked.h"
 #include "writers.h"
 
@@ -27,7 +29,7 @@
 #include <sys/stat.h>
 
 #define FS_SHARDS 64u
-#define FLIGHT_OWNED 6u /* a create has four, and an adopted file its content and xattrs */
+#define FLIGHT_OWNED 6u /* a create has four, and an adopted file two names, content and xattrs */
 #define GATHER_RUN_MAX (1 * MIB)      /* bytes of sequential writes kept aside before they go into the view */
 #define GATHER_RUN_DIRECT (128 * KIB) /* a write of at least this goes there at once */
 #define GATHER_RESERVE (64 * KIB)     /* room in the store is asked for in such steps */
@@ -83,6 +85,7 @@ struct node {
         GSList *opening; /* see opening.h */
         struct writers writers;
         struct mapping mapping;
+        struct temp_mark temp;
         struct gather g;
         /* The content as this node's processes see it: base, the tree's when it was made, with flights not yet applied and the
          * gathered edit laid over it. Valid if base is still the tree's. */
@@ -106,6 +109,8 @@ struct shard {
         GHashTable *nodes; /* ino -> struct node; protected by lock */
 };
 
+/* It has no name, not even a temporary one. State's lock held. */
+static inline bool node_is_unlinked(const struct node *n, const struct tree *t) { return n->temp.overhead == 0 && tree_is_orphan(t, n->ino); }
 struct node *node_get(struct fs *fs, uint64_t ino);  /* found or made; a reference */
 struct node *node_find(struct fs *fs, uint64_t ino); /* NULL: none */
 struct node *node_ref(struct node *n);
@@ -143,16 +148,18 @@ errint_t gather_detach(struct node *n, struct blob *base);
 uint64_t gather_allocated(const struct node *n); /* bytes of the view; 0 without one. node->lock is enough */
 uint64_t gather_drop(struct node *n); /* forgets it; returns the bytes to release */
 void gather_orphaned(struct node *n); /* its last name is gone: it will add nothing to the tree. node->lock is enough */
+void gather_recount(struct node *n, const struct tree *t); /* it has got or lost a temporary name */
 /* A flight was applied, refused or given up: drops what is no longer needed. */
 void gather_settled(struct node *n);
 
 /* quota.c */
-uint32_t quota_owner(const struct tree *t, uint64_t ino); /* whose limit counts for its content; 0: nobody's */
+uint32_t quota_owner(const struct tree *t, const struct node *n); /* whose limit counts for its content; 0: nobody's */
 void quota_charge(struct node *n, uint32_t owner, uint64_t bytes); /* node->lock held: what it will add to what he owns */
 /* May the owner's files grow by `more`, beside what is gathered (of which `own` is the asker's)? -EDQUOT; root may always. */
 errint_t quota_room(struct fs *fs, const struct tree *t, uint32_t owner, const struct op_caller *c, uint64_t own, uint64_t more);
 /* No lock held. Does the operation leave the room that accepted writes need? -EDQUOT, -ENOSPC. */
 errint_t quota_admit(struct fs *fs, const struct op *op);
+errint_t quota_fits(struct fs *fs, const struct tree *t, const struct op *op); /* the same with the state's lock held */
 
 /* node_io.c: the same with all locks taken inside. */
 errint_t node_change(struct node *n, struct gather_args *w);
@@ -190,6 +197,8 @@ struct flight {
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
         struct lock_request *lock;
+        struct temp *temp;   /* ADOPT of a file with a temporary name */
+        struct flight *then; /* RESERVE_INO: the create that needs the numbers */
         struct lock_ticket ticket; /* UNLOCK */
         uint64_t error_seq;  /* FENCE, with_size: of the node; later errors count */
         errint_t (*prepare)(struct flight *f);                                          /* right before it is launched */
@@ -202,7 +211,8 @@ struct flight {
         uint64_t ino;
         bool with_size;        /* a SETATTR that a truncation came with */
         errint_t failed;       /* by applied_fn */
-        struct attr tmp_attr;  /* O_TMPFILE */
+        bool not_unique;       /* its EEXIST is a rule's: the name itself is free */
+        struct attr tmp_attr;  /* O_TMPFILE; a lock directory that is being broken */
         const uint8_t *tmp_acl;
         size_t tmp_acl_len;
         bool orphaned;         /* applied to an orphan instead; its answer: */
@@ -210,7 +220,7 @@ struct flight {
 };
 /* time, caller, node and kind of op are filled in. reply NULL: nobody waits. Takes a reference of n. */
 struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind, struct fs_reply *reply);
-const void *flight_own(struct flight *f, const void *p, size_t n); /* a copy that lives as long as the flight */
+const void *flight_own(struct flight *f, const void *p, size_t n); /* a zero-terminated copy that lives as long as the flight */
 struct op_name flight_own_name(struct flight *f, const char *name);
 void flight_unref(struct flight *f);
 void flight_go(struct flight *f);                 /* launches, after those queued before on its node; eats the caller's reference */
@@ -220,6 +230,8 @@ void flight_spare_drop(struct fs *fs);
 void flight_applied(struct flight *f, struct state *s, const struct op_result *result); /* state's write lock held */
 void flight_overrules(const struct flight *f); /* likewise: what it did is seen here at once */
 void flight_done(void *ctx, const struct op_result *result);
+errint_t adopt_prepare(struct flight *f); /* names.c: fills an OP_ADOPT from its orphan */
+errint_t orphan_set_acl(struct tree *t, uint64_t ino, const struct op *creation, const uint8_t *acl, size_t len); /* len 0: none */
 void fill_caller(struct fs *fs, const struct fs_caller *c, struct op_caller *ret);
 struct timestamp fs_now(struct fs *fs);
 
@@ -319,8 +331,11 @@ struct fs {
         struct timestamp started;
         struct position base;        /* of the state as it was when this began, or when another history was taken over; protected by the state's lock */
         struct budget *budget;
+        struct limit_log *limit_log;
         struct lock_budget *lock_budget;
         struct unlinked *unlinked;
+        struct temps *temps;
+        struct rule_locks *rule_locks;
         struct mapping_log mapping_log;
         pthread_mutex_t past_lock;   /* a leaf */
         GHashTable *pasts;           /* ino -> queue of struct past, in order of seq; protected by past_lock */
@@ -368,7 +383,6 @@ void past_overrule(struct fs *fs, uint64_t ino);        /* a local change: the p
 void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be told of that change. Lock or not */
 #define backend_of(fs) (&(fs)->config.backend)
 static inline void fs_count(struct fs *fs, enum metric id, uint64_t n) { metric_add(fs->config.metrics, id, n); }
-errint_t fs_writable(struct fs *fs);
 /* No lock held. budget_log; budget_refuse followed by it. */
 void fs_log_refusals(struct fs *fs);
 errint_t fs_refuse(struct fs *fs, enum budget_kind kind, uint32_t uid);
@@ -397,7 +411,7 @@ extern const struct virtual_file virtual_status, virtual_metrics, virtual_versio
 #define INO_VIRTUAL_DIR (INO_RESERVED + 1)
 #define INO_NODES_DIR (INO_RESERVED + 0x1000)
 #define NODES_DIR "nodes"
-bool virtual_reserved(uint64_t parent, const char *name); /* the name of the virtual directory */
+bool virtual_reserved(const struct fs *fs, uint64_t parent, const char *name); /* the name of the virtual directory, or of a root file */
 errint_t virtual_lookup(struct fs *fs, uint64_t parent, const char *name, struct fs_entry *ret);
 errint_t virtual_attr(struct fs *fs, uint64_t ino, struct fs_entry *ret);
 bool virtual_is_dir(uint64_t ino);

@@ -380,7 +380,8 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         struct lock_ticket ticket = {0};
         bool flock = flags & LOCK_WHOLE, held = held_here(fs, h->node->ino, owner, flock);
         errint_t error = held ? admit(fs, &op, &ticket) : 0; /* it may split a range in two */
-        if (error == 0)
+        bool all = start == 0 && end >= INT64_MAX;
+        if (error == 0 && (all || !held)) /* else unlock_done sees whether a range is left */
                 owner_mark(fs, h->node->ino, owner, flock, OWNER_FREE);
         if (error < 0 || !held) {
                 r->ops->err(r, error);

@@ -1,19 +1,15 @@
 /* mapping.c: see mapping.h. */
 #include "mapping.h"
 
-#include "base/hash.h"
-#include "base/log.h"
 #include "core/mapping_claim.h"
 #include "internal.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 
 /* The holder learns of its last close only after close(2) has returned. Each try waits for the
  * holder's acknowledgement, which gives its release time to arrive. */
-#define CLAIM_TRIES     3u
-#define PROBED_UNLOCKS  8u /* so many unlocks look for stores, then only each power of two */
-#define LOG_INTERVAL_MS 60000u
+#define CLAIM_TRIES    3u
+#define PROBED_UNLOCKS 8u /* so many unlocks look for stores, then only each power of two */
 
 /* --- the lock table --- */
 
@@ -24,27 +20,59 @@ struct claim {
         bool stored; /* by the holder */
 };
 
-static struct claim claim_of(struct fs *fs, uint64_t ino) {
+static struct claim claim_in(struct fs *fs, const struct state *s, uint64_t ino) {
         static const struct lock_owner nobody;
         struct claim c = {0};
         struct lock_owner self = {0};
         struct lock_info info;
-        if (!fs->config.clustered)
-                return c;
         backend_of(fs)->self(backend_of(fs)->ctx, &self.node, &self.incarnation);
-        const struct state *s = shared_state_read(fs->config.state);
         c.enabled = state_feature_level(s) >= MAPPING_LEVEL && !tree_is_orphan(s->tree, ino);
         if (locks_conflict(s->locks, ino, &nobody, true, MAPPING_CLAIMED, MAPPING_STORED, &info)) {
                 c.holder = info.owner.node;
                 c.ours = info.owner.node == self.node && info.owner.incarnation == self.incarnation;
                 c.stored = info.end == MAPPING_STORED;
         }
+        return c;
+}
+
+static struct claim claim_of(struct fs *fs, uint64_t ino) {
+        if (!fs->config.clustered)
+                return (struct claim){0};
+        struct claim c = claim_in(fs, shared_state_read(fs->config.state), ino);
         shared_state_done_read(fs->config.state);
         return c;
 }
 
 static bool is_foreign(struct claim c) {
         return c.enabled && c.holder != 0 && !c.ours;
+}
+
+struct locker_search {
+        uint64_t ino;
+        uint32_t self, found;
+};
+
+static bool find_locker(void *ctx, const struct lock_info *info) {
+        struct locker_search *s = ctx;
+        if (info->ino == s->ino && info->what == LOCK_RANGE && info->number == 0 &&
+            info->owner.node != s->self)
+                s->found = info->owner.node;
+        return s->found == 0;
+}
+
+/* Another node that holds a record lock on the file; 0: none. Programs take such a lock to mean
+ * that the shared memory is in use and valid, even if its last stores died with another node. */
+static uint32_t foreign_locker(struct fs *fs, uint64_t ino) {
+        static const struct lock_owner nobody;
+        struct locker_search search = {.ino = ino};
+        struct lock_info info;
+        uint64_t incarnation = 0;
+        backend_of(fs)->self(backend_of(fs)->ctx, &search.self, &incarnation);
+        const struct state *s = shared_state_read(fs->config.state);
+        if (locks_conflict(s->locks, ino, &nobody, true, 0, INT64_MAX, &info))
+                locks_each(s->locks, find_locker, &search);
+        shared_state_done_read(fs->config.state);
+        return search.found;
 }
 
 /* The operation has no process: a process that holds a lock loses its place in the queues. */
@@ -76,58 +104,6 @@ static void recount(struct flight *f) {
         const struct state *s = shared_state_read(f->fs->config.state);
         lock_budget_finish(f->fs->lock_budget, s, &f->op, &f->ticket);
         shared_state_done_read(f->fs->config.state);
-}
-
-/* --- the log --- */
-
-enum refusal { REFUSED_MMAP, REFUSED_ACCESS, REFUSED_NO_CLAIM, REFUSED_LOST, REFUSED_BLOCKED };
-
-static bool logged_lately(struct fs *fs, uint64_t ino, enum refusal why) {
-        uint64_t period = backend_of(fs)->monotonic_ms(backend_of(fs)->ctx) / LOG_INTERVAL_MS;
-        const uint64_t event[] = {ino, why, period};
-        uint64_t key = hash128_of(event, sizeof(event)).lo;
-        size_t slot = key % ARRAY_LEN(fs->mapping_log.recent);
-        return atomic_exchange(&fs->mapping_log.recent[slot], key) == key;
-}
-
-static void log_refusal(struct fs *fs, uint64_t ino, enum refusal why, uint32_t holder) {
-        char path[LIMIT_PATH] = "";
-        char name[512];
-        if (logged_lately(fs, ino, why))
-                return;
-        (void)tree_path(shared_state_read(fs->config.state)->tree, ino, path, sizeof(path));
-        shared_state_done_read(fs->config.state);
-        if (path[0] == '\0')
-                (void)snprintf(name, sizeof(name), "removed inode %llu", (unsigned long long)ino);
-        else
-                (void)log_quote(path, strlen(path), name, sizeof(name));
-        switch (why) {
-        case REFUSED_MMAP:
-                log_notice("%s is open for reading and writing on node %u: shared mappings of it "
-                           "fail here with ENODEV; use mmap or SQLite's WAL mode on one node only",
-                           name, holder);
-                break;
-        case REFUSED_ACCESS:
-                log_warning("%s has a shared writable mapping on node %u: writes and locks are "
-                            "refused here; use mmap or SQLite's WAL mode on one node only",
-                            name, holder);
-                break;
-        case REFUSED_NO_CLAIM:
-                log_warning("%s could not be claimed for shared mappings, which fail with ENODEV: "
-                            "check the quorum and locks_max, then open it again",
-                            name);
-                break;
-        case REFUSED_LOST:
-                log_warning("%s is mapped here, but this node has lost its claim on it: stores and "
-                            "locks are refused until every process here has closed it",
-                            name);
-                break;
-        case REFUSED_BLOCKED:
-                log_warning("%s was mapped on a node that has left: it cannot be opened for "
-                            "writing until the processes here that were refused have closed it",
-                            name);
-                break;
-        }
 }
 
 /* --- taking and releasing the claim --- */
@@ -218,7 +194,7 @@ static void reply_opened(struct handle *h, enum open_kind kind, errint_t error,
                          struct fs_reply *r) {
         struct fs_entry entry = {0};
         if (error == 0 && handle_writes(h) && mapping_of(h->node).blocked) {
-                log_refusal(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
+                mapping_log_refusal(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
                 error = -EBUSY;
         }
         if (error == 0 && kind != OPEN_PLAIN)
@@ -244,12 +220,12 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
 static errint_t open_unclaimed(struct handle *h, struct claim c) {
         struct node *n = h->node;
         if (is_foreign(c) && c.stored) {
-                log_refusal(n->fs, n->ino, REFUSED_ACCESS, c.holder);
+                mapping_log_refusal(n->fs, n->ino, REFUSED_ACCESS, c.holder);
                 return -EBUSY;
         }
         if (h->mapping == MAPPING_MODE_CLAIMED) {
-                log_refusal(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
-                            c.holder);
+                mapping_log_refusal(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
+                                    c.holder);
                 set_mode(h, MAPPING_MODE_DIRECT);
         }
         return 0;
@@ -273,10 +249,15 @@ static void open_decided(struct flight *f, const struct op_result *r) {
         }
         bool unknown = error == -EINTR || error == -EIO;
         if (claims && (error == 0 || unknown)) {
+                uint32_t locker = error == 0 ? foreign_locker(f->fs, n->ino) : 0;
                 (void)pthread_mutex_lock(&n->lock);
                 n->mapping.may_hold = true;
-                n->mapping.granted = n->mapping.granted || error == 0;
+                n->mapping.granted = n->mapping.granted || (error == 0 && locker == 0);
                 (void)pthread_mutex_unlock(&n->lock);
+                if (locker != 0) {
+                        mapping_log_refusal(f->fs, n->ino, REFUSED_LOCKED, locker);
+                        set_mode(h, MAPPING_MODE_DIRECT);
+                }
         } else if (claims && error == -ENOENT) { /* unlinked: no other node shares its content */
                 set_mode(h, MAPPING_MODE_NONE);
                 error = 0;
@@ -386,7 +367,7 @@ errint_t mapping_write_back(struct handle *h) {
         node_pump(n);
         if (!is_lost(n))
                 return 0;
-        log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
+        mapping_log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
         return -EIO;
 }
 
@@ -394,12 +375,39 @@ static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {
         struct claim c = claim_of(fs, ino);
         if (!is_foreign(c) || !c.stored)
                 return false;
-        log_refusal(fs, ino, REFUSED_ACCESS, c.holder);
+        mapping_log_refusal(fs, ino, REFUSED_ACCESS, c.holder);
         return true;
 }
 
 errint_t mapping_check_write(struct node *n) {
         return is_mapped_elsewhere(n->fs, n->ino) ? -EBUSY : 0;
+}
+
+bool mapping_is_announcing(struct node *n) {
+        return mapping_of(n).announcing;
+}
+
+static errint_t write_prepare(struct flight *f) {
+        return mapping_check_write(f->node);
+}
+
+/* The bytes are in the file, but the holder's next page may undo them. */
+static void write_applied(struct flight *f, struct state *s, const struct op_result *r) {
+        struct claim c = claim_in(f->fs, s, f->node->ino);
+        f->failed = r->error == 0 && is_foreign(c) && c.stored ? -EBUSY : 0;
+}
+
+static void write_answered(struct flight *f, const struct op_result *r) {
+        if (r->error == -EBUSY)
+                (void)mapping_check_write(f->node); /* logs the holder */
+}
+
+void mapping_guard_write(struct flight *f) {
+        if (!f->fs->config.clustered)
+                return;
+        f->prepare = write_prepare;
+        f->applied_fn = write_applied;
+        f->finish = write_answered;
 }
 
 errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
@@ -409,7 +417,7 @@ errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
         bool blocked = n && mapping_of(n).blocked;
         if (!blocked && !(n && is_lost(n)))
                 return 0;
-        log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
+        mapping_log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
         return -ENOLCK;
 }
 

@@ -13,7 +13,9 @@
 #pragma once
 
 #include "fs/fs.h"
+#include "mapping_log.h"
 
+struct flight;
 struct handle;
 struct node;
 
@@ -35,11 +37,6 @@ struct mapping {
         bool blocked;             /* see block_if_abandoned */
 };
 
-/* Remembers what was logged lately. */
-struct mapping_log {
-        _Atomic uint64_t recent[32];
-};
-
 enum open_kind {
         OPEN_PLAIN,
         OPEN_CREATED,
@@ -53,8 +50,12 @@ bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner);
 
 /* The kernel writes a mapped page back. -EIO: the claim was lost. */
 errint_t mapping_write_back(struct handle *h);
+/* Other nodes may not know yet that this one has stored. */
+bool mapping_is_announcing(struct node *n);
 /* -EBUSY: another node has stored through a mapping. */
 errint_t mapping_check_write(struct node *n);
+/* Makes a write fail with -EBUSY if another node begins to store before it is sent or applied. */
+void mapping_guard_write(struct flight *f);
 /* For record locks. -ENOLCK: likewise, or this node has stored and lost the claim. */
 errint_t mapping_check_lock(struct fs *fs, uint64_t ino);
 /* The same, and -ENOLCK for an owner that has locked another such file. */

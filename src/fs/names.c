@@ -3,13 +3,15 @@
 #include "create_race.h"
 #include "internal.h"
 
+#include "fs/restrictions.h"
+
 #include <fcntl.h>
 
 void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, struct fs_reply *r) {
         struct fs_entry e = {.cacheable = true};
         (void)c;
         fs_count(fs, METRIC_LOOKUPS, 1);
-        if (fs_is_virtual(parent) || virtual_reserved(parent, name)) {
+        if (fs_is_virtual(parent) || virtual_reserved(fs, parent, name)) {
                 errint_t error = virtual_lookup(fs, parent, name, &e);
                 if (error < 0)
                         r->ops->err(r, error);
@@ -22,8 +24,9 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         errint_t error = tree_getattr(s->tree, parent, &dir);
         if (error == -ENOENT)
                 error = -ESTALE;
-        else if (error == 0)
+        else if (error == 0 && (e.ino = temp_lookup(fs, s->tree, parent, name, strlen(name))) == 0)
                 error = tree_lookup(s->tree, parent, name, strlen(name), &e.ino);
+        e.cacheable = !temp_clashes(fs, s->tree, e.ino);
         if (error == 0)
                 error = attr_of(fs, s->tree, e.ino, &e.attr);
         if (error == 0 && r->ops->found)
@@ -48,7 +51,7 @@ static errint_t new_name_check(struct fs *fs, uint64_t parent, const char *name)
                 return -EPERM;
         if (len > LIMIT_NAME)
                 return -ENAMETOOLONG;
-        if (virtual_reserved(parent, name))
+        if (virtual_reserved(fs, parent, name) || temp_exists(fs, parent, name))
                 return -EEXIST;
         return op_name_valid(name, len) ? fs_writable(fs) : -EINVAL;
 }
@@ -143,7 +146,7 @@ void fs_mknod(struct fs *fs, const struct fs_caller *c, uint64_t parent, const c
                 return;
         }
         f->op.create.rdev = type == S_IFCHR || type == S_IFBLK ? rdev : 0;
-        flight_go(f);
+        (type == S_IFREG ? temp_create_or_go : flight_go)(f);
 }
 
 void fs_symlink(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, const char *target, struct fs_reply *r) {
@@ -189,7 +192,7 @@ static void drop_lost(struct flight *f) {
 }
 
 static bool opens_existing(const struct flight *f, errint_t error) {
-        return error == -EEXIST && f->op.kind == OP_CREATE && !(f->flags & O_EXCL);
+        return error == -EEXIST && f->op.kind == OP_CREATE && !(f->flags & O_EXCL) && !f->not_unique;
 }
 
 /* The regular file that another node has made under the name since the kernel looked; 0: there is none. */
@@ -281,7 +284,7 @@ void fs_create(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         if (error == 0)
                 error = new_inode(fs, c, parent, name, S_IFREG | (mode & 07777), r, &f);
         if (error == -EEXIST && !(flags & O_EXCL))
-                error = -EISDIR; /* the virtual directory */
+                error = virtual_reserved(fs, parent, name) ? -EISDIR : -ESTALE; /* a temporary file: the kernel looks again */
         if (error < 0) {
                 r->ops->err(r, error);
                 return;
@@ -289,17 +292,17 @@ void fs_create(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         f->flags = flags;
         f->applied_fn = created;
         f->finish = finish_create;
-        flight_go(f);
+        temp_create_or_go(f);
 }
 
-static errint_t tmpfile_acl(struct tree *t, uint64_t ino, const struct flight *f) {
-        struct op op = {.kind = OP_SETXATTR, .caller = f->op.caller, .time = f->op.time};
+errint_t orphan_set_acl(struct tree *t, uint64_t ino, const struct op *creation, const uint8_t *acl, size_t len) {
+        struct op op = {.kind = OP_SETXATTR, .caller = creation->caller, .time = creation->time};
         struct op_result r = {0};
         op.setxattr.ino = ino;
         op.setxattr.name = (struct op_name){ACL_ACCESS, strlen(ACL_ACCESS)};
-        op.setxattr.value = f->tmp_acl;
-        op.setxattr.len = f->tmp_acl_len;
-        errint_t error = f->tmp_acl_len > 0 ? tree_apply_orphan(t, &op, &r) : 0;
+        op.setxattr.value = acl;
+        op.setxattr.len = len;
+        errint_t error = len > 0 ? tree_apply_orphan(t, &op, &r) : 0;
         return error < 0 ? error : r.error;
 }
 
@@ -313,7 +316,7 @@ static void tmpfile_made(struct flight *f, struct state *s, const struct op_resu
         f->failed = tree_orphan_new(s->tree, &a);
         if (f->failed < 0)
                 return;
-        f->failed = tmpfile_acl(s->tree, a.ino, f);
+        f->failed = orphan_set_acl(s->tree, a.ino, &f->op, f->tmp_acl, f->tmp_acl_len);
         struct node *n = f->failed == 0 ? open_new(f, s->tree, a.ino) : NULL;
         tree_unpin(s->tree, a.ino); /* pinned by tree_orphan_new, and by its node now: once is enough */
         if (!n)
@@ -361,12 +364,13 @@ static errint_t adopt_content(struct flight *f, struct blob *content) {
         f->op.payload = (struct op_payload){.form = FORM_RAW, .raw_len = len, .data = raw, .len = len};
         if (len >= COMPRESS_MIN && compress_zstd(raw, len, &packed, &packed_len) == 0)
                 f->op.payload = (struct op_payload){.form = FORM_ZSTD, .raw_len = len, .data = packed, .len = packed_len};
+        f->op.payload.source = f->source = blob_ref(content);
         f->owned[f->n_owned++] = packed ? packed : steal_pointer(&raw);
         return 0;
 }
 
 /* What the file is when its turn comes: writes queued before have reached it by then, later ones wait. */
-static errint_t adopt_prepare(struct flight *f) {
+errint_t adopt_prepare(struct flight *f) {
         CLEANUP(enc_done) struct enc xattrs = {0};
         CLEANUP(blob_unrefp) struct blob *content = NULL;
         uint64_t ino = f->op.adopt.ino;
@@ -415,6 +419,8 @@ static errint_t link_check(struct fs *fs, struct node *n, uint64_t ino, bool *re
 void fs_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t parent, const char *name, struct fs_reply *r) {
         bool orphan = false;
         errint_t error = fs_is_virtual(ino) ? -EPERM : new_name_check(fs, parent, name);
+        if (error == 0 && temp_link(fs, c, ino, parent, name, r))
+                return;
         CLEANUP(node_unrefp) struct node *n = error == 0 ? node_get(fs, ino) : NULL;
         if (error == 0)
                 error = link_check(fs, n, ino, &orphan);
@@ -444,11 +450,11 @@ void fs_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t pa
 
 static errint_t old_name_check(struct fs *fs, uint64_t parent, const char *name) {
         size_t len = strlen(name);
-        if (fs_is_virtual(parent) || virtual_reserved(parent, name))
+        if (fs_is_virtual(parent) || virtual_reserved(fs, parent, name))
                 return -EPERM;
         if (len > LIMIT_NAME)
                 return -ENAMETOOLONG;
-        return op_name_valid(name, len) ? fs_writable(fs) : -EINVAL;
+        return op_name_valid(name, len) ? fs_removable(fs) : -EINVAL;
 }
 
 /* The node of the inode that has this name now, if it is in use. */
@@ -466,6 +472,8 @@ static struct node *node_named(struct fs *fs, uint64_t parent, const char *name,
  * so that the ctime that the unlink gives it comes last. */
 static void go_away(struct fs *fs, const struct fs_caller *c, enum op_kind kind, uint64_t parent, const char *name, struct fs_reply *r) {
         struct attr a;
+        if (temp_remove(fs, c, kind, parent, name, r)) /* also without a quorum: a writer cleans up after its rename failed */
+                return;
         errint_t error = old_name_check(fs, parent, name);
         if (error < 0) {
                 r->ops->err(r, error);
@@ -500,10 +508,14 @@ void fs_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         errint_t error = old_name_check(fs, parent, name);
         if (error == 0)
                 error = old_name_check(fs, new_parent, new_name);
+        if (error == 0)
+                error = fs_writable(fs);
         if (error < 0) {
                 r->ops->err(r, error);
                 return;
         }
+        if (temp_rename(fs, c, parent, name, new_parent, new_name, flags, r))
+                return;
         CLEANUP(node_unrefp) struct node *n = node_named(fs, parent, name, &a);
         CLEANUP(node_unrefp) struct node *other = node_named(fs, new_parent, new_name, &a);
         if (n)

@@ -12,6 +12,7 @@ void fs_set_gather(struct fs *fs, uint64_t ms) {
         (void)pthread_mutex_unlock(&fs->dirty_lock);
         if (arm)
                 backend_of(fs)->arm(backend_of(fs)->ctx, at);
+        temp_wake(fs);
 }
 
 /* What a change of a gather has to be followed by, once the locks are released. An inode may be listed for a gather that another thread
@@ -187,6 +188,7 @@ errint_t node_flush_behind(struct node *n, struct gate *g) {
 }
 
 void flush_all_behind(struct fs *fs, struct gate *g) {
+        temp_publish_all(fs, g);
         GPtrArray *all = node_all(fs);
         for (guint i = 0; i < all->len; i++)
                 gate_fail(g, node_flush_behind(g_ptr_array_index(all, i), g));

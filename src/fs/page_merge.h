@@ -3,13 +3,16 @@
  * When it hears of a change, the kernel first writes back its dirty pages, whole and without that
  * change. Bytes that were not stored to are therefore taken from the current content.
  *
+ * Until all nodes know that the file is mapped, their writes may still be under way. Meanwhile
+ * only the bytes that differ are written, so that the order of the two operations does not matter.
+ *
  * Private to fs. Any thread, with no lock held. */
 #pragma once
 
-#include <stddef.h>
-#include <stdint.h>
+#include "base/base.h"
 
+struct gather_args;
 struct node;
 
-/* A malloc'ed copy of the pages with the change merged in; NULL if no change is pending. */
-uint8_t *page_merge(struct node *n, uint64_t offset, const void *pages, size_t len);
+/* node_change for pages that the kernel writes back. */
+errint_t page_merge_write(struct node *n, const struct gather_args *pages);

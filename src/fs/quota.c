@@ -2,9 +2,9 @@
  * set; how it stands in the end is decided when the operation is applied. */
 #include "internal.h"
 
-uint32_t quota_owner(const struct tree *t, uint64_t ino) {
+uint32_t quota_owner(const struct tree *t, const struct node *n) {
         struct attr a;
-        if (tree_settings(t)->user_size_max == 0 || tree_is_orphan(t, ino) || tree_getattr(t, ino, &a) < 0)
+        if (tree_settings(t)->user_size_max == 0 || node_is_unlinked(n, t) || tree_getattr(t, n->ino, &a) < 0)
                 return 0;
         return a.uid;
 }
@@ -42,20 +42,25 @@ errint_t quota_room(struct fs *fs, const struct tree *t, uint32_t owner, const s
         (void)pthread_mutex_lock(&fs->owed_lock);
         uint64_t others = owed_by(fs, owner) - own;
         (void)pthread_mutex_unlock(&fs->owed_lock);
-        return u.bytes + others + more <= tree_settings(t)->user_size_max ? 0 : -EDQUOT;
+        return u.bytes + others + more <= tree_settings(t)->user_size_max ? 0 : fs_limit(fs, "user_size_max", -EDQUOT);
 }
 
-errint_t quota_admit(struct fs *fs, const struct op *op) {
-        if (op->kind == OP_WRITE || atomic_load(&fs->growth) == 0)
-                return 0;
+errint_t quota_fits(struct fs *fs, const struct tree *t, const struct op *op) {
         struct tree_usage u;
         uint32_t owner = 0;
-        const struct tree *t = shared_state_read(fs->config.state)->tree;
         uint64_t more = tree_room_needed(t, op, &owner);
         errint_t r = more > 0 && tree_settings(t)->user_size_max > 0 ? quota_room(fs, t, owner, &op->caller, 0, more) : 0;
         tree_usage(t, &u);
         if (r == 0 && more > 0 && u.bytes + atomic_load(&fs->growth) + more > u.bytes_max)
-                r = -ENOSPC;
-        shared_state_done_read(fs->config.state);
+                r = fs_limit(fs, "tree_size_max", -ENOSPC);
         return r;
+}
+
+errint_t quota_admit(struct fs *fs, const struct op *op) {
+        bool counted = op->kind == OP_WRITE || (op->kind == OP_ADOPT && op->adopt.how != ADOPT_TMPFILE);
+        if (counted || atomic_load(&fs->growth) == 0)
+                return 0;
+        errint_t r = quota_fits(fs, shared_state_read(fs->config.state)->tree, op);
+        shared_state_done_read(fs->config.state);
+        return r < 0 ? r : temp_admit(fs, op);
 }

@@ -12,6 +12,8 @@ errint_t attr_of(struct fs *fs, const struct tree *t, uint64_t ino, struct attr 
                 ret->atime = ret->mtime = ret->ctime = fs->started;
         if (r < 0 || !S_ISREG(ret->mode))
                 return r;
+        if (ret->nlink == 0 && temp_is_local(fs, ino))
+                ret->nlink = 1;
         bool any = atomic_load_explicit(&fs->overlays, memory_order_acquire) != 0;
         CLEANUP(node_unrefp) struct node *n = any ? node_find(fs, ino) : NULL;
         if (!n || !atomic_load(&n->overlay)) {

@@ -84,7 +84,7 @@ void unlinked_discharge(struct node *n) {
 
 static void recharge(struct node *n, const struct tree *t) {
         struct orphan_usage u;
-        if (tree_orphan_usage(t, n->ino, &u))
+        if (node_is_unlinked(n, t) && tree_orphan_usage(t, n->ino, &u))
                 charge(n, MAX_OF(u.content, gather_allocated(n)), ORPHAN_OVERHEAD + u.xattrs);
         else
                 unlinked_discharge(n);
@@ -110,7 +110,7 @@ static bool has_room(struct fs *fs, const struct tree *t, uint32_t uid, uint64_t
 
 bool unlinked_may_grow(const struct node *n, const struct tree *t, uint32_t uid,
                        uint64_t allocated) {
-        if (!tree_is_orphan(t, n->ino))
+        if (!node_is_unlinked(n, t))
                 return excess(n->fs, t, uid) == 0;
         return allocated <= n->holders.content ||
                has_room(n->fs, t, uid, allocated - n->holders.content);
@@ -238,6 +238,13 @@ static void revoke_if_needed(struct node *n, struct tree *t) {
         node_gone(n);
         tree_unpin(t, n->ino);
         kept_drop(n->fs->unlinked, t, n->ino);
+}
+
+void unlinked_keep(struct fs *fs, struct tree *t, uint64_t ino) {
+        if (backend_of(fs)->kernel_knows && !unlinked_is_kept(fs->unlinked, ino) &&
+            tree_pin(t, ino) == 0)
+                kept_add(fs, ino);
+        unlinked_review(fs, t, ino);
 }
 
 void unlinked_removed(struct fs *fs, uint64_t ino) {

@@ -46,6 +46,10 @@ errint_t unlinked_apply(struct fs *fs, struct tree *t, const struct op *op, stru
  * drops the orphan if it cannot be kept. */
 void unlinked_review(struct fs *fs, struct tree *t, uint64_t ino);
 
+/* With the state's write lock. An orphan has lost its temporary name; unlinked_forgotten must
+ * follow. */
+void unlinked_keep(struct fs *fs, struct tree *t, uint64_t ino);
+
 /* With no lock: the inode has lost its last name; the kernel may have forgotten it. */
 void unlinked_removed(struct fs *fs, uint64_t ino);
 void unlinked_forgotten(struct fs *fs, uint64_t ino);

@@ -1,6 +1,8 @@
 /* xattr.c: extended attributes and POSIX ACLs. Who may touch which namespace is the kernel's to check; which there are, ours. */
 #include "internal.h"
 
+#include "fs/restrictions.h"
+
 #include <sys/xattr.h>
 
 static bool is_acl(const char *name) {
@@ -19,7 +21,7 @@ static errint_t xattr_name_check(const char *name) {
         return -EOPNOTSUPP;
 }
 
-static errint_t target_check(struct fs *fs, uint64_t ino, const char *name, struct attr *ret) {
+static errint_t target_check(struct fs *fs, uint64_t ino, const char *name, bool removes, struct attr *ret) {
         if (fs_is_virtual(ino))
                 return -EPERM;
         errint_t r = xattr_name_check(name);
@@ -28,7 +30,7 @@ static errint_t target_check(struct fs *fs, uint64_t ino, const char *name, stru
         const struct state *s = shared_state_read(fs->config.state);
         r = tree_getattr(s->tree, ino, ret);
         shared_state_done_read(fs->config.state);
-        return r < 0 ? -ESTALE : fs_writable(fs);
+        return r < 0 ? -ESTALE : removes ? fs_removable(fs) : fs_writable(fs);
 }
 
 static void finish_done(struct flight *f, const struct op_result *r) {
@@ -91,7 +93,7 @@ void fs_setxattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const c
         struct attr a;
         uint32_t mode = 0;
         bool plain = false;
-        errint_t error = target_check(fs, ino, name, &a);
+        errint_t error = target_check(fs, ino, name, false, &a);
         if (error == 0 && len > LIMIT_XATTR_VALUE)
                 error = -E2BIG;
         if (error == 0 && is_acl(name))
@@ -121,7 +123,7 @@ void fs_setxattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const c
 
 void fs_removexattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const char *name, struct fs_reply *r) {
         struct attr a;
-        errint_t error = target_check(fs, ino, name, &a);
+        errint_t error = target_check(fs, ino, name, true, &a);
         CLEANUP(node_unrefp) struct node *n = error == 0 ? node_find(fs, ino) : NULL;
         if (n)
                 error = node_flush(n);

@@ -49,9 +49,10 @@ struct dentries {
         bool shared;
         size_t bytes_max;
         uint64_t seed;
-        _Atomic uint64_t clock; /* written under the lock, as is */
-        _Atomic size_t bytes;   /* of the entries in `oldest` */
-        pthread_mutex_t lock;   /* guards all that follows */
+        _Atomic uint64_t clock;   /* written under the lock, as is */
+        _Atomic uint64_t assumed; /* the clock at the last dentries_assume */
+        _Atomic size_t bytes;     /* of the entries in `oldest` */
+        pthread_mutex_t lock;     /* guards all that follows */
         GHashTable *entries;
         GQueue oldest, renames;
         GHashTable *uncached_handles;
@@ -207,9 +208,13 @@ uint64_t dentries_clock(const struct dentries *d) {
         return d->clock;
 }
 
+static bool unchanged(const struct dentries *d, const struct key *key, uint64_t since) {
+        return MAX_OF(d->changed[key->hash % CHANGE_SLOTS], d->all_changed) <= since;
+}
+
 static bool may_cache(const struct dentries *d, const struct key *key, struct dentry_value value,
                       uint64_t since) {
-        if (MAX_OF(d->changed[key->hash % CHANGE_SLOTS], d->all_changed) > since)
+        if (!unchanged(d, key, since))
                 return false;
         if (renamed_to(d, key) && !find(d, key))
                 return false;
@@ -241,11 +246,11 @@ static bool grant(struct dentries *d, const struct key *key, struct dentry_value
 
 bool dentries_grant(struct dentries *d, struct dentry_name name, struct dentry_value value,
                     uint64_t since) {
-        if (!d->shared)
+        if (!d->shared && d->assumed <= since)
                 return true;
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
-        return grant(d, &key, value, since, false);
+        return d->shared ? grant(d, &key, value, since, false) : unchanged(d, &key, since);
 }
 
 bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret) {
@@ -283,6 +288,22 @@ static void report_all(const struct dentries *d, dentries_fn fn, void *ctx) {
         g_hash_table_iter_init(&at, d->entries);
         while (g_hash_table_iter_next(&at, &e, NULL))
                 report(e, fn, ctx);
+}
+
+void dentries_assume(struct dentries *d, struct dentry_name name, struct dentry_value removed) {
+        if (d->shared)
+                return;
+        struct key key = key_of(d, name), listing = key_of(d, dentry_listing(name.dir));
+        LOCK_SCOPE(d);
+        const struct entry *e = find(d, &key);
+        const struct key *to = renamed_to(d, &key);
+        removed.unsure = e && e->value.unsure;
+        put(d, &key, e && removed.ino == 0 ? e->value : removed);
+        put_unsure(d, &listing);
+        if (to)
+                put_unsure(d, to);
+        note_change(d, &key);
+        d->assumed = d->clock;
 }
 
 void dentries_changed(struct dentries *d, struct dentry_name name, dentries_fn stale, void *ctx) {
@@ -416,7 +437,8 @@ bool dentries_op_grant(struct dentry_op *op, struct dentry_value value) {
         struct dentries *d = op->table;
         LOCK_SCOPE(d);
         value.pid = op->pid;
-        bool cached = !d->shared || grant(d, &op->from, value, op->since, true);
+        bool cached = d->shared ? grant(d, &op->from, value, op->since, true)
+                                : d->assumed <= op->since || unchanged(d, &op->from, op->since);
         free(op);
         return cached;
 }

@@ -48,7 +48,8 @@ struct dentry_value {
 };
 
 struct dentries;
-/* `shared`: other nodes change the tree. Without it, only failed requests are recorded. */
+/* `shared`: other nodes change the tree. Without it, only failed requests and transactions
+ * are recorded. */
 struct dentries *dentries_new(bool shared, size_t bytes_max);
 void dentries_free(struct dentries *d);
 
@@ -64,6 +65,10 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
 
 /* Callbacks run under the table's lock. */
 typedef void (*dentries_fn)(void *ctx, struct dentry_name name, struct dentry_value value);
+/* Before dentries_changed. A table that is not shared has no record of what is cached, so it
+ * assumes that the name and the listing are. `removed`: what has lost the name; zeros if nothing.
+ */
+void dentries_assume(struct dentries *d, struct dentry_name name, struct dentry_value removed);
 /* The tree has changed without the kernel. Calls `stale` for each name that may be wrong now: this
  * one, and the other name of a local rename that it is part of. */
 void dentries_changed(struct dentries *d, struct dentry_name name, dentries_fn stale, void *ctx);

@@ -255,7 +255,7 @@ static errint_t start(struct fuse_edge *e, char *reason, size_t reason_size) {
         e->mounted = true;
         r = session_new(e);
         if (r < 0) {
-                (void)snprintf(reason, reason_size, "libfuse does not start: %s", strerror(-r));
+                (void)snprintf(reason, reason_size, "cannot initialize libfuse: %s", strerror(-r));
                 return r;
         }
         r = threads_start(e, reason, reason_size);

@@ -109,8 +109,7 @@ static errint_t look_at(const char *path, bool *ret_dead, char *reason, size_t s
         if (answer == ANSWER_NONE)
                 return fail(
                         reason, size, -EBUSY,
-                        "%s is mounted by %s that does not answer, for it is stopped or hangs: continue it with kill -CONT, or end it with "
-                        "kill -9",
+                        "%s is mounted by %s that is stopped or hung: resume it with kill -CONT, or terminate it with kill -9",
                         QUOTED(path), ours ? "a coteried" : "another filesystem's process");
         if (answer == ANSWER_LIVING && ours)
                 return fail(reason, size, -EBUSY,
@@ -186,9 +185,9 @@ static errint_t open_device(int *ret_fd, char *reason, size_t size) {
         }
         errint_t r = -errno;
         if (r == -ENOENT || r == -ENODEV || r == -ENXIO)
-                return fail(reason, size, r, "there is no /dev/fuse here: load the module with modprobe fuse");
+                return fail(reason, size, r, "/dev/fuse does not exist: load the module with modprobe fuse");
         if (r == -EACCES || r == -EPERM)
-                return fail(reason, size, r, "no rights to open /dev/fuse: run as root");
+                return fail(reason, size, r, "permission denied: /dev/fuse (run as root)");
         return fail(reason, size, r, "cannot open /dev/fuse: %s", strerror(-r));
 }
 
@@ -220,9 +219,10 @@ static errint_t mount_as_root(const struct fuse_edge_config *config, const char 
         if (mount(config->source ? config->source : "coterie", path, FSTYPE, flags, options) < 0) {
                 r = -errno;
                 if (r == -EPERM || r == -EACCES)
-                        return fail(reason, reason_size, r, "no rights to mount at %s: run as root (CAP_SYS_ADMIN)", QUOTED(path));
+                        return fail(reason, reason_size, r, "permission denied: cannot mount at %s; run as root (CAP_SYS_ADMIN)", QUOTED(path));
                 if (r == -ENODEV)
-                        return fail(reason, reason_size, r, "this kernel has no FUSE to mount at %s: load the module with modprobe fuse",
+                        return fail(reason, reason_size, r, "cannot mount at %s: this kernel has no FUSE support; load the module with "
+                                                            "modprobe fuse",
                                     QUOTED(path));
                 return fail(reason, reason_size, r, "cannot mount at %s: %s", QUOTED(path), strerror(-r));
         }

@@ -121,7 +121,7 @@ static bool is_entry(const struct change *c) {
 }
 
 static void want_directory(struct batch *b, uint64_t dir) {
-        for (const struct task *t = b->inodes.head; t; t = t->next)
+        for (const struct task *t = *b->part; t; t = t->next)
                 if (t->ino == dir && t->offset == 0)
                         return;
         (void)want_inode(b, dir, 0, 0);
@@ -141,7 +141,7 @@ static void want_change(struct batch *b, const struct change *c) {
         case CHANGE_ENTRY_DEL:
                 want_directory(b, c->parent);
                 break;
-        case CHANGE_INODE_NEW: /* numbers are never reused: the kernel cannot know it */
+        case CHANGE_INODE_NEW: /* numbers are never reused: the kernel cannot know it, but see want_adopted */
         case CHANGE_SETTING:
         case CHANGE_LOG:
                 break;
@@ -160,16 +160,36 @@ static bool was_shown(const struct notify *n, const struct change *c, uint64_t s
         return c->kind == CHANGE_CONTENT && !fs_told(n->edge->config.fs, c->ino, seq, false);
 }
 
-static void want_changes(struct notify *n, struct batch *b, const struct change_set *s) {
-        bool passed = workers_passed(n->edge, b->generation);
+/* A file that this node had prepared, by an operation that was applied after its EIO. The kernel still has its temporary name. */
+static void want_adopted(struct notify *n, struct batch *b, const struct change_set *s, const struct change *c) {
+        (void)want_inode(b, c->ino, -1, 0);
+        if (c->parent != 0 && !plan_entry(n, b, s, c))
+                want_directory(b, c->parent);
+}
+
+static void want_part(struct notify *n, struct batch *b, const struct change_set *s, bool passed, bool only_forced) {
+        b->part = b->inodes.tail;
         for (size_t i = 0; i < s->n; i++) {
                 const struct change *c = &s->items[i];
+                if (only_forced && !c->forced)
+                        continue;
                 if (c->kind == CHANGE_INODE_NEW)
                         dentries_inode_created(n->edge->dentries, c->ino);
+                if (c->kind == CHANGE_INODE_NEW && known_has(n->known, c->ino))
+                        want_adopted(n, b, s, c);
                 if (is_entry(c) && plan_entry(n, b, s, c))
                         continue;
                 if (!passed || !kernel_lacks(n, c) || was_shown(n, c, b->seq))
                         want_change(b, c);
+        }
+}
+
+/* Part by part: each change is compared with the others, and a transaction has too many for that. */
+static void want_changes(struct notify *n, struct batch *b, const struct change_set *s, bool only_forced) {
+        bool passed = workers_passed(n->edge, b->generation);
+        for (size_t i = 0; i < change_set_parts(s); i++) {
+                const struct change_set part = change_set_part(s, i);
+                want_part(n, b, &part, passed, only_forced);
         }
 }
 
@@ -189,14 +209,15 @@ static void batch_add(struct notify *n, struct batch *b) {
         batches_drain(n);
 }
 
-/* Of its own operations the kernel knows everything that it keeps: tests/unit/fuse/test_local.c is the proof. */
+/* Of its own operations the kernel knows everything that it keeps: tests/unit/fuse/test_local.c is the proof. The exception is
+ * what a path rule forces. */
 void notify_changes(struct notify *n, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq),
                     void *ctx) {
         atomic_store(&n->seq, seq);
         struct batch *b = batch_new(n, seq, done, ctx);
         (void)pthread_mutex_lock(&n->lock);
-        if (!n->stopping && !local)
-                want_changes(n, b, changes);
+        if (!n->stopping)
+                want_changes(n, b, changes, local);
         batch_add(n, b);
         (void)pthread_mutex_unlock(&n->lock);
 }

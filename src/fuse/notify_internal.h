@@ -31,6 +31,7 @@ struct queue {
 struct batch { /* a change set on its way */
         uint64_t seq, generation;
         struct queue inodes; /* run by one task, behind the fence */
+        struct task **part;  /* while `inodes` is filled: where the tasks of the current part of the change set begin */
         bool everything;     /* that task forgets all inodes instead */
         size_t remaining;    /* tasks: that one, and its names */
         bool ready;

@@ -75,6 +75,10 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
         PRE(c->name_len <= LIMIT_NAME);
         if (dentries_contended(d, c->parent) && edge_req_holds(n->edge, c->parent))
                 dentries_collided(d, c->parent);
+        dentries_assume(d, name_of(c),
+                        c->kind == CHANGE_ENTRY_DEL
+                                ? (struct dentry_value){.ino = c->ino, .is_dir = c->is_dir}
+                                : (struct dentry_value){0});
         dentries_changed(d, name_of(c), queue_stale, &p);
         if (replay) {
                 struct task *t = change_task(b, c);

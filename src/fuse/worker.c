@@ -110,7 +110,7 @@ static bool handle(struct worker *w, size_t n) {
         struct fuse_edge *e = w->edge;
         struct fuse_in_header *in = (struct fuse_in_header *)(void *)(w->memory + EDGE_HEADROOM);
         if (n < sizeof(*in) || in->len != n) {
-                log_error("the kernel sent a FUSE request of %zu bytes whose header says otherwise", n);
+                log_error("the kernel sent a FUSE request of %zu bytes with a different length in its header", n);
                 return false;
         }
         metric_add(e->config.metrics, METRIC_FUSE_REQUESTS, 1);

@@ -166,7 +166,7 @@ void guardian_mounted(struct guardian *g, int abort_fd) {
 void guardian_beat(struct guardian *g, uint32_t late) {
         if (tell(g->fd, GUARDIAN_BEAT, (uint8_t)late) || atomic_exchange(&g->told_end, true))
                 return;
-        log_warning("the guardian process has ended: if this daemon is killed now, processes may hang on %s until its next start",
+        log_warning("the guardian process has exited: if this daemon is killed now, processes may hang on %s until its next start",
                     g->config.mountpoint);
 }
 

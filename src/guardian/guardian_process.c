@@ -92,10 +92,10 @@ static void died(struct guard *g, int signal) { /* 0: unknown */
         if (!first)
                 return;
         if (signal)
-                log_error("coteried (pid %d) crashed (signal %d, %s): its mount at %s is cut off", (int)g->daemon, signal,
+                log_error("coteried (pid %d) crashed (signal %d, %s): its mount at %s is disconnected", (int)g->daemon, signal,
                           strsignal(signal), g->config.mountpoint);
         else
-                log_error("coteried (pid %d) was killed: its mount at %s is cut off", (int)g->daemon, g->config.mountpoint);
+                log_error("coteried (pid %d) was killed: its mount at %s is disconnected", (int)g->daemon, g->config.mountpoint);
 }
 
 static void take_file(struct guard *g, struct msghdr *message) {
@@ -114,7 +114,7 @@ static void take_beat(struct guard *g, uint8_t late) {
                 if (g->beating && late & 1u << i)
                         continue;
                 if (w->reported)
-                        log_notice("coteried (pid %d): the %s goes on after %llu s", (int)g->daemon, loop_names[i],
+                        log_notice("coteried (pid %d): the %s resumed after %llu s", (int)g->daemon, loop_names[i],
                                    (unsigned long long)(now - w->alive_ms) / 1000u);
                 *w = (struct watch){.alive_ms = now};
         }
@@ -174,10 +174,10 @@ static void report(struct guard *g, unsigned loop) {
 
         g->loops[loop].reported = true;
         if (state == 'T' || state == 't')
-                log_error("coteried (pid %d) is stopped: %s; it goes on with kill -CONT %d", (int)g->daemon,
-                          state == 'T' ? "it received SIGSTOP" : "a debugger holds it", (int)g->daemon);
+                log_error("coteried (pid %d) is stopped: %s; resume it with kill -CONT %d", (int)g->daemon,
+                          state == 'T' ? "it received SIGSTOP" : "a debugger is attached", (int)g->daemon);
         else
-                log_error("coteried (pid %d) hangs: its %s has made no step for %llu ms; /proc/%d/task/*/stack shows where", (int)g->daemon,
+                log_error("coteried (pid %d) hangs: its %s has made no progress for %llu ms; /proc/%d/task/*/stack shows where", (int)g->daemon,
                           loop_names[loop], (unsigned long long)(env_monotonic_ms(env_system()) - g->loops[loop].alive_ms), (int)g->daemon);
 }
 
@@ -185,7 +185,7 @@ static void kill_hanging(struct guard *g) {
         if (g->killed || getppid() != g->daemon)
                 return;
         g->killed = true;
-        log_error("coteried (pid %d) has hung for too long and is killed", (int)g->daemon);
+        log_error("coteried (pid %d) has hung for too long; killing it", (int)g->daemon);
         (void)kill(g->daemon, SIGKILL);
 }
 
@@ -217,7 +217,7 @@ static int watch_end(struct guard *g) {
         if (since < SLOW_END_MS)
                 return (int)(SLOW_END_MS - since);
         g->told_slow = true;
-        log_error("coteried (pid %d) does not end: a thread of it waits in the kernel, for a disk perhaps; see /proc/%d/task/*/stack",
+        log_error("coteried (pid %d) does not exit: a thread is blocked in the kernel, perhaps on a disk; see /proc/%d/task/*/stack",
                   (int)g->daemon, (int)g->daemon);
         return -1;
 }

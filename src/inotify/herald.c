@@ -18,15 +18,29 @@
 #define RESTART_MAX_MS 30000u
 #define TOLD_SOON_MS   20u    /* when there is nothing to do before the kernel has been told */
 #define NAP_MS         5u     /* after a wake-up and what it led to: while changes come in a stream, this thread must not run for each */
+#define LONG_NAP_MS    100u   /* the same while nothing is watched; a change of a directory's name ends it */
 #define DOOR_MS        1000u  /* until somebody who could not be let in is tried again */
 #define WATCHED_MAX    65536u /* more: everything counts as watched */
 
 /* --- the hooks --- */
 
+static bool names_a_directory(const struct change_set *changes) {
+        for (size_t i = 0; i < changes->n; i++)
+                if (changes->items[i].kind == CHANGE_ENTRY_ADD && changes->items[i].is_dir)
+                        return true;
+        return false;
+}
+
 void herald_changed(struct herald *h, const struct change_set *changes, uint64_t seq) {
         if (!h || changes->n == 0 || atomic_load(&h->stop))
                 return;
         (void)pthread_mutex_lock(&h->lock);
+        if (names_a_directory(changes)) { /* a move is replayed even if nobody watches */
+                h->directory_seq = seq;
+                if (h->naps_long)
+                        waker_wake(h->wake);
+                h->naps_long = false;
+        }
         herald_queue_changes(&h->queue, changes, seq, env_monotonic_ms(env_system()));
         if (h->queue.coalesced > 0)
                 metric_add(h->config.metrics, METRIC_NOTIFY_COALESCED, h->queue.coalesced);
@@ -101,15 +115,13 @@ static void bury(struct herald *h) {
 static void lose_caller(struct herald *h, errint_t error) {
         if (!atomic_load(&h->stop)) {
                 if (error != -ETIMEDOUT && h->caller.guest)
-                        log_info("the herald service (process %d) has gone", (int)h->caller.pid);
+                        log_info("the herald service (process %d) has disconnected", (int)h->caller.pid);
                 else if (error == -ETIMEDOUT)
-                        log_warning("the herald process %d, which tells those who watch files of what other nodes change, does not answer: "
-                                    "another one takes its place",
+                        log_warning("the herald process %d (inotify events for remote changes) is not responding; replacing it",
                                     (int)h->caller.pid);
                 else
                         log_warning(
-                                "the herald process %d, which tells those who watch files of what other nodes change, has ended: another "
-                                "one takes its place",
+                                "the herald process %d (inotify events for remote changes) has exited; replacing it",
                                 (int)h->caller.pid);
         }
         (void)pthread_mutex_lock(&h->lock);
@@ -142,7 +154,7 @@ static void take_guest(struct herald *h) {
                 herald_caller_kill(&h->caller);
                 bury(h);
         }
-        log_info("the herald service (process %d) tells those who watch files of what other nodes change", (int)guest.pid);
+        log_info("the herald service (process %d) now delivers inotify events for remote changes", (int)guest.pid);
         h->started_ms = env_monotonic_ms(env_system());
         caller_is(h, guest);
         scan(h); /* it sees more */
@@ -152,8 +164,10 @@ static bool have_caller(struct herald *h) {
         struct herald_caller caller;
         uint64_t now = env_monotonic_ms(env_system());
 
-        if (!h->caller.guest)
+        if (!h->caller.guest && now >= h->door_tried_ms + (h->caller.pid != 0 ? DOOR_MS : 1)) { /* not for every change of a burst */
+                h->door_tried_ms = now;
                 take_guest(h);
+        }
         if (h->caller.pid != 0)
                 return true;
         if (now < h->start_at_ms || atomic_load(&h->stop))
@@ -161,7 +175,7 @@ static bool have_caller(struct herald *h) {
         errint_t error = herald_caller_start(h->config.mountpoint, &caller);
         h->started_ms = now;
         if (error < 0) {
-                log_warning("cannot start the herald process: %s; those who watch files hear nothing of other nodes meanwhile",
+                log_warning("cannot start the herald process: %s; inotify watchers miss remote changes until it starts",
                             strerror(-error));
                 h->start_at_ms = now + RESTART_MAX_MS;
                 return false;
@@ -229,7 +243,7 @@ bool herald_is_watched(const struct herald *h, uint64_t ino) {
 
 /* Not watched as of the last look, which is older: nobody knows yet. */
 static void put_aside(struct herald *h, struct herald_entry *e) {
-        if (h->unsure.length >= HERALD_QUEUE_MAX) {
+        if (h->unsure.length >= HERALD_QUEUE_MAX + 3 * LIMIT_TXN_PATHS) {
                 metric_add(h->config.metrics, METRIC_NOTIFY_DROPPED, 1);
                 (void)pthread_mutex_lock(&h->lock);
                 h->lost = true;
@@ -308,6 +322,14 @@ static bool is_lost(struct herald *h) {
         return lost;
 }
 
+static unsigned choose_nap_ms(struct herald *h) {
+        (void)pthread_mutex_lock(&h->lock);
+        const struct herald_entry *first = herald_queue_head(&h->queue, UINT64_MAX);
+        bool long_nap = h->naps_long = !h->unknown && g_hash_table_size(h->watched) == 0 && !(first && first->seq <= h->directory_seq);
+        (void)pthread_mutex_unlock(&h->lock);
+        return long_nap ? LONG_NAP_MS : NAP_MS;
+}
+
 /* Until something is due and was not a moment ago, or the caller ends, or a look may be taken for those that were put aside. */
 static void rest(struct herald *h) {
         uint64_t now = env_monotonic_ms(env_system()), until = UINT64_MAX;
@@ -318,11 +340,12 @@ static void rest(struct herald *h) {
         else if (waits)
                 until = MAX_OF(h->scan_at_ms, now + TOLD_SOON_MS);
         until = MIN_OF(until, MAX_OF(herald_writers_due_ms(h->writers), h->caller.pid == 0 ? h->start_at_ms : 0));
-        bool shut = now < h->door_at_ms, naps = now < h->woken_ms + NAP_MS;
+        uint64_t nap_ends_ms = h->woken_ms + choose_nap_ms(h);
+        bool shut = now < h->door_at_ms, naps = now < nap_ends_ms;
         if (shut)
                 until = MIN_OF(until, h->door_at_ms);
         if (naps)
-                until = h->woken_ms + NAP_MS;
+                until = nap_ends_ms;
         struct pollfd fds[3] = {{.fd = h->wake, .events = POLLIN},
                                 {.fd = h->caller.pid != 0 ? h->caller.fd : -1, .events = POLLIN},
                                 {.fd = shut ? -1 : h->door, .events = POLLIN}};

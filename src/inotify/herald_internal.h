@@ -21,11 +21,14 @@ struct herald {
         struct herald_queue queue;   /* protected by lock */
         bool lost;                   /* protected by lock: something was dropped since the last resync */
         bool pause_wanted, paused;   /* protected by lock; see inotify/handover.h */
+        uint64_t directory_seq;      /* protected by lock: of the last change that named a directory */
+        bool naps_long;              /* protected by lock */
         struct herald_status status; /* protected by lock */
         struct herald_caller caller; /* written by the thread under lock */
         /* The thread's own: */
         uint64_t started_ms, start_at_ms, restart_ms; /* of the caller */
         uint64_t door_at_ms;                          /* nobody is let in before */
+        uint64_t door_tried_ms;
         uint64_t woken_ms;                            /* when the last rest ended */
         uint64_t scanned_ms, scan_at_ms;              /* when the last look began; before when there is no other */
         GHashTable *watched;                          /* inode numbers */

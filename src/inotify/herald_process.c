@@ -350,7 +350,7 @@ static int guest(const char *run_dir) {
         static char mountpoint[LIMIT_PATH];
 
         if (!visit(run_dir, mountpoint)) {
-                (void)printf("no daemon with the run directory %s wants a herald: it does not run, is standalone, or has notify = no\n",
+                (void)printf("no daemon with the run directory %s needs a herald: it is not running, or has notify = no\n",
                              run_dir);
                 return 0;
         }
@@ -365,7 +365,7 @@ int herald_process(int argc, char **argv) {
         if (argc == 3 && strcmp(argv[1], HERALD_GUEST_ARGUMENT) == 0)
                 return guest(argv[2]);
         if (argc != 3 || fstat(HERALD_SOCKET, &st) < 0 || !S_ISSOCK(st.st_mode)) {
-                (void)fprintf(stderr, "coteried: " HERALD_ARGUMENT " is for coteried itself\n");
+                (void)fprintf(stderr, "coteried: " HERALD_ARGUMENT " is for internal use by coteried\n");
                 return 2;
         }
         become_caller(false);

@@ -3,6 +3,7 @@
 #include "herald_queue.h"
 
 #include <string.h>
+#include <sys/stat.h>
 
 static guint name_hash(const struct herald_name *n) {
         guint h = (guint)n->dir * 0x9e3779b1u;
@@ -72,7 +73,7 @@ static void append(struct herald_queue *q, struct herald_entry *e) {
 }
 
 static bool has_room(struct herald_queue *q, uint64_t ino) {
-        if (q->entries.length < HERALD_QUEUE_MAX)
+        if (q->entries.length < q->room)
                 return true;
         if (g_hash_table_size(q->missed) < HERALD_MISSED_MAX)
                 (void)g_hash_table_add(q->missed, (gpointer)(uintptr_t)ino);
@@ -175,10 +176,17 @@ static void add_entry(struct herald_queue *q, const struct change_set *s, const 
         if (c->kind == CHANGE_ENTRY_ADD) {
                 if (find(s, CHANGE_ENTRY_DEL, NULL, c->ino))
                         return; /* moved: told with the name that it had */
+                const struct change *born = find(s, CHANGE_INODE_NEW, NULL, c->ino);
                 e->kind = HERALD_CREATE;
                 e->from = name_of(c);
+                e->replaced = replaced_by(s, c);
+                if (born && born->parent != 0) { /* renamed from a temporary name */
+                        e->kind = HERALD_MOVE;
+                        e->to = e->from;
+                        e->from = name_of(born);
+                }
                 add_named(q, e);
-                if (!find(s, CHANGE_INODE_NEW, NULL, c->ino)) /* a further link */
+                if (!born) /* a further link */
                         add_touched(q, c->ino, false, HERALD_ATTRIB | HERALD_SELF, e->seq, e->queued_ms);
                 return;
         }
@@ -203,7 +211,7 @@ static void add_entry(struct herald_queue *q, const struct change_set *s, const 
                 add_touched(q, c->ino, false, HERALD_ATTRIB | HERALD_SELF, e->seq, e->queued_ms);
 }
 
-void herald_queue_changes(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms) {
+static void queue_part(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms) {
         bool entries = false;
         for (size_t i = 0; i < s->n; i++)
                 entries |= s->items[i].kind == CHANGE_ENTRY_ADD || s->items[i].kind == CHANGE_ENTRY_DEL;
@@ -220,5 +228,18 @@ void herald_queue_changes(struct herald_queue *q, const struct change_set *s, ui
                 } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !find(s, CHANGE_CONTENT, NULL, c->ino)) {
                         add_touched(q, c->ino, c->is_dir, HERALD_ATTRIB, seq, now_ms);
                 }
+        }
+}
+
+/* A transaction arrives at once, faster than any replay: it brings its own room, until the queue has run empty. */
+void herald_queue_changes(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms) {
+        if (q->entries.length == 0)
+                q->room = HERALD_QUEUE_MAX;
+        q->room = MAX_OF(q->room, HERALD_QUEUE_MAX + 2 * s->n_steps);
+        for (size_t i = 0; i < change_set_parts(s); i++) {
+                const struct change_set part = change_set_part(s, i);
+                queue_part(q, &part, seq, now_ms);
+                if (part.n_steps > 0 && part.steps->kind != STEP_UPDATE && S_ISREG(part.steps->mode)) /* it was written and closed */
+                        add_touched(q, part.steps->ino, false, HERALD_MODIFY, seq, now_ms);
         }
 }

@@ -23,7 +23,7 @@ struct herald_entry {
         unsigned bits;     /* TOUCH */
         uint32_t writer;   /* TOUCH with MODIFY: the node of the last change of content */
         uint64_t ino;
-        uint64_t replaced; /* MOVE: what had the name before; 0: nothing */
+        uint64_t replaced; /* MOVE, CREATE: what had the name before; 0: nothing */
         bool is_dir;
         bool exchange; /* MOVE of a directory: `replaced` has moved the other way, and has no entry of its own */
         bool replaced_is_dir;
@@ -38,6 +38,7 @@ struct herald_queue {
         GHashTable *touched; /* ino -> TOUCH of something that still has its name */
         GHashTable *missed;  /* inodes whose changes found no room: directories for names; at most HERALD_MISSED_MAX */
         struct herald_entry *delayed; /* NULL, or a TOUCH that was taken and still follows the loss of its name */
+        size_t room; /* entries that it may hold */
         _Atomic size_t n;
         uint64_t coalesced, dropped; /* counted by the owner, and reset */
 };

@@ -265,12 +265,20 @@ static errint_t exchange(struct herald *h, const struct herald_entry *e) {
         return error < 0 ? error : second;
 }
 
+/* A file that a transaction has replaced: who watches the file itself hears that it has gone, as after a rename over it. */
+static errint_t create_over(struct herald *h, const struct herald_entry *e) {
+        const struct herald_entry gone = {.kind = HERALD_DELETE, .ino = e->replaced, .from = e->from};
+        if (herald_is_watched(h, e->replaced) && is_orphan(h, e->replaced))
+                (void)delete (h, &gone); /* the new file is reported either way */
+        return create(h, &e->from, e->is_dir);
+}
+
 void herald_replay(struct herald *h, const struct herald_entry *e) {
         errint_t error = 0;
 
         switch (e->kind) {
         case HERALD_CREATE:
-                error = create(h, &e->from, e->is_dir);
+                error = create_over(h, e);
                 break;
         case HERALD_DELETE:
                 error = delete (h, e);
@@ -295,5 +303,5 @@ void herald_replay(struct herald *h, const struct herald_entry *e) {
         if (error == -ENOENT || error == -ESTALE || error == -ESHUTDOWN) /* the directory has gone, and who watched it knows */
                 return;
         metric_add(h->config.metrics, METRIC_NOTIFY_DROPPED, 1);
-        log_debug("a change of another node in %s was not told to those who watch: %s", h->command.path, strerror(-error));
+        log_debug("a remote change in %s was not reported to inotify watchers: %s", h->command.path, strerror(-error));
 }

@@ -1,10 +1,18 @@
 /* corosync_link.c: see corosync_link.h. CS_OK is 1: every code is compared with it by name. */
 #include "corosync_link.h"
+#include "base/env.h"
 #include "net/placeholder.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#define RELOAD_MS 2000u /* in which all members have recounted */
+
+/* Each of corosync's libraries keeps its handles in one table per process, which libqb changes without a lock. Two threads that connect
+ * at once can get the same slot, and one of them is left with a handle that never works. */
+static pthread_mutex_t handles_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static errint_t error_of(cs_error_t code) {
         switch (code) {
@@ -165,13 +173,16 @@ static void on_quorum(quorum_handle_t handle, uint32_t quorate, struct quorum_ri
         if (quorum_context_get(handle, &context) != CS_OK || !context)
                 return;
         l = (struct corosync_link *)(uintptr_t)context;
-        votes_notice(&l->votes, (struct net_ring){.node = ring.nodeid, .seq = ring.seq}, quorate != 0, nodes, n_nodes);
-        tell_verdict(l);
+        if (votes_notice(&l->votes, (struct net_ring){.node = ring.nodeid, .seq = ring.seq}, quorate != 0, nodes, n_nodes))
+                tell_verdict(l);
 }
 
-void link_recount(struct corosync_link *l) {
-        if (votes_recount(&l->votes))
+errint_t link_recount(struct corosync_link *l) {
+        int news = votes_recount(&l->votes);
+
+        if (news > 0)
                 tell_verdict(l);
+        return MIN_OF(news, 0);
 }
 
 static errint_t open_cpg(struct corosync_link *l) {
@@ -237,6 +248,7 @@ static void on_config(cmap_handle_t handle, cmap_track_handle_t track, int32_t e
         (void)new_value;
         (void)old_value;
         l->config_stale = true;
+        l->reloaded_ms = env_monotonic_ms(env_system());
 }
 
 static errint_t open_cmap(struct corosync_link *l) {
@@ -252,6 +264,8 @@ static errint_t open_cmap(struct corosync_link *l) {
         e = error_of(cmap_track_add(l->cmap, "nodelist.", changes, on_config, l, &track));
         if (e == 0)
                 e = error_of(cmap_track_add(l->cmap, "quorum.", changes, on_config, l, &track));
+        if (e == 0)
+                e = error_of(cmap_track_add(l->cmap, "totem.config_version", changes, on_config, l, &track));
         return e < 0 ? e : read_config(l);
 }
 
@@ -286,11 +300,13 @@ errint_t link_open(struct corosync_link *l, const char *group, const struct net_
         errint_t e;
 
         *l = (struct corosync_link){.handler = handler, .cpg_fd = -1, .quorum_fd = -1, .cmap_fd = -1};
+        (void)pthread_mutex_lock(&handles_lock);
         e = open_cpg(l);
         if (e == 0)
                 e = open_quorum(l);
         if (e == 0)
                 e = open_cmap(l);
+        (void)pthread_mutex_unlock(&handles_lock);
         if (e == 0)
                 e = join_group(l, group);
         if (e < 0) {
@@ -304,6 +320,7 @@ errint_t link_open(struct corosync_link *l, const char *group, const struct net_
 
 void link_close(struct corosync_link *l) {
         /* Their errors say that the connection is gone already, which is what is wanted. */
+        (void)pthread_mutex_lock(&handles_lock);
         if (l->has_cpg)
                 (void)cpg_finalize(l->cpg);
         if (l->has_quorum)
@@ -312,6 +329,7 @@ void link_close(struct corosync_link *l) {
                 (void)votequorum_finalize(l->votequorum);
         if (l->has_cmap)
                 (void)cmap_finalize(l->cmap);
+        (void)pthread_mutex_unlock(&handles_lock);
         l->has_cpg = l->has_quorum = l->has_votequorum = l->has_cmap = l->open = false;
         l->cpg_fd = l->quorum_fd = l->cmap_fd = -1;
 }
@@ -325,6 +343,10 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
                 return -ENOTCONN;
         e = parts & LINK_QUORUM ? error_of(quorum_dispatch(l->quorum, CS_DISPATCH_ALL)) : 0;
         if (e < 0 && e != -EAGAIN)
+                return -ENOTCONN;
+        /* After a reload, another member may start a round with the new votes. Ours must not be older. */
+        if (parts & LINK_CPG && l->reloaded_ms != 0 && env_monotonic_ms(env_system()) < l->reloaded_ms + RELOAD_MS && votes_have_moved(&l->votes) &&
+            link_recount(l) < 0)
                 return -ENOTCONN;
         e = parts & LINK_CPG ? error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ALL)) : 0;
         if (e < 0 && e != -EAGAIN)
@@ -348,6 +370,7 @@ void link_leave(struct corosync_link *l, const char *group) {
 
 void link_read_info(struct corosync_link *l, struct net_cluster_info *info) {
         read_text(l->cmap, "totem.cluster_name", info->cluster_name, sizeof info->cluster_name);
+        (void)cmap_get_uint64(l->cmap, "totem.config_version", &info->config_version); /* as below */
         (void)cmap_get_uint32(l->cmap, "runtime.config.totem.token", &info->token_ms); /* stays 0 where it is not there */
         (void)cmap_get_uint32(l->cmap, "runtime.config.totem.consensus", &info->consensus_ms);
 }

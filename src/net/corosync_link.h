@@ -1,5 +1,5 @@
 /* corosync_link.h (private to net): one connection to corosync: CPG, quorum, votequorum and cmap, opened and closed together. Only the
- * thread of net_corosync calls these. Codes of the libraries become errint_t here. */
+ * thread of net_corosync calls these, except for link_send. Codes of the libraries become errint_t here. */
 #pragma once
 
 #include "corosync_votes.h"
@@ -11,8 +11,8 @@
 #include <poll.h>
 
 #define LINK_TWICE                                                                                                                         \
-        "this node id has a coteried in this group already: stop that one, give this tree a `group` of its own, or the nodes ids of "      \
-        "their own"
+        "another coteried with this node id is already in this group: stop it, give this tree its own `group`, or give the nodes "      \
+        "different ids"
 
 struct corosync_link {
         bool open;
@@ -35,6 +35,7 @@ struct corosync_link {
         struct votes votes;
         struct net_nodelist nodelist;
         bool config_stale; /* cmap has changed since the nodelist was read */
+        uint64_t reloaded_ms; /* when it last did; 0: never */
         bool info_new;     /* link_read_info has something to tell */
 
         const struct net_handler *handler;
@@ -46,7 +47,9 @@ void link_close(struct corosync_link *l);
 /* All that is ready on these connections. -ENOTCONN: the connection is gone; -EEXIST: LINK_TWICE. */
 enum link_part { LINK_CPG = 1, LINK_QUORUM = 2, LINK_CMAP = 4, LINK_ALL = 7 };
 errint_t link_dispatch(struct corosync_link *l, unsigned parts);
+#define LINK_IOV_MAX 63 /* libcpg's limit */
+/* Any thread, one at a time, also during link_dispatch. */
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov); /* -EAGAIN: refused for now; -ENOTCONN */
 void link_leave(struct corosync_link *l, const char *group);
 void link_read_info(struct corosync_link *l, struct net_cluster_info *info);
-void link_recount(struct corosync_link *l); /* delivers a verdict if the votes have changed */
+errint_t link_recount(struct corosync_link *l); /* delivers a verdict if the votes have changed; -ENOTCONN */

@@ -22,7 +22,7 @@ static uint64_t absent_votes(const struct votes *v) {
 /* Why two quorums need not share a node, or "" if they always do. */
 static const char *weakness(const struct votes *v, uint32_t flags, bool lowered) {
         if (flags & VOTEQUORUM_INFO_TWONODE)
-                return "two_node: each of the two nodes is a quorum by itself";
+                return "two_node: each node has a quorum by itself";
         if (flags & VOTEQUORUM_INFO_LAST_MAN_STANDING)
                 return "last_man_standing: expected votes shrink with the members";
         if (flags & VOTEQUORUM_INFO_ALLOW_DOWNSCALE)
@@ -30,10 +30,18 @@ static const char *weakness(const struct votes *v, uint32_t flags, bool lowered)
         if (lowered)
                 return "forced quorum: the votes needed are not a majority of all votes";
         if (v->device_configured || (flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED))
-                return "quorum device: a node and the device make a quorum";
+                return "quorum device: one node and the device form a quorum";
         if (flags & VOTEQUORUM_INFO_AUTO_TIE_BREAKER)
                 return "auto_tie_breaker: half of the nodes can be a quorum";
         return "";
+}
+
+static errint_t read_info(const struct votes *v, uint32_t node, struct votequorum_info *ret) {
+        cs_error_t code = votequorum_getinfo(v->handle, node, ret);
+
+        if (code == CS_ERR_BAD_HANDLE || code == CS_ERR_LIBRARY)
+                return -ENOTCONN;
+        return code == CS_OK ? 0 : -EAGAIN;
 }
 
 /* Counts the votes of the notice's ring; votequorum's own total may be that of a newer one.
@@ -42,14 +50,16 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         struct net_quorum q = v->verdict;
         struct votequorum_info info = {0};
         uint32_t present = 0;
+        errint_t error = 0;
 
-        for (size_t i = 0; i < q.n_nodes; i++) {
-                if (votequorum_getinfo(v->handle, q.nodes[i], &info) != CS_OK)
-                        return -EAGAIN;
+        for (size_t i = 0; i < q.n_nodes && error == 0; i++) {
+                error = read_info(v, q.nodes[i], &info);
                 present += info.node_votes;
         }
-        if (votequorum_getinfo(v->handle, v->self, &info) != CS_OK)
-                return -EAGAIN;
+        if (error == 0)
+                error = read_info(v, v->self, &info);
+        if (error < 0)
+                return error;
         q.expected_votes = info.highest_expected;
         q.node_votes = info.node_votes;
         q.quorum_votes = info.quorum;
@@ -77,10 +87,9 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         return 0;
 }
 
-void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
+bool votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
                   size_t n_nodes) {
-        bool settled;
-
+        v->settled = false;
         if (quorate || ring.node != v->verdict.ring.node || ring.seq != v->verdict.ring.seq)
                 v->forced = false;
         v->notice_quorate = quorate;
@@ -90,7 +99,8 @@ void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uin
                                          .weak_reason = ""};
         for (size_t i = 0; i < v->verdict.n_nodes; i++)
                 v->ring_nodes[i] = nodes[i];
-        (void)count(v, &v->verdict, &settled); /* the next recount tries again */
+        v->withheld = count(v, &v->verdict, &v->settled) < 0 && quorate;
+        return !v->withheld;
 }
 
 static bool same_verdict(const struct net_quorum *a, const struct net_quorum *b) {
@@ -100,15 +110,34 @@ static bool same_verdict(const struct net_quorum *a, const struct net_quorum *b)
                a->lowered == b->lowered && strcmp(a->weak_reason, b->weak_reason) == 0;
 }
 
-bool votes_recount(struct votes *v) {
+int votes_recount(struct votes *v) {
         struct net_quorum q;
-        bool settled;
 
-        if (v->verdict.n_nodes == 0 || count(v, &q, &settled) < 0 || !settled ||
-            same_verdict(&q, &v->verdict))
-                return false;
+        v->settled = false;
+        if (v->verdict.n_nodes == 0)
+                return 0;
+        errint_t error = count(v, &q, &v->settled);
+        if (error < 0)
+                return error == -EAGAIN ? 0 : error;
+        if (!v->withheld && (!v->settled || same_verdict(&q, &v->verdict)))
+                return 0;
         v->verdict = q;
-        return true;
+        v->withheld = false;
+        return 1;
+}
+
+bool votes_are_steady(const struct votes *v) {
+        return v->settled && v->verdict.quorate && !v->verdict.weak;
+}
+
+bool votes_have_moved(const struct votes *v) {
+        const struct net_quorum *q = &v->verdict;
+        struct votequorum_info info = {0};
+
+        return votequorum_getinfo(v->handle, v->self, &info) != CS_OK ||
+               info.node_votes != q->node_votes || info.total_votes != q->total_votes ||
+               info.quorum != q->quorum_votes || info.highest_expected != q->expected_votes ||
+               weakness(v, info.flags, false)[0] != '\0';
 }
 
 static uint32_t missing_device_votes(const struct votes *v) {
@@ -122,7 +151,7 @@ static uint32_t missing_device_votes(const struct votes *v) {
 void votes_force(struct votes *v) {
         const struct net_quorum *q = &v->verdict;
 
-        if (q->quorate || v->forced)
+        if (q->quorate || v->forced || v->withheld)
                 return;
         cs_error_t e = CS_OK;
         /* This also ends wait_for_all. Setting quorum.cancel_wait_for_all can crash corosync. */

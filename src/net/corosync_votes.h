@@ -20,14 +20,21 @@ struct votes {
         struct net_quorum verdict; /* read-only for the owner */
 
         bool notice_quorate;
-        bool forced; /* for this daemon alone, until the ring changes or corosync is quorate */
+        bool withheld; /* a quorate notice whose votes could not be read yet */
+        bool settled;  /* the last count agreed with votequorum's own */
+        bool forced;   /* for this daemon alone, until the ring changes or corosync is quorate */
         uint32_t ring_nodes[NET_NODES_MAX];
 };
 
-/* Replaces the verdict. If the votes cannot be read, it is not quorate until a recount succeeds. */
-void votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
+/* Replaces the verdict, and returns whether to pass it on. A loss of quorum always is. A quorate
+ * notice is withheld until its votes can be read: a busy corosync must not look like a minority. */
+bool votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
                   size_t n_nodes);
-/* Returns whether the verdict changed. */
-bool votes_recount(struct votes *v);
+/* Returns 1 if there is a new verdict, 0 if not, and -ENOTCONN if the connection is unusable. */
+int votes_recount(struct votes *v);
+/* True for a plain majority, where only an administrator changes votes without a notice. */
+bool votes_are_steady(const struct votes *v);
+/* While the votes are steady: whether a recount could change the verdict. One call to corosync. */
+bool votes_have_moved(const struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. */
 void votes_force(struct votes *v);

@@ -1,5 +1,6 @@
 /* net_corosync.c: the transport over corosync. One thread owns the connection: it connects, dispatches, sends what net_send queued, and
- * connects again when corosync went away. Everything else only touches the queue and the copy of what is known, under one lock. */
+ * connects again when corosync went away. While the queue is empty, net_send hands its message to corosync itself, which saves waking
+ * that thread. Everything else only touches the queue and the copy of what is known, under one lock. */
 #include "callback_gate.h"
 #include "corosync_link.h"
 
@@ -13,15 +14,19 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #define QUEUE_BYTES_MAX (16u << 20) /* net_send refuses above; repl's window keeps well below */
 #define QUEUE_BYTES_LOW (QUEUE_BYTES_MAX / 2)
 #define RECONNECT_MS    200
 #define RECOUNT_MS      250  /* votes can change without a notice: see corosync_votes.h */
+#define STEADY_MS       3000 /* between recounts while the votes are steady */
+#define SETTLE_MS       5000 /* after a notice or a reload, the votes do not count as steady */
 #define RETRY_MS        2    /* after TRY_AGAIN: corosync gives no notice when it takes messages again */
 #define END_WAIT_MS     3000 /* for the thread to end; closing takes libqb two seconds when corosync was killed */
 #define SEND_BATCH      32u  /* messages between two looks at what was delivered */
+#define DIRECT_MAX      32u  /* direct sends since the last delivery: libqb spins once a stopped corosync's socket is full */
 
 struct message {
         struct message *next;
@@ -38,7 +43,9 @@ struct net_corosync {
         bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */
         int wake_fd, network;
         _Atomic bool force_quorum;
-        struct corosync_link link; /* the thread's own */
+        struct corosync_link link; /* the thread's own, but for link_send while `connected` */
+        pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it; taken before `lock` */
+        _Atomic unsigned direct_sends;
 
         pthread_mutex_t lock; /* guards what follows */
         struct message *first, **last;
@@ -115,6 +122,12 @@ static bool connect_once(struct net_corosync *c) {
         return true;
 }
 
+/* Call it after clearing `connected`: from then on, no other thread uses the link. */
+static void await_direct_send(struct net_corosync *c) {
+        (void)pthread_mutex_lock(&c->send_lock);
+        (void)pthread_mutex_unlock(&c->send_lock);
+}
+
 static void disconnected(struct net_corosync *c, const char *reason) {
         lock(c);
         c->connected = false;
@@ -125,6 +138,7 @@ static void disconnected(struct net_corosync *c, const char *reason) {
         c->want_writable = false;
         unlock(c);
         c->handler.closed(c->handler.ctx, reason); /* first: to close takes libqb two seconds when corosync was killed */
+        await_direct_send(c);
         link_close(&c->link);
 }
 
@@ -142,7 +156,9 @@ static errint_t send_some(struct net_corosync *c, bool *ret_blocked) {
                 if (!m)
                         return 0;
                 iov = (struct iovec){.iov_base = m->data, .iov_len = m->len};
+                (void)pthread_mutex_lock(&c->send_lock);
                 e = link_send(&c->link, &iov, 1);
+                (void)pthread_mutex_unlock(&c->send_lock);
                 if (e == -EAGAIN) {
                         *ret_blocked = true;
                         return 0;
@@ -201,45 +217,87 @@ static bool has_queued(struct net_corosync *c) {
         return queued;
 }
 
+#define WAKE (LINK_ALL + 1u) /* beside the link's parts */
+
+/* The thread waits for three deliveries per operation; epoll does not register its descriptors anew each time. */
+static int open_epoll(const struct net_corosync *c) {
+        const struct {
+                int fd;
+                unsigned part;
+        } sources[] = {{c->link.cpg_fd, LINK_CPG}, {c->link.quorum_fd, LINK_QUORUM}, {c->link.cmap_fd, LINK_CMAP}, {c->wake_fd, WAKE}};
+        cleanup_fd int fd = epoll_create1(EPOLL_CLOEXEC);
+
+        for (size_t i = 0; i < ARRAY_LEN(sources); i++)
+                if (fd < 0 ||
+                    epoll_ctl(fd, EPOLL_CTL_ADD, sources[i].fd, &(struct epoll_event){.events = EPOLLIN, .data.u32 = sources[i].part}) < 0)
+                        return -errno;
+        return steal_fd(&fd);
+}
+
 /* Which connections have something to tell, or have ended; all of them now and then, whatever the descriptors say. */
-static unsigned ready_parts(const struct pollfd fds[3], int n_ready) {
-        return n_ready <= 0 ? LINK_ALL
-                            : (fds[0].revents ? LINK_CPG : 0u) | (fds[1].revents ? LINK_QUORUM : 0u) | (fds[2].revents ? LINK_CMAP : 0u);
+static int await_parts(struct net_corosync *c, int epoll, int timeout_ms) {
+        struct epoll_event events[4];
+        int n = epoll_wait(epoll, events, ARRAY_LEN(events), timeout_ms);
+        unsigned parts = 0;
+
+        if (n < 0 && errno != EINTR)
+                return -errno;
+        for (int i = 0; i < n; i++)
+                parts |= events[i].data.u32;
+        if (parts & WAKE)
+                waker_clear(c->wake_fd);
+        if (parts & LINK_CPG)
+                atomic_store(&c->direct_sends, 0);
+        return n <= 0 ? LINK_ALL : (int)(parts & LINK_ALL);
+}
+
+struct recounts {
+        uint64_t last_ms, changed_ms;
+};
+
+/* Returns how long the thread may sleep, or -ENOTCONN. While the votes are steady, it counts when it is awake anyway, as for an idle member's probes. */
+static int recount_if_due(struct corosync_link *l, struct recounts *r) {
+        uint64_t now_ms = env_monotonic_ms(env_system());
+
+        if (l->info_new)
+                r->changed_ms = now_ms;
+        bool steady = votes_are_steady(&l->votes) && now_ms >= r->changed_ms + SETTLE_MS;
+        if (now_ms >= r->last_ms + (steady ? STEADY_MS : RECOUNT_MS)) {
+                r->last_ms = now_ms;
+                if ((!steady || votes_have_moved(&l->votes)) && link_recount(l) < 0)
+                        return -ENOTCONN;
+        }
+        return steady && !l->info_new ? 2 * STEADY_MS : RECOUNT_MS;
 }
 
 /* One connected life: until the connection is gone or stop is asked for. */
 static errint_t serve(struct net_corosync *c) {
-        struct pollfd fds[] = {{.fd = c->link.cpg_fd, .events = POLLIN},
-                               {.fd = c->link.quorum_fd, .events = POLLIN},
-                               {.fd = c->link.cmap_fd, .events = POLLIN},
-                               {.fd = c->wake_fd, .events = POLLIN}};
+        cleanup_fd int epoll = open_epoll(c);
         bool blocked = false;
-        uint64_t recount_at_ms = 0;
+        struct recounts recounts = {0};
+        int sleep_ms = RECOUNT_MS;
 
+        if (epoll < 0)
+                return epoll;
         atomic_store(&c->force_quorum, false); /* meant for an earlier connection */
         for (;;) {
-                int timeout_ms = blocked ? RETRY_MS : has_queued(c) ? 0 : RECOUNT_MS;
-                int n = poll(fds, ARRAY_LEN(fds), timeout_ms);
+                int parts = await_parts(c, epoll, blocked ? RETRY_MS : has_queued(c) ? 0 : sleep_ms);
                 errint_t e;
 
-                if (n < 0 && errno != EINTR)
-                        return -errno;
-                if (n > 0 && fds[3].revents & POLLIN)
-                        waker_clear(c->wake_fd);
+                if (parts < 0)
+                        return parts;
                 if (stopping(c))
                         return 0;
                 if (suspending(c))
                         return -ECANCELED;
-                e = link_dispatch(&c->link, ready_parts(fds, n));
+                e = link_dispatch(&c->link, (unsigned)parts);
                 if (e < 0)
                         return e;
                 if (atomic_exchange(&c->force_quorum, false))
                         votes_force(&c->link.votes);
-                uint64_t now_ms = env_monotonic_ms(env_system());
-                if (now_ms >= recount_at_ms) {
-                        recount_at_ms = now_ms + RECOUNT_MS;
-                        link_recount(&c->link);
-                }
+                sleep_ms = recount_if_due(&c->link, &recounts);
+                if (sleep_ms < 0)
+                        return sleep_ms;
                 if (c->link.info_new)
                         refresh_info(c);
                 e = send_some(c, &blocked);
@@ -252,7 +310,7 @@ static errint_t serve(struct net_corosync *c) {
 /* Abstract sockets, which corosync's libraries use, belong to a network namespace. */
 static void enter_network(const struct net_corosync *c) {
         if (c->network >= 0 && setns(c->network, CLONE_NEWNET) < 0)
-                log_warning("cannot enter the network namespace that was handed over, corosync may not be found: %s", strerror(errno));
+                log_warning("cannot enter the network namespace from the service manager, so corosync may be unreachable: %s", strerror(errno));
 }
 
 static void *corosync_thread(void *arg) {
@@ -272,6 +330,7 @@ static void *corosync_thread(void *arg) {
                 }
                 e = serve(c);
                 if (e == 0) {
+                        await_direct_send(c);
                         if (c->leave)
                                 link_leave(&c->link, c->group);
                         link_close(&c->link);
@@ -296,6 +355,18 @@ static errint_t corosync_start(struct net *n) {
         return 0;
 }
 
+/* Never waits. False: the message must be queued; the thread then deals with whatever error there is. */
+static bool send_directly(struct net_corosync *c, const struct iovec *iov, int n_iov) {
+        if (n_iov > LINK_IOV_MAX || pthread_mutex_trylock(&c->send_lock) != 0)
+                return false;
+        lock(c);
+        bool idle = c->connected && !c->stop && !c->first;
+        unlock(c);
+        bool sent = idle && atomic_fetch_add(&c->direct_sends, 1) < DIRECT_MAX && link_send(&c->link, iov, (unsigned)n_iov) == 0;
+        (void)pthread_mutex_unlock(&c->send_lock);
+        return sent;
+}
+
 static errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov) {
         struct net_corosync *c = corosync_of(n);
         struct message *m;
@@ -306,6 +377,8 @@ static errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov)
                 len += iov[i].iov_len;
         if (len == 0 || len > NET_MESSAGE_MAX)
                 return -EMSGSIZE;
+        if (send_directly(c, iov, n_iov))
+                return 0;
         m = xmalloc(sizeof *m + len);
         m->next = NULL;
         m->len = len;
@@ -343,7 +416,7 @@ static bool join_thread(struct net_corosync *c) {
                 if (pthread_timedjoin_np(c->thread, NULL, &until) == 0)
                         return true;
         } while (!callback_gate_shut(&c->gate));
-        log_warning("corosync does not answer: leaving the cluster without waiting for it");
+        log_warning("corosync is not responding: leaving the cluster without waiting for it");
         (void)pthread_detach(c->thread); /* started once, not joined */
         return false;
 }
@@ -387,7 +460,8 @@ static void corosync_close(struct net *n) {
         drop_queue(c);
         cleanup_fdp_(&c->wake_fd);
         cleanup_fdp_(&c->network);
-        (void)pthread_mutex_destroy(&c->lock); /* nobody holds it */
+        (void)pthread_mutex_destroy(&c->lock); /* nobody holds them */
+        (void)pthread_mutex_destroy(&c->send_lock);
         free(c);
 }
 
@@ -449,6 +523,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
         POST(error == 0);
         c->last = &c->first;
         (void)pthread_mutex_init(&c->lock, NULL); /* default attributes: cannot fail */
+        (void)pthread_mutex_init(&c->send_lock, NULL);
         return &c->net;
 }
 

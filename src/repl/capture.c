@@ -12,21 +12,25 @@ static bool mode_has_content(uint32_t mode) {
 }
 
 /* --- records */
-struct listing {
-        struct enc *e;
-        uint64_t before;
-};
-static bool list_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino, uint32_t mode) {
-        struct listing *l = ctx;
-        (void)mode;
-        enc_varint(l->e, cookie - l->before);
-        enc_bytes(l->e, name, len);
-        enc_varint(l->e, ino);
-        l->before = cookie;
-        return !l->e->err;
+void record_entry_encode(const struct record_entry *entry, uint64_t cookie_before, struct enc *e) {
+        enc_varint(e, entry->cookie - cookie_before);
+        enc_bytes(e, entry->name, entry->len);
+        enc_varint(e, entry->ino);
 }
 
-errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, enum fingerprint_kind kind, struct enc *e) {
+bool record_entry_decode(struct dec *d, struct record_entry *entry) {
+        if (dec_left(d) == 0)
+                return false;
+        uint64_t step = dec_varint(d);
+        entry->name = (const char *)dec_bytes(d, LIMIT_NAME, &entry->len);
+        entry->ino = dec_varint(d);
+        if (step == 0 || step > UINT64_MAX - entry->cookie)
+                dec_fail(d);
+        entry->cookie += step;
+        return !d->err;
+}
+
+errint_t record_encode_head(const struct tree *t, const struct tree_inode_state *s, enum fingerprint_kind kind, struct enc *e) {
         const struct attr *a = &s->attr;
         enc_varint(e, a->ino);
         enc_u32(e, a->mode);
@@ -45,14 +49,19 @@ errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, e
         enc_bytes(e, x.data, x.len);
         if (mode_has_content(a->mode)) {
                 enc_varint(e, blob_size(s->content));
-                fingerprint_encode(kind, fingerprint_content(kind, s->content), e);
+                fingerprint_encode(kind, (struct fingerprint){0}, e);
         } else if (S_ISDIR(a->mode)) {
-                struct listing l = {.e = e, .before = 2}; /* behind "." and ".." */
                 enc_varint(e, s->parent);
                 enc_varint(e, s->next_cookie);
-                r = tree_readdir(t, a->ino, 2, list_entry, &l);
         }
-        return r < 0 ? r : e->err;
+        return e->err;
+}
+
+bool record_has_content(const uint8_t *p, size_t n) {
+        struct dec d;
+        dec_init(&d, p, n);
+        (void)dec_varint(&d);
+        return mode_has_content(dec_u32(&d));
 }
 
 errint_t record_decode(const uint8_t *p, size_t n, struct record *ret) {
@@ -104,14 +113,13 @@ static void level_push(struct capture *c, unsigned level, const struct capture_n
         c->levels[level][c->n_level[level]++] = *node;
 }
 
-static void build_leaves(struct capture *c) {
-        for (size_t i = 0, j; i < c->n_inodes; i = j) {
-                struct capture_node node = {.index = c->inodes[i].ino / RANGE, .first = i};
-                for (j = i; j < c->n_inodes && c->inodes[j].ino / RANGE == node.index; j++)
-                        fingerprint_chain(c->kind, &node.hash, c->inodes[j].ino, c->inodes[j].hash);
-                node.n = j - i;
-                level_push(c, 0, &node);
-        }
+void capture_append(struct capture *c, const struct capture_inode *inode) {
+        size_t at = capture_add(c, inode);
+        if (at == 0 || c->inodes[at - 1].ino / RANGE != inode->ino / RANGE)
+                level_push(c, 0, &(struct capture_node){.index = inode->ino / RANGE, .first = at});
+        struct capture_node *leaf = &c->levels[0][c->n_level[0] - 1];
+        fingerprint_chain(c->kind, &leaf->hash, inode->ino, inode->hash);
+        leaf->n++;
 }
 
 static void build_level(struct capture *c, unsigned level) {
@@ -127,18 +135,24 @@ static void build_level(struct capture *c, unsigned level) {
 }
 
 void capture_index(struct capture *c) {
-        build_leaves(c);
         for (unsigned level = 1; level < TRANSFER_LEVELS; level++)
                 build_level(c, level);
+}
+
+bool capture_shrink(struct capture *c, uint64_t bytes) {
+        while (c->n_inodes > 0 && bytes > 0) {
+                struct capture_inode *x = &c->inodes[--c->n_inodes];
+                bytes -= MIN_OF(bytes, (uint64_t)x->len);
+                free(x->record);
+                blob_unref(x->content);
+        }
+        return c->n_inodes > 0;
 }
 
 void capture_free(struct capture *c) {
         if (!c)
                 return;
-        for (size_t i = 0; i < c->n_inodes; i++) {
-                free(c->inodes[i].record);
-                blob_unref(c->inodes[i].content);
-        }
+        (void)capture_shrink(c, UINT64_MAX); /* leaves nothing */
         for (unsigned level = 0; level < TRANSFER_LEVELS; level++)
                 free(c->levels[level]);
         free(c->inodes);
@@ -191,8 +205,8 @@ static bool setting_was_set(const struct capture *c, size_t i) {
 
 static void object_setting(const struct capture *c, size_t i, struct enc *e) {
         const struct setting_info *info = settings_info(i);
-        char text[24];
-        (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)settings_get(&c->settings, info));
+        char text[SETTING_TEXT_MAX];
+        settings_text(&c->settings, info, text);
         enc_bytes(e, info->name, strlen(info->name));
         enc_bytes(e, text, strlen(text));
         CLEANUP(enc_done) struct enc who;
@@ -279,18 +293,10 @@ static errint_t build_inode(struct tree *t, const struct capture_inode *x) {
                 return -EBADMSG;
         rec.state.content = rec.has_content ? x->content : NULL;
         errint_t r = tree_restore_inode(t, &rec.state, rec.xattrs, rec.xattrs_len);
-        uint64_t cookie = 2;
-        while (r == 0 && S_ISDIR(rec.state.attr.mode) && dec_left(&rec.entries) > 0) {
-                size_t len;
-                uint64_t step = dec_varint(&rec.entries);
-                const char *name = (const char *)dec_bytes(&rec.entries, LIMIT_NAME, &len);
-                uint64_t ino = dec_varint(&rec.entries);
-                if (rec.entries.err || step == 0 || step > UINT64_MAX - cookie)
-                        return -EBADMSG;
-                cookie += step;
-                r = tree_restore_entry(t, x->ino, name, len, ino, cookie);
-        }
-        return r;
+        struct record_entry entry = {.cookie = RECORD_COOKIE_START};
+        while (r == 0 && S_ISDIR(rec.state.attr.mode) && record_entry_decode(&rec.entries, &entry))
+                r = tree_restore_entry(t, x->ino, entry.name, entry.len, entry.ino, entry.cookie);
+        return r < 0 ? r : rec.entries.err;
 }
 
 static errint_t build_settings(struct tree *t, const struct transfer_begin *b, const uint8_t *begin, size_t begin_len) {
@@ -331,7 +337,7 @@ errint_t capture_build(struct capture *c, const struct transfer_begin *b, const 
                 return r;
         struct state s = {.tree = t, .sessions = sessions, .locks = locks, .pos = b->pos, .history = b->history};
         if (!hash128_equal(state_digest(&s), b->digest)) {
-                (void)snprintf(fault, fault_size, "the digest is not the donor's");
+                (void)snprintf(fault, fault_size, "the digest does not match the source node's");
                 return -EBADMSG;
         }
         state_restore_lineage(&s, c->lineage, c->lineage_len);

@@ -65,6 +65,7 @@ static void ask_begin(struct repl *r) {
         c->donor = pick_donor(r, c->attempt);
         c->transfer = r->random + ++r->next_tag;
         c->last_piece = r->quiet;
+        c->share = (struct share_attempt){.began_ms = r->now, .last_piece_ms = r->now};
         struct wish w = {.kind = OBJECT_BEGIN, .id = r->state->pos.seq, .offset = c->by_difference, .history = r->state->history};
         catchup_send(r, (const struct wish[]){w, {.kind = OBJECT_SPARSE}}, 2);
 }
@@ -153,7 +154,7 @@ void catchup_replayed(struct repl *r) {
                 return;
         }
         if (r->state->pos.seq == c->begin.pos.seq && !hash128_equal(state_digest(r->state), c->begin.digest)) {
-                catchup_restart(r, "the operations of its log lead to another state");
+                catchup_restart(r, "replaying its log gives a different state");
         } else if (r->state->pos.seq >= c->begin.pos.seq) {
                 reached(r);
         } else if (c->log_next > r->state->pos.seq) {
@@ -174,7 +175,7 @@ static void log_operation(struct repl *r, struct wanted *x) {
         uint64_t next = r->replay.at < r->replay.n ? r->replay.items[r->replay.n - 1].seq + 1 : r->state->pos.seq + 1;
         uint64_t before = r->replay.at < r->replay.n ? r->replay.items[r->replay.n - 1].epoch : r->state->pos.epoch;
         if (!good || x->w.id != next || epoch < before) {
-                catchup_restart(r, "it sent operations that do not follow");
+                catchup_restart(r, "it sent operations out of sequence");
                 return;
         }
         if (x->w.id > c->begin.pos.seq && !r->epoch_active)
@@ -195,7 +196,7 @@ static void log_piece(struct repl *r, const struct piece *p) {
         if (p->kind == OBJECT_LOG_END) {
                 c->log_next = p->id;
                 if (p->id <= r->state->pos.seq + 1 && !r->work_replay)
-                        catchup_restart(r, "its log does not reach back so far");
+                        catchup_restart(r, "its log does not go back far enough");
                 else if (!r->work_replay)
                         catchup_replayed(r);
                 return;
@@ -206,7 +207,7 @@ static void log_piece(struct repl *r, const struct piece *p) {
                 x->total = p->total;
         }
         if (p->id != x->w.id || p->offset != x->have || p->total != x->total || p->total > WIRE_OP_MAX + 8) {
-                catchup_restart(r, "it sent pieces that do not follow");
+                catchup_restart(r, "it sent fragments out of sequence");
                 return;
         }
         x->data = xrealloc(x->data, x->have + p->len + 1);
@@ -226,7 +227,7 @@ static void begin_piece(struct repl *r, const struct piece *p) {
         if (c->stage != CATCHUP_BEGIN)
                 return;
         if (p->offset != 0 || p->len != p->total || transfer_begin_decode(p->data, p->len, &c->begin) < 0) {
-                catchup_restart(r, "it did not say how");
+                catchup_restart(r, "it named no transfer method");
                 return;
         }
         free(c->begin_bytes);
@@ -257,6 +258,10 @@ void catchup_give(struct repl *r, size_t from, const void *body, size_t len) {
         const struct repl_member *me = &repl_me(r)->id;
         if (!c || d.err || repl_phase(r) != PHASE_CATCHUP || from != c->donor || h.target.node != me->node || h.target.pid != me->pid)
                 return;
+        if (h.transfer == c->transfer) {
+                c->share.received += dec_left(&d);
+                c->share.last_piece_ms = r->now;
+        }
         if (h.transfer == c->transfer && c->stage == CATCHUP_BEGIN && dec_left(&d) == 0) { /* it prepares, and we still wait */
                 c->last_piece = r->quiet;
                 catchup_send(r, NULL, 0);
@@ -276,6 +281,14 @@ void catchup_give(struct repl *r, size_t from, const void *body, size_t len) {
         }
         if (c->stage == CATCHUP_DIFFERENCE && h.transfer == c->transfer)
                 difference_pump(r);
+}
+
+uint64_t catchup_keeps(struct repl *r, size_t op_len) {
+        struct catchup *c = r->catchup;
+        if (c->stage == CATCHUP_PAUSED) /* after a failure, which may last */
+                return r->config.burst_bytes;
+        c->share.largest_op = MAX_OF(c->share.largest_op, (uint64_t)op_len);
+        return share_backlog_max(r, &c->share);
 }
 
 bool catchup_owes(const struct repl *r, size_t member) {

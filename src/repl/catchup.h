@@ -1,6 +1,7 @@
 /* catchup.h (private to repl): a newcomer's side of state transfer, shared by catchup.c (whom to ask, log), difference.c and takeover.c. */
 #pragma once
 
+#include "share.h"
 #include "staged.h"
 #include "transfer.h"
 
@@ -37,6 +38,7 @@ struct catchup {
         size_t begin_len;
         uint64_t log_from, log_next; /* our sequence when this attempt by log began; what its last LOG_END said */
         uint64_t received, told_at; /* bytes of pieces, for people; and when the log was told last */
+        struct share_attempt share;
 
         struct capture *own, *target;
         struct want *wants; /* a queue: wants[wants_at .. n_wants) */

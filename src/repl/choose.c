@@ -156,7 +156,7 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
         if (votes + extra >= expected || forgive)
                 return true;
         c->kind = CHOICE_HOLD;
-        c->why = "too many members may have forgotten what they acknowledged: waiting for the others";
+        c->why = "too many members may have lost acknowledged writes: waiting for the other nodes";
         return false;
 }
 

@@ -39,7 +39,7 @@ static bool takes_number(struct repl *r, const struct state *now, const struct o
                 return true;
         free(scratch); /* neither kind nor origin is in it */
         *ret_same = result_in(r->state, &op.origin, &ours) && result_in(now, &op.origin, &theirs) && ours.error == theirs.error &&
-                    ours.ino == theirs.ino;
+                    ours.ino == theirs.ino && (op.kind != OP_TXN || ours.offset == theirs.offset);
         return op_kind_has(op.kind, OP_ALLOCATES_INO);
 }
 

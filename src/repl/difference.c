@@ -34,7 +34,7 @@ void difference_begin(struct repl *r) {
                 c->own = NULL;
         }
         if (!c->own && capture_take(r->state, kind, r->adopted, &c->own) < 0) {
-                repl_fail(r, "the own state cannot be read");
+                repl_fail(r, "cannot read the local state");
                 return;
         }
         c->target = NEW(struct capture);
@@ -200,7 +200,7 @@ void difference_piece(struct repl *r, const struct piece *p) {
                 return;
         struct wanted *x = &c->out[i];
         if ((x->have > 0 && p->total != x->total) || !append_piece(x, p)) {
-                catchup_restart(r, "it sent pieces that do not follow");
+                catchup_restart(r, "it sent fragments out of sequence");
                 return;
         }
         x->have = p->offset + p->len;
@@ -214,7 +214,7 @@ void difference_piece(struct repl *r, const struct piece *p) {
         free(whole.data);
         sparse_done(&whole.content);
         if (!good)
-                catchup_restart(r, "it sent something else than what was asked for");
+                catchup_restart(r, "it sent data that was not requested");
 }
 
 static void build(struct repl *r) {

@@ -14,6 +14,7 @@ struct given_op {
 /* The position that newcomers are to reach. Those who ask while it is being taken, or before it is outdated, share it. */
 struct target {
         unsigned refs;
+        struct target *next;     /* among the retired ones */
         struct freeze *freeze;   /* while it is being taken */
         struct capture *capture; /* then; without inodes for who goes by log. NULL: it could not be taken */
 };
@@ -36,7 +37,8 @@ struct transfer {
 };
 struct donor {
         struct transfer *list;
-        struct target *newest; /* for a transfer by difference; no other one is being taken */
+        struct target *newest;  /* for a transfer by difference; no other one is being copied */
+        struct target *retired; /* were the newest; freed in portions once no transfer has them */
         uint32_t numbers[TRANSFER_UNDER_WAY];
 };
 
@@ -51,6 +53,24 @@ static void target_unref(struct target *x) {
         freeze_free(x->freeze);
         capture_free(x->capture);
         free(x);
+}
+
+static void retire_newest(struct donor *d) {
+        if (!d->newest)
+                return;
+        d->newest->next = d->retired;
+        d->retired = steal_pointer(&d->newest);
+}
+
+static void free_portion(struct repl *r) {
+        struct target **p = &r->donor->retired;
+        while (*p && (*p)->refs > 1)
+                p = &(*p)->next;
+        struct target *x = *p;
+        if (!x || (x->capture && capture_shrink(x->capture, r->config.portion_bytes)))
+                return;
+        *p = x->next;
+        target_unref(x);
 }
 
 static void ops_drop(struct transfer *t) {
@@ -75,7 +95,9 @@ void donor_stop(struct repl *r) {
                 r->donor->list = t->next;
                 transfer_free(t);
         }
-        target_unref(r->donor->newest);
+        retire_newest(r->donor);
+        while (r->donor->retired)
+                free_portion(r);
         free(r->donor);
         r->donor = NULL;
 }
@@ -101,13 +123,13 @@ static struct transfer *transfer_of(struct repl *r, size_t member, uint64_t id) 
 /* --- beginning */
 /* Who begins again has fallen too far behind the last position, perhaps: given that once more, it would never arrive. */
 static bool target_is_current(const struct repl *r, const struct target *x) {
-        return x && (x->freeze || (x->capture && x->capture->pos.seq == r->state->pos.seq));
+        return x && (x->freeze ? freeze_is_current(x->freeze, r->state) : x->capture && x->capture->pos.seq == r->state->pos.seq);
 }
 
 static void by_difference(struct repl *r, struct transfer *t) {
         struct donor *d = r->donor;
         if (!target_is_current(r, d->newest)) {
-                target_unref(d->newest);
+                retire_newest(d);
                 d->newest = target_ref(NEW(struct target));
                 d->newest->freeze = freeze_begin(r->state, fingerprint_kind_of(r->choice.version));
         }
@@ -122,7 +144,7 @@ static struct freeze *freezing(const struct repl *r) {
 
 void donor_applied(struct repl *r) {
         if (freezing(r))
-                freeze_note(freezing(r), &r->changes);
+                freeze_note(freezing(r), r->state->tree, &r->changes);
 }
 
 /* A portion, from next_seq on. */
@@ -189,10 +211,10 @@ static bool prepare(struct repl *r, struct transfer *t) {
         }
         if (!x || !x->freeze)
                 return false;
-        if (freeze_portion(x->freeze, r->state, r->config.portion_bytes))
+        if (freeze_copy(x->freeze, r->state, r->adopted, r->config.portion_bytes) || freeze_hash(x->freeze, r->config.portion_bytes))
                 return true;
-        if (freeze_end(x->freeze, r->state, r->adopted, &x->capture) < 0)
-                repl_log(r, 3, "the state cannot be captured for node %u", r->members[t->member].id.node);
+        if (freeze_end(x->freeze, &x->capture) < 0)
+                repl_log(r, 3, "cannot take a snapshot for node %u", r->members[t->member].id.node);
         freeze_free(steal_pointer(&x->freeze));
         return false;
 }
@@ -385,12 +407,13 @@ void donor_pump(struct repl *r) {
                 } else
                         p = &t->next;
         }
-        if (!r->donor->list) {
+        if (r->donor->newest && r->donor->newest->refs == 1) /* nobody wants it any more */
+                retire_newest(r->donor);
+        free_portion(r);
+        if (!r->donor->list && !r->donor->retired) {
                 donor_stop(r);
                 return;
         }
-        if (r->donor->newest && r->donor->newest->refs == 1) /* nobody wants it any more */
-                target_unref(steal_pointer(&r->donor->newest));
         size_t most = r->recent_n > 0 || freezing(r) ? 1 : TRANSFER_UNDER_WAY; /* operations come first */
         while (give_under_way(r) < most && give_next(r))
                 for (size_t i = 0; i < TRANSFER_UNDER_WAY; i++)

@@ -32,22 +32,55 @@ struct fingerprint fingerprint_bytes(enum fingerprint_kind kind, const void *p, 
         return f;
 }
 
-/* The size, then the offset and the bytes of each chunk that is not all zeros. */
-struct fingerprint fingerprint_content(enum fingerprint_kind kind, const struct blob *b) {
-        uint8_t chunk[BLOB_CHUNK];
-        struct fingerprint f;
-        struct sha256 h;
-
-        if (kind == FINGERPRINT_XXH3)
-                return from_hash128(blob_digest(b));
-        sha256_begin(&h);
-        add_number(&h, blob_size(b));
-        for (int64_t at = blob_next(b, 0, true); at >= 0;
-             at = blob_next(b, (uint64_t)at + BLOB_CHUNK, true)) {
-                add_number(&h, (uint64_t)at);
-                sha256_add(&h, chunk, blob_read(b, (uint64_t)at, chunk, sizeof(chunk)));
+bool fingerprint_bytes_step(enum fingerprint_kind kind, struct fingerprint_job *job,
+                            const uint8_t *p, size_t n, struct fingerprint *ret) {
+        if (kind == FINGERPRINT_XXH3) {
+                *ret = fingerprint_bytes(kind, p, n);
+                return true;
         }
-        sha256_end(&h, f.bytes);
+        size_t len = MIN_OF(n - job->hashed, (size_t)BLOB_CHUNK);
+        if (job->hashed == 0)
+                sha256_begin(&job->sha256);
+        sha256_add(&job->sha256, p + job->hashed, len);
+        job->hashed += len;
+        if (job->hashed < n)
+                return false;
+        sha256_end(&job->sha256, ret->bytes);
+        return true;
+}
+
+/* The size, then the offset and the bytes of each chunk that is not all zeros. */
+bool fingerprint_content_step(enum fingerprint_kind kind, struct fingerprint_job *job,
+                              const struct blob *b, struct fingerprint *ret) {
+        uint8_t chunk[BLOB_CHUNK];
+
+        if (kind == FINGERPRINT_XXH3) {
+                *ret = from_hash128(blob_digest(b));
+                return true;
+        }
+        if (job->offset == 0) {
+                sha256_begin(&job->sha256);
+                add_number(&job->sha256, blob_size(b));
+        }
+        int64_t at = blob_next(b, job->offset, true);
+        if (at < 0) {
+                sha256_end(&job->sha256, ret->bytes);
+                return true;
+        }
+        size_t len = blob_read(b, (uint64_t)at, chunk, sizeof(chunk));
+        add_number(&job->sha256, (uint64_t)at);
+        sha256_add(&job->sha256, chunk, len);
+        job->offset = (uint64_t)at + BLOB_CHUNK;
+        job->hashed += len;
+        return false;
+}
+
+struct fingerprint fingerprint_content(enum fingerprint_kind kind, const struct blob *b) {
+        struct fingerprint_job job = {0};
+        struct fingerprint f;
+
+        while (!fingerprint_content_step(kind, &job, b, &f))
+                ;
         return f;
 }
 

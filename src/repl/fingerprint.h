@@ -20,6 +20,19 @@ enum fingerprint_kind fingerprint_kind_of(unsigned protocol_version);
 struct fingerprint fingerprint_bytes(enum fingerprint_kind kind, const void *p, size_t n);
 /* Holes cost nothing. */
 struct fingerprint fingerprint_content(enum fingerprint_kind kind, const struct blob *b);
+
+/* The same two in steps of one chunk, for a caller that must not block. True: ret is set. XXH3 is
+ * fast, and cached for contents: it takes one step. */
+struct fingerprint_job { /* begins as zeros */
+        struct sha256 sha256;
+        uint64_t offset; /* in a content */
+        uint64_t hashed; /* bytes so far */
+};
+bool fingerprint_bytes_step(enum fingerprint_kind kind, struct fingerprint_job *job,
+                            const uint8_t *p, size_t n, struct fingerprint *ret);
+bool fingerprint_content_step(enum fingerprint_kind kind, struct fingerprint_job *job,
+                              const struct blob *b, struct fingerprint *ret);
+
 /* Extends the fingerprint of a list, which begins as zeros, by one numbered element. */
 void fingerprint_chain(enum fingerprint_kind kind, struct fingerprint *list, uint64_t number,
                        struct fingerprint element);

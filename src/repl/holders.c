@@ -51,7 +51,7 @@ static bool propose_gone(void *ctx, uint32_t node, uint64_t incarnation) {
         if (is_alive(r, node, incarnation))
                 return true;
         struct op op = {.kind = OP_MEMBER_GONE, .member_gone = {.node = node, .incarnation = incarnation, .epoch = r->choice.epoch}};
-        repl_log(r, 6, "node %u, which held locks, is gone: they are released", node);
+        repl_log(r, 6, "node %u left the cluster; its locks are released", node);
         propose(r, &op);
         return true;
 }

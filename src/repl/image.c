@@ -10,6 +10,7 @@
 /* --- giving */
 enum stage { STAGE_BEGIN, STAGE_INODE, STAGE_CONTENT, STAGE_CLUSTERLOG, STAGE_SESSIONS, STAGE_END };
 struct image {
+        struct freeze *freeze; /* until image_finish */
         struct capture *c;
         enum stage stage;
         size_t at;         /* inode */
@@ -18,13 +19,38 @@ struct image {
         bool skip_holes;
 };
 
-errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret) {
-        CLEANUP(image_freep) struct image *i = NEW(struct image);
-        errint_t r = capture_take(s, FINGERPRINT_XXH3, adopted, &i->c);
+struct image *image_begin(const struct state *s) {
+        struct image *i = NEW(struct image);
 
+        i->freeze = freeze_begin(s, FINGERPRINT_XXH3);
         enc_init(&i->object, TRANSFER_OBJECT_MAX);
-        if (r == 0)
-                r = capture_object(i->c, OBJECT_BEGIN, 0, TRANSFER_BY_DIFFERENCE, &i->object);
+        return i;
+}
+
+bool image_copy(struct image *i, const struct state *s, uint64_t adopted, uint64_t bytes) {
+        return freeze_copy(i->freeze, s, adopted, bytes);
+}
+
+void image_note(struct image *i, const struct tree *t, const struct change_set *changes) {
+        freeze_note(i->freeze, t, changes);
+}
+
+bool image_prepare(struct image *i, uint64_t bytes) {
+        return freeze_hash(i->freeze, bytes);
+}
+
+errint_t image_finish(struct image *i) {
+        errint_t r = freeze_end(i->freeze, &i->c);
+
+        freeze_free(steal_pointer(&i->freeze));
+        return r < 0 ? r : capture_object(i->c, OBJECT_BEGIN, 0, TRANSFER_BY_DIFFERENCE, &i->object);
+}
+
+errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret) {
+        CLEANUP(image_freep) struct image *i = image_begin(s);
+
+        (void)image_copy(i, s, adopted, UINT64_MAX); /* leaves nothing */
+        errint_t r = image_finish(i);
         if (r == 0)
                 *ret = steal_pointer(&i);
         return r;
@@ -33,6 +59,7 @@ errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret)
 void image_free(struct image *i) {
         if (!i)
                 return;
+        freeze_free(i->freeze);
         capture_free(i->c);
         enc_done(&i->object);
         free(i);
@@ -275,7 +302,7 @@ errint_t image_builder_end(struct image_builder *b, struct state *ret, uint64_t 
         if (b->err == 0 && (!b->ended || b->partial_len > 0))
                 b->err = -EBADMSG;
         if (b->err < 0) {
-                (void)snprintf(fault, fault_size, b->err == -ENOMEM ? "not enough memory" : "it is cut short or malformed");
+                (void)snprintf(fault, fault_size, b->err == -ENOMEM ? "not enough memory" : "it is truncated or malformed");
                 return b->err;
         }
         errint_t r = capture_build(b->c, &b->begin, b->begin_bytes, b->begin_len, 0 /* read by tools */, ret, fault, fault_size);

@@ -60,9 +60,9 @@ void join_persisted(struct repl *r, const struct repl_event *ev) {
 static void log_aside(struct repl *r, size_t i, const struct choice *c) {
         const struct member *m = &r->members[i];
         if (c->aside[i] == ASIDE_FOREIGN)
-                repl_log(r, 4, "node %u belongs to another cluster: set aside", m->id.node);
+                repl_log(r, 4, "node %u belongs to another cluster: ignoring it", m->id.node);
         if (c->aside[i] == ASIDE_VERSION)
-                repl_log(r, 4, "node %u speaks protocol versions %u to %u, this view speaks %u: set aside", m->id.node, m->state.lowest,
+                repl_log(r, 4, "node %u supports protocol versions %u to %u, but the cluster uses %u: ignoring it", m->id.node, m->state.lowest,
                          m->state.highest, c->version);
 }
 
@@ -77,8 +77,7 @@ static void chosen_ready(struct repl *r) {
         r->hold_since = 0;
         if (r->choice.forgiven)
                 repl_log(r, 4,
-                         "epoch %" PRIu64
-                         " begins although members that may have forgotten acknowledged operations were needed to choose its state",
+                         "epoch %" PRIu64 " starts from a state chosen with members that may have lost acknowledged writes",
                          r->choice.epoch);
         if (r->choice.stale)
                 repl_log(r, 4, "epoch %" PRIu64 " was forced although an absent node may have newer changes", r->choice.epoch);
@@ -93,7 +92,7 @@ static void chosen_ready(struct repl *r) {
 /* Members of an empty cluster leave it for one with data, and ask for another round. True: that round is coming. */
 static bool empty_cluster_yields(struct repl *r) {
         if (choose_yields(r->members, r->n_members, r->self)) {
-                repl_log(r, 4, "this node's cluster is empty and another one here has data: joining that one");
+                repl_log(r, 4, "this node's cluster is empty and another one has data: joining that one");
                 memset(r->config.cluster_id, 0, sizeof(r->config.cluster_id));
                 r->want_id = true;
                 join_persist(r);
@@ -127,9 +126,9 @@ void join_chosen(struct repl *r) {
         }
         const struct quorum_notice *q = view_notice(r);
         if (repl_me(r)->aside == ASIDE_FOREIGN)
-                repl_move(r, PHASE_MINORITY, "this node belongs to another cluster than the others here");
+                repl_move(r, PHASE_MINORITY, "this node belongs to a different cluster than the other nodes");
         else if (repl_me(r)->aside == ASIDE_VERSION)
-                repl_move_text(r, PHASE_MINORITY, "protocol version %u is spoken here, this node speaks %u to %u", c->version,
+                repl_move_text(r, PHASE_MINORITY, "the cluster uses protocol version %u, but this node supports %u to %u", c->version,
                                repl_version_min(r), r->config.version_max);
         else if (c->kind == CHOICE_MINORITY)
                 repl_move(r, PHASE_MINORITY, c->why);
@@ -241,7 +240,7 @@ void join_joined(struct repl *r, size_t from, const void *body, size_t len) {
         if (wire_joined_decode(body, len, &j) < 0 || j.epoch != r->choice.epoch || m->synced)
                 return;
         if (!r->epoch_active && (j.seq != r->best.seq || !hash128_equal(j.digest, r->best.digest))) {
-                repl_log(r, 3, "node %u joined epoch %" PRIu64 " with another state than the chosen one: not counted", m->id.node, j.epoch);
+                repl_log(r, 3, "node %u joined epoch %" PRIu64 " with a state other than the chosen one: not counted", m->id.node, j.epoch);
                 return;
         }
         m->synced = true;

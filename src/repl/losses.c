@@ -309,7 +309,7 @@ static void compare_setting(struct walk *w, const struct setting_info *info) {
                 return;
         struct discarded_item *item =
                 add_item(w, DISCARDED_SETTING, xstrdup(info->name), OP_SETTING, span);
-        item->value = value;
+        discarded_set_value(item, tree_settings(w->ours), info);
         item->contested = setting_changed(&w->fork->theirs, info) != NULL;
 }
 

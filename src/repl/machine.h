@@ -9,10 +9,12 @@
  *   standing.c  what a node claims in STATE     takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
  *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
- *   closes.c     notices that a writer has closed a file
+ *   closes.c     notices that a writer has closed a file    share.c  writers yield to a newcomer
+ *   batch.c     when concurrent writers wait for each other, to share a message
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
+#include "batch.h"
 #include "base/table.h"
 #include "claim.h"
 #include "variant.h"
@@ -21,11 +23,11 @@
 #include <string.h>
 
 #define REPL_PIPELINE_SMALL 4u  /* messages under way; more requests travel together in the next */
+#define REPL_PIPELINE_ACKS  2u  /* acknowledgements under way; what changes meanwhile is in the next */
 #define REPL_PIPELINE_PARTS 16u /* pieces of a large operation under way */
 #define REPL_RINGS_KEPT     8u        /* quorum notices of rings other than ours */
-#define REPL_LATE_BUFFER    (8 * MIB) /* operations delivered to a newcomer that still catches up */
 #define REPL_REQUESTS_MAX   65536u
-#define REPL_CONFLICT_BYTES (64 * MIB) /* kept of operations that are not yet stable */
+#define REPL_CONFLICT_BYTES (OP_PAYLOAD_MAX + MIB) /* kept of operations that are not yet stable: the largest one fits */
 #define REPL_TIMER_CHECK    1u         /* what is owed; grace; forgetful wait; back-off */
 #define REPL_ACK_IDLE_MS    10u        /* an acknowledgement that nobody waits for: others learn from it what is stable, and then tell their watchers */
 #define REPL_WITHDRAWN_MS   300u       /* for an operation under way whose caller was interrupted */
@@ -96,6 +98,7 @@ struct recent {
         struct change_id change; /* the newest one up to it */
         bool changed; /* the kernel's caches are concerned */
         bool locks;   /* a wait of ours has ended */
+        bool awaited; /* another member waits for our acknowledgement of it */
 };
 
 /* --- members of the view, sorted by (node, pid) */
@@ -166,6 +169,7 @@ struct op_queue { /* ascending sequences */
 struct catchup;
 struct donor;
 struct heard;
+struct share;
 struct stall;
 struct standing;
 
@@ -225,13 +229,14 @@ struct repl {
 
         /* our acknowledgements */
         uint64_t told_seq, told_medium;
-        uint32_t ack_number; /* the message that carries the newest; 0: none under way */
+        uint32_t ack_numbers[REPL_PIPELINE_ACKS]; /* the last messages that carried one, newest first; 0: none */
         bool ack_due;
-        uint64_t ack_wanted, medium_wanted; /* up to there another member may wait for ours */
+        uint64_t ack_wanted, medium_wanted; /* up to there another member may wait for ours; ack_wanted: of what we can acknowledge */
         uint64_t ack_idle_since;            /* now, since when one is untold that nobody waits for; 0: none is */
         uint64_t barrier_due, barrier_told;
 
         /* requests */
+        struct batch batch;
         struct request *first, *last;
         struct request *next_send, *next_apply; /* while active: the first one not wholly sent, and the first one not applied */
         size_t n_requests;
@@ -249,6 +254,7 @@ struct repl {
         uint64_t next_tag;
         struct catchup *catchup;
         struct donor *donor;
+        struct share *share;
 
         /* what members say of themselves; our own: encoded, and the message that carries the newest (0: none under way) */
         uint8_t *status;
@@ -444,6 +450,7 @@ void catchup_replayed(struct repl *r); /* all of the queue that was at work is a
 void catchup_saved(struct repl *r, const struct repl_event *ev);
 void catchup_progress(const struct repl *r, struct repl_progress *ret); /* untouched where nothing is under way */
 bool catchup_owes(const struct repl *r, size_t member);                 /* the donor owes us a piece */
+uint64_t catchup_keeps(struct repl *r, size_t op_len);                  /* an operation was delivered: how many bytes of them to keep */
 void donor_ask(struct repl *r, size_t from, const void *body, size_t len);
 void donor_log_part(struct repl *r, const struct repl_event *ev);
 void donor_applied(struct repl *r); /* an operation was, with r->changes */

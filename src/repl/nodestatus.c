@@ -59,10 +59,11 @@ void nodestatus_set_own(struct repl *r, const void *data, size_t len) {
 void nodestatus_delivered(struct repl *r, size_t from, const struct wire_header *h, const void *body, size_t len) {
         const struct member *m = &r->members[from];
         uint64_t generation = 0;
+        (void)repl_effect(r, EFFECT_NODE_STATUS);
         if (from == r->self || m->aside != ASIDE_NO)
                 return;
         if (nodestatus_check(body, len, &generation) < 0) {
-                repl_log(r, 4, "node %u says of itself what is no status", m->id.node);
+                repl_log(r, 4, "node %u sent an invalid node status", m->id.node);
                 return;
         }
         struct said *s = (struct said *)(uintptr_t)find(r, m->id);

@@ -2,6 +2,7 @@
  * state, kept for later by a newcomer. One operation is applied per step. */
 #include "machine.h"
 
+#include "core/op_traits.h"
 #include <inttypes.h>
 
 /* --- operations as they travel */
@@ -65,14 +66,17 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
         e->commit.result = *result;
         bool local = q && q->token != REPL_TOKEN_OWN;
         e->commit.local = local;
+        e->commit.from_kernel = local && !op_kind_has(op->kind, OP_SKIPS_KERNEL) && !op_breaks_lock(op);
         e->commit.token = local ? q->token : 0;
         if (changed) {
                 struct repl_effect commit = *e;
                 *repl_effect(r, EFFECT_INVALIDATE) = commit;
                 r->effects[r->n_effects - 1].kind = EFFECT_INVALIDATE;
         }
-        /* Our own operations are waited for here alone; but one may end a wait for a lock elsewhere. */
-        bool awaited = !q || r->changes.n_locks > 0;
+        /* Our own operations are waited for here alone; but one may end a wait for a lock elsewhere. Another member's message is
+         * acknowledged as a whole. */
+        bool ends_message = !r->work_traffic || dec_left(&r->work) == 0;
+        bool awaited = (!q && ends_message) || r->changes.n_locks > 0;
         stable_push(r, b, changed, ends_our_wait(r), awaited, state_digest(r->state));
         donor_applied(r);
         if (op_is_lock(op->kind))
@@ -113,6 +117,8 @@ static void apply_one(struct repl *r, struct opbuf *b, uint64_t epoch, struct re
         if (err == 0 && repl_variant(VARIANT_SKIP_DELETIONS) && repl_phase(r) == PHASE_CATCHUP &&
             (op->kind == OP_UNLINK || op->kind == OP_RMDIR))
                 op->kind = OP_NOTHING;
+        if (err == 0 && repl_variant(VARIANT_SKIP_TRANSACTIONS) && repl_phase(r) == PHASE_CATCHUP && op->kind == OP_TXN)
+                op->kind = OP_NOTHING;
         if (err == 0 && repl_variant(VARIANT_APPLY_CLOCK))
                 op->time.nsec = (uint32_t)(r->now % 1000) * 1000000u;
         if (err == 0)
@@ -134,7 +140,7 @@ void order_apply(struct repl *r, const struct wire_op *op, struct opbuf *kept, u
         if (own) {
                 q = request_delivered(r, op);
                 if (!q) {
-                        repl_fail(r, "an operation came back to this node that it did not send");
+                        repl_fail(r, "received an operation in this node's name that it did not send");
                         return;
                 }
                 opbuf_unref(b);
@@ -174,7 +180,7 @@ void order_queue_drop(struct op_queue *q) {
 static void late_push(struct repl *r, const struct wire_op *op, struct opbuf *kept) {
         struct opbuf *b = kept ? opbuf_ref(kept) : opbuf_new(op->head, op->head_len, op->payload, op->payload_len);
         order_queue(&r->late, r->delivered_seq, r->choice.epoch, b);
-        while (r->late.bytes > REPL_LATE_BUFFER)
+        for (uint64_t most = catchup_keeps(r, b->len); r->late.bytes > most;)
                 queue_pop(&r->late);
 }
 
@@ -233,7 +239,7 @@ void order_more(struct repl *r) {
                 if (wire_op_decode(&r->work, &op)) {
                         deliver_op(r, r->work_member, &op, NULL);
                 } else {
-                        repl_log(r, 3, "node %u sent a list of operations that is none", r->members[r->work_member].id.node);
+                        repl_log(r, 3, "node %u sent a malformed list of operations", r->members[r->work_member].id.node);
                         r->work_traffic = false;
                 }
                 if (dec_left(&r->work) == 0)
@@ -296,7 +302,7 @@ void order_part(struct repl *r, size_t from, const struct wire_header *h, const 
         if (p.offset == 0 && !repl_variant(VARIANT_MIXED_PARTS))
                 order_reset_part(m);
         else if ((p.offset != have || p.total != m->part_total) && !repl_variant(VARIANT_MIXED_PARTS)) {
-                repl_log(r, 3, "node %u sent a piece that does not follow the one before", m->id.node);
+                repl_log(r, 3, "node %u sent a fragment out of sequence", m->id.node);
                 order_reset_part(m);
                 return;
         }
@@ -313,5 +319,5 @@ void order_part(struct repl *r, size_t from, const struct wire_header *h, const 
         if (part_finish(whole, &op))
                 deliver_op(r, from, &op, whole);
         else
-                repl_log(r, 3, "node %u sent pieces that are no operation", m->id.node);
+                repl_log(r, 3, "node %u sent fragments that do not form an operation", m->id.node);
 }

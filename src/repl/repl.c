@@ -1,5 +1,6 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
 #include "continuation.h"
+#include "share.h"
 #include "stall.h"
 #include "standing.h"
 
@@ -71,10 +72,13 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
                 r->config.window_bytes = REPL_WINDOW_DEFAULT;
         if (!r->config.portion_bytes)
                 r->config.portion_bytes = REPL_PORTION_DEFAULT;
+        if (!r->config.burst_bytes)
+                r->config.burst_bytes = REPL_BURST_DEFAULT;
         if (!r->config.version_max)
                 r->config.version_max = WIRE_VERSION_MAX;
         r->standing = standing_new(config, state);
         r->stall = stall_new();
+        r->share = share_new();
         change_set_init(&r->changes);
         stable_rebase(r, false);
         return r;
@@ -117,6 +121,7 @@ void repl_free(struct repl *r) {
         stable_rebase(r, false);
         standing_free(r->standing);
         free(r->stall);
+        free(r->share);
         free(r->recent);
         free(r->barriers);
         free(r->heard);
@@ -298,8 +303,14 @@ static uint64_t next_check(const struct repl *r) {
         uint64_t idle = stable_ack_idle_end(r);
         if (idle && p == PHASE_ACTIVE && (!at || idle < at))
                 at = idle;
+        uint64_t held = batch_deadline(&r->batch, r->now);
+        if (held && (!at || held < at))
+                at = held;
         if (r->lease_at && p == PHASE_ACTIVE && (!at || r->lease_at < at))
                 at = r->lease_at;
+        uint64_t share_at = share_next_check(r);
+        if (share_at && (!at || share_at < at))
+                at = share_at;
         uint64_t stall_at = stall_next_check(r);
         if (stall_at && (!at || stall_at < at))
                 at = stall_at;
@@ -444,6 +455,8 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
 struct repl_effects repl_step(struct repl *r, const struct repl_event *ev) {
         PRE((ev->kind == REPL_MORE) == repl_works(r)); /* `more` was said: nothing else comes before */
         scrap_reset(r, false);
+        if (r->changes.n_steps > 0) /* holds what a transaction replaced */
+                change_set_reset(&r->changes);
         if (ev->now_ms > r->now) {
                 /* Who owes something is looked at four times as often: in a longer gap this node did not run, nor perhaps did the others,
                  * of whose messages none has been seen yet. */
@@ -507,7 +520,9 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
         };
         memcpy(ret->awaited, r->choice.awaited.nodes, sizeof(ret->awaited));
         catchup_progress(r, &ret->progress);
-        for (size_t i = 0; i < r->n_members; i++) {
+        if (repl_phase(r) == PHASE_OFFLINE) /* the last view says nothing about the others any more */
+                ret->n_members = 0;
+        for (size_t i = 0; i < ret->n_members; i++) {
                 const struct member *m = &r->members[i];
                 ret->members[i].node = m->id.node;
                 ret->members[i].pid = m->id.pid;

@@ -47,8 +47,8 @@ static void give_up(struct repl *r, struct request *q) {
                 order_queue(&r->given_up, q->number, 0, opbuf_ref(q->op));
         else
                 repl_log(r, 4,
-                         "request %" PRIu64
-                         ", whose fate is not known, gets no conflict record should it be lost: too many wait for an epoch",
+                         "request %" PRIu64 " has an unknown outcome and gets no conflict record if it is lost: too many are waiting for "
+                         "an epoch",
                          q->number);
         request_remove(r, q);
 }
@@ -73,7 +73,7 @@ static void judge_given_up(struct repl *r) {
         order_queue_drop(&lost);
         free(lost.items);
         if (kept > 0)
-                repl_log(r, 4, "%zu requests whose fate was not known are not in the history of the cluster: kept as conflicts", kept);
+                repl_log(r, 4, "requests with an unknown outcome that are not in the cluster's history, kept as conflicts: %zu", kept);
 }
 
 uint64_t request_lowest(const struct repl *r) {
@@ -302,7 +302,7 @@ void request_adopted(struct repl *r) {
                         q->fate = FATE_QUEUED;
                         q->unsure = true;
                 } else {
-                        repl_log(r, 4, "the fate of request %" PRIu64 " is not known", q->number);
+                        repl_log(r, 4, "the outcome of request %" PRIu64 " is unknown", q->number);
                         reply_error(r, q->token, -EIO);
                         request_remove(r, q);
                 }
@@ -318,8 +318,14 @@ void request_adopted(struct repl *r) {
         r->next_send = r->next_apply = q;
 }
 
+static bool first_is_stable(const struct repl *r) {
+        return r->first && r->first->fate == FATE_APPLIED && r->first->seq <= r->stable;
+}
+
 void request_stable(struct repl *r) {
-        while (r->first && r->first->fate == FATE_APPLIED && r->first->seq <= r->stable) {
+        if (r->n_members > 1 && first_is_stable(r))
+                batch_answering(&r->batch, r->n_requests, r->now);
+        while (first_is_stable(r)) {
                 reply(r, r->first->token, &r->first->result, r->first->pos);
                 request_remove(r, r->first);
         }
@@ -341,7 +347,7 @@ void request_refuse_all(struct repl *r, const char *why) {
                 request_remove(r, q);
         }
         if (unknown > 0)
-                repl_log(r, 4, "the fate of %zu requests is not known: %s", unknown, why);
+                repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
         stable_refuse_barriers(r, -EIO);
 }
 
@@ -366,7 +372,7 @@ void request_stalled(struct repl *r, const char *why) {
                 }
         }
         if (unknown > 0)
-                repl_log(r, 4, "the fate of %zu requests is not known: %s", unknown, why);
+                repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
         stable_refuse_barriers(r, -EIO);
 }
 

@@ -1,5 +1,5 @@
 /* send.c: messages out: their names and numbers; acknowledgements and operations that travel together; the window. */
-#include "machine.h"
+#include "share.h"
 
 uint32_t send_under_way(const struct repl *r) {
         return r->own_number - r->own_seen;
@@ -30,7 +30,9 @@ void send_message(struct repl *r, enum wire_type type, const void *body, size_t 
 }
 
 /* --- operations */
-static bool window_open(const struct repl *r, const struct request *q) {
+static bool window_open(struct repl *r, const struct request *q) {
+        if (q->sent == 0 && !share_admits(r))
+                return false;
         bool fits = q->sent > 0 /* counted already */ || r->window_used == 0 || r->window_used + q->op->len <= r->config.window_bytes;
         return fits && q->number - r->first->number < SESSION_RESULTS; /* its result must still be kept when it is looked up */
 }
@@ -47,6 +49,7 @@ static void mark_begun(struct repl *r, struct request *q, uint32_t number) {
         q->round = r->round;
         q->first = q->last = number;
         r->window_used += q->op->len;
+        share_charge(r, q->op->len);
 }
 
 /* Pieces point into the operation itself: nothing is copied before the transport. */
@@ -84,10 +87,16 @@ static void pump_small(struct repl *r, struct wire_traffic *t) {
         send_message(r, WIRE_TRAFFIC, e.data, e.len, NULL, 0);
 }
 
+/* Corosync sends only when the token comes by. A second acknowledgement that gets there first shares the packet; one that waited for the
+ * first to return would need another rotation. */
+static bool ack_goes_now(const struct repl *r) {
+        return r->ack_due && r->own_seen >= r->ack_numbers[REPL_PIPELINE_ACKS - 1];
+}
+
 /* What is due besides operations, or may ride on a message with operations; fills `t` and marks it as told. */
 static bool take_due(struct repl *r, bool riding, struct wire_traffic *t) {
         *t = (struct wire_traffic){.epoch = r->choice.epoch};
-        if ((r->ack_due || (riding && stable_ack_untold(r))) && r->ack_number == 0) {
+        if (ack_goes_now(r) || (riding && stable_ack_untold(r))) {
                 const struct member *me = repl_me(r);
                 t->flags |= TRAFFIC_ACK;
                 t->ack_seq = me->acked;
@@ -98,7 +107,8 @@ static bool take_due(struct repl *r, bool riding, struct wire_traffic *t) {
                 r->told_medium = me->medium;
                 r->ack_due = false;
                 r->ack_idle_since = 0;
-                r->ack_number = r->own_number + 1;
+                memmove(r->ack_numbers + 1, r->ack_numbers, sizeof(r->ack_numbers) - sizeof(*r->ack_numbers));
+                r->ack_numbers[0] = r->own_number + 1;
         }
         if (r->barrier_due > r->barrier_told) {
                 t->flags |= TRAFFIC_BARRIER;
@@ -110,8 +120,6 @@ static bool take_due(struct repl *r, bool riding, struct wire_traffic *t) {
 void send_pump(struct repl *r) {
         if (repl_phase(r) != PHASE_ACTIVE || r->busy)
                 return;
-        if (r->ack_number && r->own_seen >= r->ack_number)
-                r->ack_number = 0;
         struct wire_traffic t;
         while (r->next_send && window_open(r, r->next_send)) {
                 if (WIRE_TRAFFIC_MAX + r->next_send->op->len > WIRE_PIECE_MAX) {
@@ -122,6 +130,10 @@ void send_pump(struct repl *r) {
                 }
                 if (send_under_way(r) >= REPL_PIPELINE_SMALL)
                         break; /* what waits travels together in the next */
+                if (ack_goes_now(r))
+                        batch_release(&r->batch);
+                if (batch_holds(&r->batch, r->n_requests, r->now))
+                        break;
                 (void)take_due(r, true, &t);
                 pump_small(r, &t);
         }

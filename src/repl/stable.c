@@ -72,10 +72,9 @@ void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, boo
                                                                                         .next_ino = next_ino(r),
                                                                                         .change = lineage_head(&r->state->lineage),
                                                                                         .changed = changed,
-                                                                                        .locks = locks};
+                                                                                        .locks = locks,
+                                                                                        .awaited = awaited};
         r->recent_n++;
-        if (awaited)
-                r->ack_wanted = r->state->pos.seq;
         if (keep)
                 r->recent_bytes += op->len;
         if (!changed && r->invalidated + 1 == r->state->pos.seq)
@@ -92,11 +91,14 @@ static void own_ack(struct repl *r) {
         uint64_t medium = MIN_OF(r->medium, seq);
         if (seq < me->acked || r->n_members == 0)
                 return;
+        for (uint64_t s = MAX_OF(me->acked + 1, r->recent_first); s <= seq && s < r->recent_first + r->recent_n; s++)
+                if (recent_at(r, s)->awaited)
+                        r->ack_wanted = s;
         me->acked = seq;
         me->medium = MAX_OF(me->medium, medium);
         if (!stable_ack_untold(r))
                 return;
-        if ((me->acked > r->told_seq && r->ack_wanted > r->told_seq) || (me->medium > r->told_medium && r->medium_wanted > r->told_medium))
+        if (r->ack_wanted > r->told_seq || (me->medium > r->told_medium && r->medium_wanted > r->told_medium))
                 r->ack_due = true;
         else if (!r->ack_idle_since)
                 r->ack_idle_since = MAX_OF(r->now, (uint64_t)1);
@@ -128,7 +130,7 @@ static bool claim_settle(struct repl *r, struct member *m) {
         if (!counts && stable_digest_at(r, m->claimed, &mine)) {
                 counts = hash128_equal(mine, m->claimed_digest);
                 if (!counts) {
-                        repl_log(r, 3, "node %u has another state at %" PRIu64 ": a new round", m->id.node, m->claimed);
+                        repl_log(r, 3, "node %u has a different state at %" PRIu64 ": starting a new round", m->id.node, m->claimed);
                         view_ask_round(r, ROUND_DIGEST);
                 }
         }

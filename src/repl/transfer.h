@@ -80,11 +80,13 @@ struct capture {
 };
 void capture_free(struct capture *c);
 DEFINE_FREEP(capture_free, struct capture)
+bool capture_shrink(struct capture *c, uint64_t bytes); /* frees a portion of records; then only good for freeing. True: more are left */
 uint8_t capture_height(const struct capture *c); /* the level whose node 0 covers every inode number below next_ino */
 const struct capture_node *capture_node(const struct capture *c, unsigned level, uint64_t index); /* NULL: nothing there */
 const struct capture_inode *capture_inode(const struct capture *c, uint64_t ino);
 size_t capture_add(struct capture *c, const struct capture_inode *inode); /* takes record and reference over; its place */
-void capture_index(struct capture *c); /* the tree of digests, when all inodes are there and sorted */
+void capture_append(struct capture *c, const struct capture_inode *inode); /* the same in order of number; it enters its leaf */
+void capture_index(struct capture *c); /* the digests above the leaves, when all inodes were appended */
 /* An object into e; -ENOENT. Not CONTENT: that is read from the blob. `mode` for BEGIN. */
 errint_t capture_object(const struct capture *c, enum object_kind kind, uint64_t id, uint8_t mode, struct enc *e);
 /* The state that a complete capture describes, built beside the old one; sorts the inodes. -EBADMSG with a line in fault: what was given
@@ -93,12 +95,15 @@ errint_t capture_build(struct capture *c, const struct transfer_begin *b, const 
                        struct state *ret, char *fault, size_t fault_size);
 
 /* --- taking one (freeze.c). Everything is copied but content, which is shared. That is O(inodes), so who has writers waiting does it in
- * portions, between which operations are applied: what these change is taken once more at the end, and the position is that of the end. */
+ * portions of `bytes` of records, between which operations are applied. The position is that of the last freeze_copy; what follows
+ * needs no state. Both kinds of portion return true while more of their kind is to be done. */
 struct freeze;
 struct freeze *freeze_begin(const struct state *s, enum fingerprint_kind kind);
-bool freeze_portion(struct freeze *f, const struct state *s, uint64_t bytes); /* of records, at least one. True: more is to be done */
-void freeze_note(struct freeze *f, const struct change_set *changes);         /* of each operation applied since the beginning */
-errint_t freeze_end(struct freeze *f, const struct state *s, uint64_t adopted, struct capture **ret); /* takes all that is left; once */
+bool freeze_copy(struct freeze *f, const struct state *s, uint64_t adopted, uint64_t bytes);
+void freeze_note(struct freeze *f, const struct tree *t, const struct change_set *changes); /* right after each operation */
+bool freeze_is_current(const struct freeze *f, const struct state *s);                      /* its position is that of s, or a later one */
+bool freeze_hash(struct freeze *f, uint64_t bytes);
+errint_t freeze_end(struct freeze *f, struct capture **ret); /* hashes all that is left; once */
 void freeze_free(struct freeze *f);
 DEFINE_FREEP(freeze_free, struct freeze)
 errint_t capture_take(const struct state *s, enum fingerprint_kind kind, uint64_t adopted, struct capture **ret); /* in one step */
@@ -114,8 +119,19 @@ struct record {
         struct fingerprint digest;
         struct dec entries; /* directories */
 };
-errint_t record_encode(const struct tree *t, const struct tree_inode_state *s, enum fingerprint_kind kind, struct enc *e);
+/* Without the entries of a directory, and with zeros for the digest of a content. */
+errint_t record_encode_head(const struct tree *t, const struct tree_inode_state *s, enum fingerprint_kind kind, struct enc *e);
+bool record_has_content(const uint8_t *p, size_t n);
 errint_t record_decode(const uint8_t *p, size_t n, struct record *ret);
+#define RECORD_COOKIE_START 2u /* before the first entry: behind "." and ".." */
+struct record_entry {
+        uint64_t cookie;
+        const char *name;
+        size_t len;
+        uint64_t ino;
+};
+void record_entry_encode(const struct record_entry *entry, uint64_t cookie_before, struct enc *e);
+bool record_entry_decode(struct dec *d, struct record_entry *entry); /* in: the cookie before. False: the end, or d->err */
 
 /* --- messages */
 struct transfer_head {

@@ -19,6 +19,7 @@
         X(ACK_BEFORE_LOG, "ack-before-log", "acknowledges before the log has it")                                                          \
         X(OTHER_RING, "other-ring", "takes quorum from any ring with the same number of members")                                          \
         X(SKIP_DELETIONS, "skip-deletions", "catching up does not take away what the donor lacks")                                         \
+        X(SKIP_TRANSACTIONS, "skip-transactions", "catching up leaves out transactions")                                                   \
         X(MIXED_PARTS, "mixed-parts", "a piece of one operation completes another's")                                                      \
         X(RESEND_BLIND, "resend-blind", "sends again without looking up, and applies it again")                                            \
         X(IN_PLACE, "in-place", "catches up in place: the old state is gone when the transfer begins")                                     \
@@ -30,9 +31,12 @@
         X(JOINED_EARLY, "joined-early", "JOINED is sent before the kernel's caches are clear")                                             \
         X(ACK_AT_ACTIVATION, "ack-at-activation", "what waits and is in the chosen state is acknowledged when the epoch begins")           \
         X(APPLY_CLOCK, "apply-clock", "apply reads the clock")                                                                             \
+        X(TEMP_OVERWRITES, "temp-overwrites", "publishing a temporary file replaces another node's of the same name")                      \
+        X(TEMP_WITHOUT_BYTES, "temp-without-bytes", "the rename of a temporary file leaves its content behind")                            \
         X(TRUST_STABLE, "trust-stable", "a takeover saves only operations that were not yet stable")                                       \
         X(IDLE_WINS, "idle-wins", "the highest epoch wins even if only the other side has acknowledged changes")                           \
         X(STALE_WRITES, "stale-writes", "a node that may be stale forms an epoch alone")                                                   \
+        X(NO_SHARE, "no-share", "writers do not yield to a node that catches up")                                                          \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")
 
 enum repl_variant {

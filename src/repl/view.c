@@ -1,4 +1,5 @@
 /* view.c: views and their rounds, quorum notices, and the way in for messages: which of them belong to this round, in which order. */
+#include "share.h"
 #include "standing.h"
 
 /* --- quorum notices, kept by ring: they come early, late, again with another verdict, or not at all */
@@ -98,7 +99,8 @@ static void round_reset(struct repl *r) {
         r->chosen = r->epoch_active = r->forgiven = r->forgive_told = false;
         r->choice = (struct choice){0};
         r->delivered_seq = 0;
-        r->ack_number = 0;
+        memset(r->ack_numbers, 0, sizeof(r->ack_numbers));
+        batch_release(&r->batch);
         r->ack_due = false;
         r->ack_wanted = r->medium_wanted = r->ack_idle_since = 0;
         r->barrier_due = r->barrier_told = 0;
@@ -110,6 +112,7 @@ static void round_reset(struct repl *r) {
         order_queue_drop(&r->replay);
         catchup_stop(r, true);
         donor_stop(r);
+        share_round_ended(r);
         stable_rebase(r, true);
 }
 
@@ -122,7 +125,7 @@ static void round_start(struct repl *r, const char *why) {
                 return;
         }
         if (!view_notice(r)) {
-                repl_move(r, PHASE_WAITING, "waiting for the quorum verdict of this ring");
+                repl_move(r, PHASE_WAITING, "waiting for corosync to report the quorum");
                 return;
         }
         repl_move(r, PHASE_COLLECT, why);
@@ -160,7 +163,7 @@ void view_begin(struct repl *r, const struct repl_event *ev) {
         if (repl_variant(VARIANT_TOTEM_IGNORED) && same_members(r, ev))
                 return;
         if (ev->view.n == 0 || ev->view.n > REPL_MEMBERS_MAX) {
-                repl_log(r, 3, "a view of %zu members; at most %u can work together", ev->view.n, REPL_MEMBERS_MAX);
+                repl_log(r, 3, "the cluster has %zu members; at most %u are supported", ev->view.n, REPL_MEMBERS_MAX);
                 view_closed(r);
                 return;
         }
@@ -187,13 +190,13 @@ void view_begin(struct repl *r, const struct repl_event *ev) {
         r->state_retold = false;
         if (r->self == r->n_members) {
                 r->n_members = r->self = 0;
-                repl_log(r, 3, "a view without this node");
+                repl_log(r, 3, "corosync reported a membership without this node");
                 view_closed(r);
                 return;
         }
         if (repl_phase(r) == PHASE_OFFLINE)
                 repl_move(r, PHASE_WAITING, "connected");
-        round_start(r, "a view change is under way");
+        round_start(r, "a membership change is in progress");
 }
 
 static bool same_votes(const struct quorum_notice *a, const struct quorum_notice *b) {
@@ -226,7 +229,7 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
                 return;
         if (!was_known && repl_phase(r) == PHASE_WAITING) { /* others' STATEs may be here already: they stay */
                 r->round_began = r->quiet;
-                repl_move(r, PHASE_COLLECT, "a view change is under way");
+                repl_move(r, PHASE_COLLECT, "a membership change is in progress");
                 send_state(r);
         } else if (!now->quorate && repl_phase(r) == PHASE_MINORITY) {
                 standing_moved(r, PHASE_MINORITY, PHASE_MINORITY); /* this verdict may be the first with figures */
@@ -323,7 +326,7 @@ static bool sender_fits(struct repl *r, size_t from, const struct wire_header *h
                 return false;
         if (h->number > m->next_number && !m->gapped) {
                 m->gapped = true;
-                repl_log(r, 4, "messages %u to %u of node %u are missing: a new round", m->next_number, h->number - 1, m->id.node);
+                repl_log(r, 4, "messages %u to %u from node %u are missing: starting a new round", m->next_number, h->number - 1, m->id.node);
                 view_ask_round(r, ROUND_GAP);
         }
         m->next_number = h->number + 1;
@@ -369,6 +372,7 @@ static void deliver_here(struct repl *r, size_t from, const struct wire_header *
         default:
                 if (!r->chosen || m->aside != ASIDE_NO || repl_phase(r) == PHASE_MINORITY || repl_phase(r) == PHASE_EXPELLED)
                         break;
+                share_delivered(r, from, h->type, body, len);
                 switch (h->type) {
                 case WIRE_JOINED:
                         join_joined(r, from, body, len);
@@ -397,7 +401,7 @@ static void deliver_here(struct repl *r, size_t from, const struct wire_header *
 static void deliver_strange(struct repl *r, size_t from, errint_t why, const struct wire_header *h) {
         if (r->damaged++ == 0)
                 repl_log(r, 4,
-                         why == -EPROTONOSUPPORT ? "node %u sent a message in protocol version %u, which is not spoken here"
+                         why == -EPROTONOSUPPORT ? "node %u sent a message in unsupported protocol version %u"
                                                  : "node %u sent a damaged message",
                          r->members[from].id.node, h->version);
 }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "core/limits.h"
 #include "hold.h"
+#include "store/files.h"
 #include <glib.h>
 #include <stdatomic.h>
 
@@ -28,7 +29,7 @@ struct ballast *ballast_new(struct disk *disk, const char *database_path, uint64
         struct ballast *b = NEW(struct ballast);
         b->disk = disk;
         b->database_path = g_strdup(database_path);
-        b->path = g_strconcat(database_path, "-ballast", NULL);
+        b->path = g_strconcat(database_path, BALLAST_SUFFIX, NULL);
         b->size = size;
         (void)pthread_mutex_init(&b->lock, NULL); /* default attributes: cannot fail */
         return b;
@@ -99,10 +100,10 @@ static bool pauses(const struct ballast *b) {
 static void note_failure(struct ballast *b) {
         (void)b->disk->ops->unlink(b->disk, b->path); /* it may not have been created */
         if (b->retry_ns == 0)
-                log_warning("store: the disk under %s has no room for its ballast file (%llu MiB): "
-                            "until it has, only what frees space is let in, all else gets ENOSPC; "
-                            "free space on it",
-                            b->database_path, (unsigned long long)(b->size / MIB));
+                log_warning(
+                        "store: the disk under %s has no space for the reserve (ballast) file (%llu MiB): only operations that free "
+                        "space are accepted, others fail with ENOSPC; free some space",
+                        b->database_path, (unsigned long long)(b->size / MIB));
         b->retry_ns = env_monotonic_ns(env_system()) + PAUSE_NS;
         b->free_at_failure = free_bytes(b);
 }
@@ -125,7 +126,7 @@ static bool make(struct ballast *b, bool may_pause) {
                 return false;
         }
         if (b->retry_ns != 0)
-                log_notice("store: there is room again under %s", b->database_path);
+                log_notice("store: disk space is available again under %s", b->database_path);
         b->retry_ns = 0;
         atomic_store(&b->held, true);
         return true;
@@ -151,8 +152,8 @@ bool ballast_give_up(struct ballast *b) {
         atomic_store(&b->held, false);
         if (b->disk->ops->unlink(b->disk, b->path) < 0)
                 return false;
-        log_warning("store: the disk under %s is full: its ballast file is given up for what has "
-                    "to be written",
-                    b->database_path);
+        log_warning(
+                "store: the disk under %s is full: releasing the reserve (ballast) file for pending writes",
+                b->database_path);
         return true;
 }

@@ -52,7 +52,7 @@ static void check_tree(struct checking *c, const struct store_progress *progress
         store_show(progress, STORE_CHECK_DIGEST, 0, 0);
         struct hash128 rolling = tree_digest(state->tree);
         if (!hash128_equal(rolling, tree_digest_recompute(state->tree)))
-                tell(c, "the rolling digest of the tree is not the one computed from scratch");
+                tell(c, "the tree's rolling digest differs from the recomputed one");
         tree_each_inode(state->tree, 0, add_content, c->out);
         tree_each_inode(state->tree, 0, add_entries, &entries);
         c->out->entries = entries.n;

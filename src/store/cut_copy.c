@@ -2,12 +2,14 @@
 #include "cut_copy.h"
 
 #include "base/log.h"
+#include "store/files.h"
 #include <glib.h>
 #include <string.h>
 
 struct copy {
         struct disk_file *from, *to;
         struct content *content; /* not NULL: its used units are skipped */
+        uint64_t shared_unit;    /* but not this one */
         uint64_t room;
         bool incomplete;
 };
@@ -17,7 +19,7 @@ static errint_t copy_range(struct copy *c, uint64_t at, uint64_t end) {
         uint8_t page[OPLOG_PAGE];
         for (; at < end; at += sizeof(page)) {
                 size_t got = 0;
-                if (c->content && !content_unit_is_free(c->content, at))
+                if (c->content && at != c->shared_unit && !content_unit_is_free(c->content, at))
                         continue;
                 if (disk_pread(c->from, page, sizeof(page), at, &got) < 0) {
                         c->incomplete = true;
@@ -47,13 +49,14 @@ static errint_t copy_log(const struct cut_copy *cut, struct copy *c) {
 
 static errint_t copy_content(const struct cut_copy *cut, struct copy *c) {
         c->content = cut->content;
+        c->shared_unit = cut->shared_unit;
         return copy_range(c, CONTENT_UNIT, content_file_size(cut->content));
 }
 
 static errint_t save(const struct cut_copy *cut, const char *suffix,
                      errint_t (*fill)(const struct cut_copy *, struct copy *), bool *incomplete) {
         g_autofree char *source = g_strconcat(cut->path, suffix, NULL);
-        g_autofree char *target = g_strconcat(cut->path, "-cut", suffix, NULL);
+        g_autofree char *target = g_strconcat(cut->path, CUT_SUFFIX, suffix, NULL);
         g_autofree char *temporary = g_strconcat(target, ".new", NULL);
         struct disk *disk = cut->disk;
         struct disk_info info;
@@ -83,20 +86,20 @@ static errint_t save(const struct cut_copy *cut, const char *suffix,
 
 void cut_copy_save(const struct cut_copy *cut) {
         bool incomplete = false;
-        errint_t r = save(cut, "-oplog", copy_log, &incomplete);
+        errint_t r = save(cut, OPLOG_SUFFIX, copy_log, &incomplete);
         if (r == 0)
-                r = save(cut, "-content", copy_content, &incomplete);
+                r = save(cut, CONTENT_SUFFIX, copy_content, &incomplete);
         if (r == 0)
                 r = cut->disk->ops->sync_dir(cut->disk, cut->path);
         if (r < 0)
-                log_warning("store: %s: cannot save the cut part of the log: %s", cut->path,
+                log_warning("store: %s: cannot save the truncated part of the log: %s", cut->path,
                             strerror(-r));
         else if (incomplete)
-                log_warning("store: only some of the cut part of the log is saved in %s-cut-oplog "
-                            "and %s-cut-content",
-                            cut->path, cut->path);
+                log_warning(
+                        "store: only some of the truncated part of the log is saved in %s-cut-oplog and %s-cut-content",
+                        cut->path, cut->path);
         else
-                log_notice("store: the cut part of the log is saved in %s-cut-oplog and "
-                           "%s-cut-content",
-                           cut->path, cut->path);
+                log_notice(
+                        "store: the truncated part of the log is saved in %s-cut-oplog and %s-cut-content",
+                        cut->path, cut->path);
 }

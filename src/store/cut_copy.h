@@ -14,6 +14,7 @@ struct cut_copy {
         struct disk *disk;
         const char *path; /* of the database */
         struct content *content;
+        uint64_t shared_unit; /* offset of a used unit that cut records may share; 0: none */
         uint64_t half_size;
         unsigned half; /* in which the cut lies */
         uint64_t end;  /* of the last record there that was replayed */

@@ -33,7 +33,7 @@ static_assert(OP_KIND_COUNT <= METRIC_KINDS, "each kind of operation has its cou
 static void count_record(struct sqlite_store *s, const struct store_record *r, const struct oplog_record *rec) {
         uint64_t content = 0;
         for (size_t i = 0; i < rec->n_extents; i++)
-                content += (rec->extents[i].length + (uint64_t)CONTENT_UNIT - 1) / CONTENT_UNIT * CONTENT_UNIT;
+                content += content_bytes_begun(&rec->extents[i]);
         metric_add_kind(s->metrics, r->op->kind, rec->log_len, content);
 }
 
@@ -47,35 +47,35 @@ static bool size_after(const struct change_set *changes, uint64_t ino, uint64_t 
         return false;
 }
 
-/* Large, and no small part of a large file: then it is written once, to the content file. What does not fit in a record has to go there. */
-static bool goes_to_extents(const struct sqlite_store *s, const struct store_record *r) {
-        const struct op *op = r->op;
-        uint64_t size = 0;
-        if (op->payload.len == 0)
-                return false;
-        if (oplog_record_room(r->head_len, op->payload.len, 0) > s->record_max)
-                return true;
-        if (op->payload.len < CONTENT_THRESHOLD || r->changes->n == 0)
-                return false;
-        if (op->kind == OP_WRITE && !size_after(r->changes, op->write.ino, &size))
-                return false;
-        return op->payload.raw_len > size / 2;
+static enum placement place_payload(struct sqlite_store *s, const struct store_record *r) {
+        const struct op_payload *p = &r->op->payload;
+        uint64_t size = p->raw_len;
+        if (p->len == 0)
+                return PLACE_INLINE;
+        if (oplog_record_room(r->head_len, p->len, 0) > s->record_max)
+                return PLACE_EXTENTS;
+        if (r->changes->n == 0 || (r->op->kind == OP_WRITE && !size_after(r->changes, r->op->write.ino, &size)))
+                return PLACE_INLINE;
+        (void)pthread_mutex_lock(&s->lock);
+        bool bulk = s->level != LEVEL_FILE && burst_is_on(&s->burst, s->record_max); /* level file would flush twice */
+        (void)pthread_mutex_unlock(&s->lock);
+        return placement_of(size, p->raw_len, p->len, bulk);
 }
 
-static errint_t write_content(struct sqlite_store *s, const struct op_payload *p, bool direct, struct oplog_record *rec) {
+static errint_t write_content(struct sqlite_store *s, const struct store_record *r, struct oplog_record *rec) {
+        const enum placement place = place_payload(s, r);
+        const struct content_request q = {CONTENT_STREAM_LOG, r->op->payload.data, r->op->payload.len, place == PLACE_EITHER};
         struct oplog_extent *extents = NULL;
         size_t n = 0;
-        errint_t r = content_write(s->content, p->data, p->len, direct, &extents, &n);
-        if (disk_is_full(r) && store_make_room(s))
-                r = content_write(s->content, p->data, p->len, direct, &extents, &n);
-        if (r < 0)
-                return r;
+        errint_t error = place == PLACE_INLINE ? 0 : store_write_content(s, &q, &extents, &n);
+        if (error < 0 || n == 0)
+                return error;
         rec->kind = OPLOG_OP_EXTENTS;
         rec->extents = extents;
         rec->n_extents = n;
         rec->payload = NULL;
         (void)pthread_mutex_lock(&s->lock);
-        s->content_new = true;
+        s->diverted += q.optional || r->changes->n_steps > 1 ? q.len : 0; /* a short record may stand for thousands of files */
         (void)pthread_mutex_unlock(&s->lock);
         return 0;
 }
@@ -125,21 +125,19 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
         errint_t error = usable(s);
         if (error == -EROFS)
                 return error;
-        (void)pthread_mutex_lock(&s->lock);
-        bool direct = s->direct && s->level == LEVEL_FILE;
-        (void)pthread_mutex_unlock(&s->lock);
         unsigned raised = r->changes->n > 0 ? feature_level_raised(r->op) : 0;
         if (error == 0 && raised > 0) /* before the log has a record that an older program would misread */
                 error = store_raise_level(s, raised);
-        if (error == 0 && goes_to_extents(s, r))
-                error = write_content(s, &r->op->payload, direct, &rec);
+        if (error == 0)
+                error = write_content(s, r, &rec);
         (void)pthread_mutex_lock(&s->lock);
-        s->stamps |= raised >= OPLOG_STAMP_FEATURE_LEVEL;
+        s->feature_level = MAX_OF(s->feature_level, raised);
         if (error == 0)
                 error = append_to_log(s, &rec);
         if (error == 0) {
                 index_add(s, s->half, &rec);
                 count_record(s, r, &rec);
+                burst_add(&s->burst, rec.payload_len);
                 s->since_barrier += rec.log_len + (rec.n_extents > 0 ? rec.payload_len : 0);
         } else if (s->trouble == 0) {
                 s->trouble = error;
@@ -153,6 +151,7 @@ bool store_must_wait(const struct store *base) {
         struct sqlite_store *s = STORE_OF(base);
         (void)pthread_mutex_lock(&s->lock);
         bool wait = !s->read_only && !s->other_free && oplog_used(s->log) + 2 * s->record_max > oplog_half_size(s->log);
+        wait |= s->capture.active && !s->no_space && history_backlog(s->history).full;
         (void)pthread_mutex_unlock(&s->lock);
         return wait;
 }
@@ -165,7 +164,7 @@ static uint64_t known_seq(const struct sqlite_store *s, uint64_t seq) {
 }
 
 void store_stamp(struct sqlite_store *s, uint64_t seq) {
-        if (s->stamps && !s->replacing)
+        if (s->feature_level >= OPLOG_STAMP_FEATURE_LEVEL && !s->replacing)
                 oplog_set_stamp(s->log, oplog_stamp_of(seq, s->promised, s->adopted));
 }
 
@@ -198,6 +197,7 @@ errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq) {
         (void)pthread_mutex_lock(&s->lock);
         uint64_t since = s->since_barrier;
         s->since_barrier = 0; /* whatever causes a barrier, the next one by size comes a whole barrier_bytes later */
+        burst_barrier(&s->burst);
         (void)pthread_mutex_unlock(&s->lock);
         (void)pthread_rwlock_rdlock(&s->log_use);
         errint_t r = store_flush_content(s);

@@ -155,7 +155,7 @@ static void distrust_contents(struct sqlite_store *s) {
 }
 
 static void capture_settings(struct capture *c, const struct tree *tree) {
-        char text[24];
+        char text[SETTING_TEXT_MAX];
         PRE(settings_count() <= 64); /* bits of dirty.settings */
         c->settings = xcalloc(settings_count(), sizeof(*c->settings));
         for (size_t i = 0; i < settings_count(); i++) {
@@ -163,7 +163,7 @@ static void capture_settings(struct capture *c, const struct tree *tree) {
                 uint64_t v = settings_get(tree_settings(tree), info);
                 if (!(c->dirty.settings >> i & 1))
                         continue;
-                (void)g_snprintf(text, sizeof(text), "%" G_GUINT64_FORMAT, v); /* fits */
+                settings_text(tree_settings(tree), info, text);
                 const struct setting_change *who = tree_setting_change(tree, info);
                 struct captured_setting *k = &c->settings[c->n_settings++];
                 CLEANUP(enc_done) struct enc e;
@@ -272,10 +272,15 @@ errint_t store_prepare_locked(struct sqlite_store *s, const struct state *state,
                 mark_everything(s, state->tree);
         if (s->content_lost < 0)
                 distrust_contents(s);
+        content_seal(s->content, CONTENT_STREAM_LOG); /* replay writes its contents again: not in a unit that the home names */
+        s->diverted = 0;
+        c->compacts = s->compaction.reserved > 0 && !c->everything;
+        s->compaction.marked = false;
         c->dirty = s->dirty;
         s->dirty = (struct dirty){0};
         dirty_sort(&c->dirty);
         capture_meta(s, c, state);
+        history_capture(s->history, state->pos);
         c->error = capture_inodes(c, state->tree);
         capture_entries(c, state->tree);
         capture_contents(s, c);

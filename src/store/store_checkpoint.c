@@ -13,13 +13,17 @@ bool store_wants_checkpoint(const struct store *base) {
         (void)pthread_mutex_lock(&s->lock);
         bool wants = false;
         if (!s->read_only && !s->failed[0] && !s->stopped && !s->capture.active) {
-                uint64_t half = oplog_half_size(s->log), used = oplog_used(s->log), dead = content_dead_bytes(s->content);
-                bool log_full = !s->other_free || used > half - MIN_OF(half / 8, 4 * s->record_max);
+                const struct history_backlog versions = history_backlog(s->history);
+                uint64_t half = oplog_half_size(s->log), used = oplog_used(s->log), dead = content_dead_bytes(s->content) + versions.kept;
+                /* Diverted bytes count, so that packing lets neither the dirty sets nor the content file grow further. */
+                bool log_full = !s->other_free || used + s->diverted > half - MIN_OF(half / 8, 4 * s->record_max);
                 bool too_dead = dead > MAX_OF(64 * MIB, content_live_bytes(s->content) / 4);
+                too_dead |= versions.kept > 0 && dead > content_room_seen(s->content) / 2; /* only stored versions can be pruned */
                 bool short_of_space = !ballast_is_held(s->ballast);
                 bool frees_space = s->want_dead_freed ? dead > 0 || (short_of_space && dirty_any(&s->dirty))
                                                       : dead > 0 && (short_of_space || s->tight) && !s->no_space;
-                wants = s->trouble < 0 || frees_space || ((log_full || too_dead) && (!s->no_space || used >= s->retry_used));
+                frees_space |= s->compaction.marked && !s->no_space;
+                wants = s->trouble < 0 || frees_space || ((log_full || too_dead || versions.due) && (!s->no_space || used >= s->retry_used));
         }
         (void)pthread_mutex_unlock(&s->lock);
         return wants;
@@ -49,25 +53,20 @@ static errint_t store_data(struct sqlite_store *s, struct sparse *content, uint6
         const uint8_t *stored = r == 0 ? packed : raw;
         p.stored_len = r == 0 ? stored_len : raw_len;
         p.crc = crc32c(0, stored, p.stored_len);
-        if (p.stored_len < CONTENT_THRESHOLD) {
-                *ret_inline = r == 0 ? steal_pointer(&packed) : steal_pointer(&raw);
-                *ret = p;
-                return 0;
-        }
-        (void)pthread_mutex_lock(&s->lock);
-        bool direct = s->direct && s->level == LEVEL_FILE;
-        (void)pthread_mutex_unlock(&s->lock);
+        enum placement place = placement_of(raw_len, raw_len, p.stored_len, s->capture.bulk);
+        if (place == PLACE_EITHER && s->capture.compacts)
+                place = PLACE_EXTENTS;
+        const struct content_request q = {CONTENT_STREAM_CHECKPOINT, stored, p.stored_len, place == PLACE_EITHER};
         size_t n = 0;
-        s->capture.content_bytes += (p.stored_len + CONTENT_UNIT - 1) / CONTENT_UNIT * CONTENT_UNIT;
-        r = content_write(s->content, stored, p.stored_len, direct, &p.extents, &n);
-        if (disk_is_full(r) && store_make_room(s))
-                r = content_write(s->content, stored, p.stored_len, direct, &p.extents, &n);
+        if (place == PLACE_EXTENTS) /* packed, it may need no more than its bytes */
+                s->capture.content_bytes +=
+                        p.stored_len + (s->capture.feature_level < PACK_FEATURE_LEVEL ? content_rest_of_unit(p.stored_len) : 0);
+        r = place == PLACE_INLINE ? 0 : store_write_content(s, &q, &p.extents, &n);
         if (r < 0)
                 return r;
         p.n_extents = (uint32_t)n;
-        (void)pthread_mutex_lock(&s->lock);
-        s->content_new = true;
-        (void)pthread_mutex_unlock(&s->lock);
+        if (n == 0)
+                *ret_inline = p.form == FORM_ZSTD ? steal_pointer(&packed) : steal_pointer(&raw);
         *ret = p;
         return 0;
 }
@@ -82,7 +81,8 @@ static errint_t make_base(struct sqlite_store *s, const struct captured_inode *i
         errint_t r = sparse_from_blob(blob, &content);
         if (r == 0 && content.len < blob_size(blob))
                 r = home_edit_encode(0, blob_size(blob), content.extents, content.n_extents, &edit);
-        k->reused = r == 0 && reuse_match(&s->reuse, s->content, in->ino, content.data, content.len, &p);
+        k->reused = r == 0 &&
+                    reuse_match(&s->reuse, s->content, in->ino, content.data, content.len, s->capture.feature_level, &p);
         if (r == 0 && content.len > 0 && !k->reused)
                 r = store_data(s, &content, seq, &p, &k->inlined);
         if (r < 0)
@@ -190,6 +190,14 @@ static errint_t write_replayed_again(struct sqlite_store *s, struct captured_con
         return 0;
 }
 
+static uint64_t bytes_to_rewrite(const struct capture *c) {
+        uint64_t bytes = 0;
+        for (size_t i = 0; i < c->n_contents; i++)
+                if (c->contents[i].rewrite)
+                        bytes += blob_allocated(c->inodes[c->contents[i].at].blob);
+        return bytes;
+}
+
 /* Room to write a content anew is found before the home is touched: its extents are flushed with the others. */
 static errint_t make_rewrites(struct sqlite_store *s, struct capture *c) {
         if (s->rescue_bytes > 0 && !content_may_fit(s->content, s->rescue_bytes)) { /* do not fill the disk again at each retry */
@@ -197,6 +205,7 @@ static errint_t make_rewrites(struct sqlite_store *s, struct capture *c) {
                 return -ENOSPC;
         }
         rewrite_lost(s, c);
+        c->bulk = c->compacts || placement_is_bulk(bytes_to_rewrite(c), s->record_max);
         for (size_t i = 0; s->deferred && i < c->n_contents; i++) {
                 errint_t r = write_replayed_again(s, &c->contents[i]);
                 if (r < 0)
@@ -275,8 +284,8 @@ static errint_t put_inode(struct sqlite_store *s, const struct captured_inode *i
                 .parent = in->parent,
                 .next_cookie = in->next_cookie,
         };
-        if (in->mode == 0)
-                return home_delete_inode(s->home, in->ino);
+        if (in->mode == 0) /* one that came and went since the last checkpoint has no rows */
+                return in->ino >= s->meta.next_ino ? 0 : home_delete_inode(s->home, in->ino);
         errint_t r = home_put_inode(s->home, &row, in->content_check);
         return r == 0 && flags & DIRTY_XATTRS ? home_put_xattrs(s->home, in->ino, in->xattrs, in->xattrs_len) : r;
 }
@@ -326,7 +335,11 @@ static errint_t commit_once(struct sqlite_store *s, struct capture *c) {
         if (c->everything)
                 r = home_clear(s->home);
         if (r == 0)
+                r = history_prepare(s->history);
+        if (r == 0)
                 r = put_all(s, c);
+        if (r == 0)
+                r = history_put(s->history);
         if (r == 0)
                 r = failpoint("store.home.commit");
         if (r < 0) {
@@ -349,6 +362,8 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
         uint64_t seq = 0;
         errint_t r = make_rewrites(s, c);
         if (r == 0)
+                r = history_write_contents(s->history);
+        if (r == 0)
                 r = c->kind == CHECKPOINT_NORMAL ? store_flush_all(s, &seq)
                                                  : store_flush_content(s); /* else the log is not needed any more */
         if (r < 0)
@@ -359,6 +374,12 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
         c->meta.log_size = s->log_size;
         r = commit_once(s, c);
         if (disk_is_full(r) && store_make_room(s))
+                r = commit_once(s, c);
+        while (disk_is_full(r) && store_shed_history_locked(s)) {
+                (void)content_shrink(s->content); /* there may be nothing to return */
+                r = commit_once(s, c);
+        }
+        if ((disk_is_full(r) || r == -EBADMSG) && history_give_up(s->history))
                 r = commit_once(s, c);
         if (disk_is_full(r) && c->maybe_committed && store_fresh_home(s) == 0) /* other salts prove that it was rolled back */
                 c->maybe_committed = memcmp(s->meta.salt, c->meta.salt, sizeof(s->meta.salt)) == 0;
@@ -413,10 +434,12 @@ static void settle_rewrite(struct sqlite_store *s, const struct capture *c, stru
 
 static void settle_pieces(struct sqlite_store *s, const struct capture *c, const struct captured_content *k) {
         struct file *f = file_find(s, c->inodes[k->at].ino);
-        for (size_t i = 0; f && i < f->n; i++)
-                for (size_t j = 0; j < k->n; j++)
-                        if (f->pieces[i].seq == k->pieces[j].seq)
-                                f->pieces[i].in_home = true;
+        for (size_t i = 0, j = 0; f && i < f->n; i++) { /* both are in order of sequence */
+                while (j < k->n && k->pieces[j].seq < f->pieces[i].seq)
+                        j++;
+                if (j < k->n && f->pieces[i].seq == k->pieces[j].seq)
+                        f->pieces[i].in_home = true;
+        }
 }
 
 static void after_success(struct sqlite_store *s, struct capture *c) {
@@ -483,7 +506,7 @@ static errint_t judge_failure(struct sqlite_store *s, const struct capture *c, e
         if (full)
                 (void)store_make_room(s); /* for the next one */
         if (rescue && !c->first_replace && !full)
-                store_fail_with(s, "what the log could not take could not be brought home either", r);
+                store_fail_with(s, "operations that did not fit in the log could not be written to the database either", r);
         else if (!told)
                 log_warning("store: %s: checkpoint failed: %s", s->path, strerror(-r));
         return r;
@@ -517,8 +540,10 @@ errint_t store_checkpoint_run(struct store *base) {
         capture_done(c);
         (void)pthread_mutex_unlock(&s->lock);
         if (r == 0 && !nothing) {
+                history_settle(s->history, tick);
                 content_home_durable(s->content, tick);
                 metric_add(s->metrics, METRIC_CHECKPOINTS, 1);
+                store_compact(s); /* first: it needs the free units that the ballast would get */
                 store_restore_ballast(s);
         }
         (void)pthread_mutex_unlock(&s->home_lock);

@@ -26,15 +26,21 @@
 #pragma once
 
 #include "ballast.h"
+#include "history/history_store.h"
 #include "home/home.h"
 #include "oplog/oplog_stamp.h"
+#include "placement.h"
 #include "pool.h"
 #include "reuse.h"
 
 #include <glib.h>
 #include <pthread.h>
 
-#define EDITS_MAX 64u
+/* A content is written anew after one edit per EDIT_SHARE stored bytes, so that this costs each edit at most that. A start applies
+ * every edit, hence the upper limit. Below feature level 2, the limit is EDITS_MIN. */
+#define EDIT_SHARE (2 * KIB)
+#define EDITS_MIN 64u
+#define EDITS_MAX 4096u
 #define BARRIER_BYTES_DEFAULT (8 * MIB)
 
 /* A content as the store keeps track of it; see home.h for the meaning. */
@@ -114,7 +120,9 @@ struct capture {
         bool first_replace; /* by store->replace: if it fails, the rescue tries again */
         uint64_t tick;   /* what is superseded up to here is not named by this home */
         bool maybe_committed;   /* the home may name the extents that this checkpoint wrote, even if it failed */
-        uint64_t content_bytes; /* that it has tried to write to the content file */
+        uint64_t content_bytes; /* that it has tried to write to the content file, and that can go nowhere else */
+        bool compacts;          /* it moves packed contents, which would take more room in rows */
+        bool bulk;              /* it writes so much anew that packing small contents pays */
         errint_t error; /* capturing failed */
         struct dirty dirty; /* sorted; given back if the checkpoint fails */
         struct pool memory; /* of the arrays */
@@ -147,6 +155,13 @@ struct record_index {
         size_t n, cap;
 };
 
+/* The last round of store_compact. */
+struct compaction {
+        uint64_t seq, gaps; /* when it began */
+        uint64_t reserved;  /* in the content file, until a checkpoint has moved its files; 0: it is over */
+        bool marked;        /* its files wait for the next capture */
+};
+
 struct sqlite_store {
         struct store base;
         char *path, *log_path, *content_path;
@@ -173,6 +188,7 @@ struct sqlite_store {
         struct oplog *log;
         struct content *content; /* serialised inside */
         struct ballast *ballast; /* likewise */
+        struct history *history; /* likewise; NULL: none is kept */
 
         pthread_mutex_t lock;
         /* protected by lock: */
@@ -188,7 +204,9 @@ struct sqlite_store {
                                 not do: another history that is taken over may have lower ones */
         bool replacing;      /* the state is of another history than the home: the next checkpoint writes all of it */
         uint64_t promised, adopted;
-        bool stamps; /* the feature level allows them in the log */
+        unsigned feature_level;
+        struct burst burst;
+        uint64_t diverted; /* bytes since the last capture that went to the content file and could have gone to the log */
         enum sync_level level;
         bool direct;
         bool content_new;         /* content was written since the last content flush began */
@@ -203,6 +221,7 @@ struct sqlite_store {
         bool no_space;            /* the last checkpoint found the disk full */
         bool want_dead_freed;     /* a reservation failed while dead extents wait for a checkpoint */
         bool tight;               /* from a failed reservation to the first write after a checkpoint: deletions are checkpointed at once */
+        struct compaction compaction;
         uint64_t retry_used;      /* the next checkpoint is wanted from here */
         bool waits_for_room;      /* in trouble, and the rescue found the disk full */
         uint64_t rescue_bytes;    /* with waits_for_room: the next rescue needs at least this much for contents; under home_lock */
@@ -231,6 +250,9 @@ void file_rewrite(struct sqlite_store *s, uint64_t ino);       /* the next check
 void track_record(struct sqlite_store *s, const struct store_record *r, struct oplog_record *placed);
 void index_add(struct sqlite_store *s, unsigned half, const struct oplog_record *r);
 void index_clear(struct sqlite_store *s, unsigned half); /* gives its memory back, too */
+
+/* store_slices.c. Under lock. Divides the extents of a transaction's payload among its files; what no file takes is superseded. */
+void track_slices(struct sqlite_store *s, const struct store_record *r, const struct oplog_record *placed);
 
 /* store_append.c */
 errint_t store_append_record(struct store *base, const struct store_record *r);
@@ -268,9 +290,30 @@ errint_t store_fresh_home(struct sqlite_store *s); /* under home_lock: opens it 
 void store_fail_with(struct sqlite_store *s, const char *what, errint_t error);
 errint_t store_put_file_piece(struct sqlite_store *s, uint64_t ino, const struct file_piece *p, const void *inline_data);
 
+/* store_content.c: takes `lock`. */
+struct content_request {
+        enum content_stream stream;
+        const void *data; /* the stored form */
+        size_t len;
+        bool optional; /* it has no reservation, and may go to the log or a row instead */
+};
+/* *ret_extents is malloc'ed. An optional content that the file does not take is no error: *ret_n is 0 then. */
+errint_t store_write_content(struct sqlite_store *s, const struct content_request *q, struct oplog_extent **ret_extents, size_t *ret_n);
+
+/* store_compact.c */
+void store_compact(struct sqlite_store *s); /* after a checkpoint, under home_lock; may make another one due */
+
 /* store_replace.c */
 errint_t store_replace(struct store *base, const struct state *state, uint64_t adopted, void (*captured)(void *ctx), void *ctx);
 errint_t store_set_cluster_id(struct store *base, const uint8_t id[CLUSTER_ID_SIZE]);
+
+/* store_history.c */
+errint_t store_open_history(struct sqlite_store *s, const struct state *state);
+void store_history_begin(struct sqlite_store *s, const struct store_record *r); /* under lock, around tracking a record */
+void store_history_end(struct sqlite_store *s, const struct store_record *r);
+void store_history_keep(struct sqlite_store *s, struct file *f);  /* under lock; may take the extents of f's only piece */
+bool store_shed_history(struct sqlite_store *s);                  /* on a full disk; true: some was pruned, try again */
+bool store_shed_history_locked(struct sqlite_store *s);           /* under home_lock */
 
 /* store_space.c */
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees);
@@ -284,6 +327,7 @@ struct replayed {
         uint64_t operations;
         uint64_t end[2];
         uint32_t chain[2];
+        uint64_t content_end; /* of the last extent that was replayed, if the next record may have been packed behind it; else 0 */
         bool used[2];     /* the half holds records */
         bool cut;         /* what follows is not taken */
         char reason[192]; /* why, in words; also of a torn end. Empty: nothing was left behind */

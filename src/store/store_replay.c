@@ -23,7 +23,7 @@ struct replay {
 
 static errint_t cut(struct replay *x, const struct oplog_record *r, const char *why) {
         x->out->cut = true;
-        (void)snprintf(x->out->reason, sizeof(x->out->reason), "the log is cut behind operation %ju: the record of %ju %s",
+        (void)snprintf(x->out->reason, sizeof(x->out->reason), "the log is truncated after operation %ju: the record of %ju %s",
                        (uintmax_t)x->state->pos.seq, (uintmax_t)r->pos.seq, why); /* fits */
         return REPLAY_END;
 }
@@ -31,7 +31,7 @@ static errint_t cut(struct replay *x, const struct oplog_record *r, const char *
 static errint_t take_epoch(struct replay *x, const struct oplog_record *r) {
         struct sqlite_store *s = x->s;
         if (r->pos.seq > x->state->pos.seq)
-                return cut(x, r, "is an epoch's, and operations before it are missing");
+                return cut(x, r, "starts an epoch, and operations before it are missing");
         if (r->pos.seq < x->home_seq)
                 return 0;
         if (r->kind == OPLOG_ADOPTED)
@@ -70,20 +70,22 @@ static errint_t read_extents(struct replay *x, const struct oplog_record *r, voi
         if (!payload)
                 return -ENOMEM;
         if (!s->content)
-                return cut(x, r, "names the content file, which is missing");
+                return cut(x, r, "refers to the content file, which is missing");
         errint_t e = content_read(s->content, r->extents, r->n_extents, payload, r->payload_len, r->payload_crc);
         if (e == -EBADMSG && r->pos.seq <= x->durable.seq)
                 e = pass_damaged_content(x, r);
         if (e == -EBADMSG)
-                return cut(x, r, "names content that is not in the content file");
+                return cut(x, r, "refers to content that is not in the content file");
         if (e < 0)
                 return e;
         if (!s->read_only && content_mark_used(s->content, r->extents, r->n_extents) < 0)
-                return cut(x, r, "names extents that are in use");
+                return cut(x, r, "refers to extents that are in use");
         e = s->read_only || s->deferred ? 0 : content_write_again(s->content, r->extents, r->n_extents, payload, r->payload_len);
         if (e < 0)
                 return e;
         s->content_new = true;
+        if (state_feature_level(x->state) >= PACK_FEATURE_LEVEL && r->payload_len <= CONTENT_PACK_MAX)
+                x->out->content_end = r->extents[r->n_extents - 1].offset + r->extents[r->n_extents - 1].length;
         struct oplog_extent *extents = xcalloc(r->n_extents, sizeof(*extents));
         memcpy(extents, r->extents, r->n_extents * sizeof(*extents));
         placed->extents = s->read_only ? NULL : extents;
@@ -99,6 +101,8 @@ static errint_t apply_record(struct replay *x, const struct oplog_record *r, con
         cleanup_free void *scratch = NULL, *zeros = NULL;
         struct op_result result;
         const struct position before = x->state->pos;
+        if (x->content_damaged && r->head_len > 0 && *(const uint8_t *)r->head == OP_TXN) /* zeros cannot stand in for its table */
+                return cut(x, r, "is a transaction whose content is damaged");
         errint_t e = op_decode(r->head, r->head_len, payload, r->payload_len, &op, &scratch);
         if (e == -EBADMSG || (e == 0 && (op.payload.form != r->form || op.payload.raw_len != r->raw_len)))
                 return -ENOTSUP;
@@ -117,6 +121,7 @@ static errint_t apply_record(struct replay *x, const struct oplog_record *r, con
                 return e;
         const struct store_record record = {
                 .pos = x->state->pos, .op = &op, .head = r->head, .head_len = r->head_len, .changes = &x->changes, .state = x->state};
+        x->s->feature_level = state_feature_level(x->state);
         if (!x->s->read_only)
                 track_record(x->s, &record, placed);
         if (x->config->replayed && record.pos.seq > x->s->told_seq)
@@ -133,7 +138,7 @@ static errint_t take_operation(struct replay *x, const struct oplog_record *r) {
                 return 0;
         }
         if (r->pos.seq != x->state->pos.seq + 1 || r->pos.epoch < x->state->pos.epoch)
-                return cut(x, r, "does not follow it");
+                return cut(x, r, "is out of sequence");
         placed.extents = NULL;
         placed.n_extents = 0;
         x->content_damaged = false;
@@ -164,7 +169,7 @@ static errint_t replay_half(struct replay *x, unsigned half) {
         if (r == REPLAY_END)
                 return 0;
         if (r == 0 && torn[0] && !x->out->reason[0])
-                (void)snprintf(x->out->reason, sizeof(x->out->reason), "the log is cut behind operation %ju: %s",
+                (void)snprintf(x->out->reason, sizeof(x->out->reason), "the log is truncated after operation %ju: %s",
                                (uintmax_t)x->state->pos.seq, torn); /* fits */
         return r;
 }
@@ -190,7 +195,7 @@ static void judge_end(struct replay *x) {
         else if (!out->cut) /* a cut brings new salts, so that the next start does not find those records again */
                 out->cut = continues(x, 1 - first) || (!out->used[1 - first] && continues(x, first));
         if (out->cut && !out->reason[0])
-                (void)snprintf(out->reason, sizeof(out->reason), "the log is cut behind operation %ju: the next record is missing",
+                (void)snprintf(out->reason, sizeof(out->reason), "the log is truncated after operation %ju: the next record is missing",
                                (uintmax_t)reached.seq); /* fits */
 }
 

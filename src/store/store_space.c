@@ -2,6 +2,7 @@
  * is kept by a ballast file beside it, which is given up when a checkpoint (or a content that was promised room) finds the disk full,
  * and made again when space has returned. While it cannot be, only operations that free something are let in, and the
  * content file returns its free extents to the filesystem. */
+#include "hold.h"
 #include "store_private.h"
 
 static_assert(STORE_RESERVE_UNIT == CONTENT_UNIT, "reservations are counted in units of the content file");
@@ -43,6 +44,39 @@ static bool room_again(struct sqlite_store *s) {
         return true;
 }
 
+static errint_t find_room(struct sqlite_store *s, uint64_t bytes, bool frees) {
+        if (!frees && !(full_before(s) ? room_again(s) : store_hold_ballast(s)))
+                return -ENOSPC;
+        return bytes >= CONTENT_THRESHOLD ? content_reserve(s->content, bytes) : 0;
+}
+
+/* Old versions go before a write is refused. */
+static bool prune_history(struct sqlite_store *s) {
+        if (!history_has_stored(s->history))
+                return false;
+        HOLD(&s->home_lock);
+        if (!store_shed_history_locked(s))
+                return false;
+        if (home_shrink(s->home, UINT64_MAX) < 0) /* small versions were in its pages */
+                s->home_doubtful = true;
+        else
+                store_restore_ballast(s);
+        return true;
+}
+
+/* Pruning leaves gaps between packed contents as deleting does, but no checkpoint follows it. */
+static void compact_after_pruning(struct sqlite_store *s) {
+        if (!history_was_shed(s->history))
+                return;
+        HOLD(&s->home_lock);
+        (void)pthread_mutex_lock(&s->lock);
+        bool idle = !s->capture.active; /* else that checkpoint compacts */
+        s->compaction.seq = 0;
+        (void)pthread_mutex_unlock(&s->lock);
+        if (idle)
+                store_compact(s);
+}
+
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
         (void)pthread_mutex_lock(&s->lock);
@@ -52,15 +86,15 @@ errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         (void)pthread_mutex_unlock(&s->lock);
         if (r < 0)
                 return r;
-        if (!frees && !(full_before(s) ? room_again(s) : store_hold_ballast(s)))
-                r = -ENOSPC;
-        else if (bytes >= CONTENT_THRESHOLD)
-                r = content_reserve(s->content, bytes);
+        do
+                r = find_room(s, bytes, frees);
+        while (disk_is_full(r) && prune_history(s));
         if (disk_is_full(r)) {
                 (void)pthread_mutex_lock(&s->lock);
                 s->want_dead_freed = true;
                 s->tight = true;
                 (void)pthread_mutex_unlock(&s->lock);
+                compact_after_pruning(s);
                 return -ENOSPC;
         }
         return r;

@@ -3,6 +3,7 @@
 #include "store_private.h"
 
 #include "base/log.h"
+#include "store/files.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -25,6 +26,9 @@ static void store_set_barrier_bytes(struct store *base, uint64_t bytes) {
         (void)pthread_mutex_lock(&s->lock);
         s->barrier_bytes = bytes ? bytes : BARRIER_BYTES_DEFAULT;
         (void)pthread_mutex_unlock(&s->lock);
+}
+struct history *store_history(struct store *s) {
+        return STORE_OF(s)->history;
 }
 static void store_close_sqlite(struct store *base) {
         sqlite_store_free(STORE_OF(base));
@@ -56,8 +60,8 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         struct sqlite_store *s = NEW(struct sqlite_store);
         s->base.ops = &sqlite_ops;
         s->path = xstrdup(config->path);
-        s->log_path = home_path_with(config->path, "-oplog");
-        s->content_path = home_path_with(config->path, "-content");
+        s->log_path = home_path_with(config->path, OPLOG_SUFFIX);
+        s->content_path = home_path_with(config->path, CONTENT_SUFFIX);
         s->disk = config->disk ? config->disk : disk_system();
         s->metrics = config->metrics ? config->metrics : &s->own_metrics;
         (void)snprintf(s->boot_id, sizeof(s->boot_id) - 1, "%s",
@@ -80,6 +84,7 @@ void sqlite_store_free(struct sqlite_store *s) {
                 return;
         capture_done(&s->capture);
         reuse_done(&s->reuse);
+        history_close(s->history);
         oplog_close(s->log);
         content_close(s->content);
         home_close(s->home);
@@ -144,7 +149,7 @@ static void on_piece(void *ctx, uint64_t ino, const struct piece *p) {
         struct sqlite_store *s = o->s;
         if (p->n_extents > 0 && s->content && content_mark_used(s->content, p->extents, p->n_extents) < 0) {
                 char line[96];
-                (void)snprintf(line, sizeof(line), "inode %ju: its extents overlap others or lie behind the end of the content file",
+                (void)snprintf(line, sizeof(line), "inode %ju: its extents overlap others or lie beyond the end of the content file",
                                (uintmax_t)ino);
                 on_fault(o, line);
                 return;
@@ -216,7 +221,7 @@ static errint_t open_content(struct opening *o, bool fresh) {
         if (r == -ENOENT) {
                 errint_t e = fresh ? 0 : home_has_extents(s->home, &named);
                 if (e < 0 || named)
-                        damaged(o, s->content_path, "is missing, and holds contents of this database");
+                        damaged(o, s->content_path, "is missing, but holds file content of this database");
                 if (s->read_only)
                         return 0;
         }
@@ -228,7 +233,7 @@ static errint_t open_content(struct opening *o, bool fresh) {
                 return 0;
         }
         if (r == -EXDEV)
-                return refuse(o, -EBADMSG, s->content_path, "is the content file of another database; left as it is");
+                return refuse(o, -EBADMSG, s->content_path, "is the content file of another database; left unchanged");
         return r < 0 ? refuse(o, r, s->content_path, strerror(-r)) : 0;
 }
 
@@ -244,8 +249,8 @@ static void log_size_fits(struct opening *o, bool *ret_any_size) {
         *ret_any_size = r == 0 && size != s->log_size + OPLOG_PAGE && !(s->meta.clean && size < s->log_size + OPLOG_PAGE);
         if (*ret_any_size)
                 damaged(o, s->log_path,
-                        size > s->log_size + OPLOG_PAGE ? "is longer than its database knows"
-                                                        : "is shorter than its database knows: operations may be lost");
+                        size > s->log_size + OPLOG_PAGE ? "is longer than the database expects"
+                                                        : "is shorter than the database expects: operations may be lost");
 }
 
 static errint_t open_log(struct opening *o) {
@@ -267,18 +272,18 @@ static errint_t open_log(struct opening *o) {
         config.read_only = s->read_only;
         errint_t r = oplog_open(&config, false, &s->log);
         if (r == -ENOENT && !s->meta.clean)
-                damaged(o, s->log_path, "is missing: what was done since the last checkpoint is lost");
+                damaged(o, s->log_path, "is missing: changes since the last checkpoint are lost");
         if ((r == -ENOENT || r == -EBADMSG) && s->meta.clean && !s->read_only)
                 r = oplog_open(&config, true, &s->log); /* empty by what the home says; an interrupted creation is taken over */
         if (r == -ENOENT)
                 return 0;
         if (r == -EXDEV)
-                return refuse(o, -EBADMSG, s->log_path, "is the log of another database; left as it is");
+                return refuse(o, -EBADMSG, s->log_path, "is the log of another database; left unchanged");
         if (r == -EBADMSG || r == -EEXIST) {
                 damaged(o, s->log_path, "its header is damaged");
                 return 0;
         }
-        return r < 0 ? refuse(o, r, s->log_path, r == -EINVAL ? "sync method, padding and log size do not go together" : strerror(-r)) : 0;
+        return r < 0 ? refuse(o, r, s->log_path, r == -EINVAL ? "sync method, padding and log size are incompatible" : strerror(-r)) : 0;
 }
 
 static errint_t load(struct opening *o, struct state *state, uint64_t **ret_bad, size_t *ret_n_bad) {
@@ -311,12 +316,13 @@ static errint_t replay(struct opening *o, struct state *state, struct replayed *
         if (!s->log || s->meta.clean)
                 return 0;
         if (o->faults > o->out->n_damaged) {
-                say(o, s->log_path, "is not applied: on a tree that lacks more than contents, its operations could mean other files");
+                say(o, s->log_path, "is not replayed: the tree is missing more than file content, so its operations could affect the "
+                                    "wrong files");
                 return 0;
         }
         errint_t r = store_replay(s, o->config, state, o->out, x);
         if (r == -ENOTSUP)
-                return refuse(o, r, s->log_path, "has an intact record that this program cannot read: use a newer one; left as it is");
+                return refuse(o, r, s->log_path, "has an intact record that this version cannot read: upgrade Coterie; left unchanged");
         if (r < 0)
                 return refuse(o, r, s->log_path, strerror(-r));
         if (x->damage[0]) {
@@ -339,6 +345,7 @@ static void save_cut(struct sqlite_store *s, const struct replayed *x) {
         cut_copy_save(&(struct cut_copy){.disk = s->disk,
                                          .path = s->path,
                                          .content = s->content,
+                                         .shared_unit = x->content_end / CONTENT_UNIT * CONTENT_UNIT,
                                          .half_size = oplog_half_size(s->log),
                                          .half = half,
                                          .end = x->end[half],
@@ -438,6 +445,8 @@ static errint_t open_all(struct opening *o, struct state *state) {
                 r = open_log(o);
         if (r == 0)
                 r = load(o, state, &out->damaged, &out->n_damaged);
+        if (r == 0 && o->config->history && s->content && o->faults == 0)
+                r = store_open_history(s, state);
         if (r == 0)
                 r = replay(o, state, &x);
         if (r < 0)
@@ -455,7 +464,7 @@ static errint_t open_all(struct opening *o, struct state *state) {
                 return 0;
         if (x.reason[0])
                 save_cut(s, &x);
-        s->stamps = state_feature_level(state) >= OPLOG_STAMP_FEATURE_LEVEL;
+        s->feature_level = state_feature_level(state);
         s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
         return s->deferred ? start_deferred(o) : start(o, state, &x);
 }

@@ -43,6 +43,7 @@ void file_push(struct file *f, const struct file_piece *p) {
 }
 
 void file_drop_pieces(struct sqlite_store *s, struct file *f) {
+        store_history_keep(s, f);
         for (size_t i = 0; i < f->n; i++) {
                 if (f->pieces[i].n_extents > 0)
                         content_free_at(s->content, f->pieces[i].extents, f->pieces[i].n_extents, s->tick);
@@ -65,11 +66,14 @@ void file_rewrite(struct sqlite_store *s, uint64_t ino) {
 }
 
 /* Edits cost room and time: beyond these bounds the whole content is cheaper. */
-static bool too_many_edits(const struct file *f) {
+static bool too_many_edits(const struct sqlite_store *s, const struct file *f) {
         uint64_t inlined = 0, in_extents = 0;
         for (size_t i = 1; i < f->n; i++)
                 *(f->pieces[i].n_extents > 0 ? &in_extents : &inlined) += f->pieces[i].stored_len;
-        return f->n > EDITS_MAX || inlined > f->pieces[0].stored_len / 2 || in_extents > f->pieces[0].stored_len;
+        uint64_t base = f->pieces[0].stored_len, most = EDITS_MIN;
+        if (s->feature_level >= PACK_FEATURE_LEVEL)
+                most = MIN_OF(MAX_OF(base / EDIT_SHARE, EDITS_MIN), EDITS_MAX);
+        return base < CONTENT_THRESHOLD || f->n > most || inlined > base / 2 || in_extents > base;
 }
 
 static struct file_piece piece_of(const struct store_record *r, struct oplog_record *placed, bool base) {
@@ -135,7 +139,7 @@ static void track_whole(struct sqlite_store *s, const struct store_record *r, ui
 }
 
 static void track_content(struct sqlite_store *s, const struct store_record *r, const struct change *c, struct oplog_record *placed) {
-        bool with_payload = op_kind_has(r->op->kind, OP_HAS_PAYLOAD);
+        bool with_payload = op_kind_has(r->op->kind, OP_HAS_PAYLOAD) && r->op->kind != OP_TXN; /* see track_slices */
         bool stored = with_payload && r->op->payload.len > 0 && (placed->n_extents > 0 || placed->log_len > 0);
         if (stored && c->size > 0 && payload_is_content(r->op, c->size)) {
                 track_whole(s, r, c->ino, placed);
@@ -155,7 +159,7 @@ static void track_content(struct sqlite_store *s, const struct store_record *r, 
         f = file_get(s, c->ino);
         file_push(f, &p);
         (void)dirty_mark(&s->dirty, c->ino, DIRTY_CONTENT);
-        if (!holes && !f->pieces[0].pending && too_many_edits(f))
+        if (!holes && !f->pieces[0].pending && too_many_edits(s, f))
                 file_rewrite(s, c->ino);
 }
 
@@ -212,9 +216,13 @@ void track_record(struct sqlite_store *s, const struct store_record *r, struct o
         s->pos = r->pos;
         s->tick++;
         s->dirty.other = true;
+        store_history_begin(s, r);
         for (size_t i = 0; i < r->changes->n; i++)
                 track_change(s, r, &r->changes->items[i], placed);
-        if (placed->n_extents > 0) /* refused, or nobody's content: needed by replay alone */
+        store_history_end(s, r);
+        if (placed->n_extents > 0 && r->changes->n_steps > 0)
+                track_slices(s, r, placed);
+        else if (placed->n_extents > 0) /* refused, or nobody's content: needed by replay alone */
                 content_free_at(s->content, placed->extents, placed->n_extents, s->tick);
         free((void *)(uintptr_t)placed->extents);
         placed->extents = NULL;

@@ -4,6 +4,7 @@
   tests/amplification/amplify.py                    the matrix: all sizes, patterns, random and text, one and many files, synced or not
   tests/amplification/amplify.py --short            the named measurements that CI runs: replace, touch, mv, edits, creation, isolated updates, ...
   tests/amplification/amplify.py --named            more of them, and longer (20 minutes, of which most is waiting)
+  tests/amplification/amplify.py --real             real text, certificates and random bytes at many sizes; draws bytes-by-size.svg
 
 Exit status 1 if a bound is exceeded. Writes amplification.json, .csv, .svg and .png to --out. Root, loop devices and FUSE; everything lives in namespaces of its own.
 """
@@ -37,7 +38,8 @@ def parse():
     parser.add_argument('--quick', action='store_true', help='a quarter of the updates where there is no bound')
     parser.add_argument('--named', action='store_true')
     parser.add_argument('--short', action='store_true')
-    parser.add_argument('--only', action='append', default=[], help='with --short or --named: only this one')
+    parser.add_argument('--real', action='store_true')
+    parser.add_argument('--only', action='append', default=[], help='with --short, --named or --real: only this one')
     parser.add_argument('--out', default=str(HERE.parents[1] / 'build' / 'amplification'))
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     return parser.parse_args()
@@ -60,6 +62,7 @@ def matrix(options, directory, told):
 
 def run(options, directory):
     import bounds
+    import plot
     import report
     print(report.LEGEND)
     print(report.header(), flush=True)
@@ -70,13 +73,15 @@ def run(options, directory):
             print(report.row(result), flush=True)
         for fault in faults:
             print('EXCEEDED  ' + fault, flush=True)
-    if options.short or options.named:
-        outcome = bounds.run_all(directory, told, options.fs, options.named, options.only)
+    if options.real:
+        outcome = bounds.run_all(directory, told, bounds.real_sweep(options.fs), options.only)
+    elif options.short or options.named:
+        outcome = bounds.run_all(directory, told, bounds.cases(options.fs, options.named), options.only)
     else:
         outcome = matrix(options, directory, told)
     results = [r for _, r, _ in outcome if r]
     report.write_files(options.out, results, options.fs, options.level)
-    picture = report.plot(options.out, results)
+    picture = (plot.draw if options.real else report.plot)(options.out, results)
     print('written: %s/amplification.json, .csv%s' % (options.out, ' and ' + picture if picture else ''))
     bad = sum(1 for _, _, faults in outcome if faults)
     print('%d passed, %d failed, 0 skipped' % (len(outcome) - bad, bad))

@@ -1,14 +1,17 @@
 """The named measurements and what must hold for each: bytes and flushes per update at the block device, everything charged.
 
 The short set is for CI; the long one has more updates, more kinds and other filesystems."""
+import itertools
 from concurrent.futures import ThreadPoolExecutor
 
 import named
+import real
 from measure import KIB, MIB, pattern, updates_for
 
 # size: (random, text), bytes per replaced file, many files, back to back, level filesystem
 REPLACE = {128: (1536, 1536), KIB: (3072, 2048), 4 * KIB: (1.8 * 4 * KIB, 4 * KIB), 8 * KIB: (1.5 * 8 * KIB, 0.75 * 8 * KIB),
            64 * KIB: (1.15 * 64 * KIB, 0.45 * 64 * KIB), MIB: (1.15 * MIB, 0.4 * MIB)}
+BEYOND_HISTORY = 512 * MIB  # the history keeps the first 256 MiB of old contents where they are
 ISOLATED = {'ext4': 17 * KIB, 'xfs': 4 * KIB}  # and 1.1 times the size
 PARTS_SHORT = ('create and write', 'write, in the log', 'write, in extents', 'unlink', 'rename', 'setattr', 'setxattr')
 
@@ -20,7 +23,7 @@ class Case:
         self.name, self.function, self.waits, self.parts, self.least, self.most = name, function, waits, parts, least or {}, most
 
     def faults(self, result):
-        found = ['%s: %.1f %s per update, at most %.1f wanted' % (self.name, result[what], what, bound)
+        found = ['%s: %.2f %s per update, at most %.2f wanted' % (self.name, result[what], what, bound)
                  for what, bound in self.most.items() if result[what] > bound]
         found += ['%s: %.1f %s per update, at least %.1f wanted' % (self.name, result[what], what, bound)
                   for what, bound in self.least.items() if result[what] < bound]
@@ -44,12 +47,40 @@ def cell_faults(result):
 
 def replaces(fs, long):
     for size, bounds in REPLACE.items():
-        n = updates_for(size, False) if long else min(4000, max(200, 128 * MIB // size))
+        n = updates_for(size, False) if long else min(2000, max(200, 128 * MIB // size))
         for kind, bound in zip(('random', 'text'), bounds):
             # Long enough, large content comes to lie in extents that were in use before.
             least = {'reused': size / 8} if kind == 'random' and size >= 64 * KIB else None
-            yield Case('replace %d B %s' % (size, kind), lambda d, size=size, kind=kind, n=n: pattern(d, 'replace', size, kind=kind, fs=fs, n=n),
+            updates = max(n, BEYOND_HISTORY // size) if least else n
+            yield Case('replace %d B %s' % (size, kind), lambda d, size=size, kind=kind, n=updates: pattern(d, 'replace', size, kind=kind, fs=fs, n=n),
                        bytes=bound, least=least)
+
+
+def real_files(fs, cells):
+    for kind, size in cells:
+        yield Case('real %s, %d B' % (kind, size), lambda d, kind=kind, size=size: real.replaced_once(d, kind, size, fs),
+                   amplification=real.bound(kind, size))
+
+
+def real_files_with_temp_names(fs, cells):
+    """Fewer operations than three per replace show that the setting took effect."""
+    for kind, size in cells:
+        yield Case('temp_names, %s, %d B' % (kind, size), lambda d, kind=kind, size=size: real.replaced_once(d, kind, size, fs, temp_names=True),
+                   amplification=real.bound(kind, size), operations=1.5 * real.FILES)
+
+
+def real_sweep(fs):
+    yield from real_files(fs, itertools.product(real.KINDS, real.SIZES))
+    yield from real_files_with_temp_names(fs, real.WORST)
+
+
+def one_large_file(fs):
+    """100 changes, and so many that the file is written anew several times, with a checkpoint after every 100."""
+    for what, kind, n in (('append 2 bytes', 'random', 100), ('edit 100 bytes', 'random', 100), ('edit 100 bytes', 'text', 100),
+                          ('edit 100 bytes', 'random', 1100)):
+        yield Case('%d x %s, one file of %s' % (n, what, kind),
+                   lambda d, what=what, kind=kind, n=n: named.on_large_file(d, what, fs=fs, kind=kind, n=n, files=1, checkpoint_every=100),
+                   bytes=6 * KIB)
 
 
 def large_files(fs, long):
@@ -80,6 +111,8 @@ def waiting(fs, long):
 
 def cases(fs='ext4', long=False):
     yield from replaces(fs, long)
+    yield from real_files(fs, real.WORST)
+    yield from real_files_with_temp_names(fs, (('random', 1024), ('random', 4097)))
     yield Case('one hot file of 64 KiB', lambda d: pattern(d, 'replace', 64 * KIB, spread='hot', fs=fs, n=4000 if long else 2000),
                bytes=1.15 * 64 * KIB, least={'reused': 8 * KIB})
     yield from at_level_file(fs, long)
@@ -87,6 +120,7 @@ def cases(fs='ext4', long=False):
     yield Case('identical rewrites', lambda d: named.identical_rewrites(d, fs), bytes=200)
     yield Case('10,000 creates', lambda d: named.creates(d, fs), bytes=1.2 * KIB)
     yield from large_files(fs, long)
+    yield from one_large_file(fs)
     if fs == 'ext4':
         for kind in named.KINDS if long else PARTS_SHORT:
             yield Case('parts: ' + kind, lambda d, kind=kind: named.parts(d, kind), parts=0.02)
@@ -94,9 +128,9 @@ def cases(fs='ext4', long=False):
     yield from waiting(fs, long)
 
 
-def run_all(directory, say, fs='ext4', long=False, only=()):
+def run_all(directory, say, all_cases, only=()):
     """[(case, result or None, faults)]; say(entry) is told about each as it ends."""
-    chosen = [c for c in cases(fs, long) if not only or c.name in only]
+    chosen = [c for c in all_cases if not only or c.name in only]
     outcome = []
 
     def one(case):

@@ -4,6 +4,7 @@ Bytes are the sectors written at the block device times 512, from a settled stat
 `coterie sync --checkpoint` and a syncfs of the filesystem that holds the database. Flushes are the device's, too.
 """
 import base64
+import functools
 import os
 import random
 import time
@@ -104,6 +105,7 @@ def measure(place, name, n, size, update, prepare=None, last_n=None, **facts):
 NAMES = ('web', 'mail', 'db', 'cache', 'build', 'router', 'backup', 'monitor', 'ldap', 'proxy', 'git', 'files')
 
 
+@functools.cache  # several measurements use the same files of 1 MiB
 def text(seed, size):
     """Configuration as machines write it: sections, keys, addresses, identifiers; no two alike."""
     r = random.Random(seed)

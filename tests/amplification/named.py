@@ -12,7 +12,7 @@ def large_files(place, count, contents):
         write_file(place, 'large%d' % i, contents[i], os.O_CREAT)
 
 
-def on_large_file(directory, what, fs='ext4', kind='random', n=1000, files=20):
+def on_large_file(directory, what, fs='ext4', kind='random', n=1000, files=20, checkpoint_every=0):
     """touch, chmod, mv, append of 2 bytes, edit of 100 bytes: on files of 1 MiB."""
     contents = Contents(kind, MIB)
     r = random.Random(3)
@@ -38,7 +38,12 @@ def on_large_file(directory, what, fs='ext4', kind='random', n=1000, files=20):
             os.pwrite(fd, r.randbytes(100), r.randrange(MIB - 100))
             os.close(fd)
         action = {'touch': touch, 'chmod': chmod, 'mv': mv, 'append 2 bytes': append, 'edit 100 bytes': edit}[what]
-        return measure(place, '%s, file of 1 MiB (%s)' % (what, kind), n, 0, action, lambda: large_files(place, files, contents), fs=fs,
+
+        def update(i):
+            if checkpoint_every and i and i % checkpoint_every == 0:
+                place.daemon.sync(checkpoint=True)
+            action(i)
+        return measure(place, '%s, file of 1 MiB (%s)' % (what, kind), n, 0, update, lambda: large_files(place, files, contents), fs=fs,
                        files=files)
 
 

@@ -9,16 +9,25 @@ endfunction()
 
 coterie_cli_group(archive 900 full asan)
 coterie_cli_group(load 900 quick asan)
+coterie_cli_group(repo 900 full asan)
+coterie_cli_group(repo_disk 900 full)
 coterie_cli_group(released 900 quick asan)
 coterie_cli_group(documents 900 full)
 coterie_cli_group(conflicts 900 quick asan)
 coterie_cli_group(conflict_paths 900 full asan)
 coterie_cli_group(wrong 900 quick asan)
+coterie_cli_group(words 900 quick asan)
 coterie_cli_group(daily 900 quick asan)
+coterie_cli_group(history 900 full asan)
+coterie_cli_group(history_limits 900 full)
 coterie_cli_group(watch 900 full asan-too)
+coterie_cli_group(txn 900 full asan)
+coterie_cli_group(rules 900 full asan)
+coterie_cli_group(pmxcfs 900 full asan)
 coterie_cli_group(lock 900 quick asan)
 coterie_cli_group(restart 900 full asan)
 coterie_cli_group(doctor 900 quick asan)
+coterie_cli_group(inputs 900 quick asan)
 coterie_cli_group(group 900 quick asan)
 coterie_cli_group(messages 900 quick asan)
 coterie_cli_group(observe 900 quick asan-too)
@@ -28,6 +37,15 @@ coterie_cli_group(progress 900 full asan-too)
 add_test(NAME cli.conflict_paths_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} conflict_paths)
 set_tests_properties(cli.conflict_paths_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800 ENVIRONMENT COTERIE_ROUNDS=100)
+
+add_test(NAME cli.history_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history)
+set_tests_properties(cli.history_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=40)
+
+add_test(NAME cli.repo_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} repo repo_disk)
+set_tests_properties(cli.repo_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600
+  ENVIRONMENT "COTERIE_LONG=1;COTERIE_FILES=100000")
 
 # Loaded before the command, to make a slow disk.
 add_library(slowread MODULE slowread.c)

@@ -177,7 +177,7 @@ def sockets_are_left_out(t):
     with socket.socket(socket.AF_UNIX) as s:
         s.bind(str(d.mnt / 'socket'))
     done = d.coterie('dump', t.dir / 'a.tar')
-    eq('1 sockets left out' in done.stdout, True, done.stdout)
+    eq('1 socket skipped' in done.stdout, True, done.stdout)
     with tarfile.open(t.dir / 'a.tar') as tar:
         eq(tar.getnames(), ['.'])
     d.coterie('backup', t.dir / 'a.backup')
@@ -225,7 +225,7 @@ def load_refuses(t):
     sound = (t.dir / 'a.tar').read_bytes().rstrip(b'\0')
     (t.dir / 'cut.tar').write_bytes(sound + bytes(-len(sound) % 512))  # between two entries
     done = d.coterie('load', '--merge', t.dir / 'cut.tar', check=False)
-    eq((done.returncode, 'no end mark' in done.stderr), (1, True), done.stderr)
+    eq((done.returncode, 'the end marker is missing' in done.stderr), (1, True), done.stderr)
     for junk in (os.urandom(5000), b''):
         (t.dir / 'junk').write_bytes(junk)
         done = d.coterie('load', '--merge', t.dir / 'junk', check=False)
@@ -309,7 +309,7 @@ def nothing_is_overwritten(t):
     old = file.read_bytes()
     (d.mnt / 'new').write_text('new')
     done = d.coterie('backup', file, check=False)
-    eq((done.returncode, 'is there already' in done.stderr), (1, True), done.stderr)
+    eq((done.returncode, 'already exists' in done.stderr), (1, True), done.stderr)
     eq(file.read_bytes(), old)
     d.coterie('backup', file, '--replace')
     eq(file.read_bytes() != old, True)
@@ -318,7 +318,7 @@ def nothing_is_overwritten(t):
         place.mkdir()
         (place / name).write_bytes(b'precious')
         done = run('restore', file, '--db', place / 'tree.db')
-        eq((done.returncode, b'nothing is overwritten' in done.stderr), (1, True), done.stderr)
+        eq((done.returncode, b'was not overwritten' in done.stderr), (1, True), done.stderr)
         eq([(p.name, p.read_bytes()) for p in place.iterdir()], [(name, b'precious')])
     # What an interrupted backup left is in nobody's way.
     (t.dir / 'b.backup.partial').write_bytes(b'half')
@@ -380,6 +380,41 @@ def one_position(t):
         stop.set()
         writer.join()
     t.note('the last dump had %d of the first file' % a)
+
+
+@test
+def changes_between_portions_belong_to_it(t):
+    """The tree takes several portions. A backup is read back, and restored, only with the digest of one position."""
+    d = t.daemon()
+    files, rounds, stop = 8000, 0, threading.Event()
+    (d.mnt / 'big').mkdir()
+    for i in range(files):
+        os.mknod(d.mnt / 'big' / str(i))
+
+    def change():
+        nonlocal rounds
+        while not stop.is_set():
+            old, new = d.mnt / 'big' / str(rounds * 37 % files), d.mnt / 'new'
+            os.chmod(old, 0o600 + rounds % 8)
+            os.setxattr(old, 'user.round', b'%d' % rounds)
+            new.mkdir()
+            os.link(old, new / 'link')
+            os.unlink(old)
+            (new / 'link').write_text('%d' % rounds)
+            os.rename(new / 'link', old)
+            new.rmdir()
+            rounds += 1
+    writer = threading.Thread(target=change)
+    writer.start()
+    try:
+        for i in range(5):
+            d.coterie('backup', t.dir / 'a.backup', '--replace')
+            run('restore', t.dir / 'a.backup', '--db', t.dir / ('%d.db' % i), check=True)
+        eq(writer.is_alive(), True)
+    finally:
+        stop.set()
+        writer.join()
+    t.note('%d rounds of changes' % rounds)
 
 
 @test

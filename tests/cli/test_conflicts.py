@@ -135,3 +135,18 @@ def differences(t):
     made = r.add(create(stat.S_IFREG | 0o644), '/made')
     eq('create file, mode 0644, owner 12:34' in d.coterie('conflicts', 'diff', made).stdout, True)
     eq((d.mnt / 'file').read_text(), 'first line\nsecond line\n')
+
+
+@test
+def failed_replaces_through_temporary_names(t):
+    d = t.daemon()
+    r = Records(d.db)
+    (d.mnt / 'f').write_text('old')
+    for ino, text in ((50, b'first'), (51, b'second')):
+        inode = varint(stat.S_IFREG | 0o640) + varint(12) + varint(34) + time_(1) * 3 + varint(len(text)) + bytes_('')
+        renamed = b'\x02' + varint(0) + svarint(0) + bytes_('f.tmp.1')
+        r.add(head(11, varint(ino) + varint(1) + bytes_('f') + inode + renamed, 2), '/f', payload=text)
+    r.add(head(12, bytes_('temp_names') + bytes_('*.new')))
+    eq('value *.new' in d.coterie('conflicts').stdout, True)
+    d.coterie('conflicts', 'apply', '--all')
+    eq((os.listdir(d.mnt), (d.mnt / 'f').read_text(), d.coterie('get', 'temp_names').stdout), (['f'], 'second', '*.new\n'))

@@ -1,6 +1,7 @@
 """coterie doctor: with a daemon, without one, and every fault that it knows."""
 import json
 import os
+import signal
 import subprocess
 
 from daemon import BIN
@@ -121,7 +122,7 @@ def what_corosync_conf_has(t):
     findings = ask(t)[1]
     sane(findings)
     eq([f for f in findings if f['check'] in ('quorum', 'time-outs', 'network') or f['check'] == 'MTU' and f['level'] != 'ok'], [])
-    eq(of(findings, 'MTU')[0][1].startswith('lo takes '), True)
+    eq(of(findings, 'MTU')[0][1].startswith('lo has MTU '), True)
     for check, level, text, how in cases:
         corosync_conf(t, **how)
         findings = ask(t)[1]
@@ -129,6 +130,46 @@ def what_corosync_conf_has(t):
         eq(any(found_level == level and text in what for found_level, what in of(findings, check)), True, (check, text, findings))
     (t.dir / 'corosync.conf').write_text('totem {\n')
     eq([level for level, what in of(ask(t)[1], 'corosync') if 'cannot be used' in what], ['fault'])
+
+
+@test(timeout=120)
+def btrfs_is_recognised(t):
+    """Also in a subvolume, whose device number is that of no mount."""
+    image = t.image(size=256 << 20, fs='btrfs')
+    subprocess.run(['btrfs', '-q', 'subvolume', 'create', str(image.directory) + '/sub'], check=True)
+    for place in ('', '/sub'):
+        (t.dir / 'coterie.conf').write_text('db = %s%s/tree.db\n' % (image.directory, place))
+        eq([(level, 'btrfs' in what) for level, what in of(ask(t)[1], 'filesystem')], [('advice', True)])
+
+
+@test
+def zfs_is_recognised(t):
+    """Few kernels have ZFS. doctor takes the type from mountinfo, so it is shown a copy in which the directory's mount is a dataset."""
+    (t.dir / 'pool').mkdir()
+    (t.dir / 'coterie.conf').write_text('db = %s/pool/tree.db\n' % t.dir)
+    script = """mount -t tmpfs dataset pool
+                sed 's| - tmpfs dataset .*| - zfs rpool/data rw,xattr,noacl|' /proc/$$/mountinfo >mountinfo
+                mount --bind mountinfo /proc/$$/mountinfo
+                exec "$0" --run-dir no-run doctor --json --config coterie.conf --corosync-conf none"""
+    done = subprocess.run(['unshare', '--mount', 'sh', '-ec', script, str(BIN / 'coterie')], cwd=t.dir, capture_output=True, text=True)
+    eq(done.stderr, '')
+    eq([(level, 'is on ZFS' in what) for level, what in of(json.loads(done.stdout), 'filesystem')], [('advice', True)])
+
+
+@test
+def a_frozen_daemon_does_not_freeze_doctor(t):
+    d = t.daemon()
+    (t.dir / 'coterie.conf').write_text('mountpoint = %s\n' % d.mnt)
+    pid = d.status()['pid']
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        done = subprocess.run([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), '--timeout', '1s', 'doctor', '--json', '--config',
+                               str(t.dir / 'coterie.conf')], capture_output=True, text=True, timeout=30)
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    findings = json.loads(done.stdout)
+    eq([(level, 'not responding' in what) for level, what in of(findings, 'daemon')], [('fault', True)])
+    eq(([level for level, _ in of(findings, 'mount')], 'no daemon is running' in done.stdout), (['unseen'], False))
 
 
 @test(timeout=120)
@@ -151,7 +192,7 @@ def how_the_disk_is_mounted(t):
     subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=8M', 'tmpfs', str(t.dir / 'memory')], check=True)
     (t.dir / 'coterie.conf').write_text('db = %s/memory/tree.db\n' % t.dir)
     findings = ask(t)[1]
-    eq((of(findings, 'filesystem')[0][0], of(findings, 'disk')[0]), ('advice', ('fault', '8.0 MiB are left for the database')))
+    eq((of(findings, 'filesystem')[0][0], of(findings, 'disk')[0]), ('advice', ('fault', '8.0 MiB free for the database')))
     subprocess.run(['umount', str(t.dir / 'memory')], check=True)
 
 

@@ -12,7 +12,7 @@ from harness import eq, test
 from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = ('coterie.1', 'coteried.8', 'coterie.conf.5', 'mount.coterie.8')
+PAGES = ('coterie.1', 'coteried.8', 'coterie.conf.5', 'mount.coterie.8', 'coteried-pmxcfs.8')
 
 
 def page(name):
@@ -35,7 +35,7 @@ def pages_render_without_warnings(t):
                               env={**os.environ, 'LC_ALL': 'C.UTF-8', 'MANWIDTH': '80', 'MANPAGER': 'cat'})
         eq((name, done.returncode, done.stderr), (name, 0, ''))
         eq(done.stdout.count('SEE ALSO'), 1, name)
-        eq('@' in page(name).read_text().replace('coterie@', ''), False, '%s: something was not filled in' % name)
+        eq(re.findall(r'@\w+@', page(name).read_text()), [], '%s: something was not filled in' % name)
 
 
 def items(text, macro):
@@ -103,8 +103,9 @@ def every_key_of_json_is_documented(t):
     wait_until(lambda: len(json.loads(d.ask('locks'))) == 2, 100, 'a lock and a lease')
     documented = documented_keys()
     calls = [['status'], ['members'], ['usage'], ['locks'], ['get'], ['log'], ['node', 'get'], ['doctor'], ['backup', t.dir / 'b'], ['dump', t.dir / 't'],
-             ['load', t.dir / 't', '--merge'], ['restore', t.dir / 'b', '--db', t.dir / 'r.db'], ['check', t.dir / 'r.db'], ['conflicts'],
-             ['bench', 'write', t.dir, '--max-bytes', '64K'], ['probe-sync', t.dir, '--seconds', '1'], ['watch', '--since', '1.0', '--count', '3']]
+             ['load', t.dir / 't', '--merge'], ['restore', t.dir / 'b', '--db', t.dir / 'r.db'], ['check', t.dir / 'r.db'], ['conflicts'], ['history'],
+             ['bench', 'write', t.dir, '--max-bytes', '64K'], ['probe-sync', t.dir, '--seconds', '1'], ['watch', '--since', '1.0', '--count', '3'],
+             ['apply', t.dir / 'd/db', '--dry-run']]
     for call in calls:
         text, at, keys = d.coterie(*call, '--json', check=call[0] != 'doctor').stdout.strip(), 0, set()
         while at < len(text):
@@ -196,7 +197,8 @@ def all_shown():
 # A cluster's; tests/cluster runs them.
 CLUSTER = [r'coterie cluster (?!init --db|join --db)', r'coteried --db /var/lib/coterie/tree.db /mnt/coterie$']
 # They want a terminal or never end: the command's own test runs them.
-OWN_TEST = [r'coterie top$', r'coterie watch', r'cat /mnt/coterie/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
+OWN_TEST = [r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
+            r'coterie top$', r'coterie watch', r'cat /mnt/coterie/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
 
 # Commands of other programs, by the reason why they are not run here.
 OTHERS = (
@@ -209,6 +211,8 @@ OTHERS = (
     (r'cmake (-B build|--preset release) |ninja -C build$', 'tools/test.sh and package.build configure and build so'),
     (r'cmake --install build$', 'cpack follows the same rules in package.build'),
     (r'systemctl (enable --now|reload) coterie$', 'package.units runs the units'),
+    (r'systemctl (enable --now|edit) coterie-backup', 'package.units runs that unit'),
+    (r'systemctl \w+ --now (pve-cluster|coterie-pmxcfs)$|(mkdir|mv) /var/lib/pve-cluster/', 'package.pmxcfs runs it'),
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
     (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
     (r'bench/|(ninja -C build |build/bin/)hash_bench$', 'a benchmark takes minutes of a quiet machine'),
@@ -251,7 +255,7 @@ class Stage:
             self.d.db, self.d.mnt, self.d.run_dir))
 
     def place(self, command):
-        places = {'/var/lib/coterie': self.lib, '/mnt/coterie': self.d.mnt, '/etc/coterie.d': self.d.mnt, '/etc/coterie': self.t.dir / 'etc',
+        places = {'/var/lib/coterie': self.lib, '/mnt/coterie': self.d.mnt, '/etc/cluster.d': self.d.mnt, '/etc/coterie': self.t.dir / 'etc',
                   '/var/backups': self.t.dir / 'backups', 'FILE': self.t.dir / 'in.backup'}
         return re.sub('|'.join(sorted(map(re.escape, places), key=len, reverse=True)), lambda m: str(places[m.group()]), command)
 
@@ -263,7 +267,7 @@ class Stage:
         self.cwd = self.t.dir / 'cwd' / str(self.number)
         self.cwd.mkdir()
         for path in (self.t.dir / 'backups').iterdir():
-            path.unlink()
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
 
     def run(self, command, origin):
         command = self.place(command)
@@ -280,6 +284,9 @@ def run_online(stage, command, origin):
     if not stage.d.alive():
         stage.d.start()
     (stage.cwd / 'old').mkdir()
+    if re.match('coterie (put|apply) ', command):
+        (stage.cwd / 'config').mkdir()
+        (stage.cwd / 'motd').write_text('hello')
     if ' load ' in command:
         stage.d.coterie('dump', stage.cwd / 'tree.tar')
         shutil.copy(stage.cwd / 'tree.tar', stage.t.dir / 'backups')
@@ -291,6 +298,17 @@ def run_online(stage, command, origin):
         else:
             shutil.rmtree(old, ignore_errors=True)
             old.mkdir()
+    if re.match('coterie repo (?!init)', command):
+        repository = stage.place(command.split()[3])
+        stage.d.coterie('repo', 'init', repository)
+        stage.d.coterie('repo', 'backup', repository)
+        if ' import ' in command:
+            stage.d.coterie('repo', 'export', repository, stage.place(command.split()[4]))
+    if re.match('coterie (history|show|diff|revert) ', command):
+        (stage.d.mnt / 'app').mkdir(exist_ok=True)
+        for name in ('app.conf', 'password'):
+            (stage.d.mnt / 'app' / name).write_text(command)
+        command = re.sub(r"'\w+ ago'|3\.1042", 'now', command)
     if '--from' in command:
         stage.d.coterie('backup', stage.cwd / 'coterie.backup')
     if ' --replace' in command:
@@ -325,6 +343,15 @@ def run_offline(stage, command, origin):
     stage.run(command, origin)
 
 
+def run_pmxcfs(stage, command, origin):
+    """With the sample databases at hand, and a daemon whose tree pmxcfs can hold."""
+    subprocess.run(['tar', '-xf', ROOT / 'tests/data/pmxcfs/databases.tar.xz', '-C', stage.cwd], check=True)
+    d = stage.t.daemon('pmxcfs-%d' % stage.number, start=False)
+    d.coterie('import', 'pmxcfs', stage.cwd / 'config.db', '--db', d.db)
+    stage.run('COTERIE_RUN_DIR=%s %s' % (d.start().run_dir, command), origin)
+    d.stop()
+
+
 def run_daemon(stage, command, origin):
     """It starts, answers, and stops."""
     if stage.d.alive():
@@ -354,6 +381,8 @@ def every_command_shown_is_run(t):
         stage.fresh()
         if re.match(r'coteried|mount', command):
             run_daemon(stage, command, origin)
+        elif re.match(r'coterie (import|export) pmxcfs', command):
+            run_pmxcfs(stage, command, origin)
         elif re.match(r'coterie (check|restore|probe-sync|cluster (init|join) --db)', command):
             run_offline(stage, command, origin)
         else:

@@ -17,7 +17,7 @@ from machine import run
 
 NOBODY, OWN, GROUP, OTHER = 65534, 65533, 4242, 4243
 LOOKS = {('status',), ('metrics',), ('locks',), ('get',), ('log', 'read'), ('node', 'get')}
-REFUSED = 'members of the control group may only look, and not at this; run it as root'
+REFUSED = 'permission denied: members of the control group cannot use this command (run as root)'
 
 
 def member(first=OWN, more=(GROUP,)):
@@ -81,7 +81,7 @@ def members_look(t):
     st = socket_of(d)
     eq((oct(stat.S_IMODE(st.st_mode)), st.st_uid, st.st_gid), ('0o660', 0, GROUP))
     eq(d.status()['control_group'], str(GROUP))
-    eq('the group %d' % GROUP in d.coterie('status').stdout, True)
+    eq('group %d' % GROUP in d.coterie('status').stdout, True)
     for words in (['status'], ['members'], ['locks'], ['get'], ['get', 'sync_level'], ['log'], ['node', 'get'], ['metrics'], ['top', '--count', '1']):
         for who in (member(), member(GROUP, ()), member(more=range(5000, 5300)) | {'extra_groups': [*range(5000, 5300), GROUP]}):
             done = coterie(d, *words, who=who)
@@ -266,7 +266,7 @@ def the_group_is_checked(t):
         done = subprocess.run([str(BIN / 'coteried'), '--check-config', '--config', str(path)], capture_output=True, text=True)
         eq(done.returncode, 0 if good else 2, (value, done.stderr))
         if not good:
-            eq(done.stderr, 'coteried: %s:3: control_group: bad value "%s"; valid: a group of this system, by name or number, or nothing\n' % (path, value))
+            eq(done.stderr, 'coteried: %s:3: control_group: bad value "%s"; valid: a group name or number on this system, or empty\n' % (path, value))
     d = t.daemon(start=False)
     done = d.try_start('--control-group', 'no-such-group')
     eq((done.returncode, 'no-such-group' in done.stderr, len(done.stderr.splitlines())), (2, True, 1), done.stderr)
@@ -306,14 +306,14 @@ def reload_lets_others_in(t):
     d.signal(signal.SIGHUP)
     wait_until(lambda: socket_of(d).st_gid == OTHER, 100, 'reloaded')
     wait_until(lambda: asked(d, 'status', who=member(more=(OTHER,))) == 'ok', 100, 'the new group is let in')
-    eq('control_group was %d, is %d' % (GROUP, OTHER) in d.log_tail(), True, d.log_tail())
+    eq('control_group changed from %d to %d' % (GROUP, OTHER) in d.log_tail(), True, d.log_tail())
     os.write(go, b'x')
     eq(os.waitpid(pid, 0)[1], 0, 'who was let in by the old group is out')
     eq(asked(d, 'status').split(':')[0], 'PermissionError')
     eq(d.status()['control_group'], str(OTHER))
     path.write_text('control_group = nonsense\n')
     d.signal(signal.SIGHUP)
-    wait_until(lambda: 'configuration not read again' in d.log_tail(), 100, 'told')
+    wait_until(lambda: 'configuration not reloaded' in d.log_tail(), 100, 'told')
     eq(asked(d, 'status', who=member(more=(OTHER,))), 'ok')
     path.write_text('')
     d.signal(signal.SIGHUP)

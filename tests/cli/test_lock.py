@@ -123,7 +123,7 @@ def its_daemon_is_killed(t):
     pid = int(a.line())
     d.kill()
     eq(a.end(), 1)
-    eq((a.err.strip(), process_state(pid)), ('coterie lock: "a" was lost: the daemon ended; the command was ended', None))
+    eq((a.err.strip(), process_state(pid)), ('coterie lock: "a" was lost: the daemon exited; the command was terminated', None))
     d.start()
     code, _, err = run(d, 'a', '--', 'true')
     if code:  # its time may be over by now
@@ -139,12 +139,12 @@ def its_daemon_hangs(t):
     d = t.daemon()
     a = Lock(d, 'a', '--ttl=5s', '--', 'sh', '-c', 'echo in; exec sleep 1000')
     eq(a.line(), 'in')
-    d.signal(signal.SIGSTOP)
+    d.freeze()
     try:
         eq(a.end(), 1)
     finally:
         d.signal(signal.SIGCONT)
-    eq('"a" was lost: the daemon did not answer' in a.err, True, a.err)
+    eq('"a" was lost: the daemon did not respond' in a.err, True, a.err)
     eq(run(d, 'a', '--wait=100s', '--', 'true')[0], 0)
 
 

@@ -101,7 +101,7 @@ def a_flood_is_bounded(t):
     done = say(d, 'one more', check=False)
     time.sleep(1.2)
     say(d, 'after a while')
-    eq(any('messages of this node were refused' in x for x in texts(d)), True, texts(d))
+    eq(any('messages from this node dropped' in x for x in texts(d)), True, texts(d))
     eq(done.returncode in (0, 1), True)
     d.coterie('set', 'log_entries_max=')
     eq(d.coterie('set', 'log_entries_max=1', check=False).returncode, 2)
@@ -215,7 +215,9 @@ def who_set_it(t):
     settings = {s['name']: s for s in json.loads(d.coterie('get', '--json').stdout)}
     eq({s['changed'] for s in settings.values() if s['scope'] == 'cluster'}, {None})
     for s in settings.values():
-        if s['scope'] == 'cluster':
+        if s['scope'] == 'cluster' and isinstance(s['default'], str):  # text has no range
+            eq((s['value'], bool(s['valid'])), (s['default'], True), s)
+        elif s['scope'] == 'cluster':
             eq(s['min'] <= s['default'] <= s['max'] and s['value'] == s['default'], True, s)
             for bad in (str(s['max'] + 1), 'x', '-1', '1.5', '10T') + ((str(s['min'] - 1),) if s['min'] else ()):
                 done = d.coterie('set', '%s=%s' % (s['name'], bad), check=False)
@@ -292,11 +294,11 @@ def first_impressions(t):
 def several_settings_of_which_one_fails(t):
     """Both pass the check; then one of them does not get to the daemon."""
     d = t.daemon(level='file')
-    real, = (p for p in d.run_dir.iterdir() if p.is_socket())
+    real = d.run_dir / 'control.sock'
     with socket.socket(socket.AF_UNIX) as relay:
         relay.bind(str(t.dir / real.name))
         relay.listen()
-        for lost, size, told in (b'file_size_max', 16 << 20, []), (b'sync_level', 32 << 20, ['coterie set: file_size_max=32M was set before that, and stays']):
+        for lost, size, told in (b'file_size_max', 16 << 20, []), (b'sync_level', 32 << 20, ['coterie set: file_size_max=32M was already set and remains in effect']):
             setter = subprocess.Popen([BIN / 'coterie', '--run-dir', t.dir, 'set', 'sync_level=none', 'file_size_max=32M'], stderr=subprocess.PIPE, text=True)
             while pass_on(relay, real, lost):
                 pass

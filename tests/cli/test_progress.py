@@ -73,7 +73,7 @@ def check_has_a_bar(t):
     pages = d.db.stat().st_size // 4096
     done = Terminal('check', d.db, slow_us=3000000 // pages)
     eq(done.end(), 0, done.seen)
-    eq('no fault' in done.out, True, done.out)
+    eq('no errors' in done.out, True, done.out)
     bars = [m for m in (re.fullmatch(r"check: ([a-zA-Z' ]+) \((\d) of 6\) \[(#*)(\.*)\] +(\d+)%, (\d+) s", line) for line in lines(done.seen)) if m]
     at_least(len(bars), 5, done.seen)
     steps = [int(m[2]) for m in bars]
@@ -115,18 +115,18 @@ def a_narrow_terminal(t):
 @test
 def sync_and_others_of_a_daemon_that_does_not_answer(t):
     d = t.daemon()
-    d.signal(signal.SIGSTOP)
+    d.freeze()
     patient = ['--run-dir', d.run_dir, '--timeout', '1000']
     sync = Terminal(*patient, 'sync')
     home = Terminal(*patient, 'sync', '--checkpoint')
     get = Terminal(*patient, 'get', 'sync_level')
     doctor = Terminal(*patient, 'doctor')
     stop = Terminal(*patient, 'stop')
-    sync.wait_for(r'sync: flushing everything, \d+ s; the daemon gives no sign of life')
-    home.wait_for(r'sync: bringing everything home, \d+ s; the daemon gives no sign of life')
+    sync.wait_for(r'sync: flushing to disk, \d+ s; the daemon is not responding')
+    home.wait_for(r'sync: checkpointing, \d+ s; the daemon is not responding')
     get.wait_for(r'get: waiting for the daemon, \d+ s')
     doctor.wait_for(r'doctor: waiting for the daemon, \d+ s')
-    stop.wait_for(r'stop: waiting until the daemon has ended, \d+ s')
+    stop.wait_for(r'stop: waiting for the daemon to exit, \d+ s')
     d.expect_alive = False
     d.signal(signal.SIGCONT)
     for done in (sync, home, get, stop):
@@ -146,7 +146,7 @@ def sync_says_what_is_left(t):
     writer = subprocess.Popen(['sh', '-c', 'echo y > %s/b' % d.mnt])
     try:
         sync = Terminal('--run-dir', d.run_dir, 'sync')
-        sync.wait_for(r'sync: flushing everything, \d+ s; [2-5] operations are not on the medium yet')
+        sync.wait_for(r'sync: flushing to disk, \d+ s; [2-5] operations are not on disk yet')
     finally:
         subprocess.run(['fsfreeze', '-u', str(image.directory)], check=True)
     eq((sync.end(), writer.wait()), (0, 0), sync.seen)
@@ -160,7 +160,7 @@ def lock_says_who_has_it(t):
     holder = subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), 'lock', 'name', '--', str(odd)], stdin=subprocess.PIPE)
     wait_until(lambda: 'name' in d.ask('locks'), 100, 'the lease')
     waiter = Terminal('--run-dir', d.run_dir, 'lock', 'name', '--wait', '--', 'echo', 'mine')
-    waiter.wait_for(r'lock: waiting for the lease, \d+ s; \S+ has it \(process %d, "\\x1b\[5mcat"\) since \d+ s' % holder.pid)
+    waiter.wait_for(r'lock: waiting for the lease, \d+ s; held by \S+ \(process %d, "\\x1b\[5mcat"\) for \d+ s' % holder.pid)
     holder.stdin.close()
     eq((holder.wait(), waiter.end(), waiter.out), (0, 0, 'mine\n'))
     eq(waiter.seen.endswith('\r\x1b[K'), True, waiter.seen)
@@ -187,4 +187,4 @@ def load_from_a_pipe(t):
     load.process.stdin.close()
     eq(load.end(), 1, load.seen)
     eq((d.mnt / 'last').stat().st_size, 300000)
-    eq(re.search(r'(\n|\r\x1b\[K)coterie load: 1 problems, see above\r\n$', load.seen) is not None, True, load.seen)
+    eq(re.search(r'(\n|\r\x1b\[K)coterie load: 1 problem, see above\r\n$', load.seen) is not None, True, load.seen)

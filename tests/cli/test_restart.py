@@ -135,7 +135,7 @@ def everything_in_use_goes_on(t):
     for _ in range(3):
         installed.repair()
         done = d.coterie('restart')
-        eq(done.stdout + done.stderr, '')
+        eq(done.stdout + done.stderr, 'restarted the daemon\n')
         assert os.path.samefile('/proc/%d/exe' % d.pid, installed.path), 'the old program runs'
         held.check()
         counts.append(descriptors(d.pid))
@@ -281,7 +281,7 @@ def readers_of_the_feed_miss_nothing(t):
 def refused(installed, held, why, *options):
     done = installed.d.coterie('restart', *options, check=False)
     eq(done.returncode, 1, done.stderr)
-    assert 'the old daemon goes on' in done.stderr and why in done.stderr, done.stderr
+    assert 'the old daemon is still running' in done.stderr and why in done.stderr, done.stderr
     assert os.path.samefile('/proc/%d/exe' % installed.d.read_pid(), installed.real)
     held.check()
 
@@ -307,7 +307,7 @@ def a_program_that_cannot_start_changes_nothing(t):
         installed.install(content)
         refused(installed, held, why)
     installed.install(b'#!/bin/sh\nexec sleep 1000\n')
-    refused(installed, held, 'did not answer in time', '--within', '1')
+    refused(installed, held, 'did not respond in time', '--within', '1')
     installed.repair()
     installed.d.coterie('restart')
     held.check()
@@ -352,7 +352,7 @@ def a_crash_after_a_restart_cuts_the_mount_off(t):
     d.coterie('restart')
     (d.mnt / 'kept').write_text('x')
     d.kill()
-    wait_until(lambda: 'is cut off' in d.log_tail(), 100, 'the guardian has noticed')
+    wait_until(lambda: 'is disconnected' in d.log_tail(), 100, 'the guardian has noticed')
     d.start()
     eq((d.mnt / 'kept').read_text(), 'x')
 
@@ -360,7 +360,7 @@ def a_crash_after_a_restart_cuts_the_mount_off(t):
 @test
 def wrong_use_is_refused(t):
     d = t.daemon()
-    for argv in ('now',), ('--within', '0'), ('--within', '5s'), ('--within',):
+    for argv in ('now',), ('--within', '0'), ('--within', '5x'), ('--within',):
         eq(d.coterie('restart', *argv, check=False).returncode, 2, argv)
     d.stop()
     eq(d.coterie('restart', check=False).returncode, 3)

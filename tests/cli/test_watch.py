@@ -168,7 +168,7 @@ def commands_are_run(t):
     w = Watch(d, '--since', '1.3', '--exec', 'kill -9 $$', '--count', '1')
     w.p.wait(100)
     w.look()
-    eq((w.p.returncode, w.err), (0, b'coterie watch: 1.4: the command was ended by signal 9\n'))
+    eq((w.p.returncode, w.err), (0, b'coterie watch: 1.4: the command was killed by signal 9\n'))
     w.end()
 
 
@@ -176,7 +176,7 @@ def commands_are_run(t):
 def no_daemon(t):
     d = t.daemon(start=False)
     done = d.coterie('watch', check=False)
-    eq((done.returncode, done.stderr.startswith('coterie watch: no coteried runs')), (3, True))
+    eq((done.returncode, done.stderr.startswith('coterie watch: coteried is not running')), (3, True))
 
 
 @test
@@ -197,11 +197,11 @@ def the_daemon_restarts(t):
     (d.mnt / 'a').mkdir()
     w.wait(1)
     d.stop()
-    w.wait_err('the daemon has gone')
+    w.wait_err('lost the connection to the daemon')
     d.start()
     (d.mnt / 'b').mkdir()
     w.wait(2)
-    w.wait_err('the daemon is back')
+    w.wait_err('reconnected to the daemon')
     d.kill()
     d.start()
     (d.mnt / 'c').mkdir()
@@ -240,7 +240,7 @@ def what_a_restart_forgets_is_a_gap(t):
     eq(got[0], {'position': '1.5', 'kind': 'gap', 'after': '1.3'})
     eq((got[1]['path'], got[1]['position']), ('/x', '%d.6' % epoch))
     table = d.coterie('watch', '--since', '1.3', '--count', '1').stdout
-    eq('gap' in table and 'what happened after 1.3 is not known' in table, True)
+    eq('gap' in table and 'the changes after 1.3 are not known' in table, True)
     done = d.coterie('watch', '--since', '1.3', '--count', '1', '/nowhere', '--exec', 'echo $COTERIE_KIND $COTERIE_AFTER $COTERIE_POSITION')
     eq(done.stdout, 'gap 1.3 1.5\n', 'a gap concerns everybody')
 

@@ -11,16 +11,22 @@ from metrics import ROOT
 # What each command takes, so that it gets as far as asking the daemon; the others need none.
 ASK = {'status': [], 'members': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
-       'restart': [], 'stop': []}
-ALONE = {'check', 'restore', 'doctor', 'bench', 'probe-sync', 'completion', 'version'}
+       'put': ['PATH'], 'apply': ['DIR'],
+       'restart': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],
+       'history': [], 'show': ['x', '--at', '1.1'], 'diff': ['x'], 'revert': ['x', '--to', '1.1']}
+ALONE = {'import', 'check', 'restore', 'doctor', 'bench', 'probe-sync', 'completion', 'version', 'repo'}
 # Arguments that are none, beside an option and a row of words.
 WRONG = {'lock': [['x'], ['x', '--'], ['x', '--ttl', 'y', '--', 'true']], 'cluster': [['init', '--db'], ['rename', '1'], ['conf'], ['conf', 'put'], ['remove'],
                                                                                       ['join'], ['remove', '1', '--force']],
          'set': [['sync_level'], ['none_such=1'], ['inodes_max=0'], ['sync_level=loud']], 'get': [['none_such']],
          'log': [['--severity', 'loud'], ['--since', 'x'], ['-n', '0'], ['--append', '--severity', 'loud', 'x']], 'node': [['set'], ['set', 'a/b', 'c']],
+         'put': [[], ['f', '--mode', '8'], ['f', '--if-sha256', 'ab'], ['f', '--owner', 'none such'], ['f', '--owner', '0:'], ['f', '--mode'],
+                 ['f', '--if-absent', '--if-sha256', '0' * 64]], 'apply': [[], ['d', '--to'], ['d', '--owner', ':']],
          'check': [[]], 'backup': [[]], 'restore': [['FILE'], ['--db', 'x']], 'conflicts': [['show'], ['drop'], ['none']],
          'top': [['--interval', '0'], ['--count', 'x']], 'watch': [['--since', 'x'], ['--count', '0']], 'bench': [[], ['write'], ['write', '/', '--size', 'x']],
-         'probe-sync': [[], ['/', '--seconds', 'x']], 'completion': [[], ['ksh']]}
+         'import': [[], ['pmxcfs', 'FILE'], ['etcd', 'FILE', '--db', 'x']], 'export': [[], ['pmxcfs'], ['etcd', 'FILE']],
+         'rule': [[], ['add', 'x'], ['add', 'a/b', 'plain', '/'], ['remove'], ['list', 'x']],
+         'probe-sync': [[], ['/', '--seconds', 'x']], 'completion': [[], ['ksh']], 'repo': [[], ['init'], ['none', 'DIR']]}
 
 
 def commands():
@@ -35,7 +41,7 @@ def without_a_daemon(t):
         done = subprocess.run([str(BIN / 'coterie'), '--run-dir', str(t.dir / 'none'), name, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               cwd=t.dir)
         eq((name, done.returncode, done.stdout), (name, 3, ''))
-        eq((done.stderr.count('\n'), 'start it, or give the right one with --run-dir' in done.stderr), (1, True), done.stderr)
+        eq((done.stderr.count('\n'), 'start it, or use --run-dir' in done.stderr), (1, True), done.stderr)
     eq(list(t.dir.iterdir()), [], 'nothing is made')
 
 
@@ -49,7 +55,7 @@ def wrong_arguments(t):
             done = d.coterie(name, *words, check=False)
             eq((name, words, done.returncode, done.stdout), (name, words, 2, ''), done.stderr)
             eq((done.stderr.count('\n'), done.stderr.startswith('coterie %s: ' % name)), (1, True), done.stderr)
-            eq(bool(re.search(r'--help|valid: |lists them|below the mountpoint|is no key: up to|takes a number from|not \S+ as well', done.stderr)), True, done.stderr)
+            eq(bool(re.search(r'--help|valid: |lists them|below the mountpoint|invalid key|takes a number from|not \S+ as well', done.stderr)), True, done.stderr)
     eq('inodes_max: bad value "5x"; valid: 16 to' in d.coterie('set', 'inodes_max=5x', check=False).stderr, True)
     for words, near in ((['statsu'], 'status'), (['set', 'inode_max=5'], 'inodes_max'), (['get', 'sync-levl'], 'sync_level')):
         eq('did you mean "%s"?' % near in d.coterie(*words, check=False).stderr, True, words)
@@ -65,7 +71,7 @@ def nonsense_over_the_control_socket(t):
     (d.mnt / 'file').write_text('x')
     words = ['', 'x', '0', '-1', '18446744073709551616', 'read', 'append', 'begin', 'next', 'end', 'set', 'get', 'unset', 'init', 'info', 'a/b', '\x01', 'y' * 5000]
     asked = 0
-    for name in ('status', 'metrics', 'locks', 'usage', 'sync', 'set', 'get', 'log', 'node', 'trace', 'cluster', 'image', 'nothing', ''):
+    for name in ('status', 'metrics', 'locks', 'usage', 'sync', 'set', 'get', 'log', 'node', 'trace', 'cluster', 'image', 'rule', 'txn', 'history', 'nothing', ''):
         for first in words:
             for rest in ([], ['x'], ['0', '0', 'loud', '0'], ['0', 'x', 'info', '0'], ['0', '0', 'info', '-1'], ['self', ''], ['x'] * 20):
                 try:
@@ -86,11 +92,11 @@ def options_in_every_form(t):
     eq(d.coterie('dump', t.dir / 'x.tar', '--json').returncode, 0)
     for words, says in (
             (['sync', '--chekpoint'], 'unknown option "--chekpoint"; did you mean "--checkpoint"?'), (['status', '--frobnicate'], 'coterie status --help lists them'),
-            (['top', '--count', '0'], '--count: bad value "0"; valid: 1 and more'), (['top', '--interval=x'], '--interval: bad value "x"; valid: 0.1 to 3600 seconds'),
-            (['watch', '--since', 'x'], '--since: bad value "x"; valid: EPOCH.SEQUENCE'), (['load', '--into'], 'usage: coterie load'),
+            (['top', '--count', '0'], '--count: bad value "0"; valid: 1 or more'), (['top', '--interval=x'], '--interval: bad value "x"; valid: 100ms to 1h'),
+            (['watch', '--since', 'x'], '--since: bad value "x"; valid: EPOCH.SEQUENCE'), (['load', '--into'], '--into needs a value; usage: coterie load'),
             (['help', 'statsu'], 'did you mean "status"?'), (['--timeout'], '--timeout needs a value'), (['--run-dir'], '--run-dir needs a value'),
             (['--run-dir=', 'status'], '--run-dir needs a value'), (['--run-dir', '', 'status'], '--run-dir needs a value'),
-            (['--tim', '1'], 'unknown option "--tim"'), (['cluster', 'init', '--db', ''], 'usage: coterie cluster init')):
+            (['--tim', '1'], 'unknown option "--tim"'), (['cluster', 'init', '--db', ''], '--db needs a value')):
         done = d.coterie(*words, check=False)
         eq((done.returncode, done.stdout, done.stderr.count('\n'), says in done.stderr), (2, '', 1, True), done.stderr)
     eq(json.loads(d.coterie('--json', 'version').stdout)['version'] in d.coterie('--version').stdout, True)

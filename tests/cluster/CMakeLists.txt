@@ -14,9 +14,10 @@ add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
-foreach(group stale_nodes upgrade conflicts both_sides
-        net begin share feed inotify caches writers locks lock_torture faults guardian admin observe badinput security messages matrix
-        mounts recover cut votes full stall open_files)
+foreach(group stale_nodes upgrade conflicts both_sides rules
+        net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
+        history
+        mounts rounds recover cut votes full stall open_files temp_names txn)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -40,6 +41,19 @@ foreach(entry restart restart_long)
 endforeach()
 set_tests_properties(cluster.restart PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 set_tests_properties(cluster.restart_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_LONG=1)
+
+# A node catches up while the others write at full speed; nightly also a node of version 0.1.0.
+foreach(entry busy busy_long)
+  add_test(NAME cluster.${entry}
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} busy)
+endforeach()
+set_tests_properties(cluster.busy PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
+set_tests_properties(cluster.busy_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 RUN_SERIAL ON ENVIRONMENT COTERIE_LONG=1)
+
+# Also the faults that take long to show.
+add_test(NAME cluster.diagnosis_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} diagnosis)
+set_tests_properties(cluster.diagnosis_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800 ENVIRONMENT COTERIE_LONG=1)
 
 # Also a wrong MTU and one-way loss, with the default stall_timeout.
 add_test(NAME cluster.stall_long

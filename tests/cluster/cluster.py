@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from daemon import pause
 from machine import need_program
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -165,7 +166,7 @@ class Cluster:
         while not condition():
             if clock.now() > seconds * FACTOR:
                 raise AssertionError('not within %g s: %s' % (seconds * FACTOR, what() if callable(what) else what))
-            time.sleep(0.02)
+            pause(clock.now(), 0.02)
         return clock.now()
 
     def is_primary(self, node, synced=None):

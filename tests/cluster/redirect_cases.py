@@ -48,7 +48,7 @@ def a_slow_generator_is_one_change(c):
     group = f'exec 9>&1; {{ {PAUSE}; echo new; }} >/mnt/{conf}'
     commands = [[sh, '-c', text] for sh in ('bash', 'dash') for text in (external, group)]
     with Watcher(c, 2, directory) as w:
-        for argv in [*commands, [script]]:
+        for argv in [*commands, [script], ['busybox', 'sh', '-c', group]]:
             c.write(1, conf, 'old\n')
             expect_one_close(c, w, d, 'conf')
             with Process(c, 1, *argv) as p:

@@ -49,7 +49,7 @@ def a_second_one(c):
     c.coterie(2, '--run-dir', '/run/second', 'stop')
     c.inside(2, c.bin / 'coteried', *SECOND, '/run/second-tree')
     try:
-        c.wait(lambda: 'has a coteried in this group already' in reason_of(c, 2), 10, 'the second one says why')
+        c.wait(lambda: 'is already in this group' in reason_of(c, 2), 10, 'the second one says why')
         eq(c.inside(2, 'cat', '/run/second-tree/own').stdout, 'mine\n')
         eq('Read-only' in c.inside(2, 'sh', '-c', 'echo x > /run/second-tree/own', check=False).stderr, True)
         time.sleep(1)  # in which it would be seen
@@ -125,15 +125,15 @@ def lengths(c):
 
 def member(c):
     """A member that is counted and then talks nonsense."""
-    before = log(c, 1).count('speaks protocol versions')
+    before = log(c, 1).count('supports protocol versions')
     nonsense(c, 'member')
-    eq(log(c, 1).count('speaks protocol versions'), before, 'set aside for its version')
+    eq(log(c, 1).count('supports protocol versions'), before, 'set aside for its version')
 
 
 def another_version(c):
     """A member that speaks another protocol version is set aside by name."""
     nonsense(c, 'version')
-    eq('node 3 speaks protocol versions 255 to 255, this view speaks 2: set aside' in log(c, 1), True)
+    eq('node 3 supports protocol versions 255 to 255, but the cluster uses 2: ignoring it' in log(c, 1), True)
 
 
 TESTS = [(two_with_one_id, 60), (no_rights, 60), (garbage, 120), (silent, 60), (lengths, 60), (member, 60), (another_version, 60)]

@@ -112,7 +112,7 @@ def member_used_alone_meanwhile(c):
     c.coterie(3, 'stop')
     c.write(1, 'alone', 'acknowledged')
     c.script('start', 3, 'daemon')
-    c.wait(lambda: 'another cluster' in c.reason(3), 20, 'node 3 is set aside')
+    c.wait(lambda: 'a different cluster' in c.reason(3), 20, 'node 3 is set aside')
     c.wait_primary((1, 2), 20, synced=2)
     for n in (1, 2):
         eq(c.read(n, 'alone'), 'acknowledged')

@@ -183,7 +183,7 @@ def foreign_tree(c):
     eq(done.returncode, 1, done.stderr)
     eq('tree of its own' in done.stderr, True, done.stderr)
     c.script('start', 3, 'daemon')
-    c.wait(lambda: 'another cluster' in c.reason(3), 10, 'node 3 says why')
+    c.wait(lambda: 'a different cluster' in c.reason(3), 10, 'node 3 says why')
     eq(c.read(3, 'foreign'), 'of another cluster')
     eq(c.is_refused(3), True)
     c.wait_primary((1, 2), 20)

@@ -92,7 +92,7 @@ def let_go(c, node, number, name):
     eq(c.wait_ended(maker, 'who waited goes on') in (errno.ENOTCONN, errno.ECONNABORTED), True, 'errno of the process that waited: %d' % maker.returncode)
     nobody_is_stuck(c, node)
     log = (c.mnt(node).parent / 'run/coterie/coteried.log').read_text()
-    eq((log.count('is cut off'), name in log), (1, True), log[-500:])
+    eq((log.count('is disconnected'), name in log), (1, True), log[-500:])
     c.notes.append('all had gone %.2f s after the signal' % took)
     c.script('cont', 3, 'daemon')
     eq(c.wait_ended(other, 'who made the change ends'), 0)

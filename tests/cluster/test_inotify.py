@@ -441,7 +441,7 @@ def stopped_and_killed(c):
         w.wait_for('CLOSE_WRITE', 'e')
         eq(len([e for e in w.events if 'CREATE' in e[1] and e[2] == 'e']), 1)
     log = (c.mnt(2).parent / 'run/coterie/coteried.log').read_text()
-    eq(('does not answer' in log, 'has ended' in log), (True, True), log[-800:])
+    eq(('is not responding' in log, 'has exited' in log), (True, True), log[-800:])
 
 
 def in_service_of_its_own(c):
@@ -477,7 +477,7 @@ def in_service_of_its_own(c):
         eq(c.coterie(2, 'stop').returncode, 0)
         eq(c.wait_ended(guest, 'it ends'), 75, 'it ends with the daemon, and is not killed')
         gone = c.inside(2, c.bin / 'coteried', '--herald-of', '/run/coterie', check=False)
-        eq((gone.returncode, 'wants a herald' in gone.stdout), (0, True), gone.stdout)
+        eq((gone.returncode, 'needs a herald' in gone.stdout), (0, True), gone.stdout)
     finally:
         guest.kill()
         guest.wait()

@@ -84,8 +84,8 @@ def gone_with_the_node(c):
     c.wait(lambda: keys(c, 3).get('node1', {}).get('role') == 'first', 5, 'a newcomer is told')
     eq(keys(c, 1)['node3'], {})
     told = texts(c, 1, 'coteried')
-    eq(len([x for x in told if 'node 3 (node3) is no member any more' in x]), 1, told)
-    eq(len([x for x in told if x == 'node 3 (node3) is a member']) >= 1, True, told)
+    eq(len([x for x in told if 'node 3 (node3) left the cluster' in x]), 1, told)
+    eq(len([x for x in told if x == 'node 3 (node3) joined the cluster']) >= 1, True, told)
 
 
 def a_cut_off_node_says_so_later(c):
@@ -101,7 +101,7 @@ def a_cut_off_node_says_so_later(c):
     c.wait_equal()
     eq('two go on' in texts(c, 3), True)
     eq('nobody hears it' in texts(c, 3), False)
-    c.wait(lambda: any(e['node'] == 3 and re.match('primary again after .* s: .*quorum', e['text']) for e in entries(c, 1)), 5,
+    c.wait(lambda: any(e['node'] == 3 and re.match('writable again after .* s: .*quorum', e['text']) for e in entries(c, 1)), 5,
            'it tells, and why: %s' % texts(c, 1, 'coteried'))
 
 

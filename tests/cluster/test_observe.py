@@ -92,7 +92,7 @@ def a_node_is_cut_off(c):
     c.wait_primary((1, 2), 30, synced=2)
     eq([f['check'] for f in faults(c, 3)], ['writable', 'quorum'])
     eq(faults(c, 1), [])
-    eq(findings(c, 1)['quorum'], ('advice', '2 of 3 votes are here'))
+    eq(findings(c, 1)['quorum'], ('advice', '2 of 3 votes present'))
     eq('coterie_cluster_quorate 0\n' in c.coterie(3, 'metrics').stdout, True)
     c.script('heal')
     c.wait_primary(ALL, 60, synced=3)

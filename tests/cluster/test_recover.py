@@ -49,7 +49,7 @@ def cluster_from_a_backup(c):
     for name, data in old.items():
         (place(c, 1) / name).write_bytes(data)
     c.script('start', 1, 'daemon')
-    c.wait(lambda: 'another cluster' in c.reason(1), 30, 'the old node is set aside')
+    c.wait(lambda: 'a different cluster' in c.reason(1), 30, 'the old node is set aside')
     eq((c.is_refused(1), c.read(1, 'later')), (True, 'not in the backup'))
     c.coterie(1, 'backup', '/var/lib/coterie/set-aside.backup')  # what it has can be saved, also without a quorum
     c.coterie(1, 'dump', '/var/lib/coterie/set-aside.tar', '--from', '/var/lib/coterie/set-aside.backup')

@@ -139,7 +139,7 @@ def work_under_a_forced_quorum_survives(c):
     assert not json.loads(c.coterie(3, 'cluster', 'force-quorum', '--json').stdout)['forced']
     for n in 1, 2:
         c.coterie(n, 'stop')
-    c.wait(lambda: 'no quorum of votes' in c.reason(3), 60, lambda: c.reason(3))
+    c.wait(lambda: 'enough votes for a quorum' in c.reason(3), 60, lambda: c.reason(3))
     refused = c.coterie(3, '--timeout', 2, 'cluster', 'force-quorum', check=False).stderr
     assert 'start coteried or stop corosync' in refused, refused
     c.shutdown(1, 2)

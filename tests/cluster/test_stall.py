@@ -196,7 +196,7 @@ def an_idle_node_notices_and_can_be_stopped(c):
     assert_reported(c)
     eq(c.status(3)['counters']['stalls'], stalls + 1)
     (level, finding), = ring_findings(c, 3)
-    eq((level, 'stopped or hangs' in finding), ('fault', True), finding)
+    eq((level, 'stopped or hung' in finding), ('fault', True), finding)
     refused = c.coterie(3, 'restart', check=False)
     eq((refused.returncode, 'the ring is stalled' in refused.stderr), (1, True), refused.stderr)
     c.coterie(3, 'stop')

@@ -114,7 +114,7 @@ def a_new_cluster_has_the_newest_level(c):
         restart(c, 3, wipe=True)
     c.wait(lambda: 'protocol version 2' in c.reason(3), 60, lambda: c.reason(3))
     c.write(1, 'a', 'a')
-    assert c.read(2, 'a') == 'a' and 'node 3 speaks protocol versions 1 to 1' in daemon_log(c, 1)
+    assert c.read(2, 'a') == 'a' and 'node 3 supports protocol versions 1 to 1' in daemon_log(c, 1)
 
 
 def a_standalone_database_is_raised_on_request(c):
@@ -181,7 +181,18 @@ def changes_that_lose_against_an_old_node_are_saved(c):
     assert (c.read(1, 'mine'), c.read(1, 'conf')) == ('mine', 'theirs')
 
 
+def doctor_pings_no_released_node(c):
+    start_released(c)
+    restart(c, 1)
+    restart(c, 2)
+    settle(c)
+    done = c.coterie(1, 'doctor', check=False)
+    levels = [line.split()[0] for line in done.stdout.splitlines() if line.split()[1] == 'peers']
+    assert (done.returncode, levels) == (0, ['ok']), done.stdout
+
+
 TESTS = [(a_new_cluster_has_the_newest_level, 600),
          (a_standalone_database_is_raised_on_request, 120),
          (a_cluster_is_upgraded_node_by_node, 240),
-         (changes_that_lose_against_an_old_node_are_saved, 240)]
+         (changes_that_lose_against_an_old_node_are_saved, 240),
+         (doctor_pings_no_released_node, 240)]

@@ -36,7 +36,8 @@ def expect(c, nodes, votes, expected, needed, weak=''):
     want = ([(votes, expected, needed, votes >= needed)] * 3, weak, bool(weak))
     for n in nodes:
         c.wait(lambda: seen(n) == want, 20, lambda: f'node {n} has {want}, not {seen(n)}')
-    summary = f'all {votes} votes' if votes == expected else f'{votes} of {expected} votes'
+    summary = (f'all votes present ({votes})' if votes == expected
+               else f'{votes} of {expected} votes')
     findings = doctor(c, nodes[0])
     eq((summary in findings, f'in effect: {weak}' in findings), (True, bool(weak)), findings)
 

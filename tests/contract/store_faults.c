@@ -222,6 +222,7 @@ static int full_disk(uint64_t seed, size_t size) {
         rig_init(&r, &(struct store_config){.path = "d/db",
                                             .log_size = 512 * KIB,
                                             .feature_level = RIG_FEATURE_LEVEL(seed),
+                                            .history = true,
                                             .boot_id = "1",
                                             .level = (enum sync_level)(seed % 3),
                                             .disk = simdisk_disk(disk)});

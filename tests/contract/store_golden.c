@@ -7,6 +7,17 @@
 #include <string.h>
 #include <sys/stat.h>
 
+/* Files that share units of the content file. */
+static errint_t pack(struct rig *r, const uint8_t *bytes) {
+        static const char *const names[] = {"packed 1", "packed 2", "packed 3"};
+        errint_t e = 0;
+        for (size_t i = 0; i < ARRAY_LEN(names) && e == 0; i++) {
+                e = rig_lookup(r, names[i]) ? 0 : rig_create(r, names[i], S_IFREG | 0644);
+                e = e < 0 ? e : rig_replace(r, names[i], bytes + i, 5000 - (1500 * i));
+        }
+        return e;
+}
+
 static errint_t fill(struct rig *r) {
         uint8_t *large = xmalloc(20000);
         char name[LIMIT_NAME + 1];
@@ -18,6 +29,7 @@ static errint_t fill(struct rig *r) {
                 e = rig_any(r, 9000);
         e = e < 0 ? e : rig_create(r, "large", S_IFREG | 0640);
         e = e < 0 ? e : rig_replace(r, "large", large, 20000);
+        e = e < 0 ? e : pack(r, large);
         e = e < 0 ? e : rig_create(r, "symlink", S_IFLNK | 0777);
         e = e < 0 ? e : rig_create(r, "fifo", S_IFIFO | 0600);
         e = e < 0 ? e : rig_create(r, "\xff\xfe not UTF-8 \x01", S_IFREG | 0600);
@@ -35,6 +47,7 @@ static errint_t fill(struct rig *r) {
         for (int i = 0; i < 40 && e == 0; i++) /* these are in the log */
                 e = rig_any(r, 9000);
         e = e < 0 ? e : rig_write(r, "large", 5000, "another", 7);
+        e = e < 0 ? e : pack(r, large + 1000);
         free(large);
         return e < 0 ? e : rig_write_out(r);
 }

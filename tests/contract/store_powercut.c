@@ -54,6 +54,7 @@ static void run_begin(struct run *x, enum sync_level level, uint64_t seed, const
                                                .level = level,
                                                .log_size = LOG_SIZE,
                                                .feature_level = RIG_FEATURE_LEVEL(seed),
+                                               .history = true,
                                                .boot_id = "1",
                                                .disk = simdisk_disk(x->disk)});
         x->r.random = seed;

@@ -73,6 +73,7 @@ static int round_of(uint64_t seed, bool memory, int operations) {
                                             .level = (enum sync_level)(seed % 3),
                                             .log_size = 256 * KIB,
                                             .feature_level = RIG_FEATURE_LEVEL(seed),
+                                            .history = true,
                                             .boot_id = "1",
                                             .disk = simdisk_disk(disk)});
         r.backing = backing;

@@ -101,7 +101,7 @@ static errint_t load_clients(struct handover_rig *r) {
         (void)pthread_mutex_init(&r->herald->lock, NULL);
         herald_queue_init(&r->herald->queue);
         herald_load(r->herald, &sections[SECTION_HERALD]);
-        for (unsigned tag = SECTION_ORIGIN; tag < SECTION_TAGS && error == 0; tag++)
+        for (unsigned tag = SECTION_ORIGIN; tag <= SECTION_MACHINE && error == 0; tag++)
                 error = handover_check(&r->state, (enum handover_tag)tag, &r->fault);
         return error;
 }

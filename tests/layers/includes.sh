@@ -22,20 +22,21 @@ while IFS=: read -r key words; do
   done
 done < <(sed -e 's/#.*//' "$rules" | grep :)
 
-# why LAYER FILE HEADER: prints why the include is not allowed, or nothing.
+# why LAYER FILE HEADER: sets reason to why the include is not allowed, or to nothing.
 why() {
   local layer=$1 file=$2 header=$3 first=${3%%/*}
+  reason=
   if [[ $header == *..* || $header == /* ]]; then
-    echo "reaches around the include path"
+    reason="reaches around the include path"
   elif [[ -f $src/$first/include/$header ]]; then # by file, not by prefix: <net/if.h> is a system header
-    [[ $first == "$layer" || ${uses[$layer]:-} == *" $first "* ]] || echo "layer $layer may not use layer $first"
+    [[ $first == "$layer" || ${uses[$layer]:-} == *" $first "* ]] || reason="layer $layer may not use layer $first"
   elif [[ $layer == daemon && ${header##*/} == wiring.h ]]; then
-    [[ $file == "$src"/daemon/@(daemon|daemon_hooks|launch|restart|resume).c ]] || echo "only the wiring may see struct daemon"
-  elif [[ -e $(dirname "$file")/$header || -e $src/$layer/$header ]]; then
+    [[ $file == "$src"/daemon/@(daemon|daemon_hooks|launch|restart|resume).c ]] || reason="only the wiring may see struct daemon"
+  elif [[ -e ${file%/*}/$header || -e $src/$layer/$header ]]; then
     : # private to the layer
   else
     # shellcheck disable=SC2053  # a pattern on purpose
-    [[ $header == @(${allowed[$layer]:-}) ]] || echo "not among the headers that layer $layer may use"
+    [[ $header == @(${allowed[$layer]:-}) ]] || reason="not among the headers that layer $layer may use"
   fi
 }
 
@@ -53,7 +54,7 @@ for file in "$src"/*/**/*.[ch]; do
   while IFS=: read -r line text; do
     if [[ $text =~ ^[[:space:]]*#[[:space:]]*include(_next)?[[:space:]]*[\<\"]([^\>\"]+)[\>\"] ]]; then
       header=${BASH_REMATCH[2]}
-      reason=$(why "$layer" "$file" "$header")
+      why "$layer" "$file" "$header"
     else
       header=$text reason="its name is computed"
     fi

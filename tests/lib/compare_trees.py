@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Compares two directory trees: names, types, content, mode, owner, times of modification, symlinks, hard links, device numbers.
 
-usage: compare_trees.py ORIGINAL COPY      prints `FILES DIRECTORIES SYMLINKS OTHERS BYTES` and exits 0, or up to 20 differences and exits 1
+With --reverted, times of directories and hard links do not count: `coterie revert` does not restore them.
+
+usage: compare_trees.py [--reverted] ORIGINAL COPY      prints `FILES DIRECTORIES SYMLINKS OTHERS BYTES` and exits 0, or up to 20 differences and exits 1
 """
 import os
 import stat
@@ -42,7 +44,7 @@ def same_content(a, b):
                 return True
 
 
-def compare(original, copy):
+def compare(original, copy, reverted=False):
     a, b = scan(original), scan(copy)
     differences = []
     for path in sorted(set(a) | set(b)):
@@ -53,6 +55,8 @@ def compare(original, copy):
             differences.append('%s is only in the copy' % name)
         else:
             for fact in a[path]:
+                if reverted and (fact == 'links to' or fact == 'mtime' and a[path]['type'] == stat.S_IFDIR):
+                    continue
                 if a[path][fact] != b[path].get(fact):
                     differences.append('%s: %s is %r, %r in the copy' % (name, fact, a[path][fact], b[path].get(fact)))
             if a[path]['type'] == stat.S_IFREG and not same_content(os.path.join(original, path), os.path.join(copy, path)):
@@ -61,9 +65,10 @@ def compare(original, copy):
 
 
 def main():
-    if len(sys.argv) != 3:
+    reverted = sys.argv[1:2] == ['--reverted']
+    if len(sys.argv) != 3 + reverted:
         sys.exit(__doc__)
-    found, differences = compare(*map(os.fsencode, sys.argv[1:]))
+    found, differences = compare(*map(os.fsencode, sys.argv[-2:]), reverted)
     if differences:
         for line in differences[:20]:
             print(line, file=sys.stderr)

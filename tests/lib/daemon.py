@@ -35,15 +35,21 @@ def waits_in(pid, *names):
     return words[0] in [str(CALLS[platform.machine()][name]) for name in names]
 
 
+def pause(waited, least):
+    """Sleeps between two tries. Many conditions start a process, so a long wait tries less often."""
+    time.sleep(min(max(waited / 10, least), 0.1))
+
+
 def wait_until(condition, timeout, what):
-    end = time.monotonic() + timeout
+    began = time.monotonic()
+    end = began + timeout
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > end:
             raise AssertionError('%s: not within %g s' % (what, timeout))
-        time.sleep(0.002)
+        pause(time.monotonic() - began, 0.002)
 
 
 def varint(n):

@@ -343,7 +343,7 @@ def finish(counts):
 
 
 def selected(options):
-    chosen = [t for t in TESTS if not options.only or t[1] in options.only]
+    chosen = [t for t in TESTS if t[0].removeprefix('test_') in options.groups and (not options.only or t[1] in options.only)]
     unknown = set(options.only) - {t[1] for t in TESTS}
     if unknown:
         sys.exit('no such test: %s' % ' '.join(sorted(unknown)))

@@ -46,12 +46,12 @@ static void clone_log(const struct tree *from, struct tree *to) {
 void memory_state_clone(const struct state *from, struct state *to, uint64_t hash_seed) {
         struct cloning c = {from->tree, tree_restore_begin()};
         struct tree_usage usage;
-        char text[24], fault[128];
+        char text[SETTING_TEXT_MAX], fault[128];
         tree_hash_seed(c.to, hash_seed);
         tree_each_inode(from->tree, 0, clone_inode, &c);
         for (size_t i = 0; i < settings_count(); i++) {
                 const struct setting_info *info = settings_info(i);
-                (void)g_snprintf(text, sizeof(text), "%" G_GUINT64_FORMAT, settings_get(tree_settings(from->tree), info)); /* fits */
+                settings_text(tree_settings(from->tree), info, text);
                 const struct setting_change *who = tree_setting_change(from->tree, info);
                 CLEANUP(enc_done) struct enc change;
                 enc_init(&change, SETTING_CHANGE_MAX);

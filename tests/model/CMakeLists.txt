@@ -1,5 +1,6 @@
 # The reference tree, and random operations against it.
-add_library(coterie_reftree STATIC reftree.c reftree_ops.c reftree_rules.c reftree_equal.c opgen.c mirror.c)
+add_library(coterie_reftree STATIC reftree.c reftree_adopt.c reftree_ops.c reftree_rules.c reftree_equal.c reftree_txn.c opgen.c txngen.c
+  mirror.c)
 target_include_directories(coterie_reftree PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(coterie_reftree PUBLIC coterie_core)
 
@@ -7,6 +8,8 @@ add_executable(model_core model_core.c)
 target_link_libraries(model_core PRIVATE coterie_reftree)
 add_test(NAME model.core COMMAND model_core 1 5 50000)
 set_tests_properties(model.core PROPERTIES LABELS full TIMEOUT 600)
+add_test(NAME model.txn COMMAND model_core 1 2 10000 txn)
+set_tests_properties(model.txn PROPERTIES LABELS "quick;asan-too" TIMEOUT 600)
 
 # The digest of one history is the same in every process and from every compiler.
 add_executable(digest_print digest_print.c)

@@ -21,7 +21,7 @@ struct mirror {
         uint64_t cap;
         struct line *lines;
         struct enc log;        /* as a whole */
-        char settings[16][32]; /* by their place in the table */
+        char settings[32][SETTING_TEXT_MAX]; /* by their place in the table */
 };
 
 static bool bad(char *out, size_t size, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
@@ -190,10 +190,19 @@ static void update_log(struct mirror *m, const struct tree *t) {
         (void)clusterlog_encode(tree_log(t), &m->log); /* fits */
 }
 
+static bool goes_later(const struct change_set *changes, size_t at) {
+        for (size_t i = at + 1; i < changes->n; i++)
+                if (changes->items[i].kind == CHANGE_INODE_GONE && changes->items[i].ino == changes->items[at].ino)
+                        return true;
+        return false;
+}
+
 bool mirror_update(struct mirror *m, const struct tree *t, const struct change_set *changes, char *ret_what, size_t size) {
         for (size_t i = 0; i < changes->n; i++) {
                 const struct change *c = &changes->items[i];
                 bool ok = true;
+                if (c->kind == CHANGE_ATTR && changes->n_steps > 0 && goes_later(changes, i))
+                        continue;
                 if (c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL) {
                         ok = update_entry(m, t, c, ret_what, size);
                 } else if (c->kind == CHANGE_LOG) {
@@ -203,8 +212,7 @@ bool mirror_update(struct mirror *m, const struct tree *t, const struct change_s
                         const struct setting_info *info = settings_find(c->name, c->name_len);
                         for (size_t j = 0; j < settings_count(); j++)
                                 if (info == settings_info(j))
-                                        (void)snprintf(m->settings[j], sizeof(m->settings[j]), "%ju",
-                                                       (uintmax_t)settings_get(tree_settings(t), info));
+                                        settings_text(tree_settings(t), info, m->settings[j]);
                 } else {
                         ok = update_inode(m, t, c, ret_what, size);
                 }
@@ -241,6 +249,7 @@ struct tree *mirror_restore(const struct mirror *m, const struct tree *t, uint64
         struct tree_usage u;
         CLEANUP(tree_freep) struct tree *r = tree_restore_begin();
         bool odd = random & 1;
+        PRE(settings_count() <= ARRAY_LEN(m->settings));
         tree_hash_seed(r, random);
         tree_usage(t, &u);
         if (!restore_inodes(m, r, odd, ret_what, size) || !restore_entries(m, r, random, odd, ret_what, size) ||

@@ -2,9 +2,12 @@
  * changed nothing; the change set, read as a store reads it, gives the same tree; a second tree with other hash seeds, orphans and
  * encoded operations has the same digest. Now and then everything is compared.
  *
- *     model_core [SEED [SEEDS [OPERATIONS]]] */
+ *     model_core [SEED [SEEDS [OPERATIONS [txn]]]]
+ *
+ * With txn, every fourth operation is a transaction. */
 #include "mirror.h"
 #include "opgen.h"
+#include "txngen.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -21,6 +24,7 @@ struct model {
         struct change_set changes, other_changes;
         uint64_t pins[PINS];
         uint64_t seed, n, refused[200], done, orphans_met;
+        bool transactions;
 };
 
 static void fail(const struct model *m, const char *what) {
@@ -128,8 +132,16 @@ static void compare_all(struct model *m) {
         tree_free(back);
 }
 
+static uint64_t draw(void *gen, uint64_t below) {
+        return opgen_random(gen, below);
+}
+
 static void model_step(struct model *m) {
         const struct op *op = opgen_next(&m->gen, m->ref);
+        CLEANUP(txn_builder_done) struct txn_builder txn;
+        txn_builder_init(&txn);
+        if (m->transactions && opgen_random(&m->gen, 4) == 0)
+                txngen_make(&(struct txngen){draw, &m->gen, true}, m->tree, &txn, &m->gen.op);
         struct hash128 before = tree_digest(m->tree);
         struct op_result result, expected;
         char what[300] = "";
@@ -156,7 +168,7 @@ static void model_step(struct model *m) {
                 m->refused[-result.error]++;
         else
                 m->done++;
-        if (m->n % EVERY == 0)
+        if (m->n % (m->transactions ? EVERY / 10 : EVERY) == 0)
                 compare_all(m);
 }
 
@@ -168,6 +180,8 @@ int main(int argc, char **argv) {
         for (uint64_t s = seed; s < seed + seeds; s++) {
                 struct model m;
                 model_begin(&m, s);
+                m.gen.temp_names = s % 2 == 0;
+                m.transactions = argc > 4;
                 while (m.n < operations)
                         model_step(&m);
                 compare_all(&m);
@@ -176,6 +190,7 @@ int main(int argc, char **argv) {
                         (void)printf(", %s %ju", strerrorname_np(must_happen[i]), (uintmax_t)m.refused[must_happen[i]]);
                         expect(&m, operations < 20000 || m.refused[must_happen[i]] > 0, "an error that should have been met was not");
                 }
+                expect(&m, !m.transactions || m.refused[ECANCELED] > 0, "no condition failed");
                 size_t names = 0;
                 for (const struct ref_name *x = m.ref->names; x; x = x->next)
                         names++;

@@ -281,11 +281,26 @@ static void gen_remove(struct opgen *g, const struct reftree *r) {
                 op->kind = one_in(g, 2) ? OP_RMDIR : OP_UNLINK;
 }
 
+static void gen_adopt_names(struct opgen *g, const struct reftree *r) {
+        struct op *op = &g->op;
+        op->adopt.how = (enum adopt_how)opgen_random(g, ADOPT_LINK + 1);
+        if (one_in(g, 2))
+                op->adopt.name = some_name(g, r, 0, &op->adopt.parent);
+        if (op->adopt.how != ADOPT_TMPFILE)
+                op->adopt.reserve = (uint32_t)opgen_random(g, 4);
+        if (!adopt_has_source(op->adopt.how))
+                return;
+        op->adopt.from_parent = one_in(g, 2) ? op->adopt.parent : opgen_ino(g, r, S_IFDIR);
+        op->adopt.from = one_in(g, 3) ? some_name(g, r, 1, &op->adopt.from_parent) : new_name(g, 1);
+}
+
 static void gen_adopt(struct opgen *g, const struct reftree *r) {
         struct op *op = &g->op;
         op->adopt.ino = r->next_ino - opgen_random(g, MIN_OF(r->next_ino, UINT64_C(12)));
         op->adopt.parent = opgen_ino(g, r, S_IFDIR);
         op->adopt.name = new_name(g, 0);
+        if (g->temp_names)
+                gen_adopt_names(g, r);
         op->adopt.attr.ino = op->adopt.ino;
         op->adopt.attr.mode = one_in(g, 20) ? S_IFDIR : S_IFREG;
         op->adopt.attr.mode |= (uint32_t)opgen_random(g, 010000);
@@ -322,6 +337,11 @@ static void gen_setting(struct opgen *g) {
                 name = inodes ? "user_inodes_max" : "user_size_max";
                 text = user_texts[inodes][opgen_random(g, 4)];
         }
+        if (g->temp_names && one_in(g, 4)) {
+                static const char *const lists[] = {"", "common", "*.tmp.*,*.new", "a,,b"};
+                name = "temp_names";
+                text = lists[opgen_random(g, ARRAY_LEN(lists))];
+        }
         op->setting.name = (struct op_name){name, strlen(name)};
         op->setting.text = text;
         op->setting.len = strlen(text);
@@ -357,6 +377,8 @@ const struct op *opgen_next(struct opgen *g, const struct reftree *r) {
         struct op *op = &g->op;
         memset(op, 0, sizeof(*op));
         op->kind = gen_kind(g);
+        if (g->temp_names && op->kind == OP_CREATE && one_in(g, 4))
+                op->kind = OP_ADOPT;
         if (op->kind == OP_CREATE && count_names(r) > 150 && one_in(g, 2))
                 op->kind = OP_UNLINK;
         if (!one_in(g, 8)) { /* often no time passes, or it runs backwards */
@@ -402,6 +424,9 @@ const struct op *opgen_next(struct opgen *g, const struct reftree *r) {
                 break;
         case OP_ADOPT:
                 gen_adopt(g, r);
+                break;
+        case OP_RESERVE_INO:
+                op->reserve_ino.extra = g->temp_names ? (uint32_t)opgen_random(g, 6) : 0;
                 break;
         case OP_SETTING:
                 gen_setting(g);

@@ -309,7 +309,7 @@ static int ref_rename(struct reftree *r, const struct op *op, struct op_result *
 
 /* --- attributes --- */
 
-static void kill_suid(struct ref_file *f) {
+void ref_kill_suid(struct ref_file *f) {
         if (S_ISDIR(f->mode))
                 return;
         if ((f->mode & 010) != 0)
@@ -318,7 +318,7 @@ static void kill_suid(struct ref_file *f) {
 }
 
 /* acl(5): owner, mask (or the group, without a mask) and others follow the mode. */
-static void chmod_acl(struct ref_file *f) {
+void ref_chmod_acl(struct ref_file *f) {
         struct ref_xattr *x = xattr_at(f, "system.posix_acl_access");
         if (!x || x->len < 4 || (x->len - 4) % 8 != 0 || memcmp(x->value, "\2\0\0\0", 4) != 0)
                 return;
@@ -350,7 +350,7 @@ static int ref_setattr(struct reftree *r, const struct op *op, struct op_result 
         }
         if (mask & SETATTR_MODE) {
                 f->mode = (f->mode & ~07777u) | (op->setattr.mode & 07777);
-                chmod_acl(f);
+                ref_chmod_acl(f);
         }
         if (mask & SETATTR_UID)
                 f->uid = op->setattr.uid;
@@ -361,7 +361,7 @@ static int ref_setattr(struct reftree *r, const struct op *op, struct op_result 
         if (mask & SETATTR_MTIME)
                 f->mtime = op->setattr.mtime;
         if (mask & SETATTR_KILL_SUID)
-                kill_suid(f);
+                ref_kill_suid(f);
         if (mask & (SETATTR_MODE | SETATTR_UID | SETATTR_GID | SETATTR_ATIME | SETATTR_MTIME) || f->mode != was)
                 f->ctime = op->time;
         res->ino = f->ino;
@@ -476,7 +476,7 @@ static int ref_write(struct reftree *r, const struct op *op, struct op_result *r
         f->size = size;
         f->allocated = allocated;
         if (op->write.flags & WRITE_KILL_SUID)
-                kill_suid(f);
+                ref_kill_suid(f);
         if (!(op->write.flags & WRITE_NO_MTIME))
                 f->mtime = f->ctime = op->time;
         res->ino = f->ino;
@@ -484,7 +484,7 @@ static int ref_write(struct reftree *r, const struct op *op, struct op_result *r
 }
 
 /* Attributes one after the other: length, name, length, value; sorted. False: they are not. */
-static bool parse_xattrs(struct ref_file *f, const uint8_t *p, size_t n) {
+bool ref_parse_xattrs(struct ref_file *f, const uint8_t *p, size_t n) {
         struct dec d;
         cleanup_free char *before = NULL;
         dec_init(&d, p, n);
@@ -505,24 +505,26 @@ static bool parse_xattrs(struct ref_file *f, const uint8_t *p, size_t n) {
 }
 
 static int ref_adopt(struct reftree *r, const struct op *op, struct op_result *res) {
-        const char *path = NULL;
-        struct ref_file *dir = NULL, probe = {0};
-        int e = dir_rule(r, op->adopt.parent, &path, &dir);
+        struct ref_file probe = {0};
+        struct ref_spot spots[2] = {0};
+        int e = ref_adopt_spots(r, op, spots);
         if (e)
                 return e;
-        cleanup_free char *full = ref_join(path, &op->adopt.name);
+        size_t names = strlen(spots[0].name) + strlen(spots[1].name);
         cleanup_free uint8_t *raw = payload(op);
         uint64_t alloc = ref_allocated(raw, op->payload.raw_len);
-        if (op->adopt.ino < 2 || op->adopt.ino >= r->next_ino || !parse_xattrs(&probe, op->adopt.xattrs, op->adopt.xattrs_len))
+        if (op->adopt.ino < 2 || op->adopt.ino >= r->next_ino || !ref_parse_xattrs(&probe, op->adopt.xattrs, op->adopt.xattrs_len))
                 e = -EINVAL;
-        else if (reftree_file(r, op->adopt.ino) || reftree_name(r, full))
+        else if (reftree_file(r, op->adopt.ino))
                 e = -EEXIST;
+        else if (ref_adopt_taken(r, op, spots))
+                e = ref_adopt_taken(r, op, spots);
         else if (op->payload.raw_len > r->settings.file_size_max)
                 e = -EFBIG;
         else if (op->adopt.xattrs_len > r->settings.xattr_inode_max)
                 e = -ENOSPC;
         else
-                e = space_rule(r, op, op->adopt.attr.uid, (int64_t)(256 + op->adopt.name.len + alloc + op->adopt.xattrs_len), 1);
+                e = space_rule(r, op, op->adopt.attr.uid, (int64_t)(256 + names + alloc + op->adopt.xattrs_len), 1);
         if (e) {
                 ref_xattrs_free(probe.xattrs);
                 return e;
@@ -538,8 +540,11 @@ static int ref_adopt(struct reftree *r, const struct op *op, struct op_result *r
         f->bytes = steal_pointer(&raw);
         f->size = op->payload.raw_len;
         f->allocated = alloc;
-        new_file(r, dir, path, &op->adopt.name, f, op->time);
+        ref_adopt_place(r, &spots[0], f, op->time);
+        ref_adopt_place(r, &spots[1], f, op->time);
         res->ino = f->ino;
+        res->offset = op->adopt.reserve ? r->next_ino : 0;
+        r->next_ino += op->adopt.reserve;
         return 0;
 }
 
@@ -567,7 +572,8 @@ static int ref_kind(struct reftree *r, const struct op *op, struct op_result *re
         case OP_REMOVEXATTR:
                 return ref_removexattr(r, op, res);
         case OP_RESERVE_INO:
-                res->ino = r->next_ino++;
+                res->ino = r->next_ino;
+                r->next_ino += 1 + op->reserve_ino.extra;
                 return 0;
         case OP_ADOPT:
                 return ref_adopt(r, op, res);
@@ -575,6 +581,7 @@ static int ref_kind(struct reftree *r, const struct op *op, struct op_result *re
                 return settings_set(&r->settings, op->setting.name.text, op->setting.name.len, op->setting.text, op->setting.len);
         case OP_LOG: /* of no tree */
                 return 0;
+        case OP_TXN:
         case OP_KIND_COUNT:
         default:
                 return -EINVAL;
@@ -584,9 +591,9 @@ static int ref_kind(struct reftree *r, const struct op *op, struct op_result *re
 void reftree_apply(struct reftree *r, const struct op *op, struct op_result *ret) {
         struct op_result res = {0};
         int e = ref_op_rule(op);
-        if (!e)
-                e = ref_kind(r, op, &res);
-        if (e)
+        if (op->kind == OP_TXN)
+                ref_txn(r, op, &res);
+        else if (e || (e = ref_kind(r, op, &res)))
                 res = (struct op_result){.error = e};
         *ret = res;
 }

@@ -17,4 +17,17 @@ char *ref_join(const char *dir, const struct op_name *name);
 size_t ref_xattrs_bytes(const struct ref_xattr *x);
 uint64_t ref_allocated(const uint8_t *bytes, size_t size);
 size_t ref_inodes(const struct reftree *r);
+bool ref_parse_xattrs(struct ref_file *f, const uint8_t *p, size_t len);
+void ref_chmod_acl(struct ref_file *f);
+void ref_kill_suid(struct ref_file *f);
+void ref_txn(struct reftree *r, const struct op *op, struct op_result *ret);
 int ref_op_rule(const struct op *op); /* what needs no tree: 0 or an error */
+
+/* Where an adopted file goes: the new name, and the temporary one. An empty name only has its directory stamped. */
+struct ref_spot {
+        struct ref_file *dir; /* NULL: none */
+        char name[256];
+};
+int ref_adopt_spots(const struct reftree *r, const struct op *op, struct ref_spot spots[2]); /* they are zeroed */
+int ref_adopt_taken(const struct reftree *r, const struct op *op, const struct ref_spot spots[2]);
+void ref_adopt_place(struct reftree *r, const struct ref_spot *s, struct ref_file *f, struct timestamp now);

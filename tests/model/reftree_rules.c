@@ -49,7 +49,8 @@ int ref_op_rule(const struct op *op) {
         case OP_REMOVEXATTR:
                 return xattr_name_rule(&op->removexattr.name);
         case OP_ADOPT:
-                return !S_ISREG(op->adopt.attr.mode) ? -EINVAL : name_rule(&op->adopt.name);
+                e = !S_ISREG(op->adopt.attr.mode) ? -EINVAL : name_rule(&op->adopt.name);
+                return e || op->adopt.how == ADOPT_TMPFILE || op->adopt.how == ADOPT_PUBLISH ? e : name_rule(&op->adopt.from);
         case OP_SETTING:
                 return name_rule(&op->setting.name);
         case OP_LOG: /* what comes is short, and ASCII or UTF-8 */

@@ -54,7 +54,7 @@ def usage(t):
     refused(t, 2, ['sync_levl', 'sync_level'], '--standalone', '--db', db, *run, '-o', 'sync_levl=file', mnt)
     refused(t, 2, ['sync-levl', 'sync_level'], '--standalone', '--db', db, *run, '--sync-levl', 'file', mnt)
     refused(t, 2, ['always', 'none', 'filesystem', 'file'], '--standalone', '--db', db, *run, '--sync-level', 'always', mnt)
-    refused(t, 2, ['one mount point'], '--standalone', '--db', db, *run, mnt, mnt)
+    refused(t, 2, ['after the mount point'], '--standalone', '--db', db, *run, mnt, mnt)
     refused(t, 2, ['--db'], '--standalone', mnt, '--db')
     refused(t, 2, ['12 parsecs'], '--standalone', '--db', db, *run, '-o', 'commit_interval=12 parsecs', mnt)
     refused(t, 2, ['-q'], '--standalone', '--db', db, *run, '-q', mnt)
@@ -95,7 +95,7 @@ def configuration_file_as_it_was_saved(t):
         # Without the daemon the file is read by another program.
         found = json.loads(call(daemon.BIN / 'coterie', '--run-dir', t.dir / 'run', 'doctor', '--config', conf, '--json').stdout)
         eq((name, [f['finding'] for f in found if f['check'] == 'cluster'], [f for f in found if f['check'] == 'database']), (name, ['standalone'], []))
-    for text, says in ((good.encode('utf-16'), 'UTF-16'), (good.encode('utf-16-le'), 'zero byte'), ('db = \u201c/x\u201d\n'.encode(), 'typographic quotes')):
+    for text, says in ((good.encode('utf-16'), 'UTF-16'), (good.encode('utf-16-le'), 'NUL byte'), ('db = \u201c/x\u201d\n'.encode(), 'typographic quotes')):
         conf.write_bytes(text)
         refused(t, 2, ['c.conf:1: ', says], '--config', conf)
 
@@ -116,18 +116,18 @@ def configuration_file_read_again(t):
     eq(call(daemon.BIN / 'coteried', '--check-config', '--config', conf).stdout, 'the configuration is valid\n')
     d.start()
     reload('sync_level = file\ndead_mount = detach\n', 'configuration: dead_mount is keep and will be detach after the next start')
-    eq('configuration: sync_level was none, is file' in d.log_tail(), True, d.log_tail())
+    eq('configuration: sync_level changed from none to file' in d.log_tail(), True, d.log_tail())
     eq(d.status()['sync_level'], 'file')
     for name, value in (('gather_time', '20s'), ('ack_timeout', '7s'), ('forgetful_wait', 'never'), ('read_only_grace', '1s'), ('send_window', '1M')):
-        reload('sync_level = file\n%s = %s\n' % (name, value), 'configuration: %s was' % name)
-    reload('sync_level = file\ngather_time = 60s\n', 'gather_time was 1s, is 60s')
+        reload('sync_level = file\n%s = %s\n' % (name, value), 'configuration: %s changed' % name)
+    reload('sync_level = file\ngather_time = 60s\n', 'gather_time changed from 1s to 60s')
     with open(d.mnt / 'gathered', 'w') as f:
         before = d.counters()['operations']
         f.write('x')
         f.flush()
         time.sleep(1.5)
         eq(d.counters()['operations'], before, 'operations before the time that was set')
-        reload('sync_level = file\ngather_time = 100ms\n', 'gather_time was 60s, is 100ms')
+        reload('sync_level = file\ngather_time = 100ms\n', 'gather_time changed from 60s to 100ms')
         daemon.wait_until(lambda: d.counters()['operations'] > before, 100, 'an operation after the shorter time')
     reload('sync_level = none\nsync_levl = none\n', 'c.conf:2: unknown option "sync_levl"; did you mean "sync_level"?')
     eq(d.status()['sync_level'], 'file')
@@ -170,7 +170,7 @@ def unwritable_places(t):
     image.mount('ro')
     mnt = t.dir / 'mnt'
     mnt.mkdir()
-    refused(t, 1, ['image', 'another place'], '--standalone', '--db', image.directory + '/x.db', '--run-dir', t.dir / 'run', mnt)
+    refused(t, 1, ['image', 'another path'], '--standalone', '--db', image.directory + '/x.db', '--run-dir', t.dir / 'run', mnt)
 
 
 @test
@@ -235,16 +235,16 @@ def a_stopped_daemon(t):
     import time
     d = t.daemon()
     (d.mnt / 'f').write_text('content')
-    d.signal(signal.SIGSTOP)
+    d.freeze()
     try:
         for words in (['status'], ['sync', '--checkpoint'], ['set', 'sync_level=none'], ['stop']):
             done = call(daemon.BIN / 'coterie', '--run-dir', d.run_dir, '--timeout', '1', *words)
             eq((done.returncode, done.stdout, done.stderr.count('\n')), (1, '', 1), '%s: %r' % (words, done.stderr))
-            eq('no sign of life' in done.stderr, True, done.stderr)
+            eq('has not responded' in done.stderr, True, done.stderr)
         t.note(done.stderr.strip())
         other = ['--db', t.dir / 'other.db', '--run-dir', t.dir / 'other-run']
         began = time.monotonic()
-        refused(t, 1, ['does not answer', 'kill -CONT'], '--standalone', *other, d.mnt)
+        refused(t, 1, ['stopped or hung', 'kill -CONT'], '--standalone', *other, d.mnt)
         t.note('refused after %.1f s' % (time.monotonic() - began))
         (t.dir / 'mnt2').mkdir()
         refused(t, 1, ['tree.db', 'in use'], '--standalone', '--db', d.db, '--run-dir', t.dir / 'other-run', t.dir / 'mnt2')
@@ -254,7 +254,7 @@ def a_stopped_daemon(t):
     eq((d.mnt / 'f').read_text(), 'content')
     eq(d.coterie('--timeout', '1000', 'get', 'sync_level').stdout, 'filesystem\n')
     for bad in ('0', 'x', '-1', '1e3', '99999999'):
-        refused(t, 2, ['--timeout', '1 to 86400'], '--timeout', bad, 'status', program='coterie')
+        refused(t, 2, ['--timeout', '1s to 24h'], '--timeout', bad, 'status', program='coterie')
 
 
 @test
@@ -268,7 +268,7 @@ def long_paths(t):
     run = ['--run-dir', t.dir / 'run']
     refused(t, 1, ['No such file or directory'], '--standalone', '--db', deep / 'x.db', *run, mnt)
     refused(t, 1, ['create it with mkdir -p'], '--standalone', '--db', t.dir / 'x.db', *run, deep)
-    refused(t, 1, ['which would hide it; give another place'], '--standalone', '--db', mnt / ('d' * 200) / ('e' * 250) / ('f' * 250) / 'x.db', *run, mnt)
+    refused(t, 1, ['which would hide it; choose another path'], '--standalone', '--db', mnt / ('d' * 200) / ('e' * 250) / ('f' * 250) / 'x.db', *run, mnt)
     refused(t, 2, ['1 to 90 bytes'], '--standalone', '--db', t.dir / 'x.db', '--run-dir', deep, mnt)
 
 
@@ -281,7 +281,7 @@ def run_directory_of_others(t):
     os.chown(t.dir / 'theirs', 65534, 65534)
     (t.dir / 'open').mkdir()
     os.chmod(t.dir / 'open', 0o1777)
-    for name, says in (('theirs', 'belongs to another user (65534)'), ('open', 'everybody can write')):
+    for name, says in (('theirs', 'belongs to another user (65534)'), ('open', 'is world-writable')):
         refused(t, 1, [name, says, '--run-dir'], '--standalone', '--db', t.dir / 'x.db', '--run-dir', t.dir / name, mnt)
     (t.dir / 'ours').mkdir()
     d = t.daemon()
@@ -323,7 +323,7 @@ def a_start_that_fails_touches_no_database(t):
     eq((done.returncode, done.stderr.count('\n'), 'cannot open the control socket' in done.stderr), (1, 1, True), done.stderr)
     (d.run_dir / 'control.sock').rmdir()
     done = subprocess.run(['setpriv', '--bounding-set=-sys_admin', '--inh-caps=-sys_admin', *map(str, d.command())], capture_output=True, text=True)
-    eq((done.returncode, done.stderr.count('\n'), 'no rights to mount' in done.stderr), (1, 1, True), done.stderr)
+    eq((done.returncode, done.stderr.count('\n'), 'permission denied: cannot mount' in done.stderr), (1, 1, True), done.stderr)
     eq({p.name: p.read_bytes() for p in d.db.parent.iterdir()} == before, True, 'the files are untouched')
 
 
@@ -347,7 +347,7 @@ def a_log_that_is_renamed(t):
     first = d.log.read_text()
     d.log.rename(t.dir / 'old.log')
     d.signal(signal.SIGHUP)
-    wait_until(lambda: 'sync_level was none, is filesystem' in d.log_tail(), 100, 'a line in the new file')
+    wait_until(lambda: 'sync_level changed from none to filesystem' in d.log_tail(), 100, 'a line in the new file')
     eq(((t.dir / 'old.log').read_text(), oct(d.log.stat().st_mode & 0o777)), (first, '0o600'))
 
 
@@ -355,7 +355,7 @@ def a_log_that_is_renamed(t):
 def control_socket_is_for_root(t):
     d = t.daemon()
     sockets = [p for p in d.run_dir.iterdir() if p.is_socket()]
-    eq([oct(p.stat().st_mode & 0o777) for p in sockets], [oct(0o600)])
+    eq({p.name: oct(p.stat().st_mode & 0o777) for p in sockets}, {'control.sock': oct(0o600), 'herald.sock': oct(0o600)})
 
 
 @test

@@ -174,7 +174,15 @@ def unlinked_files_held_by_o_path(t):
             os.unlink(d.mnt / 'f')
     at_most(memory(d) - before, 90 * MIB, 'bytes of memory')
     eq(len(get('/proc/self/fd/%d' % fds[0])), 8 * MIB)
-    fails(errno.ESTALE, get, '/proc/self/fd/%d' % fds[-1])
+
+    def is_dropped():  # it counts as open until the release that follows close(2) has arrived
+        try:
+            get('/proc/self/fd/%d' % fds[-1])
+        except OSError as error:
+            eq(error.errno, errno.ESTALE)
+            return True
+        return False
+    wait_until(is_dropped, 60, 'ESTALE for the file beyond the limit')
 
 
 def put_sparse(path, size, *parts):
@@ -240,3 +248,41 @@ def backups_skip_holes(t):
         d.coterie('restore', source, '--db', restored.db)
         restored.start()
         eq([n for n in ('0', '1', '19') if get(restored.mnt / n) != get(d.mnt / n)], [])
+
+
+@test
+def a_limit_is_logged_by_its_name(t):
+    d = start(t)
+    shared = d.mnt / 'shared'
+    shared.mkdir()
+    shared.chmod(0o777)
+    put(shared / 'file', b'')
+
+    def as_nobody(function):
+        with user(NOBODY):
+            function()
+
+    def lock():
+        with open(shared / 'file') as f:
+            fcntl.flock(f, fcntl.LOCK_EX)
+
+    def many(prefix):
+        for i in range(20):
+            (shared / ('%s%d' % (prefix, i))).mkdir()
+
+    for setting, number, call in (
+            ('file_size_max=1K', errno.EFBIG, lambda: put(shared / 'file', DATA)),
+            ('tree_size_max=1M', errno.ENOSPC, lambda: put(shared / 'file', DATA * 2)),
+            ('xattr_inode_max=10', errno.ENOSPC, lambda: os.setxattr(shared, 'user.a', b'x' * 20)),
+            ('locks_max=0', errno.ENOLCK, lock),
+            ('inodes_max=16', errno.ENOSPC, lambda: many('a')),
+            ('user_inodes_max=2', errno.EDQUOT, lambda: as_nobody(lambda: many('b'))),
+            ('user_size_max=64K', errno.EDQUOT,
+             lambda: as_nobody(lambda: put(shared / 'c', DATA)))):
+        line = 'refused by the limit %s;' % setting.split('=')[0]
+        eq(line in d.log.read_text(), False, line)
+        d.coterie('set', setting)
+        fails(number, call)
+        wait_until(lambda: line in d.log.read_text(), 30, line)
+        d.coterie('set', setting.split('=')[0] + '=')
+    eq(d.log.read_text().count('refused by the limit'), 7)

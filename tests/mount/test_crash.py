@@ -2,12 +2,14 @@
 import errno
 import os
 import random
+import re
 import shutil
 import signal
 import socket
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 from daemon import wait_until
 from harness import at_most, eq, fails, test
@@ -263,11 +265,11 @@ def guardian_comes_and_goes_with_its_daemon(t):
     eq(guardians(d), [guardian])
     d.stop()
     guardian_ends(d)
-    eq('cut off' in d.log_tail(), False)
+    eq('is disconnected' in d.log_tail(), False)
     d.start()
     d.kill()
     guardian_ends(d)
-    eq(d.log_tail().count('was killed: its mount at %s is cut off' % d.mnt), 1, d.log_tail())
+    eq(d.log_tail().count('was killed: its mount at %s is disconnected' % d.mnt), 1, d.log_tail())
     d.start()
     for number in (signal.SIGSEGV, signal.SIGABRT):
         d.expect_alive = False
@@ -320,7 +322,7 @@ def hanging_is_reported_and_may_be_ended(t):
     d.signal(signal.SIGSTOP)
     wait_until(lambda: 'is stopped: it received SIGSTOP' in d.log_tail(), 100, 'a line in the log')
     d.signal(signal.SIGCONT)
-    wait_until(lambda: 'goes on' in d.log_tail(), 100, 'another one')
+    wait_until(lambda: 'resumed after' in d.log_tail(), 100, 'another one')
     time.sleep(1)
     eq(d.log_tail().count('is stopped'), 1, d.log_tail())
     d.stop()
@@ -330,7 +332,7 @@ def hanging_is_reported_and_may_be_ended(t):
     d.expect_alive = False
     d.signal(signal.SIGSTOP)
     d.wait_gone()
-    eq('has hung for too long and is killed' in d.log_tail(), True, d.log_tail())
+    eq('has hung for too long; killing it' in d.log_tail(), True, d.log_tail())
     d.start()
     eq((d.mnt / 'f').read_text(), 'content')
 
@@ -469,3 +471,26 @@ def plain_sqlite_reads_the_home(t):
     d.stop()
     dump = run('sqlite3', d.db, '.dump').stdout
     eq('a name to find' in dump, True, 'the name in a dump of the database')
+
+
+@test
+def plain_sqlite_reads_small_files_wherever_they_are(t):
+    """With the query that FORMAT.md shows."""
+    need_program('sqlite3', 'zstd')
+    query = re.search(r'SELECT form, writefile.*?;', (Path(__file__).parents[2] / 'docs/FORMAT.md').read_text(), re.S)[0]
+    d = t.daemon()
+    generator = random.Random(1)
+    files = {}
+    for i, size in enumerate((1, 100, 1023, 1024, 3000, 4095) * 10):
+        files['random%d' % i] = generator.randbytes(size)
+        files['text%d' % i] = generator.randbytes(size).hex().encode()[:size]
+    for name, data in files.items():
+        (d.mnt / name).write_bytes(data)
+    d.stop()
+    smallest = run('sqlite3', d.db, 'SELECT min(size) FROM inodes JOIN contents USING (ino) WHERE data IS NULL').stdout
+    eq(int(smallest), 1024, 'the smallest file outside the database')
+    out = t.dir / 'out'
+    query = query.replace('tree.db', str(d.db)).replace("'out'", "'%s'" % out)
+    for name, data in list(files.items())[::5]:
+        form = run('sqlite3', d.db, query.replace('example', name)).stdout.split('|')[0]
+        eq(subprocess.check_output(['zstd', '-dc', out]) if form == '1' else out.read_bytes(), data, name)

@@ -342,8 +342,8 @@ def rescue_serves_what_is_sound(t):
             ('the meta row is missing', lambda: rows('DELETE FROM meta'), ['large', 'small']),
             ('the meta row is missing', lambda: rows('UPDATE meta SET digest = zeroblob(16)'), ['large', 'small']),
             ('its header is damaged', header, ['in the log', 'large', 'small']),
-            ('shorter than its database', lambda: os.truncate(log, len(files[log]) - 4096), ['in the log', 'large', 'small']),
-            ('longer than its database', lambda: os.truncate(log, len(files[log]) + 1), ['in the log', 'large', 'small']),
+            ('shorter than the database', lambda: os.truncate(log, len(files[log]) - 4096), ['in the log', 'large', 'small']),
+            ('longer than the database', lambda: os.truncate(log, len(files[log]) + 1), ['in the log', 'large', 'small']),
             ('it is a view', lambda: rows(endless), ['large', 'small']),
             ('inode 2 ("/small"): it is lost', lambda: rows('DELETE FROM inodes WHERE ino = 2'), ['large'])):
         for path, data in files.items():
@@ -419,7 +419,7 @@ def damaged_log_tail_is_cut_and_saved(t):
         d, contents = killed_after_four_syncs(t, 'd' + suffix, size)
         spoil(d, suffix, contents[3])
         d.start()
-        eq('the cut part of the log is saved in' in d.log_tail(), True, d.log_tail())
+        eq('the truncated part of the log is saved in' in d.log_tail(), True, d.log_tail())
         for i in range(3):
             eq((d.mnt / ('f%d' % i)).read_bytes() == contents[i], True, 'f%d' % i)
         write(d.mnt / 'goes on', os.urandom(size))

@@ -77,15 +77,16 @@ def start_on_a_full_btrfs(t):
             eq(fits(d.mnt / ('f%d' % i), os.urandom(300 * i)), True)
         eq(fits(d.mnt / 'large', os.urandom(8 * MIB)), True)
         wanted = snapshot(d.mnt)
-        for _ in range(5):  # a start may free unused extents
+        for _ in range(10):  # a start may free unused extents
             getattr(d, end)()
             d.db.with_name('tree.db-ballast').unlink(missing_ok=True)
             filler = leave_free(image.directory)
             d.start()
             eq(difference(snapshot(d.mnt), wanted), '')
-            if not d.status()['primary']:
+            status = d.status()  # once: btrfs may find room at any moment
+            if 'is full' in status['reason']:
                 break
-        eq('is full' in d.status()['reason'], True, d.status()['reason'])
+        eq('is full' in status['reason'], True, status['reason'])
         getattr(d, end)()
         d.start()
         eq(difference(snapshot(d.mnt), wanted), '')
@@ -117,6 +118,27 @@ def deleting_files_restores_the_ballast(t):
         wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space on ' + fs)
         wait_until(lambda: fits(d.mnt / 'small', b'x'), 60, 'more space on ' + fs)
         at_least(os.stat(str(d.db) + '-ballast').st_blocks * 512, 4 * MIB, 'bytes of ballast')
+        survives_a_kill(d)
+
+
+@test(timeout=280)
+def deleting_packed_files_makes_room(t):
+    """Every second file is deleted, which leaves few blocks of the content file without content."""
+    t.on_coterie()
+    for size in (1500, 5000):
+        image = t.image('disk%d' % size, size=24 * MIB, mkfs_options=('-m', '0'))
+        d = t.daemon('d%d' % size, db=image.directory + '/tree.db', options=['--log-size', '1M'])
+        count = 4 * MIB // size
+        for i in range(count):
+            (d.mnt / ('f%d' % i)).write_bytes(os.urandom(size))
+        d.sync(checkpoint=True)
+        leave_free(image.directory)
+        written = 0
+        while fits(d.mnt / ('more%d' % written), os.urandom(200000)):
+            written += 1
+        for i in range(0, count, 2):
+            os.unlink(d.mnt / ('f%d' % i))
+        wait_until(lambda: fits(d.mnt / 'new', os.urandom(MIB)), 60, 'space from %d bytes' % size)
         survives_a_kill(d)
 
 

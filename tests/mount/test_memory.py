@@ -1,8 +1,10 @@
 """Memory of a standalone daemon: content, plus 300 bytes per inode, plus 10 MB, whatever was done a moment ago."""
 import os
 
+from daemon import wait_until
 from harness import at_most, test
 from machine import need_plain_build
+from transactions import fill
 
 PER_INODE, FIXED = 300, 10 * 1000 * 1000
 
@@ -50,6 +52,18 @@ def many_small_files(t):
 @test(timeout=200)
 def many_empty_files(t):
     bounded(t, 40, 40000, 0)
+
+
+@test(timeout=200)
+def files_replaced_by_a_transaction(t):
+    t.on_coterie()
+    d = t.daemon()
+    need_plain_build(d, 'a build with sanitizers needs memory of its own')
+    for seed in (1, 2):
+        fill(t.dir / 'source', 2000, 32 << 20, seed)
+        d.coterie('apply', t.dir / 'source')
+    bound = FIXED + PER_INODE * 2021 + (32 << 20)
+    wait_until(lambda: memory(d) <= bound, 100, 'memory of at most %d bytes' % bound)
 
 
 @test(timeout=200)

@@ -77,7 +77,8 @@ def mount_write_stop_and_mount_again(t):
     eq((source, kind), (r'a,b\134c', 'fuse.coterie'))
     eq({'nosuid', 'nodev', 'default_permissions'} - set(options.split(',')), set())
     home.must('sh', '-c', 'mkdir mnt/d && echo one >mnt/d/f && mv mnt/d/f mnt/f')
-    eq(home.must('sh', '-c', 'exec <mnt/f && coterie restart && cat'), 'one\n')
+    eq(home.must('sh', '-c', 'exec <mnt/f && coterie restart && cat'),
+       'restarted the daemon\none\n')
     eq(home.must('stat', '-c', '%u:%g', 'mnt', 'mnt/f').split(), [f'{USER}:{USER}'] * 2)
     findings = json.loads(home.call('coterie', 'doctor', '--json').stdout)
     eq([f for f in findings if f['level'] == 'fault'], [])

@@ -11,7 +11,11 @@ coterie_package_test(package.build 7500 build.py ${CMAKE_SOURCE_DIR} ${packages}
 set_tests_properties(package.build PROPERTIES FIXTURES_SETUP packages FIXTURES_REQUIRED "")
 coterie_package_test(package.install 600 package.py ${packages}/now)
 coterie_package_test(package.units 600 units.py ${packages}/now)
+coterie_package_test(package.pmxcfs 600 pmxcfs.py ${packages}/now)
 coterie_package_test(package.rolling 600 rolling.py ${packages})
+
+add_test(NAME package.setup COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/setup_cluster.py ${CMAKE_BINARY_DIR})
+set_tests_properties(package.setup PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800)
 
 add_test(NAME package.exposure COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/exposure.sh ${CMAKE_BINARY_DIR}/systemd)
 set_tests_properties(package.exposure PROPERTIES LABELS full SKIP_RETURN_CODE 77)

@@ -12,7 +12,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 from roots import exit_with, need_programs, need_root, run
 
-NAMES = ['coterie-dbgsym', 'coterie-doc', 'coterie', 'coteried-dbgsym', 'coteried']
+NAMES = ['coterie-dbgsym', 'coterie-doc', 'coterie-pmxcfs-dbgsym', 'coterie-pmxcfs', 'coterie', 'coteried-dbgsym', 'coteried']
 
 
 def make(source, place):

@@ -14,7 +14,7 @@ IN_ROOT = r'''
 set -eu
 export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
 cd "$1"
-rm -rf /var/lib/coterie /etc/coterie # of an installation on this machine; here it is a copy
+rm -rf /var/lib/coterie /etc/coterie /var/lib/pve-cluster /etc/pve # of an installation on this machine; here it is a copy
 before=$(find /etc /usr /var/lib -xdev \( -path /var/lib/dpkg -o -path /var/lib/systemd -o -path '*/mandb' -o -path '/etc/*-' -o -path /etc/.pwd.lock \) -prune -o -print | sort)
 dpkg -i coteried_*.deb coterie_*.deb coterie-doc_*.deb coteried-dbgsym_*.deb coterie-dbgsym_*.deb
 coterie --version
@@ -47,7 +47,25 @@ if [ -c /dev/fuse ]; then
 else
         echo 'no /dev/fuse: not started'
 fi
-dpkg --purge coterie-dbgsym coteried-dbgsym coterie coteried coterie-doc
+# The pmxcfs profile is off until it is chosen, and an upgrade keeps its mount.
+dpkg -i coterie-pmxcfs_*.deb
+[ -f /lib/systemd/system/coterie-pmxcfs.service ]
+[ -z "$(find /etc/systemd -name pve-cluster.service -o -name coterie-pmxcfs.service)" ]
+if [ -c /dev/fuse ]; then
+        [ ! -e /usr/sbin/policy-rc.d ] || mv /usr/sbin/policy-rc.d /usr/sbin/policy-rc.d.off
+        coteried-pmxcfs -l
+        started=$(grep starttime /etc/pve/.version)
+        exec 3>/etc/pve/file
+        dpkg -i coterie-pmxcfs_*.deb
+        echo kept >&3
+        exec 3>&-
+        grep -q kept /etc/pve/file
+        [ "$started" != "$(grep starttime /etc/pve/.version)" ]
+        coterie stop
+        rm -r /var/lib/pve-cluster /etc/pve
+        [ ! -e /usr/sbin/policy-rc.d.off ] || mv /usr/sbin/policy-rc.d.off /usr/sbin/policy-rc.d
+fi
+dpkg --purge coterie-pmxcfs coterie-dbgsym coteried-dbgsym coterie coteried coterie-doc
 after=$(find /etc /usr /var/lib -xdev \( -path /var/lib/dpkg -o -path /var/lib/systemd -o -path '*/mandb' -o -path '/etc/*-' -o -path /etc/.pwd.lock \) -prune -o -print | sort)
 if [ "$before" != "$after" ]; then
         echo 'left behind, or gone:'
@@ -84,7 +102,7 @@ mkdir -p over/root/packages && cp ./*.deb in-root.sh over/root/packages
 mount --rbind /dev over/root/dev && mount -t proc proc over/root/proc && mount -t tmpfs tmpfs over/root/run && mount -t tmpfs tmpfs over/root/tmp
 chroot over/root bash /packages/in-root.sh /packages
 '''
-    done = subprocess.run(['unshare', '--mount', '--pid', '--fork', '--kill-child', 'bash', '-c', outer, 'bash', str(work)], capture_output=True, text=True,
+    done = subprocess.run(['unshare', '--mount', '--net', '--pid', '--fork', '--kill-child', 'bash', '-c', outer, 'bash', str(work)], capture_output=True, text=True,
                           stdin=subprocess.DEVNULL)
     if done.returncode == 77:
         print('skipped  needs an overlay of the root filesystem')

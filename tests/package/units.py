@@ -163,8 +163,8 @@ def make_cgroup():
     return place
 
 
-def prepare(root, packages):
-    """What an administrator does, and nothing started that the test does not need."""
+def strip_services(root):
+    """Nothing is started that a test does not need."""
     for directory in ('etc/systemd/system', 'lib/systemd/system'):
         for wants in list((root / directory).glob('*.wants')) + list((root / directory).glob('*.requires')):
             if wants.name not in ('sysinit.target.wants', 'sockets.target.wants', 'local-fs.target.wants'):
@@ -179,6 +179,12 @@ def prepare(root, packages):
     shutil.rmtree(root / 'var/log/journal', ignore_errors=True)  # the journal in memory
     (root / 'etc/machine-id').write_text('0123456789abcdef0123456789abcdef\n')
     (root / 'usr/sbin/policy-rc.d').unlink(missing_ok=True)  # of containers: no package may start anything
+
+
+def prepare(root, packages):
+    """What an administrator does."""
+    system = root / 'etc/systemd/system'
+    strip_services(root)
     install(root, packages)
     (root / 'etc/corosync').mkdir(exist_ok=True)
     (root / 'etc/corosync/corosync.conf').write_text(COROSYNC_CONF)
@@ -256,11 +262,23 @@ def a_group_may_look(m):
     """Without CAP_CHOWN, and with a group that the package has made."""
     drop = ['setpriv', '--reuid', 'nobody', '--regid', 'nogroup']
     seen = m.inside(*drop, '--groups', 'coterie', 'coterie', 'status').stdout
-    assert 'the group coterie' in seen, seen
+    assert 'group coterie' in seen, seen
     refused = m.inside(*drop, '--groups', 'coterie', 'coterie', 'stop', check=False)
-    assert refused.returncode == 1 and 'may only look' in refused.stderr, refused.stderr
+    assert refused.returncode == 1 and 'control group cannot use this command' in refused.stderr, refused.stderr
     outside = m.inside(*drop, '--clear-groups', 'coterie', 'status', check=False)
-    assert outside.returncode == 1 and 'no right' in outside.stderr, outside.stderr
+    assert outside.returncode == 1 and 'permission denied' in outside.stderr, outside.stderr
+
+
+def the_timer_backs_up(m):
+    assert m.systemctl('is-enabled', 'coterie-backup.timer', check=False).stdout.strip() == 'disabled'
+    assert m.systemctl('start', 'coterie-backup.service', check=False).returncode != 0, 'without a repository'
+    m.inside('coterie', 'repo', 'init', '/var/backups/coterie')
+    m.systemctl('enable', '--now', 'coterie-backup.timer')
+    assert m.show('coterie-backup.timer', 'Triggers') == 'coterie-backup.service'
+    m.systemctl('start', 'coterie-backup.service')
+    m.systemctl('disable', '--now', 'coterie-backup.timer')
+    assert m.sh('coterie repo restore /var/backups/coterie latest --to /tmp/restored >/dev/null; cat /tmp/restored/file') == 'hello\n'
+    assert 'keep: hourly, daily' in m.inside('journalctl', '-u', 'coterie-backup', '--no-pager').stdout
 
 
 def herald_is(m):
@@ -268,7 +286,7 @@ def herald_is(m):
 
 
 def herald_is_a_service(m):
-    """It comes with the daemon, has what the daemon may not have and nothing else, is back when it was killed, and goes where it is not wanted."""
+    """It comes with the daemon, has what the daemon may not have and nothing else, and is back when it was killed."""
     wait(lambda: herald_is(m)['service'], 10, lambda: m.inside('journalctl', '-u', 'coterie-herald', '-n', '30', '--no-pager', check=False).stdout)
     pid = herald_is(m)['herald']
     assert str(pid) == m.show('coterie-herald.service', 'MainPID')
@@ -276,7 +294,7 @@ def herald_is_a_service(m):
     assert re.search(r'^CapBnd:\s+0000000000280002$', status, re.M), status  # CAP_SYS_ADMIN, CAP_SYS_PTRACE, CAP_DAC_OVERRIDE
     m.inside('kill', '-9', str(pid))
     wait(lambda: herald_is(m)['service'] and herald_is(m)['herald'] != pid, 20, 'another one')
-    assert m.show('coterie-herald@solo.service', 'ActiveState') == 'inactive' and m.show('coterie-herald@solo.service', 'Result') == 'success'
+    wait(lambda: m.show('coterie-herald@solo.service', 'ActiveState') == 'active', 20, 'the herald of the standalone tree, for transactions')
 
 
 def killed_is_back(m):
@@ -330,7 +348,7 @@ def journal_has_fields(m):
 def reload_reads_the_file_again(m):
     m.sh('echo "log_level = debug" >>/etc/coterie/solo.conf')
     m.systemctl('reload', 'coterie@solo')
-    wait(lambda: [line for line in m.journal('-u', 'coterie@solo') if 'log_level was info, is debug' in line['MESSAGE']], 10, 'the change is told')
+    wait(lambda: [line for line in m.journal('-u', 'coterie@solo') if 'log_level changed from info to debug' in line['MESSAGE']], 10, 'the change is told')
 
 
 def path_unit_sees_the_tree(m):
@@ -437,7 +455,7 @@ def purge_stops_and_keeps_databases(m):
     assert m.sh('grep -c fuse.coterie /proc/mounts || true') == '0\n'
 
 
-TESTS = (starts_with_the_system, begins_after_corosync, has_no_network_but_for_corosync, is_fenced, a_group_may_look, herald_is_a_service, killed_is_back, killed_standalone_is_back,
+TESTS = (starts_with_the_system, begins_after_corosync, has_no_network_but_for_corosync, is_fenced, a_group_may_look, the_timer_backs_up, herald_is_a_service, killed_is_back, killed_standalone_is_back,
          watchdog_ends_one_that_hangs, journal_has_fields, reload_reads_the_file_again, path_unit_sees_the_tree, mount_units_stop_and_start,
          stop_leaves_nothing, upgrade_keeps_the_mounts, a_successor_that_dies_leaves_the_service_running,
          upgrade_from_the_first_release_restarts_the_service, purge_stops_and_keeps_databases)

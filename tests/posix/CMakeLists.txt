@@ -17,5 +17,7 @@ set_tests_properties(posix.exercise_on_ext4 PROPERTIES LABELS nightly SKIP_RETUR
 add_test(NAME posix.exercise_long COMMAND ${posix} exercise concurrent)
 set_tests_properties(posix.exercise_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 7200
   ENVIRONMENT "COTERIE_EXERCISE_CALLS=200000;COTERIE_CONCURRENT_ROUNDS=10000;COTERIE_TIMEOUT_FACTOR=20")
+add_test(NAME posix.temp_names COMMAND ${posix} temp_names)
+set_tests_properties(posix.temp_names PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 900)
 add_test(NAME posix.links COMMAND ${posix} links)
 set_tests_properties(posix.links PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 900)

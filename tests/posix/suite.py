@@ -30,10 +30,12 @@ def differences(wanted, got):
     return found
 
 
-def compare(t, family, least):
+def compare(t, family, least, settings=()):
     t.on_coterie()
     ext4 = t.image('ext4', 1 << 28, mount_options='noatime,nosuid,nodev').directory
     d = t.daemon()
+    if settings:
+        d.coterie('set', *settings)
     os.chmod(ext4, 0o755)
     wanted = suite(os.path.join(ext4, 'suite'), family)
     at_least(len(wanted), least, 'lines of ' + family)

@@ -1,6 +1,7 @@
 /* backend.c: what coteried gives its request layer, in virtual time. */
 #include "cluster.h"
 #include "history.h"
+#include "variant.h"
 #include "node.h"
 
 #include <string.h>
@@ -51,7 +52,20 @@ void driver_submit(struct node *x, const struct op *op, void (*done)(void *ctx, 
         submit_copy(x, REQUEST_OPERATION, op, false, done, ctx, NULL, ret_number);
 }
 
+/* The request layer is linked as it ships, so its broken variants change what it submits. */
+static void break_adoption(struct op *op) {
+        if (repl_variant(VARIANT_TEMP_WITHOUT_BYTES) && op->adopt.how == ADOPT_RENAME)
+                op->payload = (struct op_payload){0};
+        if (repl_variant(VARIANT_TEMP_OVERWRITES) && op->adopt.how == ADOPT_PUBLISH) {
+                op->adopt.how = ADOPT_RENAME;
+                op->adopt.from_parent = op->adopt.parent;
+                op->adopt.from = op->adopt.name;
+        }
+}
+
 static void backend_submit(void *ctx, struct op *op, void (*done)(void *, const struct op_result *), void *done_ctx, uint64_t *ret_token) {
+        if (op->kind == OP_ADOPT)
+                break_adoption(op);
         submit_copy(ctx, REQUEST_OPERATION, op, true, done, done_ctx, ret_token, NULL);
 }
 static void backend_barrier(void *ctx, void (*done)(void *, const struct op_result *), void *done_ctx) {

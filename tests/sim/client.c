@@ -311,7 +311,9 @@ static void begin(struct client *c) {
         c->life = c->x->life;
         c->fh = c->ino = 0;
         s->operations++;
-        if (dice < 55) { /* a register: one writer of each per node, so that no two writes are gathered into one */
+        if (s->config.temp_names && sim_chance(s, 70)) {
+                temp_client_begin(c);
+        } else if (dice < 55) { /* a register: one writer of each per node, so that no two writes are gathered into one */
                 bool write = dice < 28;
                 c->name = (unsigned)sim_below(s, REGISTERS / CLIENTS_PER_NODE) * CLIENTS_PER_NODE +
                           (write ? c->id % CLIENTS_PER_NODE : (unsigned)sim_below(s, 2));
@@ -460,6 +462,7 @@ struct clients *clients_new(struct sim *s) {
 
         all->n = s->n * (CLIENTS_PER_NODE + LOCKERS_PER_NODE);
         all->all = xcalloc(all->n, sizeof *all->all);
+        all->left_behind = g_array_new(FALSE, FALSE, sizeof(struct temp_file));
         s->clients = all;
         for (unsigned k = 0; k < all->n; k++) {
                 struct client *c = &all->all[k];
@@ -482,8 +485,10 @@ void clients_free(struct sim *s) {
                 free(s->clients->all[k].call);
                 g_hash_table_destroy(s->clients->all[k].seen);
         }
-        if (s->clients)
+        if (s->clients) {
                 free(s->clients->all);
+                g_array_unref(s->clients->left_behind);
+        }
         free(s->clients);
         s->clients = NULL;
 }

@@ -1,4 +1,4 @@
-/* client_private.h: a client's inside, for client.c and client_lock.c. */
+/* client_private.h: a client's inside, for client.c, client_lock.c and client_temp.c. */
 #pragma once
 
 #include "client.h"
@@ -8,6 +8,15 @@
 #define CLIENTS_PER_NODE 2u
 #define LOCKERS_PER_NODE 2u /* these take locks, and nothing else */
 
+#define TEMP_FILE_SIZE 48u /* too small to be compressed */
+
+struct temp_file { /* written under a temporary name */
+        struct node *x;
+        uint64_t life, takeovers; /* of its node, at the create */
+        uint64_t ino, value, naming_at;
+        bool synced;
+        char name[32];
+};
 struct client;
 struct call { /* one request under way */
         struct fs_reply reply;
@@ -30,6 +39,7 @@ struct client {
         unsigned name;
         int error;
         GHashTable *seen; /* ino -> value last read */
+        struct temp_file temp;
         /* of a locker */
         struct hold want;
         struct hold *hold; /* NULL: it holds nothing */
@@ -48,6 +58,7 @@ struct clients {
         unsigned n;
         bool stopped;
         uint64_t next_value, next_owner;
+        GArray *left_behind; /* struct temp_file */
 };
 
 extern const struct fs_caller client_caller;
@@ -56,6 +67,7 @@ void client_finish(struct client *c, int error); /* closes the file, thinks, goe
 void client_value(struct client *c, uint8_t text[64]); /* a register's next content */
 uint64_t client_value_read(const struct client *c);    /* of the data that the last reply brought; 0: none */
 
+void temp_client_begin(struct client *c);
 void locker_begin(struct client *c);
 void locker_died(struct client *c);
 void locker_answered(struct client *c, int error); /* 0: it has the lock */

@@ -74,6 +74,8 @@ struct cluster *cluster_new(struct sim *s) {
                 c->mixed = true;
                 c->old_release = UINT32_MAX;
         }
+        if ((s->config.temp_names || s->config.txn) && !c->mixed)
+                c->first_level = FEATURE_LEVEL_NEWEST;
         return c;
 }
 
@@ -187,9 +189,9 @@ void cluster_node_forgets(const struct node *x) {
 }
 
 bool cluster_waives(const struct sim *s, const char *checker) {
-        static const char *const one_history[] = {"acknowledged", "real-time",    "close",
-                                                  "reads",        "held",         "barrier",
-                                                  "locks",        "locked-reads", NULL};
+        static const char *const one_history[] = {
+                "acknowledged", "real-time", "close",        "reads",     "held",
+                "barrier",      "locks",     "locked-reads", "temp-lost", NULL};
         return s->cluster->promise != PROMISE_ONE_HISTORY && g_strv_contains(one_history, checker);
 }
 

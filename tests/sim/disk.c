@@ -226,7 +226,7 @@ static errint_t replace(struct node *x, const struct job *job) {
         if (e < 0)
                 return e;
         cache_clear(x);
-        history_replaced(x);
+        history_taken_over(x);
         return 0;
 }
 

@@ -124,7 +124,7 @@ static void effect_invalidate(struct node *x, const struct repl_effect *f) {
         v->p = (struct planned){.x = x, .life = x->life, .value = f->commit.pos.seq};
         change_set_init(&v->changes);
         change_set_copy(&v->changes, f->commit.changes);
-        if (f->commit.local) { /* the kernel of the writer knows */
+        if (f->commit.from_kernel) { /* the kernel of the writer knows */
                 cache_invalidate(x, &v->changes);
         }
         us = sim_chance(x->sim, 10) ? sim_between(x->sim, 1 * SIM_MS, 6 * SIM_MS) : sim_between(x->sim, 5, 100);
@@ -146,7 +146,7 @@ static void effect_commit(struct node *x, const struct repl_effect *f) {
         errint_t e;
 
         history_commit(x, f);
-        fs_changed(x->fs, f->commit.changes, f->commit.pos.seq, f->commit.local);
+        fs_changed(x->fs, f->commit.changes, f->commit.pos.seq, f->commit.from_kernel);
         lease_desk_events(x, f->commit.changes, f->commit.pos.seq);
         x->appended = f->commit.pos.seq;
         if (x->failed)
@@ -257,6 +257,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 fs_locks_stable(x->fs, f->stable.seq);
                 lease_desk_stable(x, f->stable.seq);
                 break;
+        case EFFECT_NODE_STATUS:
         case EFFECT_CLOSE_NOTICE: /* simulated nodes have no watchers */
                 break;
         case EFFECT_LEAVE:

@@ -2,6 +2,7 @@
 #include "editor.h"
 
 #include "cluster.h"
+#include "txngen.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -105,19 +106,39 @@ static void edit(struct node *x) {
                 alter(x, &at);
 }
 
-static void wake(struct sim *s, void *object, uint64_t value) {
+static uint64_t draw(void *sim, uint64_t below) {
+        return sim_below(sim, below);
+}
+
+static void transact(struct node *x) {
+        CLEANUP(txn_builder_done) struct txn_builder b;
+        struct op op = {0};
+
+        txn_builder_init(&b);
+        if (state_feature_level(x->state) < FEATURE_LEVEL_TXN)
+                return;
+        txngen_make(&(struct txngen){.below = draw, .ctx = x->sim}, x->state->tree, &b, &op);
+        submit(x, &op);
+}
+
+static void wake(struct sim *s, void *object, uint64_t transactions) {
         struct node *x = object;
 
         if (s->quiet_phase)
                 return;
         if (x->up && x->primary && !x->paused && !x->stalled && !cluster_node_idles(x))
-                edit(x);
-        sim_after(s, sim_between(s, 100, s->n * 100 * SIM_MS), wake, x, value);
+                (transactions ? transact : edit)(x);
+        sim_after(s, sim_between(s, 100, s->n * 100 * SIM_MS), wake, x, transactions);
 }
 
 void editors_start(struct sim *s) {
         for (unsigned i = 0; i < s->n; i++)
                 wake(s, &s->nodes[i], 0);
+}
+
+void editors_start_transactions(struct sim *s) {
+        for (unsigned i = 0; i < s->n; i++)
+                wake(s, &s->nodes[i], 1);
 }
 
 void editor_raise_level(struct node *x) {

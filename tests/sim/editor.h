@@ -6,4 +6,5 @@
 #include "node.h"
 
 void editors_start(struct sim *s);
+void editors_start_transactions(struct sim *s);
 void editor_raise_level(struct node *x);

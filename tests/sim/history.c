@@ -345,6 +345,7 @@ void history_replace(struct node *x) {
         struct record *r = record_get(s->history, x->state->history);
 
         sim_probe(s, PROBE_REPLACED);
+        x->takeovers++;
         if (!r && x->state->pos.seq > 0) {
                 sim_violation(s, VERDICT_SAFETY, "transfer", "node %u takes over a state that nobody had, at %" G_GUINT64_FORMAT, x->i + 1,
                               x->state->pos.seq);
@@ -360,7 +361,7 @@ void history_replace(struct node *x) {
         x->record = r;
 }
 
-void history_replaced(struct node *x) {
+void history_taken_over(struct node *x) {
         x->kept_written = x->kept_flushed = x->record;
 }
 

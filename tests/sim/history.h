@@ -32,7 +32,7 @@ void history_submitted(struct node *x, const struct op_origin *o, const void *he
 void history_commit(struct node *x, const struct repl_effect *f);
 void history_reply(struct node *x, const struct request *q, const struct repl_effect *f);
 void history_replace(struct node *x);  /* the state is another one now */
-void history_replaced(struct node *x); /* and it is stored */
+void history_taken_over(struct node *x); /* and it is stored */
 void history_role(struct node *x);
 void history_conflict(struct node *x, const struct repl_effect *f);
 void history_written(struct node *x, uint64_t seq);

@@ -1,6 +1,7 @@
 /* history_final.c: when everything has come to rest: convergence, and the whole history against the references. */
 #include "history_private.h"
 
+#include "client.h"
 #include "holds.h"
 #include "paths.h"
 #include "reflocks.h"
@@ -100,6 +101,8 @@ void history_final(struct sim *s) {
                 check_reference(s, first);
         if (s->verdict == VERDICT_OK)
                 holds_final(s);
+        if (s->verdict == VERDICT_OK)
+                temp_clients_final(s);
         for (unsigned i = 0; i < s->n && s->verdict == VERDICT_OK; i++)
                 check_store(s, &s->nodes[i]);
 }

@@ -53,7 +53,7 @@ static void usage(FILE *to) {
         fprintf(to, "usage: coterie-sim [OPTION...]\n"
                     "  --seed N          first seed (1)\n"
                     "  --count N         how many seeds (1)\n"
-                    "  --nodes N         3 to 7 (drawn)\n"
+                    "  --nodes N         up to 32 (drawn: 3 to 7)\n"
                     "  --ticks N         virtual milliseconds with faults (drawn)\n"
                     "  --faults LIST     all, none, or names with commas (all)\n"
                     "  --store KIND      mem or sqlite (drawn)\n"
@@ -61,6 +61,9 @@ static void usage(FILE *to) {
                     "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed; `all`: the last six\n"
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
+                    "  --temp-names      the programs mostly write files through temporary names\n"
+                    "  --txn             every node also submits transactions\n"
+                    "  --flood           writers fill the ring whenever a node catches up\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
                     "  --keep-going      do not end at the first seed that fails\n"
@@ -331,6 +334,15 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'O':
                 p->config.old_release = true;
                 break;
+        case 'E':
+                p->config.temp_names = true;
+                break;
+        case 'X':
+                p->config.txn = true;
+                break;
+        case 'F':
+                p->config.flood = true;
+                break;
         case 'k':
                 p->keep_going = true;
                 break;
@@ -374,6 +386,9 @@ int main(int argc, char **argv) {
                                                 {"script", 1, 0, 'p'},
                                                 {"cluster", 1, 0, 'C'},
                                                 {"old-release", 0, 0, 'O'},
+                                                {"temp-names", 0, 0, 'E'},
+                                                {"flood", 0, 0, 'F'},
+                                                {"txn", 0, 0, 'X'},
                                                 {"variant", 1, 0, 'v'},
                                                 {"jobs", 1, 0, 'j'},
                                                 {"keep-going", 0, 0, 'k'},
@@ -411,8 +426,10 @@ int main(int argc, char **argv) {
                 usage(stderr);
                 return EXIT_USAGE;
         }
-        if (p.config.cluster != CLUSTER_PLAIN && (p.config.nodes || p.config.old_release || p.script != -1 || p.scripts)) {
-                fprintf(stderr, "coterie-sim: --nodes, --old-release and schedules are for plain clusters; leave them or --cluster out\n");
+        if (p.config.cluster != CLUSTER_PLAIN &&
+            (p.config.nodes || p.config.old_release || p.config.flood || p.script != -1 || p.scripts)) {
+                fprintf(stderr,
+                        "coterie-sim: --nodes, --old-release, --flood and schedules are for plain clusters; leave them or --cluster out\n");
                 return EXIT_USAGE;
         }
         for (size_t k = 0; k < ARRAY_LEN(fatal_signals); k++)

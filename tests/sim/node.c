@@ -3,6 +3,7 @@
 
 #include "client.h"
 #include "cluster.h"
+#include "flood.h"
 #include "history.h"
 #include "simnet.h"
 
@@ -118,6 +119,7 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
                                               .adopted = loaded->adopted,
                                               .forgetful = forgetful,
                                               .version_max = s->cluster->old_release >> x->i & 1 ? 1 : 0,
+                                              .burst_bytes = s->config.flood ? FLOOD_BURST : 0,
                                               .ack_timeout_ms = 3000,
                                               .forgetful_wait_ms = UINT64_MAX};
         if (x->repl_config.incarnation & 2) /* trees and logs are small here: so that they take several portions too */

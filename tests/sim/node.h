@@ -91,7 +91,7 @@ struct node {
         bool primary, settling;
         uint64_t epoch;
         struct record *record; /* of the state */
-        uint64_t conflicts;
+        uint64_t conflicts, takeovers;
 
         /* what a restart must find again */
         struct record *kept_written, *kept_flushed;

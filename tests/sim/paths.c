@@ -31,7 +31,7 @@ uint64_t paths_item_signature(const struct discarded_item *item) {
         return signature(item->attr.mode, item->attr.uid, item->attr.gid, content_hash(bytes, n));
 }
 
-static struct path_state state_of(struct replay *p, const struct ref_file *f) {
+static struct path_facts state_of(struct replay *p, const struct ref_file *f) {
         uint64_t *content = g_hash_table_lookup(p->contents, &f->ino);
 
         if (!content) {
@@ -39,10 +39,10 @@ static struct path_state state_of(struct replay *p, const struct ref_file *f) {
                 *content = content_hash(f->bytes, f->size);
                 g_hash_table_insert(p->contents, g_memdup2(&f->ino, sizeof(f->ino)), content);
         }
-        return (struct path_state){f->ino, signature(f->mode, f->uid, f->gid, *content)};
+        return (struct path_facts){f->ino, signature(f->mode, f->uid, f->gid, *content)};
 }
 
-static void update(struct path_fate *fate, struct path_state now, struct record *cause) {
+static void update(struct path_fate *fate, struct path_facts now, struct record *cause) {
         if (!cause)
                 fate->at_fork = now;
         else if (now.ino != fate->now.ino || now.signature != fate->now.signature)
@@ -69,7 +69,7 @@ static void scan(struct replay *p, struct record *cause) {
         g_hash_table_iter_init(&iter, p->paths);
         while (g_hash_table_iter_next(&iter, NULL, &value))
                 if (((struct path_fate *)value)->scan != p->scans)
-                        update(value, (struct path_state){0}, cause);
+                        update(value, (struct path_facts){0}, cause);
 }
 
 /* Applies the records after `from` up to `to`. Once the paths were scanned, it tracks them. */
@@ -77,7 +77,7 @@ static void advance(struct replay *p, const struct record *from, struct record *
         g_autoptr(GPtrArray) chain = g_ptr_array_new();
 
         for (struct record *r = to; r != from; r = r->parent)
-                if (r->changed)
+                if (r->changed || (r->kind == OP_RESERVE_INO && r->result.error == 0))
                         g_ptr_array_add(chain, r);
         for (guint k = chain->len; k-- > 0;) {
                 struct record *r = chain->pdata[k];
@@ -88,6 +88,8 @@ static void advance(struct replay *p, const struct record *from, struct record *
                 errint_t error =
                         op_decode(r->head, r->head_len, r->payload, r->payload_len, &op, &scratch);
                 POST(error == 0);
+                if (op.kind == OP_RESERVE_INO && r->result.ino != p->tree->next_ino)
+                        continue; /* a request that was delivered again */
                 reftree_apply(p->tree, &op, &result);
                 if (op.kind == OP_WRITE)
                         g_hash_table_remove(p->contents, &op.write.ino);
@@ -141,11 +143,11 @@ static GHashTable *index_entries(GHashTable *side) {
 }
 
 /* What the same directory had under this name at the fork. */
-static struct path_state entry_at_fork(const struct path_sides *p, const char *path) {
+static struct path_facts entry_at_fork(const struct path_sides *p, const char *path) {
         g_autofree char *key = entry_key(p->loser, path);
         const struct path_fate *fate = g_hash_table_lookup(p->entries, key);
 
-        return fate ? fate->at_fork : (struct path_state){0};
+        return fate ? fate->at_fork : (struct path_facts){0};
 }
 
 bool paths_placed_by_winner(const struct path_sides *p, const char *path) {
@@ -156,7 +158,7 @@ bool paths_placed_by_winner(const struct path_sides *p, const char *path) {
 }
 
 bool paths_only_carried(const struct path_sides *p, const char *path) {
-        struct path_state was = entry_at_fork(p, path), now = paths_state(p->loser, path);
+        struct path_facts was = entry_at_fork(p, path), now = paths_state(p->loser, path);
         cleanup_free char *dir = xstrdup(path);
 
         if (was.signature != now.signature)
@@ -189,7 +191,7 @@ void paths_done(struct path_sides *p) {
         g_hash_table_unref(p->winner);
 }
 
-struct path_state paths_state(GHashTable *side, const char *path) {
+struct path_facts paths_state(GHashTable *side, const char *path) {
         const struct path_fate *fate = g_hash_table_lookup(side, path);
-        return fate ? fate->now : (struct path_state){0};
+        return fate ? fate->now : (struct path_facts){0};
 }

@@ -4,13 +4,13 @@
 
 #include "history.h"
 
-struct path_state {
+struct path_facts {
         uint64_t ino;       /* 0: the path does not exist */
         uint64_t signature; /* of type, mode, owner and content; 0: the path does not exist */
 };
 
 struct path_fate {
-        struct path_state at_fork, now;
+        struct path_facts at_fork, now;
         GPtrArray *changes; /* the records after the fork that changed it, oldest first */
         uint64_t scan;      /* private: the last scan that saw the path */
 };
@@ -24,7 +24,7 @@ struct path_sides paths_compare(const struct sim *s, struct record *fork, struct
                                 struct record *winner);
 void paths_done(struct path_sides *p);
 
-struct path_state paths_state(GHashTable *side, const char *path);
+struct path_facts paths_state(GHashTable *side, const char *path);
 /* Whether the winner's entry for this path was made after the fork. */
 bool paths_placed_by_winner(const struct path_sides *p, const char *path);
 /* Whether the loser did nothing to an existing path but move a directory above it, to where the

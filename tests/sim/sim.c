@@ -5,6 +5,7 @@
 #include "cluster.h"
 #include "cluster_faults.h"
 #include "editor.h"
+#include "flood.h"
 #include "history.h"
 #include "holds.h"
 #include "nemesis.h"
@@ -206,6 +207,10 @@ void sim_run(struct sim *s, const struct sim_config *config) {
                 editors_start(s);
                 s->cluster_faults = cluster_faults_start(s);
         }
+        if (config->txn)
+                editors_start_transactions(s);
+        if (config->flood)
+                s->flood = flood_start(s);
         run_until(s, s->config.ticks * SIM_MS);
         if (!s->ended) {
                 sim_trace(s, "faults end");
@@ -232,6 +237,7 @@ void sim_done(struct sim *s) {
         holds_free(s->holds);
         takeovers_free(s->takeovers);
         cluster_faults_free(s->cluster_faults);
+        free(s->flood);
         free(s->cluster);
         for (size_t k = 0; k < s->queue->n; k++)
                 if (s->queue->heap[k].free_fn)

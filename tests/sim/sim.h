@@ -14,7 +14,7 @@
 
 #include <glib.h>
 
-#define SIM_NODES_MAX 7u
+#define SIM_NODES_MAX 32u /* sets of nodes are the bits of a uint32_t */
 #define SIM_MS UINT64_C(1000)
 #define SIM_S (1000 * SIM_MS)
 
@@ -127,6 +127,9 @@ struct sim_config {
         uint64_t hash_seed;
         int script;          /* a scripted schedule instead of drawn faults; -1: none */
         bool old_release;    /* all nodes speak protocol version 1 until the faults end */
+        bool temp_names;     /* the clients mostly write through temporary names */
+        bool txn;            /* every node also submits transactions */
+        bool flood;          /* writers fill the ring whenever a node catches up */
         bool trace;
         bool quiet;
 };
@@ -153,6 +156,7 @@ struct sim {
         struct cluster *cluster;
         struct cluster_faults *cluster_faults; /* NULL in a plain cluster */
         struct clients *clients;
+        struct flood *flood; /* NULL without config.flood */
         enum sync_level level;
         uint64_t quiet_since;
         bool quiet_phase; /* no more faults: everybody must converge */

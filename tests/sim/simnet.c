@@ -559,5 +559,5 @@ bool simnet_is_up(const struct sim *s, unsigned i) {
 bool simnet_whole(const struct sim *s) {
         const struct ring *r = s->net->host[0].ring;
 
-        return r && !r->broken && r->nodes == (1u << s->n) - 1;
+        return r && !r->broken && r->nodes == UINT32_MAX >> (32 - s->n);
 }

@@ -146,7 +146,7 @@ static bool winner_replaced(const struct path_sides *sides, const char *path) {
 
 static bool needs_record(const struct path_sides *sides, const char *path,
                          const struct path_fate *fate) {
-        struct path_state theirs = paths_state(sides->winner, path);
+        struct path_facts theirs = paths_state(sides->winner, path);
 
         if (fate->changes->len == 0 || fate->now.signature == theirs.signature)
                 return false;
@@ -263,6 +263,15 @@ static void mark_overtaken(void *token, void *request, void *ctx) {
         ((struct request *)request)->overtaken = true;
 }
 
+/* A barrier does not cover what the new history adds after the takeover. */
+static void move_barrier(void *token, void *request, void *ctx) {
+        struct request *q = request;
+        const struct record *winner = ctx;
+        (void)token;
+        if (q->kind == REQUEST_BARRIER)
+                q->applied = MIN_OF(q->applied, winner ? winner->seq : 0);
+}
+
 void takeovers_check(const struct node *x, struct record *loser, struct record *winner) {
         struct sim *s = x->sim;
         CLEANUP(discarded_freep) struct discarded *list = steal_pointer(&watched(x)->list);
@@ -272,6 +281,7 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
         sim_trace(s, "node %u takes over %" PRIu64 " for %" PRIu64 ", shared up to %" PRIu64,
                   x->i + 1, winner ? winner->seq : 0, loser ? loser->seq : 0,
                   t.fork ? t.fork->seq : 0);
+        g_hash_table_foreach(x->requests, move_barrier, winner);
         if (list && !watched(x)->saved)
                 sim_violation(s, VERDICT_SAFETY, "saved-first",
                               "node %u takes over before its save has succeeded", x->i + 1);

@@ -3,6 +3,7 @@
 #include "image.h"
 #include "progress.h"
 
+#include "store/files.h"
 #include "store/store.h"
 #include <fcntl.h>
 #include <inttypes.h>
@@ -13,8 +14,6 @@
 
 #define PARTIAL   ".partial"
 #define RESTORING ".restoring"
-
-static const char *const suffixes[] = {"-oplog", "-content", "-journal", "-ballast", ""}; /* "" last: with it the database is there */
 
 static void print_result(const struct cli *cli, const char *key, const char *path, const struct image_told *told, uint64_t bytes) {
         char digest[HASH128_TEXT], size[32];
@@ -29,8 +28,8 @@ static void print_result(const struct cli *cli, const char *key, const char *pat
                 return;
         }
         cli_bytes(bytes, size, sizeof(size));
-        (void)printf("%s: %" PRIu64 " inodes, position (%" PRIu64 ", %" PRIu64 "), digest %s, %s\n", path, told->inodes, told->pos.epoch,
-                     told->pos.seq, digest, size);
+        (void)printf("%s: %s, position (%" PRIu64 ", %" PRIu64 "), digest %s, %s\n", path,
+                     counted(told->inodes, "inode", "inodes").text, told->pos.epoch, told->pos.seq, digest, size);
 }
 
 static uint64_t size_of(const char *path) {
@@ -52,13 +51,13 @@ static int verify(const struct cli *cli, const char *partial, const struct image
         struct state state;
         uint64_t adopted;
         char fault[256];
-        errint_t r = backup_read(cli, "reading it back", partial, &state, &adopted, &found, fault, sizeof(fault));
+        errint_t r = backup_read(cli, "verifying the backup", partial, &state, &adopted, &found, fault, sizeof(fault));
 
         if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "%s was written and is not right: %s%s%s", partial, fault, r == -EBADMSG ? "" : ": ",
+                return cli_fail(cli, CTL_FAILED, "%s failed verification after writing: %s%s%s", partial, fault, r == -EBADMSG ? "" : ": ",
                                 r == -EBADMSG ? "" : strerror(-r));
         state_done(&state);
-        return hash128_equal(found.digest, told->digest) ? 0 : cli_fail(cli, CTL_FAILED, "%s holds another state", partial);
+        return hash128_equal(found.digest, told->digest) ? 0 : cli_fail(cli, CTL_FAILED, "%s contains a different state", partial);
 }
 
 /* The writer holds the name `partial` for us until it is freed: nobody writes what is verified here, nor takes the name away. */
@@ -67,7 +66,7 @@ static int make_backup(const struct cli *cli, const char *partial, const char *p
         errint_t r = backup_create(partial, &w);
 
         if (r == -EBUSY)
-                return cli_fail(cli, CTL_FAILED, "another backup writes %s", partial);
+                return cli_fail(cli, CTL_FAILED, "another backup is writing %s", partial);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", partial, strerror(-r));
         int exit = write_partial(cli, w, partial, told);
@@ -94,9 +93,9 @@ int cli_backup(struct cli *cli, int argc, char **argv) {
                         path = argv[i];
         }
         if (!path)
-                return cli_usage(cli);
+                return cli_missing(cli, "FILE");
         if (!replace && access(path, F_OK) == 0)
-                return cli_fail(cli, CTL_FAILED, "%s is there already; choose another name, or give --replace", path);
+                return cli_fail(cli, CTL_FAILED, "%s already exists; choose another name, or use --replace", path);
         cleanup_free char *partial = xmalloc(strlen(path) + sizeof(PARTIAL));
         (void)sprintf(partial, "%s" PARTIAL, path);
         int exit = make_backup(cli, partial, path, replace, &told);
@@ -117,22 +116,22 @@ static void file_of(char *buf, size_t size, const char *db, const char *middle, 
 
 static void remove_files(const char *db) {
         char path[PATH_MAX + 32];
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                file_of(path, sizeof(path), db, RESTORING, suffixes[i]);
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                file_of(path, sizeof(path), db, RESTORING, store_files[i].suffix);
                 (void)unlink(path); /* those that are there */
         }
 }
 
-static int check_absent(const struct cli *cli, const char *db) {
+int restore_check_absent(const struct cli *cli, const char *db) {
         char path[PATH_MAX + 32];
 
         if (strlen(db) >= PATH_MAX)
                 return cli_fail(cli, CTL_FAILED, "%s", strerror(ENAMETOOLONG));
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                file_of(path, sizeof(path), db, "", suffixes[i]);
-                if (access(path, F_OK) == 0)
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                file_of(path, sizeof(path), db, "", store_files[i].suffix);
+                if (store_files[i].essential && access(path, F_OK) == 0)
                         return cli_fail(cli, CTL_FAILED,
-                                        "%s is there already; nothing is overwritten: move it and the files beside it away", path);
+                                        "%s already exists and was not overwritten; move it and its companion files away", path);
         }
         return 0;
 }
@@ -166,7 +165,7 @@ static void fault_line(void *ctx, const char *line) {
 
 /* A complete database under another name, checked; then its files get their own names, the database itself last. */
 static int make_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted) {
-        char path[PATH_MAX + 32], to[PATH_MAX + 32], reason[STORE_REASON];
+        char path[PATH_MAX + 32], reason[STORE_REASON];
         struct store_check_result check = {0};
 
         file_of(path, sizeof(path), db, RESTORING, "");
@@ -178,49 +177,61 @@ static int make_database(struct cli *cli, const char *db, struct state *state, u
                 return cli_fail(cli, CTL_FAILED, "%s cannot be written: %s", path, strerror(-r));
         r = check_database(cli, path, fault_line, cli, &check);
         if (r < 0 || check.faults > 0 || !hash128_equal(check.digest, state_digest(state)))
-                return cli_fail(cli, CTL_FAILED, "%s was written and is not right%s%s", path, check.reason[0] ? ": " : "", check.reason);
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                file_of(path, sizeof(path), db, RESTORING, suffixes[i]);
-                file_of(to, sizeof(to), db, "", suffixes[i]);
-                if (renameat2(AT_FDCWD, path, AT_FDCWD, to, RENAME_NOREPLACE) < 0 && (errno != ENOENT || suffixes[i][0] == '\0'))
-                        return cli_fail(cli, CTL_FAILED, "%s: %s", to, strerror(errno));
-        }
+                return cli_fail(cli, CTL_FAILED, "%s failed verification after writing%s%s", path, check.reason[0] ? ": " : "", check.reason);
+        r = store_files_move(path, db);
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "cannot rename %s to %s: %s", path, db, strerror(-r));
         r = cli_flush_directory_of(db);
         return r < 0 ? cli_fail(cli, CTL_FAILED, "the directory of %s cannot be flushed: %s", db, strerror(-r)) : 0;
 }
 
+int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted) {
+        remove_files(db); /* of a restore that was interrupted */
+        int exit = make_database(cli, db, state, adopted);
+        progress_end();
+        if (exit != 0)
+                remove_files(db);
+        return exit;
+}
+
+int restore_arguments(const struct cli *cli, int argc, char **argv, const char *flag, struct restore_arguments *ret) {
+        struct restore_arguments a = {0};
+
+        for (int i = 0; i < argc; i++) {
+                const char *value = cli_value("--db", argc, argv, &i);
+                if (value)
+                        a.db = value;
+                else if (flag && strcmp(argv[i], flag) == 0)
+                        a.flag = true;
+                else if (argv[i][0] == '-' || a.file)
+                        return cli_unexpected(cli, argv[i]);
+                else
+                        a.file = argv[i];
+        }
+        if (!a.file || !a.db)
+                return cli_missing(cli, a.file ? "--db DATABASE" : "FILE");
+        *ret = a;
+        return restore_check_absent(cli, a.db);
+}
+
 int cli_restore(struct cli *cli, int argc, char **argv) {
-        const char *file = NULL, *db = NULL;
+        struct restore_arguments a = {0};
         struct image_told told;
         struct state state;
         uint64_t adopted;
         char fault[256];
 
-        for (int i = 0; i < argc; i++) {
-                const char *value = cli_value("--db", argc, argv, &i);
-                if (value)
-                        db = value;
-                else if (argv[i][0] == '-' || file)
-                        return cli_usage(cli);
-                else
-                        file = argv[i];
-        }
-        if (!file || !db)
-                return cli_usage(cli);
-        int exit = check_absent(cli, db);
+        int exit = restore_arguments(cli, argc, argv, NULL, &a);
         if (exit != 0)
                 return exit;
+        const char *file = a.file, *db = a.db;
         errint_t r = backup_read(cli, "reading the backup", file, &state, &adopted, &told, fault, sizeof(fault));
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s%s%s", file, fault, r == -EBADMSG || r == -ENOTSUP ? "" : ": ",
                                 r == -EBADMSG || r == -ENOTSUP ? "" : strerror(-r));
-        remove_files(db); /* of a restore that was interrupted */
-        exit = make_database(cli, db, &state, adopted);
+        exit = restore_database(cli, db, &state, adopted);
         state_done(&state);
-        progress_end();
-        if (exit != 0)
-                remove_files(db);
-        else
+        if (exit == 0)
                 print_result(cli, "database", db, &told, size_of(db));
         return exit;
 }

@@ -128,7 +128,7 @@ static errint_t read_head(int fd, struct image_told *told, char *fault, size_t f
         uint8_t head[HEAD];
         struct dec d;
 
-        (void)snprintf(fault, fault_size, "it is no backup");
+        (void)snprintf(fault, fault_size, "not a Coterie backup; for a tar archive use `coterie load`");
         errint_t r = read_all(fd, head, sizeof(head));
         if (r < 0)
                 return r;
@@ -138,7 +138,7 @@ static errint_t read_head(int fd, struct image_told *told, char *fault, size_t f
         if (memcmp(magic, MAGIC, 8) != 0)
                 return -EBADMSG;
         if (version < 1 || version > VERSION) {
-                (void)snprintf(fault, fault_size, "its format has version %u; this coterie knows %u", version, VERSION);
+                (void)snprintf(fault, fault_size, "it has format version %u, but this coterie supports version %u", version, VERSION);
                 return -ENOTSUP;
         }
         told->sparse = version > 1;
@@ -148,7 +148,7 @@ static errint_t read_head(int fd, struct image_told *told, char *fault, size_t f
         told->inodes = dec_u64(&d);
         told->bytes = dec_u64(&d);
         if (dec_u32(&d) != crc32c(0, head, HEAD - 4)) {
-                (void)snprintf(fault, fault_size, "its head is damaged");
+                (void)snprintf(fault, fault_size, "its header is damaged");
                 return -EBADMSG;
         }
         return 0;
@@ -214,16 +214,16 @@ errint_t backup_read(const struct cli *cli, const char *doing, const char *path,
         errint_t r = read_head(fd, &told, fault, fault_size);
         if (r < 0)
                 return r;
-        (void)snprintf(fault, fault_size, "its content is damaged or cut short");
+        (void)snprintf(fault, fault_size, "its content is damaged or truncated");
         r = read_blocks(cli, doing, fd, &told, b);
         if (r == 0)
-                progress_step(cli, "putting it together", 0, PROGRESS_SHARE);
+                progress_step(cli, "rebuilding the tree", 0, PROGRESS_SHARE);
         if (r == 0)
                 r = image_builder_end(b, &state, ret_adopted, fault, fault_size);
         if (r < 0)
                 return r;
         if (!hash128_equal(state_digest(&state), told.digest)) {
-                (void)snprintf(fault, fault_size, "its head names another state");
+                (void)snprintf(fault, fault_size, "its header does not match its content");
                 state_done(&state);
                 return -EBADMSG;
         }

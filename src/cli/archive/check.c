@@ -30,7 +30,7 @@ static void fault(void *ctx, const char *text) {
 static const char *const steps[STORE_CHECK_STEPS] = {
         [STORE_CHECK_INODES] = "reading files",        [STORE_CHECK_ENTRIES] = "reading names",
         [STORE_CHECK_LOG] = "replaying the log",       [STORE_CHECK_TREE] = "checking the tree",
-        [STORE_CHECK_DIGEST] = "computing the digest", [STORE_CHECK_SQLITE] = "SQLite's own check"};
+        [STORE_CHECK_DIGEST] = "computing the digest", [STORE_CHECK_SQLITE] = "running SQLite's integrity check"};
 
 struct shown {
         const struct cli *cli;
@@ -72,13 +72,14 @@ static void print_result(const struct cli *cli, const char *path, const struct s
                 json_decref(o);
                 return;
         }
-        (void)printf("%s: %" PRIu64 " inodes, %" PRIu64 " entries, %" PRIu64 " bytes of content, %" PRIu64
-                     " log records, position (%" PRIu64 ", %" PRIu64 "), digest %s: ",
-                     path, r->inodes, r->entries, r->content_bytes, r->log_records, r->pos.epoch, r->pos.seq, digest);
+        (void)printf("%s: %s, %s, %s of content, %s, position (%" PRIu64 ", %" PRIu64 "), digest %s: ", path,
+                     counted(r->inodes, "inode", "inodes").text, counted(r->entries, "entry", "entries").text,
+                     counted(r->content_bytes, "byte", "bytes").text, counted(r->log_records, "log record", "log records").text,
+                     r->pos.epoch, r->pos.seq, digest);
         if (r->faults == 0)
-                (void)printf("no fault\n");
+                (void)printf("no errors\n");
         else
-                (void)printf("%" PRIu64 " fault%s\n", r->faults, r->faults == 1 ? "" : "s");
+                (void)printf("%" PRIu64 " error%s\n", r->faults, r->faults == 1 ? "" : "s");
 }
 
 int cli_check(struct cli *cli, int argc, char **argv) {
@@ -86,7 +87,7 @@ int cli_check(struct cli *cli, int argc, char **argv) {
         struct faults f = {.cli = cli};
 
         if (argc != 1 || argv[0][0] == '-')
-                return cli_usage(cli);
+                return argc == 0 ? cli_missing(cli, "DATABASE") : cli_usage(cli);
         f.list = json_array();
         errint_t error = check_database(cli, argv[0], fault, &f, &r);
         progress_end();

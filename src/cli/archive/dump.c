@@ -18,21 +18,21 @@ static void print_counts(const struct cli *cli, FILE *f, const struct tar_counts
                 json_t *o = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "files", (json_int_t)c->files, "directories",
                                       (json_int_t)c->directories, "symlinks", (json_int_t)c->symlinks, "others", (json_int_t)c->others,
                                       "links", (json_int_t)c->links, "bytes", (json_int_t)c->bytes, "left_out", (json_int_t)c->left_out);
-                (void)json_dumpf(o, f, JSON_INDENT(2));
+                cli_dump_json(o, f, JSON_INDENT(2));
                 (void)fputc('\n', f);
                 json_decref(o);
                 return;
         }
-        (void)fprintf(f,
-                      "%" PRIu64 " files, %" PRIu64 " directories, %" PRIu64 " symlinks, %" PRIu64 " others, %" PRIu64
-                      " further names, %" PRIu64 " bytes\n",
-                      c->files, c->directories, c->symlinks, c->others, c->links, c->bytes);
+        (void)fprintf(f, "%s, %s, %s, %s, %s, %s\n", counted(c->files, "file", "files").text,
+                      counted(c->directories, "directory", "directories").text, counted(c->symlinks, "symlink", "symlinks").text,
+                      counted(c->others, "special file", "special files").text, counted(c->links, "hard link", "hard links").text,
+                      counted(c->bytes, "byte", "bytes").text);
         if (c->left_out > 0)
-                (void)fprintf(f, "%" PRIu64 " sockets left out: tar has none\n", c->left_out);
+                (void)fprintf(f, "%s skipped: tar cannot store sockets\n", counted(c->left_out, "socket", "sockets").text);
 }
 
 /* --- dump */
-static int get_state(const struct cli *cli, const char *from, struct state *ret) {
+int image_get_state(const struct cli *cli, const char *from, struct state *ret) {
         struct image_told told;
         uint64_t adopted;
         char fault[256];
@@ -46,7 +46,7 @@ static int get_state(const struct cli *cli, const char *from, struct state *ret)
 static int open_output(const struct cli *cli, const char *file, int *ret) {
         if (!file || strcmp(file, "-") == 0) {
                 if (isatty(STDOUT_FILENO))
-                        return cli_fail(cli, CTL_USAGE, "an archive is nothing for a terminal; name a file, or redirect the output");
+                        return cli_fail(cli, CTL_USAGE, "refusing to write an archive to a terminal; name a file, or redirect the output");
                 *ret = STDOUT_FILENO;
                 return 0;
         }
@@ -54,7 +54,7 @@ static int open_output(const struct cli *cli, const char *file, int *ret) {
         if (*ret >= 0)
                 return 0;
         if (errno == EEXIST)
-                return cli_fail(cli, CTL_FAILED, "%s is there already; choose another name", file);
+                return cli_fail(cli, CTL_FAILED, "%s already exists; choose another name", file);
         return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(errno));
 }
 
@@ -79,7 +79,7 @@ int cli_dump(struct cli *cli, int argc, char **argv) {
                 return exit;
         if (fd != STDOUT_FILENO)
                 interrupt_removes(file);
-        exit = get_state(cli, from, &state);
+        exit = image_get_state(cli, from, &state);
         if (exit == 0) {
                 struct tree_usage usage;
                 tar_locale();
@@ -136,7 +136,7 @@ static void problem(void *ctx, const char *path, const char *why, int error) {
         (void)cli_fail(ctx, CTL_FAILED, "%s: %s", log_quote(path, strlen(path), quoted, sizeof(quoted)), why);
         if (error == EFBIG)
                 (void)cli_fail(ctx, CTL_FAILED,
-                               "that file was not loaded; a tree takes larger ones after `coterie set file_size_max=SIZE`");
+                               "that file was not loaded; raise the limit with `coterie set file_size_max=SIZE`");
 }
 static int load(struct cli *cli, int fd, const char *file, const char *into, bool merge) {
         struct tar_counts counts = {0};
@@ -162,10 +162,10 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s; %s was loaded", file, fault,
                                 counts.files + counts.directories + counts.symlinks + counts.others + counts.links > 0
-                                        ? "what came before that"
+                                        ? "everything before that"
                                         : "nothing");
         print_counts(cli, stdout, &counts);
-        return problems == 0 ? 0 : cli_fail(cli, CTL_FAILED, "%" PRIu64 " problems, see above", problems);
+        return problems == 0 ? 0 : cli_fail(cli, CTL_FAILED, "%s, see above", counted(problems, "problem", "problems").text);
 }
 
 int cli_load(struct cli *cli, int argc, char **argv) {
@@ -194,7 +194,7 @@ int cli_load(struct cli *cli, int argc, char **argv) {
         if (fd < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(errno));
         if (isatty(fd))
-                return cli_fail(cli, CTL_USAGE, "an archive does not come from a terminal; name a file, or redirect the input");
+                return cli_fail(cli, CTL_USAGE, "refusing to read an archive from a terminal; name a file, or redirect the input");
         if (!into) {
                 int exit = mount_point(cli, mount, sizeof(mount));
                 if (exit != 0)
@@ -202,6 +202,6 @@ int cli_load(struct cli *cli, int argc, char **argv) {
                 into = mount;
         }
         if (!merge && !is_empty(into))
-                return cli_fail(cli, CTL_FAILED, "%s is not empty; with --merge the archive is laid over what is there", into);
+                return cli_fail(cli, CTL_FAILED, "%s is not empty; use --merge to load the archive over its contents", into);
         return load(cli, fd, file, into, merge);
 }

@@ -28,7 +28,7 @@ static int begin_image(const struct cli *cli, struct image_told *told, char toke
         if (told->sparse)
                 told->bytes -= cli_number(o, "holes");
         json_decref(o);
-        return good ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's answer is not understood; use the coterie that came with it");
+        return good ? 0 : cli_fail(cli, CTL_FAILED, "unexpected reply from the daemon; use the same version of coterie and coteried");
 }
 
 static int fetch(const struct cli *cli, const char *token, bool sparse, image_sink_fn sink, void *ctx) {
@@ -38,8 +38,10 @@ static int fetch(const struct cli *cli, const char *token, bool sparse, image_si
                 if (exit != 0 || r.len == 0)
                         return exit;
                 errint_t error = sink(ctx, r.body, r.len);
+                if (error == -ECANCELED)
+                        return CTL_FAILED;
                 if (error == -EBADMSG)
-                        return cli_fail(cli, CTL_FAILED, "what came from the daemon is damaged");
+                        return cli_fail(cli, CTL_FAILED, "the data from the daemon is damaged");
                 if (error < 0)
                         return cli_fail(cli, CTL_FAILED, "the file cannot be written: %s", strerror(-error));
                 progress_done(got += r.len);
@@ -51,7 +53,7 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
         CLEANUP(ctl_result_done) struct ctl_result ended = {0};
         char token[32];
 
-        progress_step(cli, "asking for the state", 0, PROGRESS_SHARE);
+        progress_step(cli, "requesting a snapshot", 0, PROGRESS_SHARE);
         int exit = begin_image(cli, ret, token);
 
         if (exit != 0)
@@ -77,8 +79,8 @@ int image_fetch_state(const struct cli *cli, struct state *ret, uint64_t *ret_ad
 
         if (exit != 0)
                 return exit;
-        progress_step(cli, "putting it together", 0, PROGRESS_SHARE);
+        progress_step(cli, "rebuilding the tree", 0, PROGRESS_SHARE);
         return image_builder_end(b, ret, ret_adopted, fault, sizeof(fault)) < 0
-                       ? cli_fail(cli, CTL_FAILED, "what came from the daemon is damaged: %s", fault)
+                       ? cli_fail(cli, CTL_FAILED, "the data from the daemon is damaged: %s", fault)
                        : 0;
 }

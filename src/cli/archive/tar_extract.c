@@ -31,11 +31,25 @@ struct extraction {
 
 /* Reports a problem and returns false. error is an errno, or 0. */
 static bool report(struct extraction *x, struct archive_entry *entry, const char *what, int error) {
-        g_autofree char *why = g_strconcat(what, error ? ": " : NULL, strerror(error), NULL);
+        const char *cause = error == ENOTUNIQ
+                                    ? "a rule makes this name unique, and another directory has it"
+                                    : strerror(error);
+        g_autofree char *why = g_strconcat(what, error ? ": " : NULL, cause, NULL);
 
         x->problems++;
         x->problem(x->ctx, archive_entry_pathname(entry), why, error);
         return false;
+}
+
+/* errno after a failure to create `name`. The mount reports a unique rule as EEXIST; that becomes
+ * ENOTUNIQ, because the name does not exist here. */
+static int creation_error(int directory, const char *name) {
+        int error = errno;
+        struct stat st;
+
+        if (error == EEXIST && fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+                return ENOTUNIQ;
+        return error;
 }
 
 /* --- paths */
@@ -72,7 +86,7 @@ static int open_parent(const struct extraction *x, const char *path, bool create
                 fd = openat(parent, *part, flags);
                 if (fd < 0 && errno == ENOENT && create && mkdirat(parent, *part, 0775) == 0)
                         fd = openat(parent, *part, flags);
-                error = errno;
+                error = fd < 0 ? creation_error(parent, *part) : 0;
         }
         return fd < 0 ? -error : fd;
 }
@@ -203,7 +217,7 @@ static bool make_inode(struct extraction *x, struct archive_entry *entry, const 
         else
                 return report(x, entry, "its file type is unknown", 0);
         if (r < 0)
-                return report(x, entry, "cannot be created", errno);
+                return report(x, entry, "cannot be created", creation_error(AT_FDCWD, name));
         interrupt_removes(name);
         if (type == AE_IFREG && !write_content(x, entry, fd)) {
                 if (unlink(name) < 0)
@@ -232,7 +246,7 @@ static bool make_link(struct extraction *x, struct archive_entry *entry, const c
         if (size > 0 && size != st.st_size) /* pax allows a link to repeat the content */
                 return report(x, entry, "it is a hard link, but differs from its target", 0);
         if (linkat(parent, last_name(target), AT_FDCWD, name, 0) < 0)
-                return report(x, entry, "cannot be linked", errno);
+                return report(x, entry, "cannot be linked", creation_error(AT_FDCWD, name));
         return true;
 }
 
@@ -257,7 +271,7 @@ static bool install(struct extraction *x, struct archive_entry *entry, const cha
                 /* rename(2) cannot replace a file with a directory, or the reverse. */
                 bool other_kind = S_ISDIR(old.st_mode) || is_directory(entry);
                 if ((other_kind && remove(name) < 0) || rename(temporary, name) < 0)
-                        good = report(x, entry, "cannot replace what is there", errno);
+                        good = report(x, entry, "cannot replace the existing file", errno);
                 (void)remove(temporary); /* left after a failure, or if both were one inode */
         }
         interrupt_removes(NULL);

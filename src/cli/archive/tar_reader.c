@@ -218,7 +218,7 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
                 return tar_stream_finish(r->stream) < 0 ? fail(r, NULL, tar_stream_fault(r->stream))
                                                         : 0;
         if (code == ARCHIVE_EOF)
-                return fail(r, NULL, "it was cut short: it has no end mark");
+                return fail(r, NULL, "it is truncated: the end marker is missing");
         if (code != ARCHIVE_OK && code != ARCHIVE_WARN)
                 return fail(r, r->tar, "it cannot be read");
         r->in_data = true;

@@ -1,134 +1,167 @@
-/* cluster.c: `coterie cluster`: who founds a cluster and who joins one. On a database that is not in use, through the store itself. */
+/* cluster.c: `coterie cluster`: its arguments and subcommands; init and join. */
 #include "cluster_conf.h"
 #include "cluster_control.h"
+#include "conf_files.h"
+#include "database.h"
+#include "setup.h"
 
-#include "base/env.h"
-#include "store/store.h"
+#include "base/nearest.h"
+#include <glib.h>
 #include <string.h>
-#include <unistd.h>
 
-struct offline {
-        struct state state;
-        struct store *store;
-        struct store_loaded loaded;
-};
+enum { DB = 1, FORCE = 2, DRY_RUN = 4, ADDRESS = 8, NAME = 16, SSH = 32 };
+static const char *const option_names[] = {"--db", "--force", "--dry-run", "--address", "--name", "--ssh"}; /* by bit */
 
-static void offline_done(struct offline *o) {
-        if (o->store)
-                o->store->ops->close(o->store);
-        free(o->loaded.damaged);
-        state_done(&o->state);
+static int init_offline(const struct cli *cli, const char *path) {
+        bool used = false;
+        uint64_t files = 0;
+        g_autofree char *problem = database_inspect(path, &used, &files);
+
+        if (used)
+                return cli_fail(cli, CTL_FAILED, "%s already belongs to a cluster and needs no init; start coteried with it", path);
+        if (problem || (problem = database_found(path)))
+                return cli_fail(cli, CTL_FAILED, "%s", problem);
+        return cli_done(cli, "%s is ready to found a cluster; start coteried with it", path);
 }
 
-/* 0, or the exit code after the line was printed. */
-static int offline_open(const struct cli *cli, const char *path, bool read_only, struct offline *o) {
-        struct store_config config = {.path = path,
-                                      .level = LEVEL_FILESYSTEM,
-                                      .read_only = read_only,
-                                      .feature_level = FEATURE_LEVEL_NEWEST,
-                                      .boot_id = "",
-                                      .disk = disk_system()};
+static int run_init(struct cli *cli, const struct cluster_arguments *a) {
+        CLEANUP(ctl_result_done) struct ctl_result r = {0};
 
-        state_init(&o->state);
-        errint_t error = store_open_sqlite(&config, &o->state, &o->loaded, &o->store);
-        if (error == -EBUSY)
-                return cli_fail(cli, CTL_FAILED, "%s is in use by a running coteried; stop it first, or leave --db away to ask it (init)",
-                                path);
-        if (error < 0)
-                return cli_fail(cli, CTL_FAILED, "%s", o->loaded.reason[0] ? o->loaded.reason : strerror(-error));
-        if (o->loaded.reason[0])
-                return cli_fail(cli, CTL_FAILED, "%s is damaged: %s", path, o->loaded.reason);
+        if (a->db)
+                return a->n == 0 ? init_offline(cli, a->db) : cli_usage(cli);
+        int exit = cli_ask(cli, 2 + a->n, (const char *const[]){"cluster", "init", a->words[0]}, &r);
+        if (exit == 0 && conf_is_example_installed())
+                (void)cli_fail(cli, 0, "warning: corosync has Debian's example configuration, so no other node can join; "
+                                       "`coterie cluster create NAME` replaces it and keeps the tree");
+        return exit ? exit : cli_done(cli, "this node has founded the cluster");
+}
+
+static int run_join(struct cli *cli, const struct cluster_arguments *a) {
+        bool used = false;
+        uint64_t files = 0;
+
+        if (!a->db)
+                return cli_missing(cli, "--db FILE");
+        g_autofree char *problem = database_inspect(a->db, &used, &files);
+        if (used)
+                return cli_fail(cli, CTL_FAILED,
+                                "%s holds a tree of its own. If it is this cluster's, just start coteried. Otherwise move %s* away: "
+                                "a node that joins must be empty",
+                                a->db, a->db);
+        if (problem || (problem = database_create(a->db)))
+                return cli_fail(cli, CTL_FAILED, "%s", problem);
+        return cli_done(cli, "%s is empty and ready to receive the cluster's tree", a->db);
+}
+
+static int run_upgrade(struct cli *cli, const struct cluster_arguments *a) {
+        (void)a;
+        return cli_cluster_upgrade(cli);
+}
+
+static int run_force_quorum(struct cli *cli, const struct cluster_arguments *a) {
+        (void)a;
+        return cli_cluster_force_quorum(cli);
+}
+
+static const struct subcommand {
+        const char *name, *second; /* its one or two words */
+        const char *needs[2];      /* the arguments that must follow */
+        size_t max;
+        unsigned options;
+        int (*run)(struct cli *cli, const struct cluster_arguments *a);
+} subcommands[] = {
+        {"create", NULL, {"the cluster's NAME"}, 1, ADDRESS | NAME | DRY_RUN, cluster_create},
+        {"add", NULL, {"the HOST to add"}, 1, ADDRESS | NAME | SSH | DRY_RUN, cluster_add},
+        {"enroll", NULL, {NULL}, 0, 0, cluster_enroll},
+        {"init", NULL, {NULL}, 1, DB, run_init},
+        {"join", NULL, {NULL}, 0, DB, run_join},
+        {"leave", NULL, {NULL}, 0, FORCE, cluster_leave},
+        {"remove", NULL, {"the NODE to remove"}, 1, 0, cluster_remove},
+        {"rename", NULL, {"the NODE to rename", "the new NAME"}, 2, 0, cluster_rename},
+        {"conf", "apply", {NULL}, 1, FORCE | DRY_RUN, cluster_conf_apply},
+        {"conf", "put", {"the FILE"}, 1, 0, cluster_conf_put},
+        {"conf", "install", {NULL}, 0, 0, cluster_conf_install},
+        {"conf", "reload", {NULL}, 0, 0, cluster_conf_reload},
+        {"upgrade", NULL, {NULL}, 0, 0, run_upgrade},
+        {"force-quorum", NULL, {NULL}, 0, 0, run_force_quorum},
+};
+
+/* Returns the bit of the option at argv[*i], or 0. */
+static unsigned take_option(struct cluster_arguments *a, int argc, char **argv, int *i) {
+        const char *value;
+
+        if ((value = cli_value("--db", argc, argv, i)))
+                return a->db = value, DB;
+        if ((value = cli_value("--name", argc, argv, i)))
+                return a->name = value, NAME;
+        if ((value = cli_value("--ssh", argc, argv, i)))
+                return a->ssh = value, SSH;
+        if (a->n_addresses < CONF_LINKS_MAX && (value = cli_value("--address", argc, argv, i)))
+                return a->addresses[a->n_addresses++] = value, ADDRESS;
+        if (strcmp(argv[*i], "--force") == 0)
+                return a->force = true, FORCE;
+        if (strcmp(argv[*i], "--dry-run") == 0)
+                return a->dry_run = true, DRY_RUN;
         return 0;
 }
 
-static bool has_cluster(const struct offline *o) {
-        static const uint8_t none[CLUSTER_ID_SIZE];
-        return memcmp(o->loaded.cluster_id, none, sizeof(none)) != 0;
+/* first: NULL for the first word of a subcommand; else the word before this one. */
+static int unknown_subcommand(const struct cli *cli, const char *first, const char *word) {
+        struct nearest near;
+        char quoted[96];
+
+        nearest_begin(&near, word);
+        for (const struct subcommand *s = subcommands; s < subcommands + ARRAY_LEN(subcommands); s++)
+                if (!first || strcmp(first, s->name) == 0)
+                        nearest_offer(&near, word, first ? s->second : s->name);
+        (void)log_quote(word, strlen(word), quoted, sizeof(quoted));
+        if (near.name)
+                return cli_fail(cli, CTL_USAGE, "unknown subcommand %s; did you mean \"%s\"? See coterie cluster --help", quoted, near.name);
+        return cli_fail(cli, CTL_USAGE, "unknown subcommand %s; coterie cluster --help shows the usage", quoted);
 }
 
-/* Looks first, without writing a byte: a database with a history is not touched (its log says what the node may have forgotten). */
-static int check_unused(const struct cli *cli, const char *path, bool *ret_used) {
-        CLEANUP(offline_done) struct offline o = {0};
-
-        if (access(path, F_OK) < 0)
-                return 0;
-        int exit = offline_open(cli, path, true, &o);
-        *ret_used = exit == 0 && has_cluster(&o);
-        return exit;
-}
-
-/* Made, or opened; with a cluster id where one is given. */
-static int prepare(const struct cli *cli, const char *path, const uint8_t *id) {
-        CLEANUP(offline_done) struct offline o = {0};
-        int exit = offline_open(cli, path, false, &o);
-
-        if (exit != 0)
-                return exit;
-        errint_t error = id ? o.store->ops->set_cluster_id(o.store, id) : 0;
-        if (error == 0)
-                error = o.store->ops->checkpoint_prepare(o.store, &o.state, CHECKPOINT_CLEAN_STOP);
-        if (error == 0)
-                error = o.store->ops->checkpoint_run(o.store);
-        return error == 0 ? 0 : cli_fail(cli, CTL_FAILED, "%s cannot be written: %s", path, strerror(-error));
-}
-
-static int init_offline(const struct cli *cli, const char *path) {
-        uint8_t id[CLUSTER_ID_SIZE];
-        bool used = false;
-        int exit = check_unused(cli, path, &used);
-
-        if (exit != 0)
-                return exit;
-        if (used)
-                return cli_fail(cli, CTL_FAILED, "%s belongs to a cluster already: start coteried, its tree is the cluster's", path);
-        for (size_t i = 0; i < sizeof(id); i += sizeof(uint64_t)) {
-                uint64_t r = env_random64(env_system());
-                memcpy(id + i, &r, sizeof(r));
-        }
-        return prepare(cli, path, id);
-}
-
-static int join_offline(const struct cli *cli, const char *path) {
-        bool used = false;
-        int exit = check_unused(cli, path, &used);
-
-        if (exit != 0)
-                return exit;
-        if (used)
-                return cli_fail(cli, CTL_FAILED,
-                                "%s holds a tree of its own. If it is this cluster's, just start coteried; else move the database and the "
-                                "files beside it (-oplog, -content) away: a node that joins must be empty",
-                                path);
-        return prepare(cli, path, NULL);
+static int run(struct cli *cli, const struct subcommand *s, const struct cluster_arguments *a, unsigned given) {
+        for (size_t i = 0; i < ARRAY_LEN(s->needs) && s->needs[i]; i++)
+                if (i >= a->n || !a->words[0][0])
+                        return cli_missing(cli, s->needs[i]);
+        if (a->n > s->max)
+                return cli_unexpected(cli, a->words[s->max]);
+        for (size_t i = 0; i < ARRAY_LEN(option_names); i++)
+                if (given & ~s->options & 1u << i)
+                        return cli_fail(cli, CTL_USAGE, "%s does not take %s; coterie cluster --help shows the usage",
+                                        s->second ?: s->name, option_names[i]);
+        for (size_t i = 0; i < a->n_addresses; i++)
+                for (size_t j = 0; j < i; j++)
+                        if (strcmp(a->addresses[i], a->addresses[j]) == 0)
+                                return cli_fail(cli, CTL_USAGE, "an --address is given twice; each link needs its own");
+        return s->run(cli, a);
 }
 
 int cli_cluster(struct cli *cli, int argc, char **argv) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        const char *db = NULL, *words[5] = {"cluster"};
-        bool force = false;
-        size_t n = 1;
+        struct cluster_arguments a = {0};
+        const char *words[5] = {NULL};
+        unsigned given = 0;
+        size_t n = 0;
 
         for (int i = 0; i < argc; i++) {
-                const char *value = cli_value("--db", argc, argv, &i);
-                if (value)
-                        db = value;
-                else if (strcmp(argv[i], "--force") == 0)
-                        force = true;
-                else if (argv[i][0] == '-' || n == ARRAY_LEN(words))
-                        return cli_usage(cli);
-                else
+                unsigned option = take_option(&a, argc, argv, &i);
+                if (!option && (argv[i][0] == '-' || n + 1 == ARRAY_LEN(words)))
+                        return cli_unexpected(cli, argv[i]);
+                if (!option)
                         words[n++] = argv[i];
+                given |= option;
         }
-        bool init = n >= 2 && n <= 3 && strcmp(words[1], "init") == 0, join = n == 2 && strcmp(words[1], "join") == 0;
-        if (n == 2 && !db && !force && strcmp(words[1], "upgrade") == 0)
-                return cli_cluster_upgrade(cli);
-        if (n == 2 && !db && !force && strcmp(words[1], "force-quorum") == 0)
-                return cli_cluster_force_quorum(cli);
-        if (!init && !join && n >= 2 && !db)
-                return cli_cluster_conf(cli, n - 1, words + 1, force);
-        if (init && !force && (!db || n == 2))
-                return db ? init_offline(cli, db) : cli_ask(cli, n, words, &r);
-        if (join && db && !force)
-                return join_offline(cli, db);
-        return cli_usage(cli);
+        if (n == 0)
+                return cli_missing(cli, "a subcommand, such as create or add,");
+        bool conf = strcmp(words[0], "conf") == 0;
+        if (n == 1 && conf)
+                return cli_missing(cli, "apply, put, install or reload");
+        for (const struct subcommand *s = subcommands; s < subcommands + ARRAY_LEN(subcommands); s++) {
+                if (strcmp(words[0], s->name) != 0 || (s->second && strcmp(words[1], s->second) != 0))
+                        continue;
+                a.words = words + (s->second ? 2 : 1);
+                a.n = n - (s->second ? 2 : 1);
+                return run(cli, s, &a, given);
+        }
+        return unknown_subcommand(cli, conf ? words[0] : NULL, words[conf]);
 }

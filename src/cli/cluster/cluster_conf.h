@@ -1,7 +1,12 @@
-/* cluster_conf.h: the part of `coterie cluster` that asks a running daemon and edits corosync.conf. */
+/* cluster_conf.h: the subcommands of `coterie cluster` that edit and distribute corosync.conf. Each returns the exit code. */
 #pragma once
 
-#include "cli.h"
+#include "cluster_arguments.h"
 
-/* leave, conf, remove, rename: words after `cluster`. Returns the exit code. */
-int cli_cluster_conf(struct cli *cli, size_t n, const char *const *words, bool force);
+int cluster_conf_apply(struct cli *cli, const struct cluster_arguments *a);
+int cluster_conf_put(struct cli *cli, const struct cluster_arguments *a);
+int cluster_conf_install(struct cli *cli, const struct cluster_arguments *a);
+int cluster_conf_reload(struct cli *cli, const struct cluster_arguments *a);
+int cluster_remove(struct cli *cli, const struct cluster_arguments *a);
+int cluster_rename(struct cli *cli, const struct cluster_arguments *a);
+int cluster_leave(struct cli *cli, const struct cluster_arguments *a);

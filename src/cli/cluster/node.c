@@ -49,14 +49,22 @@ static int get(const struct cli *cli, int argc, char **argv) {
         return exit;
 }
 
-int cli_node(struct cli *cli, int argc, char **argv) {
+/* value: NULL removes the key. */
+static int change(const struct cli *cli, const char *key, const char *value) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
+        int exit = cli_ask(cli, value ? 4 : 3, (const char *const[]){"node", value ? "set" : "unset", key, value}, &r);
 
-        if (argc >= 1 && argc <= 3 && strcmp(argv[0], "get") == 0)
+        return exit != 0 ? exit : cli_done(cli, "%s %s on this node", value ? "set" : "removed", key);
+}
+
+int cli_node(struct cli *cli, int argc, char **argv) {
+        if (argc == 0)
+                return cli_missing(cli, "set, unset or get");
+        if (argc <= 3 && strcmp(argv[0], "get") == 0)
                 return get(cli, argc - 1, argv + 1);
-        if (argc == 3 && strcmp(argv[0], "set") == 0)
-                return cli_ask(cli, 4, (const char *const[]){"node", "set", argv[1], argv[2]}, &r);
-        if (argc == 2 && strcmp(argv[0], "unset") == 0)
-                return cli_ask(cli, 3, (const char *const[]){"node", "unset", argv[1]}, &r);
+        if (argc <= 3 && strcmp(argv[0], "set") == 0)
+                return argc == 3 ? change(cli, argv[1], argv[2]) : cli_missing(cli, argc == 1 ? "KEY" : "VALUE");
+        if (argc <= 2 && strcmp(argv[0], "unset") == 0)
+                return argc == 2 ? change(cli, argv[1], NULL) : cli_missing(cli, "KEY");
         return cli_usage(cli);
 }

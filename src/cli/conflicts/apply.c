@@ -61,6 +61,12 @@ errint_t apply_read_current(const struct apply_target *target, const struct disc
         *ret = (struct discarded_item){.kind = DISCARDED_SETTING,
                                        .path = xstrdup(item->path),
                                        .value = cli_number(setting, "value")};
+        const struct setting_info *info = settings_find(item->path, strlen(item->path));
+        const char *text = json_string_value(json_object_get(setting, "value"));
+        struct settings now = {0};
+        if (info && text &&
+            settings_set(&now, info->name, strlen(info->name), text, strlen(text)) == 0)
+                discarded_set_value(ret, &now, info);
         return 0;
 }
 
@@ -141,8 +147,9 @@ static void apply_setting(struct run *run, struct stored_conflict *s) {
         const struct discarded_item *x = &s->record.item;
         CLEANUP(conflict_item_done) struct discarded_item old = {0};
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        g_autofree char *value = g_strdup_printf("%" PRIu64, x->value);
+        char value[SETTING_TEXT_MAX];
 
+        discarded_value_text(x, value);
         errint_t r = apply_read_current(run->target, x, &old);
         if (r == 0 && strcmp(x->path, FEATURE_LEVEL_NAME) == 0) {
                 if (x->value > old.value)
@@ -285,7 +292,7 @@ static bool raises_limit(const struct run *run, const struct discarded_item *x) 
         const struct setting_info *info = settings_find(x->path, strlen(x->path));
         CLEANUP(conflict_item_done) struct discarded_item old = {0};
 
-        if (!info || apply_read_current(run->target, x, &old) < 0)
+        if (!info || info->fault || apply_read_current(run->target, x, &old) < 0)
                 return false;
         if (info->def == 0 && (x->value == 0 || old.value == 0)) /* 0 means no limit */
                 return x->value == 0;

@@ -295,20 +295,30 @@ static int change(struct command *c) {
                 return directory_failed(c, r);
         if (c->verb == APPLY && exit == 0 && !c->cli->json)
                 print_summary(&c->summary);
+        if (c->verb == DROP && exit == 0)
+                (void)cli_done(c->cli, "dropped %s",
+                               counted(c->selected->len, "record", "records").text);
         if (c->all)
                 (void)print_other_holders(c, stderr); /* only a reminder */
         return exit == 0 && c->verb == APPLY && c->all && c->unreadable > 0 ? CTL_FAILED : exit;
 }
 
+static int forget(const struct cli *cli, const char *node) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        int exit = cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", node}, &result);
+
+        return exit != 0 ? exit : cli_done(cli, "cleared the conflict alarm for node %s", node);
+}
+
 int cli_conflicts(struct cli *cli, int argc, char **argv) {
         CLEANUP(command_done) struct command c = {.cli = cli, .target = {.cli = cli, .root = -1}};
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
 
         if (!parse(&c, argc, argv))
-                return cli_usage(cli);
+                return argc == 1 && c.verb != LIST && c.verb != VERBS
+                               ? cli_missing(cli, c.verb == FORGET ? "NODE" : "ID, PATH or --all")
+                               : cli_usage(cli);
         if (c.verb == FORGET)
-                return cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", argv[1]},
-                               &result);
+                return forget(cli, argv[1]);
         if (c.verb == APPLY && c.all && c.selection.kept)
                 return cli_fail(cli, CTL_USAGE,
                                 "kept versions are applied by id or path, not with --all");

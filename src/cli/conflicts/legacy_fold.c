@@ -67,7 +67,7 @@ static errint_t read_op(const struct conflict_dir *dir, const char *name, struct
         o->name = g_strdup(name);
         o->path = g_strndup(c->path, c->path_len);
         o->new_path = g_strndup(c->new_path, c->new_path_len);
-        return op_kind_has(o->op.kind, OP_KEPT_IF_LOST) ? 0 : -EBADMSG;
+        return op_kind_has(o->op.kind, OP_KEPT_IF_LOST) && o->op.kind != OP_TXN ? 0 : -EBADMSG;
 }
 
 /* Failed requests share one position, and are ordered by their numbers. */
@@ -160,6 +160,8 @@ static void replay_name(struct legacy *l, struct legacy_op *o) {
         }
         struct legacy_path *p = target_of(l, o, o->op.kind == OP_LINK);
         bool makes = o->op.kind == OP_CREATE || o->op.kind == OP_ADOPT || o->op.kind == OP_LINK;
+        if (o->op.kind == OP_ADOPT && o->op.adopt.how == ADOPT_RENAME && legacy_final_file(p))
+                legacy_final_file(p)->remover = o;
         if (makes && !legacy_final_file(p))
                 (void)file_new(p, o);
         struct legacy_file *f = touch(p, o);
@@ -263,7 +265,7 @@ static void summarize_setting(const struct op *op, struct conflict_record *r) {
         r->incomplete =
                 settings_set(&s, name->text, name->len, op->setting.text, op->setting.len) < 0;
         if (!r->incomplete)
-                r->item.value = settings_get(&s, settings_find(name->text, name->len));
+                discarded_set_value(&r->item, &s, settings_find(name->text, name->len));
 }
 
 static void summarize(struct legacy_path *p) {

@@ -30,6 +30,8 @@ struct mounted_entry {
         char name[];
 };
 errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries);
+/* The same on another filesystem, where a high inode number does not mean a virtual file. */
+errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries);
 /* The sorted xattr names of an O_PATH descriptor. */
 errint_t mounted_xattr_names(int fd, GPtrArray **ret);
 

@@ -5,6 +5,8 @@
 #include "mounted.h"
 
 #include "cli.h"
+#include "core/rule.h"
+
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -43,6 +45,8 @@ static errint_t set_xattrs(int fd, const struct discarded_item *x) {
                 if (d.err)
                         return d.err;
                 g_autofree char *name = g_strndup((const char *)key, name_len);
+                if (xattr_is_reserved(name, name_len))
+                        continue;
                 r = checked(setxattr(fd_path(fd, path), name, value, len, 0));
                 if (g_ptr_array_find_with_equal_func(unwanted, name, g_str_equal, &at))
                         g_ptr_array_remove_index_fast(unwanted, at);

@@ -66,16 +66,23 @@ static int by_text(const void *a, const void *b) {
         return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+/* Another filesystem may have namespaces that the mount would not show again. */
+static bool tree_can_hold(const char *name) {
+        return g_str_has_prefix(name, "user.") || g_str_has_prefix(name, "trusted.") ||
+               g_str_has_prefix(name, "security.") || g_str_has_prefix(name, "system.posix_acl_");
+}
+
 errint_t mounted_xattr_names(int fd, GPtrArray **ret) {
         cleanup_free char *list = xmalloc(XATTR_LIST_MAX);
         char path[32];
         ssize_t n = listxattr(fd_path(fd, path), list, XATTR_LIST_MAX);
 
-        if (n < 0)
+        if (n < 0 && errno != EOPNOTSUPP)
                 return -errno;
         *ret = g_ptr_array_new_with_free_func(free);
-        for (const char *name = list; name < list + n; name += strlen(name) + 1)
-                g_ptr_array_add(*ret, xstrdup(name));
+        for (const char *name = list; n > 0 && name < list + n; name += strlen(name) + 1)
+                if (tree_can_hold(name))
+                        g_ptr_array_add(*ret, xstrdup(name));
         g_ptr_array_sort(*ret, by_text);
         return 0;
 }
@@ -166,7 +173,7 @@ errint_t mounted_read(int root, const char *path, struct discarded_item *ret) {
         return r < 0 ? r : mounted_read_at(parent, name, path, ret);
 }
 
-errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
+static errint_t list_entries(int root, const char *path, bool in_tree, GPtrArray **ret_entries) {
         g_autoptr(GPtrArray) entries = g_ptr_array_new_with_free_func(free);
         cleanup_fd int parent = -1, fd = -1;
         const struct dirent *e;
@@ -181,7 +188,7 @@ errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
         (void)steal_fd(&fd); /* d owns it */
         for (errno = 0; (e = readdir(d)); errno = 0) {
                 size_t n = strlen(e->d_name);
-                if (!op_name_valid(e->d_name, n) || e->d_ino >= INO_RESERVED)
+                if (!op_name_valid(e->d_name, n) || (in_tree && e->d_ino >= INO_RESERVED))
                         continue;
                 struct mounted_entry *x = xmalloc(sizeof(*x) + n + 1);
                 x->ino = e->d_ino;
@@ -194,4 +201,12 @@ errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
         if (r == 0)
                 *ret_entries = steal_pointer(&entries);
         return r;
+}
+
+errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
+        return list_entries(root, path, true, ret_entries);
+}
+
+errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries) {
+        return list_entries(root, path, false, ret_entries);
 }

@@ -4,6 +4,7 @@
 #include "base/utc.h"
 #include "legacy.h"
 #include "mounted.h"
+#include "unified.h"
 #include <inttypes.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -29,7 +30,7 @@ const char *error_text(errint_t error) {
                 return "a parent is now a file or a symlink; move that away, or drop the record";
         case -EAGAIN:
         case -EEXIST:
-                return "another process changed it meanwhile; try again";
+                return "another process changed it in the meantime; try again";
         case -EBADMSG:
                 return "the record is damaged; drop it";
         case -ENOKEY:
@@ -83,8 +84,11 @@ static const char *type_text(const struct discarded_item *x) {
 static char *state_text(const struct discarded_item *x) {
         GString *s = g_string_new(type_text(x));
 
-        if (x->kind == DISCARDED_SETTING)
-                g_string_append_printf(s, ", value %" PRIu64, x->value);
+        if (x->kind == DISCARDED_SETTING) {
+                char value[SETTING_TEXT_MAX];
+                discarded_value_text(x, value);
+                g_string_append_printf(s, ", value %s", value[0] ? value : "(empty)");
+        }
         if (x->kind == DISCARDED_ENTRY)
                 g_string_append_printf(s, ", mode %04o, owner %u:%u", x->attr.mode & 07777,
                                        x->attr.uid, x->attr.gid);
@@ -202,7 +206,8 @@ static void print_xattrs(const char *label, const struct discarded_item *x) {
 void print_row(const struct cli *cli, const struct row *row) {
         const struct discarded_item *x = &row->record->item;
         g_autofree char *paths = paths_text(row), *what = what_text(row);
-        cleanup_free char *link = x->hard_link ? quoted(x->hard_link) : NULL;
+        cleanup_free char *link =
+                x->kind == DISCARDED_ENTRY && x->hard_link ? quoted(x->hard_link) : NULL;
         char saved[UTC_TEXT];
 
         if (cli->json) {
@@ -230,28 +235,6 @@ void print_content(const struct discarded_item *item) {
                 (void)fwrite(p, 1, n, stdout); /* main checks the stream */
 }
 
-static int run_diff(const struct cli *cli, const char *label, const struct blob *now,
-                    const struct blob *then) {
-        cleanup_fd int before = memfd_create("diff", 0), after = memfd_create("diff", 0);
-        errint_t r = before < 0 || after < 0 ? -errno : write_blob(before, now);
-        char a[32], b[32];
-        int status = 0;
-
-        if (r < 0 || (r = write_blob(after, then)) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", label, strerror(-r));
-        (void)fflush(stdout); /* main checks the stream */
-        pid_t pid = fork();
-        if (pid == 0) {
-                (void)execlp("diff", "diff", "-u", "--label", label, "--label", "as it would be",
-                             fd_path(before, a), fd_path(after, b), (char *)NULL);
-                _exit(127);
-        }
-        if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) ||
-            WEXITSTATUS(status) > 2)
-                return cli_fail(cli, CTL_FAILED, "diff(1) cannot be run");
-        return WEXITSTATUS(status) == 2 ? CTL_FAILED : 0; /* diff has printed the reason */
-}
-
 int print_diff(const struct cli *cli, const struct discarded_item *now,
                const struct conflict_record *r) {
         const struct discarded_item *then = &r->item;
@@ -277,5 +260,5 @@ int print_diff(const struct cli *cli, const struct discarded_item *now,
         }
         return blob_equal(now->content, then->content)
                        ? 0
-                       : run_diff(cli, path, now->content, then->content);
+                       : cli_unified_diff(cli, path, now->content, "as it would be", then->content);
 }

@@ -4,12 +4,12 @@
 #include "progress.h"
 
 #include "base/keyfile.h"
+#include "config/corosync_check.h"
+#include "config/options.h"
 #include <fcntl.h>
+#include <glib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define CONFIG_DEFAULT   "/etc/coterie/coterie.conf"
-#define COROSYNC_DEFAULT "/etc/corosync/corosync.conf"
 
 static const char *const level_texts[] = {"ok", "advice", "fault", "unseen"};
 
@@ -25,7 +25,11 @@ void found(struct doctor *d, enum level level, const char *check, const char *re
         json_t *finding = json_pack("{s:s, s:s, s:s, s:s}", "level", level_texts[level], "check", check, "finding", what, "remedy", remedy);
         if (finding)
                 (void)json_array_append_new(d->findings, finding); /* a new array and a new object */
-        table_row(d->table, (const char *const[]){level_texts[level], check, what, remedy[0] ? remedy : "-"});
+        table_row(d->table, (const char *const[]){level == LEVEL_UNSEEN ? "unknown" : level_texts[level], check, what, remedy[0] ? remedy : "-"});
+        if (remedy[0] && cli_terminal_width() > 0) { /* the table has no column for it there */
+                g_autofree char *line = g_strconcat("remedy: ", remedy, NULL);
+                table_row(d->table, (const char *const[]){"", "", line, ""});
+        }
         free(what);
 }
 
@@ -44,7 +48,21 @@ static void take_option(struct doctor *d, const char *name, const char *value) {
                 d->standalone = false;
 }
 
-/* What is wrong with the file is `coteried --check-config`'s to say. */
+static void check_config(struct doctor *d) {
+        CLEANUP(options_done) struct options o;
+        char reason[OPTIONS_REASON];
+
+        options_init(&o);
+        errint_t error = config_read(&o, d->config, reason);
+        if (error == -EACCES)
+                found(d, LEVEL_UNSEEN, "configuration", "", "%s", reason);
+        else if (error == 0)
+                found(d, LEVEL_OK, "configuration", "", "%s is valid", d->config);
+        else if (error != -ENOENT || cli_text(d->status, "config_file")[0])
+                found(d, LEVEL_FAULT, "configuration", "correct the file; coteried cannot start with it", "%s", reason);
+}
+
+/* Takes what it can also from a faulty file. */
 static void read_config(struct doctor *d) {
         FILE *f = fopen(d->config, "re");
         char reason[KEYFILE_REASON];
@@ -80,17 +98,29 @@ static void read_corosync(struct doctor *d) {
                 return;
         if (text)
                 e = conf_parse(text, len, &d->conf, reason, sizeof(reason));
+        d->corosync_is_faulty = e < 0;
         if (e < 0) {
-                found(d, LEVEL_FAULT, "corosync", "corosync -t checks it", "%s cannot be used: %s", d->corosync,
+                found(d, LEVEL_FAULT, "corosync", "correct it; `corosync -t` checks it", "%s cannot be used: %s", d->corosync,
                       text ? reason : strerror(-e));
                 free(text);
                 return;
         }
         d->text = text;
         conf_each(&d->conf, keep_key, d->keys);
+        if (d->standalone)
+                return;
+        /* corosync also looks for this machine in the file, and reads the key. */
+        bool installed = strcmp(d->corosync, COROSYNC_CONF) == 0 && geteuid() == 0;
+        cleanup_free char *complaint = corosync_check(text, NULL);
+        if (complaint && (installed || corosync_complaint_is_syntax(complaint)))
+                found(d, LEVEL_FAULT, "corosync", "correct it before corosync restarts; `corosync -t` checks it",
+                      "corosync cannot start with %s: %s", d->corosync, complaint);
 }
 
 static void learn(struct doctor *d) {
+        if (!d->config)
+                d->config = cli_text(d->status, "config_file")[0] ? cli_text(d->status, "config_file") : config_installed();
+        check_config(d);
         read_config(d);
         if (d->status) {
                 take(d->db, cli_text(d->status, "database"));
@@ -101,8 +131,7 @@ static void learn(struct doctor *d) {
 }
 
 static bool parse(struct doctor *d, int argc, char **argv) {
-        d->config = CONFIG_DEFAULT;
-        d->corosync = COROSYNC_DEFAULT;
+        d->corosync = COROSYNC_CONF;
         for (int i = 0; i < argc; i++) {
                 const char *value;
                 if ((value = cli_value("--config", argc, argv, &i)))
@@ -117,10 +146,10 @@ static bool parse(struct doctor *d, int argc, char **argv) {
 
 int cli_doctor(struct cli *cli, int argc, char **argv) {
         static void (*const checks[])(struct doctor * d) = {
-                check_daemon, check_crash,    check_version,   check_writable, check_mount, check_corosync,   check_ring,
-                check_quorum, check_timeouts, check_network,   check_members,  check_space, check_filesystem, check_files,
-                check_usage,  check_level,    check_conflicts, check_clock,    check_kernel};
-        struct doctor d = {.cli = cli, .findings = json_array(), .table = table_new(4)};
+                check_daemon, check_crash,    check_version, check_writable,  check_mount, check_corosync, check_ring,
+                check_quorum, check_timeouts, check_network, check_members,   check_peers, check_space,    check_filesystem,
+                check_files,  check_usage,    check_level,   check_conflicts, check_clock, check_kernel};
+        struct doctor d = {.cli = cli, .findings = json_array(), .table = table_new(cli_terminal_width() > 0 ? 3 : 4)};
 
         if (!parse(&d, argc, argv)) {
                 table_free(d.table);
@@ -132,7 +161,7 @@ int cli_doctor(struct cli *cli, int argc, char **argv) {
         d.status = status;
         table_row(d.table, (const char *const[]){"LEVEL", "CHECK", "FINDING", "REMEDY"});
         learn(&d);
-        progress_step(cli, "looking", ARRAY_LEN(checks), PROGRESS_SHARE);
+        progress_step(cli, "checking", ARRAY_LEN(checks), PROGRESS_SHARE);
         for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
                 progress_done(i);
                 checks[i](&d);
@@ -141,7 +170,7 @@ int cli_doctor(struct cli *cli, int argc, char **argv) {
         if (cli->json)
                 cli_print_json(d.findings);
         else
-                table_print(d.table, stdout);
+                table_print_wrapped(d.table);
         table_free(d.table);
         json_decref(d.findings);
         json_decref(d.keys);

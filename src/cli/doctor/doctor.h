@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli.h"
-#include "cluster/corosync_conf.h"
+#include "config/corosync_conf.h"
 
 #include <limits.h>
 
@@ -12,14 +12,17 @@ enum level { LEVEL_OK, LEVEL_ADVICE, LEVEL_FAULT, LEVEL_UNSEEN /* could not be l
 struct doctor {
         const struct cli *cli;
         const json_t *status;       /* the daemon's; NULL: it cannot be asked */
+        bool daemon_hangs;          /* it exists but does not answer, and neither would its mount */
         const char *config;         /* coterie.conf */
         const char *corosync;       /* corosync.conf */
         char db[PATH_MAX];          /* as the daemon or the configuration says; "": not known */
         char mountpoint[PATH_MAX];  /* likewise */
         bool standalone;            /* likewise */
         char *text;                 /* of corosync.conf; NULL: is not there or cannot be used */
+        bool corosync_is_faulty;    /* it is there, and was reported */
         struct conf conf;           /* where text is */
         json_t *keys;               /* of it: "totem.token": "1000" */
+        bool ring_moves;            /* check_ring saw the token circulate, so silence is not the network's fault */
         json_t *findings;
         struct table *table;
         unsigned faults;
@@ -45,6 +48,8 @@ void check_filesystem(struct doctor *d);
 void check_files(struct doctor *d);
 /* doctor_ring.c */
 void check_ring(struct doctor *d);
+/* doctor_peers.c */
+void check_peers(struct doctor *d);
 /* doctor_cluster.c */
 void check_corosync(struct doctor *d);
 void check_timeouts(struct doctor *d);

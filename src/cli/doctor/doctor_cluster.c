@@ -1,11 +1,10 @@
 /* doctor_cluster.c: corosync: its configuration, and what of it is in effect; the other nodes. */
 #include "doctor.h"
+#include "cluster/addresses.h"
+#include "cluster/conf_files.h"
 
-#include <arpa/inet.h>
 #include <dirent.h>
-#include <ifaddrs.h>
 #include <inttypes.h>
-#include <netdb.h>
 #include <string.h>
 
 #define TOKEN_LOW_MS     500u
@@ -41,6 +40,17 @@ static bool runs(const char *program) {
         return any;
 }
 
+/* corosync refuses to join with a lower config_version than the others have. */
+static void check_age(struct doctor *d) {
+        char path[PATH_MAX + 16], reason[200];
+
+        (void)snprintf(path, sizeof(path), "%s/corosync.conf", d->mountpoint);
+        CLEANUP(conf_file_freep) struct conf_file *shared = conf_file_read(path, reason, sizeof(reason));
+        if (shared && shared->conf.version > d->conf.version)
+                found(d, LEVEL_ADVICE, "corosync", "run `coterie cluster conf apply` before corosync restarts",
+                      "%s has version %" PRIu64 ", but the tree's copy has %" PRIu64, d->corosync, d->conf.version, shared->conf.version);
+}
+
 void check_corosync(struct doctor *d) {
         const json_t *c = cluster_of(d);
 
@@ -48,20 +58,25 @@ void check_corosync(struct doctor *d) {
                 found(d, LEVEL_OK, "cluster", "", "standalone");
                 return;
         }
-        if (!d->text)
+        if (d->text && conf_is_debian_example(&d->conf))
+                found(d, LEVEL_FAULT, "corosync", "run `coterie cluster create NAME` on one node, and `coterie cluster add HOST` there",
+                      "%s is Debian's example: this node is alone in a cluster named debian, on the loopback address", d->corosync);
+        if (d->text && json_is_true(json_object_get(d->status, "primary"))) /* else the mount may keep us waiting */
+                check_age(d);
+        if (!d->text && !d->corosync_is_faulty)
                 found(d, c ? LEVEL_ADVICE : LEVEL_UNSEEN, "corosync", "give the file with --corosync-conf",
-                      "%s is not there: its settings are not looked at", d->corosync);
+                      "%s is missing: its settings were not checked", d->corosync);
         if (c && json_is_true(json_object_get(c, "connected")))
                 found(d, LEVEL_OK, "corosync", "", "connected, cluster %s", cli_text(c, "name"));
         else if (c)
-                found(d, LEVEL_FAULT, "corosync", "start corosync; coteried connects by itself", "not connected: %s",
-                      cli_text(c, "problem"));
+                found(d, LEVEL_FAULT, "corosync", "coteried connects by itself once corosync runs; see journalctl -u corosync",
+                      "not connected: %s", cli_text(c, "problem")[0] ? cli_text(c, "problem") : "coteried is still connecting");
         else if (!d->text)
                 return; /* nothing says that this is a node of a cluster */
         else if (runs("corosync"))
-                found(d, LEVEL_OK, "corosync", "", "runs");
+                found(d, LEVEL_OK, "corosync", "", "corosync is running");
         else
-                found(d, LEVEL_FAULT, "corosync", "systemctl start corosync", "corosync does not run");
+                found(d, LEVEL_FAULT, "corosync", "systemctl start corosync", "corosync is not running");
 }
 
 /* --- quorum */
@@ -83,17 +98,17 @@ static void check_settings(struct doctor *d) {
         static const struct {
                 const char *key, *finding, *remedy;
         } weak[] = {
-                {"quorum.two_node", "two_node: each of two nodes is a quorum by itself: after a partition both may write",
-                 "a third node, or a quorum device"},
+                {"quorum.two_node", "two_node: each node has a quorum by itself, so both may write after a partition",
+                 "add a third node or a quorum device"},
                 {"quorum.last_man_standing", "last_man_standing: expected votes shrink with the members", "last_man_standing: 0"},
                 {"quorum.auto_tie_breaker", "auto_tie_breaker: half of the nodes can be a quorum",
-                 "auto_tie_breaker: 0, and an odd number of votes"},
+                 "set auto_tie_breaker: 0, and use an odd number of votes"},
                 {"quorum.allow_downscale", "allow_downscale: expected votes shrink when nodes leave", "allow_downscale: 0"},
         };
         const char *provider = key_of(d, "quorum.provider");
 
         if (strcmp(provider, "corosync_votequorum") != 0)
-                found(d, LEVEL_FAULT, "quorum", "provider: corosync_votequorum in the quorum section",
+                found(d, LEVEL_FAULT, "quorum", "set provider: corosync_votequorum in the quorum section",
                       provider[0] ? "provider %s" : "no provider%s", provider);
         for (size_t i = 0; i < ARRAY_LEN(weak); i++)
                 if (is_on(d, weak[i].key))
@@ -102,12 +117,12 @@ static void check_settings(struct doctor *d) {
                 found(d, LEVEL_FAULT, "quorum", "wait_for_all: 1",
                       "two_node without wait_for_all: corosync is quorate on a node that starts alone");
         if (key_of(d, "quorum.device.model")[0])
-                found(d, LEVEL_ADVICE, "quorum", "an odd number of nodes needs none",
-                      "a quorum device: a node and the device make a quorum; two of these need not have a node in common");
+                found(d, LEVEL_ADVICE, "quorum", "use an odd number of nodes, which needs no quorum device",
+                      "quorum device: one node and the device form a quorum, so two quorums may have no node in common");
         unsigned long expected = strtoul(key_of(d, "quorum.expected_votes"), NULL, 10);
         if (expected > 0 && expected < listed_votes(d))
-                found(d, LEVEL_FAULT, "quorum", "leave expected_votes out",
-                      "expected_votes is %lu, the list has %" PRIu64 " votes: two halves may both be quorate", expected, listed_votes(d));
+                found(d, LEVEL_FAULT, "quorum", "remove expected_votes",
+                      "expected_votes is %lu, but the nodelist has %" PRIu64 " votes: two halves may both be quorate", expected, listed_votes(d));
 }
 
 void check_quorum(struct doctor *d) {
@@ -121,23 +136,28 @@ void check_quorum(struct doctor *d) {
         if (!c || !json_is_true(json_object_get(c, "connected")))
                 return;
         if (!json_is_true(json_object_get(c, "quorate")))
-                found(d, LEVEL_FAULT, "quorum", "bring the other nodes back", "%" PRIu64 " of %" PRIu64 " votes, %" PRIu64 " are needed",
-                      cli_number(c, "votes"), expected, cli_number(c, "votes_needed"));
+                found(d, LEVEL_FAULT, "quorum", "bring the other nodes back online", "%" PRIu64 " of %s, %" PRIu64 " needed",
+                      cli_number(c, "votes"), counted(expected, "vote", "votes").text, cli_number(c, "votes_needed"));
+        else if (cli_number(c, "votes") < expected && key_of(d, "quorum.device.model")[0] &&
+                 json_array_size(json_object_get(d->status, "offline")) == 0)
+                found(d, LEVEL_ADVICE, "quorum", "check corosync-qdevice here, and corosync-qnetd and the network to it",
+                      "the quorum device does not vote: %" PRIu64 " of %" PRIu64 " votes present", cli_number(c, "votes"), expected);
         else if (cli_number(c, "votes") < expected)
-                found(d, LEVEL_ADVICE, "quorum", "coterie members: who is not there?", "%" PRIu64 " of %" PRIu64 " votes are here",
-                      cli_number(c, "votes"), expected);
+                found(d, LEVEL_ADVICE, "quorum", "`coterie members` lists the nodes that are offline", "%" PRIu64 " of %s present",
+                      cli_number(c, "votes"), counted(expected, "vote", "votes").text);
         else
-                found(d, LEVEL_OK, "quorum", "", "all %" PRIu64 " votes are here", expected);
+                found(d, LEVEL_OK, "quorum", "", "all votes present (%" PRIu64 ")", expected);
         if (cli_text(c, "weak_quorum")[0])
-                found(d, LEVEL_ADVICE, "quorum", "an odd number of votes and no special modes; a third node",
+                found(d, LEVEL_ADVICE, "quorum", "use an odd number of votes and no special quorum modes; add a third node",
                       "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
         else if (expected == 2)
-                found(d, LEVEL_ADVICE, "quorum", "add a third vote", "two votes: the loss of either node makes the other one read-only");
+                found(d, LEVEL_ADVICE, "quorum", "add a third vote", "two votes: if either node fails, the other becomes read-only");
         else if (expected > 0 && expected % 2 == 0)
-                found(d, LEVEL_ADVICE, "quorum", "an odd number of votes", "%" PRIu64 " votes: no more nodes may fail than with one less",
+                found(d, LEVEL_ADVICE, "quorum", "use an odd number of votes", "%" PRIu64 " votes tolerate no more failures than one vote "
+                                                                           "fewer",
                       expected);
         if (d->text && listed_votes(d) > expected && expected > 0)
-                found(d, LEVEL_ADVICE, "quorum", "corosync-cfgtool -R reads the file again",
+                found(d, LEVEL_ADVICE, "quorum", "reload the file with corosync-cfgtool -R",
                       "%s has %" PRIu64 " votes, corosync expects %" PRIu64, d->corosync, listed_votes(d), expected);
 }
 
@@ -153,47 +173,20 @@ void check_timeouts(struct doctor *d) {
         if (d->standalone || (!effective && !d->text))
                 return;
         if (token > 0 && token < TOKEN_LOW_MS)
-                found(d, LEVEL_ADVICE, "time-outs", "token: 1000 or more in corosync.conf",
-                      "token %" PRIu64 " ms %s: short stalls of a machine count as its death", token, of);
+                found(d, LEVEL_ADVICE, "time-outs", "set token: 1000 or more in corosync.conf",
+                      "token %" PRIu64 " ms %s: a brief stall counts as a node failure", token, of);
         else if (token > TOKEN_HIGH_MS)
-                found(d, LEVEL_ADVICE, "time-outs", "a smaller token in corosync.conf",
-                      "token %" PRIu64 " ms %s: writers wait longer than that when a node dies", token, of);
+                found(d, LEVEL_ADVICE, "time-outs", "set a smaller token in corosync.conf",
+                      "token %" PRIu64 " ms %s: writes block longer than that when a node fails", token, of);
         else if (effective)
                 found(d, LEVEL_OK, "time-outs", "", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", token, consensus);
         if (token > 0 && consensus > 0 && 10 * consensus < CONSENSUS_TENTHS * token)
-                found(d, LEVEL_FAULT, "time-outs", "leave consensus out: corosync takes 1.2 times the token",
+                found(d, LEVEL_FAULT, "time-outs", "remove consensus; the default is 1.2 times the token",
                       "consensus %" PRIu64 " ms is less than 1.2 times the token, %" PRIu64 " ms, %s: rings may never form", consensus,
                       token, of);
 }
 
 /* --- the network: the interfaces that have the addresses of this node */
-
-static bool interface_of(const char *host, char name[64]) {
-        struct addrinfo *wanted = NULL;
-        struct ifaddrs *all = NULL;
-        bool any = false;
-
-        if (getaddrinfo(host, NULL, &(struct addrinfo){.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICHOST}, &wanted) != 0 &&
-            getaddrinfo(host, NULL, &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &wanted) != 0)
-                return false;
-        if (getifaddrs(&all) == 0)
-                for (const struct ifaddrs *i = all; i && !any; i = i->ifa_next)
-                        for (const struct addrinfo *w = wanted; w && !any && i->ifa_addr; w = w->ai_next) {
-                                if (i->ifa_addr->sa_family != w->ai_family)
-                                        continue;
-                                if (w->ai_family == AF_INET)
-                                        any = memcmp(&((const struct sockaddr_in *)(const void *)i->ifa_addr)->sin_addr,
-                                                     &((const struct sockaddr_in *)(const void *)w->ai_addr)->sin_addr, 4) == 0;
-                                else if (w->ai_family == AF_INET6)
-                                        any = memcmp(&((const struct sockaddr_in6 *)(const void *)i->ifa_addr)->sin6_addr,
-                                                     &((const struct sockaddr_in6 *)(const void *)w->ai_addr)->sin6_addr, 16) == 0;
-                                if (any)
-                                        (void)snprintf(name, 64, "%s", i->ifa_name);
-                        }
-        freeifaddrs(all);
-        freeaddrinfo(wanted);
-        return any;
-}
 
 static uint64_t mtu_of(const char *interface) {
         char path[128], text[32] = "";
@@ -217,18 +210,18 @@ struct links {
 
 static void look_at_address(void *ctx, const char *section, const char *key, const char *value) {
         struct links *l = ctx;
-        char interface[64];
+        cleanup_free char *interface = NULL;
         unsigned ring;
         int end = 0;
 
         if (strcmp(section, "nodelist.node") != 0 || sscanf(key, "ring%u_addr%n", &ring, &end) != 1 || key[end] != '\0' ||
-            !interface_of(value, interface))
+            !(interface = address_interface(value)))
                 return;
         uint64_t mtu = mtu_of(interface);
         l->own++;
         if (mtu > 0 && (l->mtu == 0 || mtu < l->mtu)) {
                 l->mtu = mtu;
-                memcpy(l->interface, interface, sizeof(l->interface));
+                (void)snprintf(l->interface, sizeof(l->interface), "%s", interface);
         }
 }
 
@@ -242,22 +235,22 @@ void check_network(struct doctor *d) {
                 return;
         conf_each(&d->conf, look_at_address, &l);
         if (l.own == 0) {
-                found(d, LEVEL_ADVICE, "network", "look at ring0_addr of this node, and at its interfaces",
-                      "no address of %s is this machine's", d->corosync);
+                found(d, LEVEL_ADVICE, "network", "check this node's ring0_addr and network interfaces",
+                      "no address in %s belongs to this machine", d->corosync);
                 return;
         }
         if (netmtu > 0 && l.mtu > 0 && netmtu > l.mtu)
-                found(d, LEVEL_FAULT, "MTU", "leave netmtu out, or raise the interface's MTU on every node and switch",
-                      "netmtu %" PRIu64 " is above the MTU of %s, %" PRIu64 ": large messages are lost or cut in pieces", netmtu,
+                found(d, LEVEL_FAULT, "MTU", "remove netmtu, or raise the interface's MTU on every node and switch",
+                      "netmtu %" PRIu64 " is above the MTU of %s, %" PRIu64 ": large messages are lost or fragmented", netmtu,
                       l.interface, l.mtu);
         else if (!knet && netmtu == 0 && l.mtu > 0 && l.mtu < 1500)
-                found(d, LEVEL_ADVICE, "MTU", "netmtu: below the interface's MTU, or transport: knet, which finds it out",
-                      "transport %s sends 1500 bytes, %s takes %" PRIu64, transport, l.interface, l.mtu);
+                found(d, LEVEL_ADVICE, "MTU", "set netmtu below the interface's MTU, or use transport: knet, which detects it",
+                      "transport %s sends 1500 bytes, but the MTU of %s is %" PRIu64, transport, l.interface, l.mtu);
         else if (l.mtu > 0 && l.mtu < MTU_LOW)
                 found(d, LEVEL_ADVICE, "MTU", "raise the interface's MTU",
-                      "%s takes %" PRIu64 " bytes only: large operations take many packets", l.interface, l.mtu);
+                      "%s has an MTU of only %" PRIu64 ": large operations need many packets", l.interface, l.mtu);
         else
-                found(d, LEVEL_OK, "MTU", "", "%s takes %" PRIu64 " bytes", l.interface, l.mtu);
+                found(d, LEVEL_OK, "MTU", "", "%s has MTU %" PRIu64, l.interface, l.mtu);
 }
 
 /* --- the others */
@@ -268,7 +261,7 @@ static bool check_their_clock(struct doctor *d, const json_t *m) {
 
         if (!offset || (ms < CLOCK_ADVICE_MS && ms > -CLOCK_ADVICE_MS))
                 return false;
-        found(d, LEVEL_ADVICE, "clock", "run chrony or another NTP client on both", "the clock of node %" PRIu64 " is %.1f s %s this one's",
+        found(d, LEVEL_ADVICE, "clock", "run chrony or another NTP client on both nodes", "the clock of node %" PRIu64 " is %.1f s %s this one's",
               cli_number(m, "node"), (double)(ms < 0 ? -ms : ms) / 1000, ms < 0 ? "ahead of" : "behind");
         return true;
 }
@@ -288,12 +281,12 @@ static void check_versions(struct doctor *d, size_t members) {
                 if (version[0] == '\0' || strcmp(version, own) == 0)
                         continue;
                 others++;
-                found(d, LEVEL_ADVICE, "versions", "upgrade one node after the other until all have the same", "%s runs %s, this node %s",
+                found(d, LEVEL_ADVICE, "versions", "upgrade the nodes one at a time until all run the same version", "%s runs %s, this node %s",
                       cli_text(m, "name"), version, own);
         }
         json_decref(list);
         if (said < members)
-                found(d, LEVEL_UNSEEN, "versions", "", "%zu of %zu members have not said theirs", members - said, members);
+                found(d, LEVEL_UNSEEN, "versions", "", "%zu of %zu members have not reported their version", members - said, members);
         else if (others == 0)
                 found(d, LEVEL_OK, "versions", "", "all members run %s", own);
 }
@@ -304,7 +297,7 @@ static const char *unsynced_remedy(const struct doctor *d) {
         for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
                 if (json_is_true(json_object_get(holder, "save_failed")))
                         return "see the conflicts check below";
-        return "wait; if it lasts, look at its log";
+        return "wait; if this persists, check that node's log";
 }
 
 void check_members(struct doctor *d) {
@@ -312,24 +305,26 @@ void check_members(struct doctor *d) {
         size_t i, synced = 0, compared = 0;
         bool clocks = true;
 
-        if (!cluster_of(d))
-                return;
+        if (!json_is_true(json_object_get(cluster_of(d), "connected")))
+                return; /* check_corosync reports that */
         json_array_foreach((json_t *)(uintptr_t)members, i, m) {
                 if (json_is_true(json_object_get(m, "expelled")))
-                        found(d, LEVEL_FAULT, "members", "look at its disk and load; it comes back by itself when it is fast enough",
+                        found(d, LEVEL_FAULT, "members", "check its disk and load; it rejoins automatically when it keeps up",
                               "node %" PRIu64 " was expelled: it makes no progress", cli_number(m, "node"));
                 synced += json_is_true(json_object_get(m, "synced"));
                 compared += json_object_get(m, "clock_behind_ms") != NULL;
                 clocks = !check_their_clock(d, m) && clocks;
         }
+        if (!json_is_true(json_object_get(cluster_of(d), "quorate")))
+                return; /* nobody is synced, and check_quorum says why */
         if (synced < json_array_size(members))
                 found(d, LEVEL_ADVICE, "members", unsynced_remedy(d), "%zu of %zu members are synced", synced, json_array_size(members));
         else
-                found(d, LEVEL_OK, "members", "", "%zu, all synced", synced);
+                found(d, LEVEL_OK, "members", "", "%zu online, all synced", synced);
         if (compared + 1 < json_array_size(members))
-                found(d, LEVEL_UNSEEN, "clock", "", "the clocks of %zu nodes cannot be compared: nothing was written there for long",
-                      json_array_size(members) - 1 - compared);
+                found(d, LEVEL_UNSEEN, "clock", "", "not compared with %s without a recent write",
+                      counted(json_array_size(members) - 1 - compared, "node", "nodes").text);
         else if (clocks && compared > 0)
-                found(d, LEVEL_OK, "clock", "", "those of all nodes agree within 2 s");
+                found(d, LEVEL_OK, "clock", "", "all clocks agree within 2 s");
         check_versions(d, json_array_size(members));
 }

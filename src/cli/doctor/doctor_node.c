@@ -20,20 +20,22 @@ void check_daemon(struct doctor *d) {
         cleanup_fd int fd = -1;
 
         if (d->status) {
-                found(d, LEVEL_OK, "daemon", "", "coteried answers, pid %" PRIu64, cli_number(d->status, "pid"));
+                found(d, LEVEL_OK, "daemon", "", "coteried is running, pid %" PRIu64, cli_number(d->status, "pid"));
                 return;
         }
         errint_t e = ctl_connect(d->cli->run_dir, d->cli->timeout_ms, &fd);
-        if (e == -ENOENT || e == -ECONNREFUSED || e == -ENOTDIR)
-                found(d, LEVEL_FAULT, "daemon", "start it (systemctl start coterie), or give the right --run-dir",
-                      "no coteried runs with the run directory %s", d->cli->run_dir);
+        bool absent = e == -ENOENT || e == -ECONNREFUSED || e == -ENOTDIR;
+        d->daemon_hangs = !absent && e != -EACCES;
+        if (absent)
+                found(d, LEVEL_FAULT, "daemon", "start it (systemctl start coterie), or use --run-dir",
+                      "coteried is not running (run directory %s)", d->cli->run_dir);
         else if (e == -EACCES)
-                found(d, LEVEL_FAULT, "daemon", "run as root or as the daemon's user", "no right to speak with the daemon at %s",
+                found(d, LEVEL_FAULT, "daemon", "run as root or as the daemon's user", "permission denied: %s/control.sock",
                       d->cli->run_dir);
         else
-                found(d, LEVEL_FAULT, "daemon", "kill -CONT continues one that is stopped; /proc/PID/task/*/stack shows where one hangs",
-                      "the daemon at %s does not answer: %s", d->cli->run_dir, e < 0 ? strerror(-e) : "it gives no status");
-        found(d, LEVEL_UNSEEN, "tree", "", "without the daemon: its members, settings, limits and conflicts");
+                found(d, LEVEL_FAULT, "daemon", "if it is stopped, resume it with kill -CONT; if it hangs, see /proc/PID/task/*/stack",
+                      "the daemon at %s is not responding: %s", d->cli->run_dir, e < 0 ? strerror(-e) : "it returned no status");
+        found(d, LEVEL_UNSEEN, "tree", "", "not checked without the daemon: members, settings, limits and conflicts");
 }
 
 void check_crash(struct doctor *d) {
@@ -46,7 +48,7 @@ void check_crash(struct doctor *d) {
                 return;
         if (localtime_r(&st.st_mtime, &tm))
                 (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &tm);
-        found(d, LEVEL_ADVICE, "crash", "coterie trace --crash says what it died of; remove the file then", "a coteried crashed at %s: %s",
+        found(d, LEVEL_ADVICE, "crash", "`coterie trace --crash` shows the cause; then remove the file", "coteried crashed at %s: %s",
               when, path);
 }
 
@@ -62,17 +64,29 @@ void check_version(struct doctor *d) {
                 found(d, LEVEL_OK, "version", "", "%s", theirs);
 }
 
+static const char *read_only_remedy(const struct doctor *d) {
+        const json_t *c = cluster_of(d);
+
+        if (c && !json_is_true(json_object_get(c, "connected")))
+                return "see the corosync check below";
+        if (c && !json_is_true(json_object_get(c, "quorate")))
+                return "see the members and quorum checks below";
+        return cli_text(d->status, "reason")[0] ? "look up the reason in MESSAGES.md" : "start coteried without the option read_only";
+}
+
 void check_writable(struct doctor *d) {
         const json_t *store = json_object_get(d->status, "store");
+        const char *reason = cli_text(d->status, "reason");
 
         if (!d->status)
                 return;
         if (json_is_true(json_object_get(store, "failed")))
                 found(d, LEVEL_FAULT, "database", "free space or replace the disk, then restart coteried",
-                      "the store refuses everything: %s", cli_text(store, "reason"));
+                      "the database has failed: %s", cli_text(store, "reason"));
         else if (!json_is_true(json_object_get(d->status, "writable")))
-                found(d, LEVEL_FAULT, "writable", "see the reason; docs/MESSAGES.md has a remedy for each", "read-only: %s",
-                      cli_text(d->status, "reason"));
+                found(d, LEVEL_FAULT, "writable", read_only_remedy(d), "read-only%s%s", reason[0] ? ": " : "", reason);
+        else if (!json_is_true(json_object_get(d->status, "primary")))
+                found(d, LEVEL_ADVICE, "writable", "run `coterie doctor` again in a few seconds", "writes are waiting: %s", reason);
         else
                 found(d, LEVEL_OK, "writable", "", "writable, epoch %" PRIu64, cli_number(d->status, "adopted"));
 }
@@ -81,17 +95,17 @@ void check_mount(struct doctor *d) {
         struct statfs fs;
 
         if (!d->mountpoint[0]) {
-                found(d, LEVEL_UNSEEN, "mount", "give the configuration file with --config", "neither a daemon nor %s says where it is",
-                      d->config);
+                found(d, LEVEL_UNSEEN, "mount", "specify the configuration file with --config",
+                      "the mount point is unknown: no daemon answers, and %s does not set it", d->config);
                 return;
         }
-        if (statfs(d->mountpoint, &fs) < 0)
-                found(d, LEVEL_FAULT, "mount", errno == ENOENT ? "mkdir -p it" : "restart coteried", "%s does not answer: %s",
+        if (!d->daemon_hangs && statfs(d->mountpoint, &fs) < 0)
+                found(d, LEVEL_FAULT, "mount", errno == ENOENT ? "create it with mkdir -p" : "restart coteried", "%s is not responding: %s",
                       d->mountpoint, strerror(errno));
         else if (!d->status)
-                found(d, LEVEL_UNSEEN, "mount", "", "%s: not looked at without the daemon", d->mountpoint);
+                found(d, LEVEL_UNSEEN, "mount", "", "%s: not checked without the daemon", d->mountpoint);
         else if ((uint32_t)fs.f_type != FUSE_MAGIC)
-                found(d, LEVEL_FAULT, "mount", "unmount what lies over it", "%s shows another filesystem than the daemon's", d->mountpoint);
+                found(d, LEVEL_FAULT, "mount", "unmount the filesystem that covers it", "%s is covered by another filesystem", d->mountpoint);
         else
                 found(d, LEVEL_OK, "mount", "", "%s answers", d->mountpoint);
 }
@@ -109,28 +123,28 @@ void check_usage(struct doctor *d) {
                 char remedy[128];
                 if (max == 0 || used / (max / 100 + 1) < FULL_PERCENT)
                         continue;
-                (void)snprintf(remedy, sizeof(remedy), "remove files, or coterie set %s=...", keys[i][2]);
+                (void)snprintf(remedy, sizeof(remedy), "remove files, or run coterie set %s=...", keys[i][2]);
                 found(d, LEVEL_ADVICE, "tree", remedy, "%" PRIu64 " of %" PRIu64 " %s are used", used, max, keys[i][3]);
                 fine = false;
         }
         if (fine)
-                found(d, LEVEL_OK, "tree", "", "room for more");
+                found(d, LEVEL_OK, "tree", "", "below the limits");
 }
 
 void check_level(struct doctor *d) {
         if (strcmp(cli_text(d->status, "sync_level"), "none") == 0)
-                found(d, LEVEL_ADVICE, "sync level", "coterie set sync_level=filesystem, and in the configuration file",
-                      "level none: a power cut may take everything since the last checkpoint");
+                found(d, LEVEL_ADVICE, "sync level", "run coterie set sync_level=filesystem, and set it in the configuration file",
+                      "level none: a power cut may lose everything since the last checkpoint");
 }
 
 void check_conflicts(struct doctor *d) {
         const json_t *c = json_object_get(d->status, "conflicts");
 
         if (cli_number(c, "waiting") > 0)
-                found(d, LEVEL_FAULT, "conflicts", "coterie conflicts drop, or make room, then coterie stop",
-                      "%" PRIu64 " records could not be written and are in memory only", cli_number(c, "waiting"));
+                found(d, LEVEL_FAULT, "conflicts", "run coterie conflicts drop or free some space, then coterie stop",
+                      "conflict records that could not be written and are only in memory: %" PRIu64, cli_number(c, "waiting"));
         if (cli_number(c, "records") > 0)
-                found(d, LEVEL_ADVICE, "conflicts", "coterie conflicts: apply or drop them",
+                found(d, LEVEL_ADVICE, "conflicts", "run `coterie conflicts`, then apply or drop them",
                       "discarded changes saved on this node: %" PRIu64, cli_number(c, "records"));
         const json_t *holder;
         for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
@@ -150,9 +164,9 @@ void check_clock(struct doctor *d) {
 
         if (adjtimex(&t) == TIME_ERROR || t.status & STA_UNSYNC)
                 found(d, LEVEL_ADVICE, "clock", "run chrony or another NTP client",
-                      "nothing keeps the clock: times of files differ by the node that wrote them");
+                      "the clock is not synchronized: file times depend on the node that wrote them");
         else
-                found(d, LEVEL_OK, "clock", "", "kept, within %ld ms", t.maxerror / 1000);
+                found(d, LEVEL_OK, "clock", "", "synchronized to within %ld ms", t.maxerror / 1000);
 }
 
 void check_kernel(struct doctor *d) {
@@ -160,7 +174,7 @@ void check_kernel(struct doctor *d) {
         unsigned major = 0, minor = 0;
 
         if (access("/dev/fuse", F_OK) < 0)
-                found(d, LEVEL_FAULT, "kernel", "modprobe fuse; a container needs the device", "/dev/fuse is not there");
+                found(d, LEVEL_FAULT, "kernel", "run modprobe fuse; in a container, pass the device through", "/dev/fuse does not exist");
         if (uname(&u) < 0 || sscanf(u.release, "%u.%u", &major, &minor) != 2)
                 return;
         const json_t *has = json_object_get(d->status, "kernel");

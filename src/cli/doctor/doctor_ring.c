@@ -12,9 +12,8 @@ static const char link_remedy[] = "compare the MTU of all interfaces and switch 
 static void report_unread(struct doctor *d, errint_t error, bool stalled) {
         if (error == -ETIMEDOUT)
                 found(d, LEVEL_FAULT, "ring",
-                      "kill -CONT continues a stopped corosync; else check its links' MTU, or "
-                      "restart it",
-                      "%scorosync has not answered for %d s: it is stopped or hangs",
+                      "if corosync is stopped, resume it with kill -CONT; otherwise check its links' MTU, or restart it",
+                      "%scorosync has not responded for %d s: it is stopped or hung",
                       stalled ? "stalled: " : "", RING_ANSWER_MS / 1000);
         else if (stalled)
                 found(d, LEVEL_FAULT, "ring", "run `coterie doctor` as root to see the likely link",
@@ -39,10 +38,38 @@ static void report_links(struct doctor *d, const struct ring_stats *stats, bool 
         else if (2 * stats->token_age_ms > stats->token_timeout_ms)
                 found(d, LEVEL_ADVICE, "ring", "run `coterie doctor` again in a few seconds",
                       "corosync has had no token for %" PRIu64 " ms", stats->token_age_ms);
+        else if (symptom == LINK_DOWN && json_array_size(json_object_get(d->status, "offline")) > 0)
+                found(d, LEVEL_ADVICE, "ring",
+                      "start corosync there; if it runs, check the network", "%s", link);
         else if (symptom >= LINK_SMALL_MTU) /* the lesser ones may lie far in the past */
                 found(d, LEVEL_ADVICE, "ring", link_remedy, "%s", link);
         else
-                found(d, LEVEL_OK, "ring", "", "the token circulates");
+                found(d, LEVEL_OK, "ring", "", "the token is circulating");
+}
+
+/* Each offline node, with the cause as far as this node's links tell it. stats may be NULL. */
+static void report_offline(struct doctor *d, const struct ring_stats *stats) {
+        const json_t *nodes = json_object_get(d->status, "offline");
+
+        for (size_t i = 0; i < json_array_size(nodes); i++) {
+                const json_t *node = json_array_get(nodes, i);
+                uint64_t id = cli_number(node, "node");
+                const char *cause = "";
+                const char *remedy = "run `coterie doctor` there";
+                for (size_t j = 0; stats && j < stats->n_peers; j++) {
+                        if (stats->peers[j].node != id)
+                                continue;
+                        if (stats->peers[j].connected) {
+                                cause = ": its corosync answers, but its coteried has not joined";
+                                remedy = "start coteried there, or run `coterie doctor` there";
+                                break;
+                        }
+                        cause = ": its corosync cannot be reached";
+                        remedy = "start the machine or its corosync, or check the network";
+                }
+                found(d, LEVEL_ADVICE, "members", remedy, "node %" PRIu64 " (%s) is offline%s", id,
+                      cli_text(node, "name"), cause);
+        }
 }
 
 /* A node's failure takes token plus consensus to notice. It should not count as a stall. */
@@ -69,5 +96,8 @@ void check_ring(struct doctor *d) {
                 report_unread(d, error, stalled);
         else
                 report_links(d, stats, stalled);
+        d->ring_moves =
+                error == 0 && !stalled && 2 * stats->token_age_ms <= stats->token_timeout_ms;
+        report_offline(d, error < 0 ? NULL : stats);
         check_stall_timeout(d);
 }

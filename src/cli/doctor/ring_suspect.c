@@ -46,15 +46,17 @@ static void append_symptom(GString *text, const struct ring_stats *stats,
                                        peer->mtu, largest_mtu(stats, peer->link));
                 break;
         case LINK_SEND_ERRORS:
-                g_string_append_printf(text, " had %" PRIu64 " failed sends",
-                                       peer->send_errors + peer->send_retries);
+                g_string_append_printf(text, " had %" PRIu64 " failed send%s",
+                                       peer->send_errors + peer->send_retries,
+                                       peer->send_errors + peer->send_retries == 1 ? "" : "s");
                 break;
         case LINK_LOSES_PINGS:
                 g_string_append_printf(text, " lost %" PRIu64 " of %" PRIu64 " pings",
                                        pings_lost(peer), peer->pings);
                 break;
         default:
-                g_string_append_printf(text, " went down %" PRIu64 " times", peer->down_count - 1);
+                g_string_append_printf(text, " went down %" PRIu64 " time%s", peer->down_count - 1,
+                                       peer->down_count == 2 ? "" : "s");
                 break;
         }
 }
@@ -82,7 +84,7 @@ static void append_own_links(GString *text, const struct ring_stats *stats) {
                         text, " answers pings but may drop large packets (%" PRIu64 " retransmits)",
                         stats->retransmits);
         else
-                g_string_append(text, " may not get this node's packets out");
+                g_string_append(text, " may fail to send this node's packets");
 }
 
 enum link_symptom ring_suspect(const struct ring_stats *stats, char **ret_text) {

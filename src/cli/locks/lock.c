@@ -6,6 +6,8 @@
 #include "cli.h"
 #include "progress.h"
 
+#include "base/units.h"
+
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -51,37 +53,20 @@ static uint64_t now_ms(void) {
 
 /* --- options */
 
-static bool duration(const char *text, uint64_t min, uint64_t max, uint64_t *ret) {
-        static const struct {
-                const char *unit;
-                uint64_t ms;
-        } units[] = {{"", 1000}, {"s", 1000}, {"ms", 1}, {"min", 60000}, {"h", 3600000}};
-        char *end;
-
-        errno = 0;
-        uint64_t n = strtoull(text, &end, 10);
-        if (errno != 0 || text[0] < '0' || text[0] > '9')
-                return false;
-        for (size_t i = 0; i < ARRAY_LEN(units); i++)
-                if (strcmp(end, units[i].unit) == 0)
-                        return !__builtin_mul_overflow(n, units[i].ms, ret) && *ret >= min && *ret <= max;
-        return false;
-}
-
 static int parse(struct lock *k, int argc, char **argv) {
         uint64_t wait_ms;
         int i = 0;
 
         for (; i < argc && strcmp(argv[i], "--") != 0; i++) {
                 const char *ttl = cli_value("--ttl", argc, argv, &i);
-                if (ttl && !duration(ttl, TTL_MIN_MS, TTL_MAX_MS, &k->ttl_ms))
+                if (ttl && parse_duration_within(ttl, TTL_MIN_MS, TTL_MAX_MS, &k->ttl_ms) < 0)
                         return cli_bad_value(k->cli, "--ttl", ttl, "1s to 24h, like 500ms, 30s, 5min, 1h");
                 if (ttl)
                         continue;
                 if (strcmp(argv[i], "--wait") == 0) {
                         k->wait = "forever";
                 } else if (strncmp(argv[i], "--wait=", 7) == 0) {
-                        if (!duration(argv[i] + 7, 1, WAIT_MAX_MS, &wait_ms))
+                        if (parse_duration_within(argv[i] + 7, 1, WAIT_MAX_MS, &wait_ms) < 0)
                                 return cli_bad_value(k->cli, "--wait", argv[i] + 7, "1ms to a year, like 500ms, 30s, 5min, 1h");
                         (void)snprintf(k->wait_text, sizeof(k->wait_text), "%" PRIu64, wait_ms);
                         k->wait = k->wait_text;
@@ -93,7 +78,7 @@ static int parse(struct lock *k, int argc, char **argv) {
         }
         k->command = argv + i + 1;
         k->grace_ms = MIN_OF(k->ttl_ms / 4, (uint64_t)GRACE_MAX_MS);
-        return k->name && i + 1 < argc ? 0 : cli_usage(k->cli);
+        return k->name && i + 1 < argc ? 0 : cli_missing(k->cli, k->name ? "\"-- COMMAND\"" : "NAME");
 }
 
 /* --- the lease */
@@ -121,7 +106,7 @@ static void tell_holder(void *ctx, char buf[PROGRESS_TOLD]) {
                         continue;
                 cleanup_free char *command = cli_shown(cli_text(l, "command"));
                 if (strcmp(cli_text(l, "state"), "held") == 0)
-                        (void)snprintf(buf, PROGRESS_TOLD, "%s has it (process %" PRIu64 ", %s) since %" PRIu64 " s", cli_text(l, "name"),
+                        (void)snprintf(buf, PROGRESS_TOLD, "held by %s (process %" PRIu64 ", %s) for %" PRIu64 " s", cli_text(l, "name"),
                                        cli_number(l, "pid"), command, cli_number(l, "age"));
         }
         json_decref(locks);
@@ -175,7 +160,7 @@ static bool hear(struct lock *k, bool *ret_dropped) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
 
         if (ctl_next(k->fd, &r) < 0) {
-                lose(k, "the daemon ended");
+                lose(k, "the daemon exited");
                 return false;
         }
         *ret_dropped = strcmp(r.message, "dropped") == 0;
@@ -197,7 +182,7 @@ static void keep(struct lock *k) {
         k->sent_ms = now_ms();
         k->keeping = true;
         if (ctl_send(k->fd, 1, (const char *const[]){"keep"}) < 0)
-                lose(k, "the daemon ended");
+                lose(k, "the daemon exited");
 }
 
 /* The command has ended: others need not wait. That it was lost before shows here at the latest. */
@@ -287,7 +272,7 @@ static void watch_over(struct lock *k) {
         while (!k->ended) {
                 uint64_t now = now_ms(), lose_ms = k->until_ms - k->grace_ms;
                 if (!k->lost && now >= lose_ms)
-                        lose(k, "the daemon did not answer");
+                        lose(k, "the daemon did not respond");
                 if (!k->lost && !k->keeping && now >= k->keep_ms)
                         keep(k);
                 if (now >= k->kill_ms) {
@@ -305,7 +290,7 @@ static void watch_over(struct lock *k) {
                         take_signals(k);
         }
         if (!k->lost && now_ms() >= k->until_ms)
-                lose(k, "the daemon did not answer");
+                lose(k, "the daemon did not respond");
 }
 
 int cli_lock(struct cli *cli, int argc, char **argv) {
@@ -327,7 +312,7 @@ int cli_lock(struct cli *cli, int argc, char **argv) {
         else if (k.own_group)
                 (void)kill(-k.child, SIGKILL); /* what the command has left */
         if (k.lost)
-                return cli_fail(cli, CTL_FAILED, "%s was lost: %s; the command was ended",
+                return cli_fail(cli, CTL_FAILED, "%s was lost: %s; the command was terminated",
                                 log_quote(k.name, strlen(k.name), quoted, sizeof(quoted)), k.why);
         return WIFSIGNALED(k.status) ? 128 + WTERMSIG(k.status) : WEXITSTATUS(k.status);
 }

@@ -6,6 +6,8 @@
 #include "cli.h"
 #include "interrupt.h"
 
+#include "base/units.h"
+
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
@@ -25,7 +27,7 @@
 struct bench {
         struct cli *cli;
         const char *dir;
-        uint64_t size_min, size_max, max_bytes, max_time_s, interval_s, threads, files;
+        uint64_t size_min, size_max, max_bytes, max_time_ms, interval_ms, threads, files;
         bool fsync, text;
         _Atomic uint64_t count, bytes;
         _Atomic bool stop;
@@ -256,7 +258,7 @@ static void print_sample(const struct bench *b, const struct sample *first, cons
                         (void)json_object_set_new(o, "amplification", json_real(amplification));
                         (void)json_object_set_new(o, "disk_source", json_string(b->by_process ? "process" : "device"));
                 }
-                (void)json_dumpf(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
+                cli_dump_json(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
                 (void)putchar('\n');
                 json_decref(o);
         } else if (s->has_disk) {
@@ -271,19 +273,19 @@ static void print_sample(const struct bench *b, const struct sample *first, cons
 
 static void watch(struct bench *b, double start, const struct sample *first) {
         struct sample before = *first;
-        double next = (double)b->interval_s;
+        double next = (double)b->interval_ms / 1000;
 
         while (!atomic_load(&b->stop)) {
                 (void)usleep(20000);
                 double at = now_s() - start;
-                if (at >= (double)b->max_time_s || interrupted())
+                if (at >= (double)b->max_time_ms / 1000 || interrupted())
                         atomic_store(&b->stop, true);
                 if (at < next || atomic_load(&b->stop))
                         continue;
                 struct sample s = take_sample(b, start);
                 print_sample(b, first, &before, &s, "interval");
                 before = s;
-                next += (double)b->interval_s;
+                next += (double)b->interval_ms / 1000;
         }
 }
 
@@ -330,35 +332,17 @@ static int run_bench(struct bench *b) {
 
 /* --- arguments */
 
-static bool parse_size(const char *text, uint64_t *ret, char **ret_end) {
-        char *end;
-        errno = 0;
-        unsigned long long v = strtoull(text, &end, 10);
-
-        if (end == text || errno != 0 || text[0] == '-')
-                return false;
-        unsigned shift = *end == 'K' ? 10u : *end == 'M' ? 20u : *end == 'G' ? 30u : 0u;
-        if (v > UINT64_MAX >> shift)
-                return false;
-        *ret = v << shift;
-        *ret_end = end + (shift ? 1 : 0);
-        return true;
-}
-
 static bool parse_number(const char *text, uint64_t *ret) {
-        char *end;
-        return parse_size(text, ret, &end) && *end == '\0';
+        return parse_bytes(text, ret) == 0;
 }
 
 static bool parse_range(const char *text, uint64_t *min, uint64_t *max) {
-        char *end;
+        const char *dots = strstr(text, "..");
+        cleanup_free char *first = xstrdup(text);
 
-        if (!parse_size(text, min, &end))
-                return false;
-        *max = *min;
-        if (strncmp(end, "..", 2) == 0)
-                return parse_number(end + 2, max) && *max >= *min;
-        return *end == '\0';
+        if (dots)
+                first[dots - text] = '\0';
+        return parse_number(first, min) && parse_number(dots ? dots + 2 : text, max) && *max >= *min;
 }
 
 static bool take_value(struct bench *b, const char *name, const char *value) {
@@ -367,9 +351,9 @@ static bool take_value(struct bench *b, const char *name, const char *value) {
         if (strcmp(name, "--max-bytes") == 0)
                 return parse_number(value, &b->max_bytes) && b->max_bytes > 0;
         if (strcmp(name, "--max-time") == 0)
-                return parse_number(value, &b->max_time_s) && b->max_time_s > 0 && b->max_time_s <= 86400;
+                return parse_duration_within(value, 1000, 86400000, &b->max_time_ms) == 0;
         if (strcmp(name, "--interval") == 0)
-                return parse_number(value, &b->interval_s) && b->interval_s > 0 && b->interval_s <= 3600;
+                return parse_duration_within(value, 1000, 3600000, &b->interval_ms) == 0;
         if (strcmp(name, "--threads") == 0)
                 return parse_number(value, &b->threads) && b->threads > 0 && b->threads <= BENCH_THREADS_MAX;
         if (strcmp(name, "--files") == 0)
@@ -382,14 +366,16 @@ int cli_bench(struct cli *cli, int argc, char **argv) {
                           .size_min = 65536,
                           .size_max = 65536,
                           .max_bytes = 64u << 20,
-                          .max_time_s = 30,
-                          .interval_s = 1,
+                          .max_time_ms = 30000,
+                          .interval_ms = 1000,
                           .threads = 1,
                           .files = 16};
         struct stat st;
 
-        if (argc < 2 || strcmp(argv[0], "write") != 0)
-                return cli_usage(cli);
+        if (argc > 0 && strcmp(argv[0], "stream") == 0)
+                return cli_bench_stream(cli, argc, argv);
+        if (argc == 0 || strcmp(argv[0], "write") != 0)
+                return argc == 0 ? cli_missing(cli, "write or stream") : cli_usage(cli);
         for (int i = 1; i < argc; i++) {
                 char *value = strncmp(argv[i], "--", 2) == 0 ? strchr(argv[i], '=') : NULL;
                 if (strcmp(argv[i], "--fsync") == 0)
@@ -405,13 +391,13 @@ int cli_bench(struct cli *cli, int argc, char **argv) {
                         else
                                 value = argv[++i];
                         if (!take_value(&b, name, value))
-                                return cli_fail(cli, CTL_USAGE, "%s %s is not understood or out of range; coterie bench --help", name,
+                                return cli_fail(cli, CTL_USAGE, "invalid value for %s: %s; see coterie bench --help", name,
                                                 value);
                 } else
                         return cli_usage(cli);
         }
         if (!b.dir)
-                return cli_usage(cli);
+                return cli_missing(cli, "DIRECTORY");
         if (stat(b.dir, &st) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", b.dir, strerror(errno));
         if (!S_ISDIR(st.st_mode))

@@ -4,6 +4,7 @@
 #include "interrupt.h"
 #include "progress.h"
 
+#include "base/units.h"
 #include "base/keyfile.h"
 #include "store/probe.h"
 #include <fcntl.h>
@@ -250,11 +251,11 @@ static errint_t apply_end(struct apply *a, const struct probe_report *r) {
 static int take_arguments(struct cli *cli, struct probe_arguments *a, int argc, char **argv) {
         for (int i = 0; i < argc; i++) {
                 const char *value;
-                char *end;
                 if ((value = cli_value("--seconds", argc, argv, &i))) {
-                        a->seconds = strtod(value, &end);
-                        if (end == value || *end || !(a->seconds >= 1 && a->seconds <= 3600))
-                                return cli_bad_value(cli, "--seconds", value, "1 to 3600");
+                        uint64_t ms = 0;
+                        if (parse_duration_within(value, 1000, 3600000, &ms) < 0)
+                                return cli_bad_value(cli, "--seconds", value, "1s to 1h");
+                        a->seconds = (double)ms / 1000;
                 } else if ((value = cli_value("--apply", argc, argv, &i))) {
                         a->apply = value;
                 } else if (argv[i][0] == '-' || a->dir) {
@@ -263,7 +264,7 @@ static int take_arguments(struct cli *cli, struct probe_arguments *a, int argc, 
                         a->dir = argv[i];
                 }
         }
-        return a->dir ? 0 : cli_usage(cli);
+        return a->dir ? 0 : cli_missing(cli, "DIRECTORY");
 }
 
 int cli_probe_sync(struct cli *cli, int argc, char **argv) {

@@ -3,6 +3,8 @@
 #include "interrupt.h"
 
 #include "core/clusterlog.h"
+#include "base/when.h"
+
 #include <poll.h>
 #include <string.h>
 #include <time.h>
@@ -28,42 +30,13 @@ static bool number(const char *text, uint64_t *ret) {
         return errno == 0 && text[0] >= '0' && text[0] <= '9' && *end == '\0';
 }
 
-/* "90s", "10m", "2h", "3d" ago. */
-static bool since_ago(const char *text, uint64_t *ret) {
-        static const struct {
-                char unit;
-                uint64_t seconds;
-        } units[] = {{'s', 1}, {'m', 60}, {'h', 3600}, {'d', 86400}};
-        char *end;
-        errno = 0;
-        uint64_t n = strtoull(text, &end, 10), now = (uint64_t)time(NULL);
-        if (errno != 0 || text[0] < '0' || text[0] > '9' || end[0] == '\0' || end[1] != '\0')
-                return false;
-        for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-                if (units[i].unit != end[0])
-                        continue;
-                uint64_t ago;
-                if (__builtin_mul_overflow(n, units[i].seconds, &ago))
-                        return false;
-                *ret = ago < now ? now - ago : 1;
-                return true;
-        }
-        return false;
-}
+static bool since_time(const char *text, uint64_t *ret) {
+        int64_t ms = 0;
 
-/* "2026-11-30", "2026-11-30 18:05", "2026-11-30T18:05:09", local; with a Z at the end, UTC. */
-static bool since_date(const char *text, uint64_t *ret) {
-        static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M", "%Y-%m-%d"};
-        for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
-                struct tm tm = {.tm_isdst = -1};
-                const char *end = strptime(text, forms[i], &tm);
-                if (!end || (*end != '\0' && strcmp(end, "Z") != 0))
-                        continue;
-                time_t t = *end ? timegm(&tm) : mktime(&tm);
-                *ret = t > 0 ? (uint64_t)t : 1;
-                return true;
-        }
-        return false;
+        if (parse_time(text, (int64_t)time(NULL) * 1000, &ms) == -EINVAL) /* of two readings, the earlier one shows more */
+                return false;
+        *ret = (uint64_t)MAX_OF(ms / 1000, 1);
+        return true;
 }
 
 static int parse(const struct cli *cli, int argc, char **argv, struct log_options *o) {
@@ -87,10 +60,10 @@ static int parse(const struct cli *cli, int argc, char **argv, struct log_option
                         o->tag = value;
                 else if ((value = cli_value("-n", argc, argv, &i))) {
                         if (!number(value, &o->count) || o->count == 0)
-                                return cli_bad_value(cli, "-n", value, "1 and more");
+                                return cli_bad_value(cli, "-n", value, "1 or more");
                 } else if ((value = cli_value("--since", argc, argv, &i))) {
-                        if (!since_ago(value, &o->since) && !since_date(value, &o->since))
-                                return cli_bad_value(cli, "--since", value, "90s, 10m, 2h, 3d (ago), 2026-11-30, 2026-11-30 18:05");
+                        if (!since_time(value, &o->since))
+                                return cli_bad_value(cli, "--since", value, TIME_SYNTAX);
                 } else
                         return cli_usage(cli);
         }
@@ -118,11 +91,16 @@ static int append_one(const struct cli *cli, const struct log_options *o, const 
 /* A message per line of standard input; empty ones are left out. */
 static int append_lines(const struct cli *cli, const struct log_options *o) {
         char line[LINE_BYTES];
+        uint64_t n = 0;
         int exit = 0;
         while (exit == 0 && fgets(line, sizeof(line), stdin))
-                if (line[strspn(line, " \t\r\n")] != '\0')
+                if (line[strspn(line, " \t\r\n")] != '\0') {
                         exit = append_one(cli, o, line);
-        return exit == 0 && ferror(stdin) ? cli_fail(cli, CTL_FAILED, "standard input: %s", strerror(errno)) : exit;
+                        n++;
+                }
+        if (exit == 0 && ferror(stdin))
+                return cli_fail(cli, CTL_FAILED, "standard input: %s", strerror(errno));
+        return exit != 0 ? exit : cli_done(cli, "added %s to the cluster log", counted(n, "message", "messages").text);
 }
 
 static int append(const struct cli *cli, const struct log_options *o) {
@@ -138,7 +116,8 @@ static int append(const struct cli *cli, const struct log_options *o) {
                         (void)strcat(text, " ");
                 (void)strcat(text, o->words[i]);
         }
-        return append_one(cli, o, text);
+        int exit = append_one(cli, o, text);
+        return exit != 0 ? exit : cli_done(cli, "added 1 message to the cluster log");
 }
 
 /* --- reading */
@@ -179,7 +158,7 @@ static int follow(const struct cli *cli, const struct log_options *o, uint64_t l
                         return interrupted() ? 0 : exit;
                 json_array_foreach(json_object_get(root, "entries"), i, e) {
                         if (cli->json) {
-                                (void)json_dumpf(e, stdout, JSON_COMPACT);
+                                cli_dump_json(e, stdout, JSON_COMPACT);
                                 (void)putchar('\n');
                         } else {
                                 print_entry(e, colours);
@@ -218,10 +197,12 @@ int cli_log(struct cli *cli, int argc, char **argv) {
                 cli_print_json(list);
         else
                 json_array_foreach(list, i, e) {
-                        if (cli->json)
-                                (void)(json_dumpf(e, stdout, JSON_COMPACT) == 0 && putchar('\n'));
-                        else
+                        if (cli->json) {
+                                cli_dump_json(e, stdout, JSON_COMPACT);
+                                (void)putchar('\n');
+                        } else {
                                 print_entry(e, colours);
+                        }
                 }
         json_decref(root);
         if (!o.follow)

@@ -1,5 +1,7 @@
 /* status.c: `coterie status` and `coterie members`. */
 #include "cli.h"
+#include "cluster/conf_files.h"
+#include "config/options.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -34,10 +36,11 @@ static void written_line(struct table *t, const json_t *counters) {
         cli_bytes(cli_number(counters, "log_bytes"), log, sizeof(log));
         cli_bytes(cli_number(counters, "content_bytes"), content, sizeof(content));
         cli_bytes(cli_number(counters, "home_bytes"), home, sizeof(home));
-        line(t, "written", "log %s, content %s, home %s", log, content, home);
-        line(t, "operations", "%" PRIu64 " (%" PRIu64 " refused), %" PRIu64 " barriers, %" PRIu64 " checkpoints",
-             cli_number(counters, "operations"), cli_number(counters, "operations_refused"), cli_number(counters, "barriers"),
-             cli_number(counters, "checkpoints"));
+        line(t, "written", "log %s, content %s, database %s", log, content, home);
+        line(t, "operations", "%" PRIu64 " (%" PRIu64 " refused), %s, %s",
+             cli_number(counters, "operations"), cli_number(counters, "operations_refused"),
+             counted(cli_number(counters, "barriers"), "barrier", "barriers").text,
+             counted(cli_number(counters, "checkpoints"), "checkpoint", "checkpoints").text);
 }
 
 static void cluster_lines(struct table *t, const json_t *c) {
@@ -52,11 +55,11 @@ static void cluster_lines(struct table *t, const json_t *c) {
         }
         line(t, "cluster", "%s, node %" PRIu64 ", ring %" PRIu64 ".%" PRIu64, cli_text(c, "name"), cli_number(c, "node"),
              cli_number(ring, "node"), cli_number(ring, "sequence"));
-        line(t, "quorum", "%s: %" PRIu64 " of %" PRIu64 " votes, %" PRIu64 " needed", flag(c, "quorate") ? "yes" : "no",
-             cli_number(c, "votes"), cli_number(c, "votes_expected"), cli_number(c, "votes_needed"));
+        line(t, "quorum", "%s: %" PRIu64 " of %s, %" PRIu64 " needed", flag(c, "quorate") ? "yes" : "no",
+             cli_number(c, "votes"), counted(cli_number(c, "votes_expected"), "vote", "votes").text, cli_number(c, "votes_needed"));
         if (weak[0])
-                line(t, "", "weak: %s; two halves may both have been allowed to write", weak);
-        line(t, "time-outs", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", cli_number(c, "token_ms"), cli_number(c, "consensus_ms"));
+                line(t, "", "weak: %s; two partitions may both have been writable", weak);
+        line(t, "timeouts", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", cli_number(c, "token_ms"), cli_number(c, "consensus_ms"));
 }
 
 static void progress_line(struct table *t, const json_t *p) {
@@ -66,7 +69,7 @@ static void progress_line(struct table *t, const json_t *p) {
                 return;
         cli_bytes(cli_number(p, "received_bytes"), received, sizeof(received));
         line(t, "catching up",
-             "with node %" PRIu64 " by %s, to sequence %" PRIu64 ": %s received, %" PRIu64 " objects known to be missing%s",
+             "with node %" PRIu64 " by %s, to sequence %" PRIu64 ": %s received, missing objects: %" PRIu64 "%s",
              cli_number(p, "from_node"), cli_text(p, "by"), cli_number(p, "to_sequence"), received, cli_number(p, "missing_objects"),
              flag(p, "writing") ? ", writing it" : "");
 }
@@ -83,11 +86,11 @@ static void print_status(const json_t *s) {
              stalled                ? "" /* the reason begins with that word */
              : !flag(s, "writable") ? "read-only"
              : flag(s, "primary")   ? "writable"
-                                    : "requests wait",
+                                    : "waiting",
              reason[0] && !stalled ? ": " : "", reason, flag(store, "waiting") ? " (waiting for the disk)" : "");
         cluster_lines(t, json_object_get(s, "cluster"));
         progress_line(t, json_object_get(s, "catching_up"));
-        line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", stable up to %" PRIu64 ", on the medium up to %" PRIu64,
+        line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
         if (cli_number(s, "feature_level") > 0) /* an older daemon has none */
                 line(t, "features", "level %" PRIu64 "%s", cli_number(s, "feature_level"),
@@ -111,56 +114,93 @@ static void print_status(const json_t *s) {
                              "%" PRIu64 ": discarded changes are saved on node %" PRIu64 " (%s); run `coterie conflicts` there",
                              cli_number(holder, "records"), cli_number(holder, "node"), cli_text(holder, "name"));
         if (cli_text(s, "control_group")[0])
-                line(t, "may look", "the group %s", cli_text(s, "control_group"));
-        line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));
-        table_print(t, stdout);
+                line(t, "read access", "group %s", cli_text(s, "control_group"));
+        size_t members = json_array_size(json_object_get(s, "members")), offline = json_array_size(json_object_get(s, "offline"));
+        if (offline > 0)
+                line(t, "members", "%zu; %zu offline, see `coterie members`", members, offline);
+        else
+                line(t, "members", "%zu", members);
+        table_print_wrapped(t);
         table_free(t);
 }
 
-static void print_members(const json_t *list) {
-        struct table *t = table_new(5);
+static const char *member_state(const json_t *m, bool quorate) {
+        if (json_is_false(json_object_get(m, "online")))
+                return "offline";
+        return flag(m, "expelled") ? "expelled" : flag(m, "synced") ? "synced" : quorate ? "joining" : "no-quorum";
+}
 
-        table_row(t, (const char *const[]){"NODE", "NAME", "PID", "STATE", "CONFIRMED"});
-        for (size_t i = 0; i < json_array_size(list); i++) {
-                const json_t *m = json_array_get(list, i);
-                char node[24], pid[24], seq[24];
-                (void)snprintf(node, sizeof(node), "%" PRIu64, cli_number(m, "node"));
+static void member_row(struct table *t, const json_t *m, const char *state) {
+        char node[24], pid[24] = "-", seq[24] = "-";
+
+        (void)snprintf(node, sizeof(node), "%" PRIu64, cli_number(m, "node"));
+        if (cli_number(m, "pid") != 0) {
                 (void)snprintf(pid, sizeof(pid), "%" PRIu64, cli_number(m, "pid"));
                 (void)snprintf(seq, sizeof(seq), "%" PRIu64, cli_number(m, "acked_sequence"));
-                table_row(t, (const char *const[]){node, cli_text(m, "name"), pid,
-                                                   flag(m, "expelled") ? "expelled"
-                                                   : flag(m, "synced") ? "synced"
-                                                                       : "joining",
-                                                   seq});
         }
-        table_print(t, stdout);
-        table_free(t);
+        table_row(t, (const char *const[]){node, cli_text(m, "name")[0] ? cli_text(m, "name") : "-", pid, state, seq});
 }
 
-/* The whole status, or the part of it that `key` names. */
-static int show(struct cli *cli, int argc, const char *key, void (*print)(const json_t *j)) {
-        json_t *s = NULL;
+static void insert_by_node(json_t *list, json_t *m, bool online) {
+        size_t at = 0;
 
-        if (argc > 0)
+        while (at < json_array_size(list) && cli_number(json_array_get(list, at), "node") <= cli_number(m, "node"))
+                at++;
+        (void)json_object_set_new(m, "online", json_boolean(online));
+        (void)json_array_insert(list, at, m);
+}
+
+/* Without corosync, only its file tells which nodes there are. */
+static void add_configured(json_t *list) {
+        char reason[200];
+        CLEANUP(conf_file_freep) struct conf_file *file = conf_file_read(COROSYNC_CONF, reason, sizeof(reason));
+
+        for (size_t i = 0; file && i < file->conf.n; i++) {
+                cleanup_free char *name = conf_span_text(&file->conf, file->conf.nodes[i].name);
+                json_auto_t *m = json_pack("{sIss}", "node", (json_int_t)file->conf.nodes[i].id, "name", name);
+                insert_by_node(list, m, false);
+        }
+}
+
+int cli_members(struct cli *cli, int argc, char **argv) {
+        json_auto_t *s = NULL, *list = json_array();
+        bool all = argc == 1 && strcmp(argv[0], "--all") == 0;
+        json_t *m;
+        size_t i;
+
+        if (argc > 0 && !all)
                 return cli_usage(cli);
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
         if (exit != 0)
                 return exit;
-        const json_t *part = key ? json_object_get(s, key) : s;
-        if (cli->json)
-                cli_print_json(part);
-        else
-                print(part);
-        json_decref(s);
-        return 0;
+        const json_t *c = json_object_get(s, "cluster");
+        bool blind = c && !flag(c, "connected");
+        json_array_foreach(json_object_get(s, "members"), i, m) insert_by_node(list, m, true);
+        if (all || !cli->json) { /* scripts count the entries of plain --json */
+                json_array_foreach(json_object_get(s, "offline"), i, m) insert_by_node(list, m, false);
+                if (blind && json_array_size(list) == 0)
+                        add_configured(list);
+        }
+        if (cli->json) {
+                cli_print_json(list);
+                return 0;
+        }
+        struct table *t = table_new(5);
+        table_row(t, (const char *const[]){"NODE", "NAME", "PID", "STATE", "CONFIRMED"});
+        json_array_foreach(list, i, m) member_row(t, m, blind ? "unknown" : member_state(m, !c || flag(c, "quorate")));
+        table_print(t, stdout);
+        table_free(t);
+        return blind ? cli_done(cli, "this node is not connected to its corosync, so it cannot see the others: %s", cli_text(c, "problem")) : 0;
 }
 
 int cli_status(struct cli *cli, int argc, char **argv) {
-        (void)argv;
-        return show(cli, argc, NULL, print_status);
-}
+        json_auto_t *s = NULL;
 
-int cli_members(struct cli *cli, int argc, char **argv) {
         (void)argv;
-        return show(cli, argc, "members", print_members);
+        if (argc > 0)
+                return cli_usage(cli);
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
+        if (exit == 0)
+                (cli->json ? cli_print_json : print_status)(s);
+        return exit;
 }

@@ -2,6 +2,7 @@
  * by line, so that nothing flickers; else it prints one line per look. */
 #include "cli.h"
 
+#include "base/units.h"
 #include "base/metrics.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -31,7 +32,7 @@ static const struct rate rates[] = {
         {"written", "fuse_write_bytes", true},
         {"to log", "log_bytes", true},
         {"to content", "content_bytes", true},
-        {"to home", "home_bytes", true},
+        {"to database", "home_bytes", true},
         {"log flushes", "log_flushes", false},
         {"barriers", "barriers", false},
         {"checkpoints", "checkpoints", false},
@@ -185,14 +186,14 @@ static void draw(const json_t *now, const json_t *before, double seconds) {
         (void)printf("\033[H");
         line(&s, "%s: %s%s%s", cli_text(now, "mountpoint"), json_is_true(json_object_get(now, "writable")) ? "writable" : "read-only",
              cli_text(now, "reason")[0] ? ": " : "", cli_text(now, "reason"));
-        line(&s, "epoch %" PRIu64 ", sequence %" PRIu64 ", stable %" PRIu64 ", on the medium %" PRIu64 ", under way %" PRIu64,
+        line(&s, "epoch %" PRIu64 ", sequence %" PRIu64 ", committed %" PRIu64 ", on disk %" PRIu64 ", pending %" PRIu64,
              cli_number(now, "epoch"), cli_number(now, "sequence"), cli_number(now, "stable_sequence"),
              cli_number(json_object_get(now, "store"), "flushed_sequence"), cli_number(now, "requests"));
         line(&s, "%s of %s, %" PRIu64 " of %" PRIu64 " inodes", used, max, cli_number(usage, "inodes"), cli_number(usage, "inodes_max"));
         line(&s, "%s", "");
         draw_rates(&s, now, before, seconds);
         line(&s, "%s", "");
-        line(&s, "%-6s %-20s %-9s %14s %14s", "NODE", "NAME", "STATE", "CONFIRMED", "ON MEDIUM");
+        line(&s, "%-6s %-20s %-9s %14s %14s", "NODE", "NAME", "STATE", "CONFIRMED", "ON DISK");
         json_array_foreach((json_t *)(uintptr_t)members, i, m) {
                 line(&s, "%-6" PRIu64 " %-20.20s %-9s %14" PRIu64 " %14" PRIu64, cli_number(m, "node"), cli_text(m, "name"),
                      json_is_true(json_object_get(m, "expelled")) ? "expelled"
@@ -214,7 +215,7 @@ static void print_line(const struct top *t, const json_t *now, const json_t *bef
                 (void)json_object_set_new(o, "seconds", json_real(seconds)); /* a new object, our own keys */
                 for (size_t i = 0; i < ARRAY_LEN(rates); i++)
                         (void)json_object_set_new(o, rates[i].counter, json_real(rate_of(now, before, rates[i].counter, seconds)));
-                (void)json_dumpf(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
+                cli_dump_json(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
                 (void)fputc('\n', stdout);
                 json_decref(o);
                 return;
@@ -372,11 +373,13 @@ int cli_top(struct cli *cli, int argc, char **argv) {
         for (int i = 0; i < argc; i++) {
                 const char *value;
                 if ((value = cli_value("--interval", argc, argv, &i))) {
-                        if (!parse_number(value, 0.1, INTERVAL_MAX, &t.interval_s))
-                                return cli_bad_value(cli, "--interval", value, "0.1 to 3600 seconds");
+                        uint64_t ms = 0;
+                        if (parse_duration_within(value, 100, INTERVAL_MAX * 1000, &ms) < 0)
+                                return cli_bad_value(cli, "--interval", value, "100ms to 1h");
+                        t.interval_s = (double)ms / 1000;
                 } else if ((value = cli_value("--count", argc, argv, &i))) {
                         if (!parse_number(value, 1, 1e9, &count))
-                                return cli_bad_value(cli, "--count", value, "1 and more");
+                                return cli_bad_value(cli, "--count", value, "1 or more");
                 } else {
                         return cli_usage(cli);
                 }

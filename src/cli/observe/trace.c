@@ -21,7 +21,7 @@ static int print_crash(const struct cli *cli) {
         (void)snprintf(path, sizeof(path), "%s/" CLI_CRASH_FILE, cli->run_dir);
         cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd < 0 && errno == ENOENT)
-                return cli_fail(cli, CTL_FAILED, "there is no %s: no daemon has crashed with this run directory", path);
+                return cli_fail(cli, CTL_FAILED, "%s does not exist: no daemon has crashed with this run directory", path);
         if (fd < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno));
         ssize_t n;

@@ -28,7 +28,7 @@ static void print_usage(const json_t *usage) {
         table_print(t, stdout);
         table_free(t);
         if (cli_number(usage, "left_out") > 0)
-                (void)printf("and %" PRIu64 " who own less\n", cli_number(usage, "left_out"));
+                (void)printf("and %" PRIu64 " more with lower usage\n", cli_number(usage, "left_out"));
 }
 
 int cli_usage_by_user(struct cli *cli, int argc, char **argv) {

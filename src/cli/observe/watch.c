@@ -162,7 +162,7 @@ static void run(const struct watch *w, const json_t *o) {
         if (child < 0)
                 (void)cli_fail(w->cli, CTL_FAILED, "%s: the command could not be started: %s", position, strerror(errno));
         else if (WIFSIGNALED(status) && !interrupted())
-                (void)cli_fail(w->cli, CTL_FAILED, "%s: the command was ended by signal %d", position, WTERMSIG(status));
+                (void)cli_fail(w->cli, CTL_FAILED, "%s: the command was killed by signal %d", position, WTERMSIG(status));
         else if (WIFEXITED(status) && WEXITSTATUS(status) != 0)
                 (void)cli_fail(w->cli, CTL_FAILED, "%s: the command failed with exit code %d", position, WEXITSTATUS(status));
 }
@@ -182,8 +182,8 @@ static void print_row(struct watch *w, const json_t *o) {
                 (void)printf(format, "TIME (UTC)", "POSITION", "KIND", "NODE", "UID", "PID", "PROGRAM", "SIZE", "PATH", "", "", "", "");
         w->titled = true;
         if (strcmp(kind, "gap") == 0) {
-                (void)printf(format, "", cli_text(o, "position"), kind, "", "", "", "", "", "what happened after ", cli_text(o, "after"),
-                             " is not known", "", "");
+                (void)printf(format, "", cli_text(o, "position"), kind, "", "", "", "", "", "the changes after ", cli_text(o, "after"),
+                             " are not known", "", "");
                 return;
         }
         (void)snprintf(node, sizeof(node), "%" PRIu64, cli_number(o, "node"));
@@ -203,7 +203,7 @@ static int take_line(struct watch *w, const char *line, size_t len) {
                 (void)fwrite(line, 1, len, stdout);
         if (!w->cli->json || w->exec) {
                 if (!(o = json_loadb(line, len, 0, &error)))
-                        return cli_fail(w->cli, CTL_FAILED, "the daemon's answer is not JSON: %s", error.text);
+                        return cli_fail(w->cli, CTL_FAILED, "the daemon's reply is not valid JSON: %s", error.text);
                 if (!w->cli->json && !w->exec)
                         print_row(w, o);
                 if (w->exec)
@@ -291,7 +291,7 @@ static int watch(struct watch *w) {
                         return cli_fail_asking(w->cli, error);
                 if (error < 0) {
                         if (!told)
-                                (void)cli_fail(w->cli, 0, "the daemon has gone; waiting for it, to go on after %s", w->position);
+                                (void)cli_fail(w->cli, 0, "lost the connection to the daemon; waiting to resume after %s", w->position);
                         told = true;
                         (void)poll(NULL, 0, RETRY_MS);
                         continue;
@@ -299,7 +299,7 @@ static int watch(struct watch *w) {
                 if (r.status != CTL_OK)
                         return cli_fail(w->cli, (int)r.status, "%s", r.message);
                 if (told)
-                        (void)cli_fail(w->cli, 0, "the daemon is back");
+                        (void)cli_fail(w->cli, 0, "reconnected to the daemon");
                 told = false;
                 int exit = take(w, &r);
                 if (exit == 0)
@@ -345,12 +345,12 @@ static int parse(struct watch *w, int argc, char **argv) {
                 else if ((value = cli_value("--since", argc, argv, &i))) {
                         w->since = value;
                         if (position_parse(value, &since) < 0)
-                                exit = cli_bad_value(w->cli, "--since", value, "EPOCH.SEQUENCE, as the lines have it");
+                                exit = cli_bad_value(w->cli, "--since", value, "EPOCH.SEQUENCE, as printed by watch");
                 } else if ((value = cli_value("--exec", argc, argv, &i)) && value[0])
                         w->exec = value;
                 else if ((value = cli_value("--count", argc, argv, &i))) {
                         if (!parse_count(value, &w->count))
-                                exit = cli_bad_value(w->cli, "--count", value, "1 and more");
+                                exit = cli_bad_value(w->cli, "--count", value, "1 or more");
                 } else
                         exit = cli_usage(w->cli);
         }

@@ -2,6 +2,7 @@
  * nodes say of themselves (virtual_nodes.c). A text is that of the moment of its open, however long reading takes; the kernel keeps neither
  * pages nor attributes. Sizes are 0, as under /proc, but of symlinks and of what nodes say. */
 #include "internal.h"
+#include "virtual/virtual_root.h"
 
 #include <fcntl.h>
 
@@ -13,8 +14,8 @@ bool fs_is_virtual(uint64_t ino) {
         return ino >= INO_RESERVED;
 }
 
-bool virtual_reserved(uint64_t parent, const char *name) {
-        return parent == INO_ROOT && strcmp(name, FS_VIRTUAL_DIR) == 0;
+bool virtual_reserved(const struct fs *fs, uint64_t parent, const char *name) {
+        return parent == INO_ROOT && (strcmp(name, FS_VIRTUAL_DIR) == 0 || root_file_named(fs, name, strlen(name)) != 0);
 }
 
 static const struct virtual_file *file_of(uint64_t ino) {
@@ -46,6 +47,8 @@ errint_t virtual_attr(struct fs *fs, uint64_t ino, struct fs_entry *ret) {
         const struct virtual_file *file = file_of(ino);
         if (file)
                 return file_attr(fs, ino, file, ret);
+        if (root_file_of(fs, ino))
+                return root_file_attr(fs, ino, ret);
         if (nodes_has(ino))
                 return nodes_attr(fs, ino, ret);
         if (ino != INO_VIRTUAL_DIR)
@@ -56,12 +59,15 @@ errint_t virtual_attr(struct fs *fs, uint64_t ino, struct fs_entry *ret) {
 }
 
 errint_t virtual_lookup(struct fs *fs, uint64_t parent, const char *name, struct fs_entry *ret) {
+        uint64_t root_file = parent == INO_ROOT ? root_file_named(fs, name, strlen(name)) : 0;
+        if (root_file != 0)
+                return root_file_attr(fs, root_file, ret);
         if (parent == INO_ROOT || (parent == INO_VIRTUAL_DIR && strcmp(name, ".") == 0))
                 return virtual_attr(fs, INO_VIRTUAL_DIR, ret);
         if (nodes_has(parent))
                 return nodes_lookup(fs, parent, name, ret);
         if (parent != INO_VIRTUAL_DIR)
-                return file_of(parent) ? -ENOTDIR : -ESTALE;
+                return file_of(parent) || root_file_of(fs, parent) ? -ENOTDIR : -ESTALE;
         if (strcmp(name, "..") == 0)
                 return entry_of(fs, INO_ROOT, ret);
         if (strcmp(name, NODES_DIR) == 0)
@@ -78,6 +84,8 @@ static errint_t open_check(struct fs *fs, uint64_t ino, int flags) {
         const struct virtual_file *file = file_of(ino);
         if (virtual_is_dir(ino))
                 return -EISDIR;
+        if (root_file_of(fs, ino))
+                return root_file_of(fs, ino)->symlink ? -ELOOP : 0;
         if (!file && !nodes_has(ino))
                 return -ESTALE;
         if (file && file->symlink)
@@ -94,7 +102,9 @@ static errint_t open_text(struct fs *fs, uint64_t ino, struct handle *h) {
         uint32_t uid = h->opener.uid;
         uint64_t room = budget_room(fs->budget, pool, uid);
         enc_init(&h->text, (size_t)MIN_OF(room, VIRTUAL_TEXT_MAX));
-        errint_t r = file ? file->generate(fs, &h->text) : nodes_text(fs, ino, &h->text);
+        errint_t r = file                    ? file->generate(fs, &h->text)
+                     : root_file_of(fs, ino) ? root_file_read(fs, ino, &h->text)
+                                             : nodes_text(fs, ino, &h->text);
         if (r == 0)
                 r = h->text.err;
         if (r < 0)
@@ -125,6 +135,8 @@ errint_t virtual_open(struct fs *fs, uint64_t ino, struct handle *h) {
 
 errint_t virtual_readlink(struct fs *fs, uint64_t ino, struct enc *e) {
         const struct virtual_file *file = file_of(ino);
+        if (root_file_of(fs, ino) && root_file_of(fs, ino)->symlink)
+                return root_file_read(fs, ino, e);
         return file && file->symlink ? file->generate(fs, e) : -EINVAL;
 }
 
@@ -137,6 +149,8 @@ void virtual_write(struct fs *fs, const struct fs_caller *c, struct handle *h, u
                 r->ops->write(r, 0);
         else if (file)
                 file->write(fs, c, h, p, n, r);
+        else if (root_file_of(fs, h->node->ino))
+                root_file_write(fs, h->node->ino, p, n, r);
         else
                 nodes_write(fs, h->node->ino, offset, p, n, flags, r);
 }
@@ -144,6 +158,8 @@ void virtual_write(struct fs *fs, const struct fs_caller *c, struct handle *h, u
 /* Truncation, as a shell's `>` begins with, and touch(1). */
 errint_t virtual_setattr(struct fs *fs, uint64_t ino, const struct fs_set *s) {
         const struct virtual_file *file = file_of(ino);
+        if (root_file_of(fs, ino))
+                return s->set & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? -EPERM : 0;
         errint_t r = s->set & (FS_SET_MODE | FS_SET_UID | FS_SET_GID) ? -EPERM
                      : file                                           ? (file->write ? 0 : -EPERM)
                                                                       : nodes_writable(fs, ino);

@@ -2,7 +2,7 @@
  *
  *   "CoterieC"  u32 version (1)  16 bytes id of the database  u32 CRC-32C of what is before it; zeros to 4096
  *
- * Everything behind it belongs to whom the home and the log say. What is not used of the last unit of an extent is zeros. */
+ * Everything behind it belongs to whom the home and the log say. What is not used of a unit that was just written is zeros. */
 #include "content_private.h"
 
 #include "base/codec.h"
@@ -127,7 +127,10 @@ errint_t content_open(struct disk *disk, const char *path, const uint8_t id[OPLO
         (void)pthread_mutex_init(&c->growing, NULL);
         (void)pthread_mutex_init(&c->flushing, NULL);
         (void)pthread_mutex_init(&c->lock, NULL);
+        for (size_t i = 0; i < CONTENT_STREAMS; i++)
+                (void)pthread_mutex_init(&c->streams[i].lock, NULL);
         map_init(&c->map);
+        share_init(&c->share, &c->map);
         map_init(&c->holes);
         c->holes.total = UINT64_MAX; /* a hole can be anywhere */
         c->dead = g_array_new(FALSE, FALSE, sizeof(struct content_dead));
@@ -146,6 +149,9 @@ void content_close(struct content *c) {
         disk_close(c->direct);
         disk_close(c->file);
         free(c->bounce);
+        for (size_t i = 0; i < CONTENT_STREAMS; i++)
+                (void)pthread_mutex_destroy(&c->streams[i].lock);
+        share_done(&c->share);
         map_done(&c->map);
         map_done(&c->holes);
         g_array_unref(c->dead);
@@ -180,13 +186,13 @@ static errint_t direct_file(struct content *c, struct disk_file **ret) {
         return 0;
 }
 
-/* Whole pages, so that the kernel need not read the rest of the last one first. */
+/* A unit that the extent begins is written whole, so that the kernel need not read the rest of it first. */
 static errint_t write_cached(struct content *c, const struct oplog_extent *e, const uint8_t *p) {
         static const uint8_t zeros[CONTENT_UNIT];
-        size_t pad = (CONTENT_UNIT - e->length % CONTENT_UNIT) % CONTENT_UNIT;
+        size_t pad = content_bytes_begun(e) > 0 ? content_rest_of_unit(e->offset + e->length) : 0;
         const struct iovec iov[2] = {{.iov_base = (void *)(uintptr_t)p, .iov_len = e->length},
                                      {.iov_base = (void *)(uintptr_t)zeros, .iov_len = pad}};
-        content_count(c, METRIC_CONTENT_BYTES, e->length + pad);
+        content_count(c, METRIC_CONTENT_BYTES, content_bytes_begun(e));
         return disk_pwritev(c->file, iov, pad ? 2 : 1, e->offset);
 }
 
@@ -225,6 +231,25 @@ static void set_dirty(struct content *c) {
         c->dirty = true;
 }
 
+errint_t content_write_extents(struct content *c, struct disk_file *direct, const struct oplog_extent *e, size_t n, const void *p) {
+        errint_t r = failpoint("store.content.write");
+        const uint8_t *from = p;
+        for (size_t i = 0; r == 0 && i < n; i++) {
+                r = direct ? write_direct(c, direct, &e[i], from) : write_cached(c, &e[i], from);
+                from += e[i].length;
+        }
+        set_dirty(c); /* after the writes: a flush that began meanwhile does not cover them for certain */
+        if (r < 0)
+                content_count(c, METRIC_STORE_ERRORS, 1);
+        return r;
+}
+
+static void give_padding(struct content *c, const struct oplog_extent *last) {
+        HOLD(&c->lock);
+        uint64_t end = last->offset + last->length;
+        share_give(&c->share, (struct oplog_extent){end, content_rest_of_unit(end)});
+}
+
 errint_t content_write(struct content *c, const void *p, size_t n, bool direct, struct oplog_extent **ret_extents, size_t *ret_n) {
         PRE(!c->read_only && n > 0 && n <= OP_PAYLOAD_MAX + MIB); /* a length in an extent has 32 bits */
         struct disk_file *f = NULL;
@@ -235,18 +260,12 @@ errint_t content_write(struct content *c, const void *p, size_t n, bool direct, 
                 r = content_allocate(c, n, &e, &n_extents);
         if (r < 0)
                 return r;
-        r = failpoint("store.content.write");
-        const uint8_t *from = p;
-        for (size_t i = 0; r == 0 && i < n_extents; i++) {
-                r = f ? write_direct(c, f, &e[i], from) : write_cached(c, &e[i], from);
-                from += e[i].length;
-        }
-        set_dirty(c); /* after the writes: a flush that began meanwhile does not cover them for certain */
+        r = content_write_extents(c, f, e, n_extents, p);
         if (r < 0) {
-                content_count(c, METRIC_STORE_ERRORS, 1);
                 content_give_back(c, e, n_extents, r);
                 return r;
         }
+        give_padding(c, &e[n_extents - 1]);
         *ret_extents = steal_pointer(&e);
         *ret_n = n_extents;
         return 0;
@@ -278,7 +297,8 @@ errint_t content_write_again(struct content *c, const struct oplog_extent *e, si
         PRE(!c->read_only);
         for (size_t i = 0; i < n; i++) {
                 PRE(e[i].length <= len - (size_t)(from - (const uint8_t *)p));
-                errint_t r = write_cached(c, &e[i], from);
+                content_count(c, METRIC_CONTENT_BYTES, content_bytes_begun(&e[i]));
+                errint_t r = disk_pwrite(c->file, from, e[i].length, e[i].offset); /* no padding: another content may follow */
                 if (r < 0) {
                         content_count(c, METRIC_STORE_ERRORS, 1);
                         return r;
@@ -291,6 +311,8 @@ errint_t content_write_again(struct content *c, const struct oplog_extent *e, si
 
 errint_t content_flush(struct content *c) {
         HOLD(&c->flushing);
+        for (enum content_stream stream = 0; stream < CONTENT_STREAMS; stream++)
+                content_seal(c, stream);
         (void)pthread_mutex_lock(&c->lock);
         bool dirty = c->dirty;
         c->dirty = false;

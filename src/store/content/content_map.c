@@ -73,6 +73,16 @@ bool map_is_used(const struct content_map *m, uint64_t start, uint64_t n) {
         return (!r || r->start + r->length <= start) && (!behind || behind->start >= start + n);
 }
 
+uint64_t map_free_within(const struct content_map *m, uint64_t start, uint64_t n) {
+        uint64_t sum = 0;
+        const struct map_run *r = run_at(m, start);
+        if (!r || r->start + r->length <= start)
+                r = run_behind(m, start);
+        for (; r && r->start < start + n; r = run_behind(m, r->start))
+                sum += MIN_OF(r->start + r->length, start + n) - MAX_OF(r->start, start);
+        return sum;
+}
+
 void map_take(struct content_map *m, uint64_t start, uint64_t n) {
         PRE(n > 0 && map_is_free(m, start, n));
         struct map_run *r = run_at(m, start);

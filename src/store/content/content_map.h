@@ -16,6 +16,7 @@ void map_grow(struct content_map *m, uint64_t total);   /* the new ones are free
 void map_shrink(struct content_map *m, uint64_t total); /* those that go must be free */
 bool map_is_free(const struct content_map *m, uint64_t start, uint64_t n); /* all of them */
 bool map_is_used(const struct content_map *m, uint64_t start, uint64_t n); /* all of them, and none beyond the end */
+uint64_t map_free_within(const struct content_map *m, uint64_t start, uint64_t n); /* how many of them are free */
 void map_take(struct content_map *m, uint64_t start, uint64_t n);          /* must be free */
 void map_give(struct content_map *m, uint64_t start, uint64_t n);          /* must be used */
 /* The shortest run of at least n, of those the first in the file. */

@@ -76,6 +76,9 @@ static errint_t grow(struct content *c, uint64_t need) {
         errint_t r = c->disk->ops->info(c->disk, c->path, &info);
         if (r < 0)
                 return r;
+        (void)pthread_mutex_lock(&c->lock);
+        c->fs_used_up_at = total - c->holes.free + info.fs_free / CONTENT_UNIT;
+        (void)pthread_mutex_unlock(&c->lock);
         uint64_t step = MIN_OF(MAX_OF(total * CONTENT_UNIT / 4, GROW_MIN), GROW_MAX);
         step = MIN_OF(step, info.fs_free / 8) / CONTENT_UNIT; /* a full disk is not filled up ahead of need */
         if (need > info.fs_free / CONTENT_UNIT)
@@ -209,28 +212,30 @@ void content_release(struct content *c, uint64_t bytes) {
 errint_t content_mark_used(struct content *c, const struct oplog_extent *e, size_t n) {
         HOLD(&c->lock);
         for (size_t i = 0; i < n; i++) {
-                uint64_t start = e[i].offset / CONTENT_UNIT, units = content_units(e[i].length);
-                if (e[i].offset % CONTENT_UNIT != 0 || units == 0 || !map_is_free(&c->map, start, units)) {
+                if (!share_take(&c->share, e[i])) {
                         while (i-- > 0)
-                                map_give(&c->map, e[i].offset / CONTENT_UNIT, content_units(e[i].length));
+                                share_give(&c->share, e[i]);
                         return -EBADMSG;
                 }
-                map_take(&c->map, start, units);
         }
         return 0;
+}
+
+static uint64_t dead_size(const struct oplog_extent *e) {
+        return e->offset % CONTENT_UNIT == 0 ? content_bytes_begun(e) : e->length;
 }
 
 void content_free_at(struct content *c, const struct oplog_extent *e, size_t n, uint64_t superseded_by_seq) {
         HOLD(&c->lock);
         for (size_t i = 0; i < n; i++) {
-                struct content_dead d = {
-                        .seq = superseded_by_seq, .start = e[i].offset / CONTENT_UNIT, .units = content_units(e[i].length)};
-                PRE(d.start > 0 && map_is_used(&c->map, d.start, d.units));
+                struct content_dead d = {.seq = superseded_by_seq, .extent = e[i]};
+                uint64_t start = e[i].offset / CONTENT_UNIT;
+                PRE(start > 0 && map_is_used(&c->map, start, content_units(e[i].offset + e[i].length) - start));
                 if (d.seq <= c->home_seq) {
-                        map_give(&c->map, d.start, d.units);
+                        share_give(&c->share, d.extent);
                 } else {
                         g_array_append_val(c->dead, d);
-                        c->dead_units += d.units;
+                        c->dead_bytes += dead_size(&d.extent);
                 }
         }
 }
@@ -289,6 +294,34 @@ bool content_may_fit(struct content *c, uint64_t bytes) {
         return bytes <= info.fs_free + c->map.free * CONTENT_UNIT;
 }
 
+uint64_t content_spare_bytes(struct content *c) {
+        struct disk_info info;
+        uint64_t outside = c->disk->ops->info(c->disk, c->path, &info) < 0 ? 0 : info.fs_free / 8;
+        HOLD(&c->lock);
+        return outside + (c->map.free - MIN_OF(c->map.free, c->reserved)) * CONTENT_UNIT;
+}
+
+uint64_t content_room_seen(struct content *c) {
+        HOLD(&c->lock);
+        uint64_t used = c->map.total - c->map.free - c->holes.free;
+        return c->fs_used_up_at == 0 ? UINT64_MAX : (c->fs_used_up_at - MIN_OF(c->fs_used_up_at, used)) * CONTENT_UNIT;
+}
+
+uint64_t content_gap_bytes(struct content *c) {
+        HOLD(&c->lock);
+        return c->share.gaps.free;
+}
+
+uint64_t content_gaps_around(struct content *c, const struct oplog_extent *e, size_t n) {
+        HOLD(&c->lock);
+        uint64_t bytes = 0;
+        for (size_t i = 0; i < n; i++) {
+                uint64_t start = e[i].offset / CONTENT_UNIT * CONTENT_UNIT;
+                bytes += map_free_within(&c->share.gaps, start, content_units(e[i].offset + e[i].length) * CONTENT_UNIT - start);
+        }
+        return bytes;
+}
+
 void content_home_durable(struct content *c, uint64_t seq) {
         {
                 HOLD(&c->lock);
@@ -299,8 +332,8 @@ void content_home_durable(struct content *c, uint64_t seq) {
                         if (d.seq > c->home_seq) {
                                 g_array_index(c->dead, struct content_dead, kept++) = d;
                         } else {
-                                map_give(&c->map, d.start, d.units);
-                                c->dead_units -= d.units;
+                                share_give(&c->share, d.extent);
+                                c->dead_bytes -= dead_size(&d.extent);
                         }
                 }
                 g_array_set_size(c->dead, kept);
@@ -315,12 +348,13 @@ static struct content *unconst(const struct content *c) {
 
 uint64_t content_live_bytes(const struct content *c) {
         HOLD(&unconst(c)->lock);
-        return (c->map.total - c->map.free - c->holes.free - c->dead_units - c->bad_units - 1) * CONTENT_UNIT;
+        uint64_t used = (c->map.total - c->map.free - c->holes.free - c->bad_units - 1) * CONTENT_UNIT;
+        return used - MIN_OF(used, c->dead_bytes);
 }
 
 uint64_t content_dead_bytes(const struct content *c) {
         HOLD(&unconst(c)->lock);
-        return c->dead_units * CONTENT_UNIT;
+        return c->dead_bytes;
 }
 
 uint64_t content_file_size(const struct content *c) {

@@ -374,8 +374,8 @@ errint_t home_commit(struct home *h, const struct home_meta *meta) {
                 return r;
         }
         h->in_transaction = false;
-        (void)home_exec(h, "PRAGMA cache_spill = OFF"); /* cannot fail: no I/O */
-        (void)sqlite3_db_release_memory(h->db);         /* pages of a large checkpoint are not kept */
+        (void)home_exec(h, "PRAGMA cache_spill = OFF; PRAGMA secure_delete = OFF"); /* cannot fail: no I/O */
+        (void)sqlite3_db_release_memory(h->db); /* pages of a large checkpoint are not kept */
         return 0;
 }
 
@@ -385,7 +385,7 @@ void home_rollback(struct home *h) {
         if (!sqlite3_get_autocommit(h->db))
                 (void)run_plain(h, ST_ROLLBACK); /* what cannot be undone now is, from the journal, when the home is opened again */
         h->in_transaction = false;
-        (void)home_exec(h, "PRAGMA cache_spill = OFF"); /* cannot fail: no I/O */
+        (void)home_exec(h, "PRAGMA cache_spill = OFF; PRAGMA secure_delete = OFF"); /* cannot fail: no I/O */
 }
 
 errint_t home_edit_encode(uint64_t keep, uint64_t size, const struct extent *extents, size_t n, struct enc *e) {

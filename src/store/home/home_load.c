@@ -82,10 +82,10 @@ static errint_t take_xattrs(struct home_loader *l, struct inode_pass *p, uint64_
 }
 
 static errint_t take_content(struct home_loader *l, struct inode_pass *p, struct tree_inode_state *s, uint64_t check, struct blob **ret) {
-        const char *why = "the table of contents cannot be read";
+        const char *why = "the content table cannot be read";
         errint_t r = p->contents ? content_reader_get(p->contents, s->attr.ino, ret, &why, &p->stray) : -EBADMSG;
         if (r == 0 && (blob_size(*ret) != s->attr.size || home_content_check(*ret) != check)) { /* also if a row of it is lost */
-                why = "it is not what the inode says";
+                why = "it does not match the inode";
                 blob_unref(*ret);
                 *ret = NULL;
                 r = -EBADMSG;
@@ -121,7 +121,7 @@ static errint_t load_inode(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
         store_show(l->ops->progress, STORE_CHECK_INODES, s.attr.ino, l->meta->next_ino); /* they come in this order */
         r = tree_restore_inode(l->tree, &s, xattrs, xattrs_len);
         if (r == -EBADMSG || r == -EEXIST) {
-                loader_fault(l, "inode %ju: its row makes no sense", (uintmax_t)s.attr.ino);
+                loader_fault(l, "inode %ju: its row is invalid", (uintmax_t)s.attr.ino);
                 return -EBADMSG;
         }
         l->counts.inodes++;
@@ -134,7 +134,7 @@ errint_t loader_inodes(struct home_loader *l, loader_fix_fn fix, void *ctx) {
         const struct home_load_ops quiet = {.fault = l->ops->fault, .ctx = l->ops->ctx}; /* pieces were told in the first pass */
         errint_t r = content_reader_new(l->h, l->content, l->again ? &quiet : l->ops, &p.contents);
         if (r == -EBADMSG || r == -EIO) {
-                loader_fault(l, "the tables of contents cannot be read");
+                loader_fault(l, "the content tables cannot be read");
                 r = 0;
         }
         if (r == 0)
@@ -150,10 +150,10 @@ errint_t loader_inodes(struct home_loader *l, loader_fix_fn fix, void *ctx) {
         if (p.contents && (r == 0 || r == -EBADMSG)) {
                 errint_t end = content_reader_end(p.contents, &p.stray);
                 if (end < 0)
-                        loader_fault(l, "the tables of contents cannot be read to their end");
+                        loader_fault(l, "the content tables cannot be read to the end");
         }
         if (p.stray > 0)
-                loader_fault(l, "%ju rows of contents belong to no inode", (uintmax_t)p.stray);
+                loader_fault(l, "content rows that belong to no inode: %ju", (uintmax_t)p.stray);
         (void)sqlite3_finalize(p.xattrs); /* repeats an error that was told */
         if (p.contents)
                 content_reader_free(p.contents);

@@ -31,6 +31,7 @@ enum home_statement {
         ST_LOG_NUMBERS,
         ST_COUNT
 };
+#define HOME_HISTORY_STATEMENTS 20
 struct home {
         unsigned fresh_level; /* feature level, if the database is created now */
         char *path;
@@ -39,6 +40,7 @@ struct home {
         struct vfs *vfs;
         sqlite3 *db;
         sqlite3_stmt *st[ST_COUNT];
+        sqlite3_stmt *history[HOME_HISTORY_STATEMENTS]; /* prepared by history_db.c when it needs them */
         bool read_only;
         bool in_transaction;
         char damage[256];

@@ -88,7 +88,7 @@ errint_t home_row_piece(sqlite3_stmt *st, bool base, struct piece *ret) {
         if (r < 0)
                 return r;
         uint64_t form = number(st, 2);
-        if ((form != FORM_RAW && form != FORM_ZSTD) || p.raw_len > LIMIT_FILE_SIZE_MAX || p.stored_len > OP_PAYLOAD_MAX ||
+        if ((form != FORM_RAW && form != FORM_ZSTD) || p.raw_len > LIMIT_FILE_SIZE_MAX || p.stored_len > OP_CONTENT_MAX ||
             number(st, 7) > UINT32_MAX)
                 return -EBADMSG;
         p.form = (enum content_form)form;

@@ -5,6 +5,7 @@
  * Sizes that decide the bytes: content and metadata apart, so that a touch rewrites no content; entries keyed by (parent, name) in one
  * b-tree; xattrs in rows of their own, as few files have them; no row that every operation changes. */
 #include "home_private.h"
+#include "store/files.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -146,12 +147,21 @@ static errint_t peek(struct home *h, bool *ret_new, char *ret_reason, size_t rea
         if (all_zeros(head, got))
                 return 0;
         if (got < sizeof(head) || memcmp(head, "SQLite format 3", 16) != 0 || be32(head + 68) != HOME_APPLICATION_ID) {
-                (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database; left as it is", h->path);
+                (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database; left unchanged", h->path);
                 return -EBADMSG;
         }
         if (be32(head + 60) > HOME_SCHEMA_MAX) {
-                (void)snprintf(ret_reason, reason_size, "%s: has schema %u, this program knows up to %u: use a newer one; left as it is",
+                (void)snprintf(ret_reason, reason_size, "%s: has schema %u, but this version supports up to %u: upgrade Coterie; left "
+                                                        "unchanged",
                                h->path, be32(head + 60), HOME_SCHEMA_MAX);
+                return -ENOTSUP;
+        }
+        if (head[19] == 2) { /* the file format's read version; our VFS has no write-ahead log */
+                bool fits = strlen(h->path) <= 64 && !strpbrk(h->path, " '\"$&;()*?"); /* the reason, and a shell */
+                (void)snprintf(ret_reason, reason_size,
+                               "%s: is in WAL mode, set by pmxcfs or another program; stop that, then run: sqlite3 %s "
+                               "'pragma journal_mode=delete'",
+                               h->path, fits ? h->path : "FILE");
                 return -ENOTSUP;
         }
         return 0;
@@ -252,7 +262,8 @@ static errint_t bring_up(struct home *h, const struct home_meta *fresh, bool *re
 }
 
 errint_t home_connect(struct home *h, const struct home_meta *fresh, bool *ret_fresh, char *ret_reason, size_t reason_size) {
-        int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_EXRESCODE | (h->read_only || !fresh ? 0 : SQLITE_OPEN_CREATE);
+        /* Callers hold the store's lock on the database, so SQLite needs no mutex of its own. */
+        int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_EXRESCODE | SQLITE_OPEN_NOMUTEX | (h->read_only || !fresh ? 0 : SQLITE_OPEN_CREATE);
         errint_t r = home_error(h, sqlite3_open_v2(h->path, &h->db, flags, vfs_name(h->vfs)));
         if (r < 0) {
                 if (r == -EBUSY)
@@ -278,6 +289,8 @@ void home_disconnect(struct home *h) {
                 (void)sqlite3_finalize(h->st[i]); /* repeats an error that was told */
                 h->st[i] = NULL;
         }
+        for (int i = 0; i < HOME_HISTORY_STATEMENTS; i++)
+                (void)sqlite3_finalize(steal_pointer(&h->history[i])); /* likewise */
         int code = sqlite3_close(h->db);
         POST(code == SQLITE_OK); /* busy only with unfinalised statements, which would be our mistake */
         h->db = NULL;
@@ -367,7 +380,7 @@ char *home_path_with(const char *path, const char *suffix) {
  * after a power cut, that is what makes it empty again. */
 static void remove_half_made(const struct store_config *config) {
         struct disk *disk = config->disk;
-        cleanup_free char *journal = home_path_with(config->path, "-journal");
+        cleanup_free char *journal = home_path_with(config->path, JOURNAL_SUFFIX);
         if (disk->ops->unlink(disk, config->path) == 0 && disk->ops->sync_dir(disk, config->path) == 0)
                 (void)disk->ops->unlink(disk, journal); /* the first error is the one to tell */
 }
@@ -410,7 +423,7 @@ errint_t home_open(const struct store_config *config, struct home **ret, struct 
 /* The flush that ends a transaction may have failed: then the journal looks finished, on the medium it is not, and it stays so if the same
  * transaction comes again, as that changes nothing. Its header is written once more. */
 static errint_t finish_journal(struct home *h) {
-        cleanup_free char *path = home_path_with(h->path, "-journal");
+        cleanup_free char *path = home_path_with(h->path, JOURNAL_SUFFIX);
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         uint8_t header[512];
         size_t n = 0;

@@ -1,5 +1,6 @@
 /* home_space.c: the disk space that the database and its journal occupy without using it. */
 #include "home_private.h"
+#include "store/files.h"
 
 static uint64_t pragma_bytes(struct home *h, const char *sql) {
         sqlite3_stmt *st = NULL;
@@ -17,7 +18,7 @@ uint64_t home_unused_bytes(struct home *h) {
 
 errint_t home_shrink(struct home *h, uint64_t wanted_free) {
         PRE(!h->in_transaction);
-        cleanup_free char *path = home_path_with(h->path, "-journal");
+        cleanup_free char *path = home_path_with(h->path, JOURNAL_SUFFIX);
         CLEANUP(disk_closep) struct disk_file *journal = NULL;
         struct disk_info info = {0};
         uint64_t journal_size = 0;

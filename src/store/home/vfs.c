@@ -2,6 +2,7 @@
 #include "vfs.h"
 
 #include <glib.h>
+#include <pthread.h>
 #include <sqlite3.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -418,8 +419,15 @@ static int vfs_last_error(sqlite3_vfs *base, int n, char *out) {
         return -vfs_of(base)->error;
 }
 
+/* SQLite's memory statistics take a global mutex for each allocation, and nobody reads them. */
+static void configure_sqlite(void) {
+        (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* refused if the process has used SQLite already */
+}
+
 struct vfs *vfs_new(struct disk *disk, struct metrics *metrics, bool frozen) {
         static _Atomic unsigned counter;
+        static pthread_once_t once = PTHREAD_ONCE_INIT;
+        (void)pthread_once(&once, configure_sqlite);
         struct vfs *v = NEW(struct vfs);
         v->disk = disk;
         v->metrics = metrics;

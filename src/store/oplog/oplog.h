@@ -26,10 +26,12 @@
 
 enum oplog_kind { OPLOG_OP = 1, OPLOG_OP_EXTENTS = 2, OPLOG_ADOPTED = 3, OPLOG_PROMISED = 4 };
 struct oplog_extent {
-        uint64_t offset; /* in the content file, multiple of 4096 */
+        uint64_t offset; /* in the content file; below feature level 2, a multiple of 4096 */
         uint32_t length; /* bytes used */
 };
 #define OPLOG_EXTENTS_MAX 1024u
+/* True: one of them begins inside a unit, which only feature level 2 allows. */
+bool oplog_extents_packed(const struct oplog_extent *e, size_t n);
 struct oplog_record {
         enum oplog_kind kind;
         struct position pos;   /* of ADOPTED and PROMISED: epoch is the value, seq that of the last operation before it (set by append) */

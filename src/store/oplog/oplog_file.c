@@ -141,7 +141,7 @@ errint_t oplog_writer_open(struct oplog *l, enum sync_level level, enum sync_met
                 } else if (r != -EINVAL) {
                         return r;
                 } else {
-                        log_notice("operation log: %s refuses O_DIRECT; going through the page cache, %u bytes a write", info.fs_type,
+                        log_notice("operation log: %s does not support O_DIRECT; using the page cache, %u bytes per write", info.fs_type,
                                    OPLOG_PAGE);
                 }
         }

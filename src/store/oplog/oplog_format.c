@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include <string.h>
 
-enum { TAG_KIND = 7, TAG_ZSTD = 8, TAG_ABSOLUTE = 16, TAG_PAYLOAD = 32, TAG_UNUSED = 192 };
+enum { TAG_KIND = 7, TAG_ZSTD = 8, TAG_ABSOLUTE = 16, TAG_PAYLOAD = 32, TAG_PACKED = 64, TAG_UNUSED = 128 };
 static const uint8_t magic[8] = "CoterieO";
 
 void oplog_walk_init(struct oplog_walk *w, uint64_t salt) {
@@ -46,16 +46,23 @@ static bool is_op(int kind) {
         return kind == OPLOG_OP || kind == OPLOG_OP_EXTENTS;
 }
 
-static errint_t front_extents(const struct oplog_record *r, struct enc *e) {
+bool oplog_extents_packed(const struct oplog_extent *e, size_t n) {
+        for (size_t i = 0; i < n; i++)
+                if (e[i].offset % OPLOG_PAGE != 0)
+                        return true;
+        return false;
+}
+
+static errint_t front_extents(const struct oplog_record *r, bool packed, struct enc *e) {
         uint64_t sum = 0;
         if (r->n_extents == 0 || r->n_extents > OPLOG_EXTENTS_MAX)
                 return -EINVAL;
         enc_u32(e, r->payload_crc);
         enc_varint(e, r->n_extents);
         for (size_t i = 0; i < r->n_extents; i++) {
-                if (r->extents[i].offset % OPLOG_PAGE != 0 || r->extents[i].length == 0)
+                if (r->extents[i].length == 0)
                         return -EINVAL;
-                enc_varint(e, r->extents[i].offset / OPLOG_PAGE);
+                enc_varint(e, r->extents[i].offset / (packed ? 1 : OPLOG_PAGE));
                 enc_varint(e, r->extents[i].length);
                 sum += r->extents[i].length;
         }
@@ -65,13 +72,14 @@ static errint_t front_extents(const struct oplog_record *r, struct enc *e) {
 errint_t oplog_encode_front(const struct oplog_walk *w, const struct oplog_record *r, struct enc *e, size_t *ret_body) {
         bool op = is_op(r->kind), payload = r->payload_len > 0;
         bool absolute = !op || !w->has_epoch || r->pos.epoch != w->last.epoch;
+        bool packed = r->kind == OPLOG_OP_EXTENTS && oplog_extents_packed(r->extents, r->n_extents);
         enc_reset(e);
         if (op && w->has_seq && r->pos.seq != w->last.seq + 1)
                 return -EINVAL;
         if (r->head_len > OPLOG_RECORD_MAX || (r->kind == OPLOG_OP && r->payload_len > OPLOG_RECORD_MAX))
                 return -EMSGSIZE;
         enc_u8(e, (uint8_t)(r->kind | (payload && r->form == FORM_ZSTD ? TAG_ZSTD : 0) | (absolute ? TAG_ABSOLUTE : 0) |
-                            (payload ? TAG_PAYLOAD : 0)));
+                            (payload ? TAG_PAYLOAD : 0) | (packed ? TAG_PACKED : 0)));
         enc_u16(e, (uint16_t)(r->pos.seq + w->salt));
         if (absolute) {
                 enc_varint(e, r->pos.epoch);
@@ -82,7 +90,7 @@ errint_t oplog_encode_front(const struct oplog_walk *w, const struct oplog_recor
         if (payload && r->form == FORM_ZSTD)
                 enc_varint(e, r->raw_len);
         if (r->kind == OPLOG_OP_EXTENTS) {
-                errint_t err = front_extents(r, e);
+                errint_t err = front_extents(r, packed, e);
                 if (err < 0)
                         return err;
         }
@@ -136,23 +144,23 @@ size_t oplog_encode(struct oplog_walk *w, const struct oplog_record *r, const st
         return n + 4 + body;
 }
 
-static errint_t decode_extents(struct dec *d, struct oplog_extent *extents, struct oplog_record *r) {
-        uint64_t sum = 0;
+static errint_t decode_extents(struct dec *d, bool packed, struct oplog_extent *extents, struct oplog_record *r) {
+        uint64_t sum = 0, scale = packed ? 1 : OPLOG_PAGE;
         r->payload_crc = dec_u32(d);
         uint64_t n = dec_varint(d);
         if (d->err < 0 || n == 0 || n > OPLOG_EXTENTS_MAX)
                 return -EBADMSG;
         for (size_t i = 0; i < n; i++) {
                 uint64_t unit = dec_varint(d), length = dec_varint(d);
-                if (d->err < 0 || unit > UINT64_MAX / OPLOG_PAGE / 2 || length == 0 || length > UINT32_MAX)
+                if (d->err < 0 || unit > UINT64_MAX / scale / 2 || length == 0 || length > UINT32_MAX)
                         return -EBADMSG;
-                extents[i] = (struct oplog_extent){.offset = unit * OPLOG_PAGE, .length = (uint32_t)length};
+                extents[i] = (struct oplog_extent){.offset = unit * scale, .length = (uint32_t)length};
                 sum += length;
         }
         r->extents = extents;
         r->n_extents = n;
         r->payload_len = sum;
-        return 0;
+        return oplog_extents_packed(extents, n) == packed ? 0 : -EBADMSG;
 }
 
 /* The body of an operation behind its position. */
@@ -166,7 +174,7 @@ static errint_t decode_op(struct dec *d, unsigned tag, struct oplog_extent *exte
         r->form = tag & TAG_ZSTD ? FORM_ZSTD : FORM_RAW;
         uint64_t raw_len = tag & TAG_ZSTD ? dec_varint(d) : 0;
         if (r->kind == OPLOG_OP_EXTENTS) {
-                errint_t err = decode_extents(d, extents, r);
+                errint_t err = decode_extents(d, tag & TAG_PACKED, extents, r);
                 if (err < 0)
                         return err;
         }
@@ -191,6 +199,8 @@ static errint_t decode_op(struct dec *d, unsigned tag, struct oplog_extent *exte
 static errint_t decode_body(struct dec *d, const struct oplog_walk *w, struct oplog_extent *extents, struct oplog_record *r) {
         unsigned tag = dec_u8(d), low = dec_u16(d), kind = tag & TAG_KIND;
         if (d->err < 0 || (tag & TAG_UNUSED) || kind < OPLOG_OP || kind > OPLOG_RESTART)
+                return -EBADMSG;
+        if ((tag & TAG_PACKED) && kind != OPLOG_OP_EXTENTS)
                 return -EBADMSG;
         r->kind = (enum oplog_kind)kind;
         if (kind == OPLOG_RESTART) {

@@ -11,11 +11,12 @@
  *   u32 crc         CRC-32C over the bytes of n and the body, chained from the crc of the record before it; the first record of a half
  *                   is chained from the CRC-32C of the half's salt (8 bytes)
  *   body, n bytes:
- *   u8 tag          bits 0-2 kind, 3 the payload is zstd, 4 position is absolute, 5 has a payload
+ *   u8 tag          bits 0-2 kind, 3 the payload is zstd, 4 position is absolute, 5 has a payload, 6 packed
  *   u16 low         (sequence + salt) mod 65536: tells a damaged record from one of an earlier life
  *   [absolute]      varint epoch, varint sequence. Else: the epoch of the operation before it, its sequence + 1
  *   OP          1   [payload] varint length of head, [zstd] varint raw length; head; payload
  *   OP_EXTENTS  2   [zstd] varint raw length, u32 CRC-32C of the payload, varint count, count x (varint offset / 4096, varint length); head
+ *                   packed: offsets are in bytes, and at least one is no multiple of 4096
  *   ADOPTED     3   always absolute: the adopted epoch, the sequence of the last operation
  *   PROMISED    4   always absolute: the promised epoch, likewise
  *   RESTART     5   u64, random: a record behind it fits behind no other; sequence 0 in `low`

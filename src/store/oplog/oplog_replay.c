@@ -137,7 +137,7 @@ errint_t oplog_replay(struct oplog *l, unsigned half, uint64_t salt, oplog_repla
         *ret_chain = w.chain;
         ret_torn[0] = '\0';
         if (f.damaged)
-                (void)snprintf(ret_torn, torn_size, "the record behind sequence %llu is damaged or torn (half %u, offset %llu)",
+                (void)snprintf(ret_torn, torn_size, "the record after sequence %llu is damaged or torn (half %u, offset %llu)",
                                (unsigned long long)w.last.seq, half, (unsigned long long)f.damaged_at); /* cut, if ever */
         return 0;
 }

@@ -190,7 +190,7 @@ static errint_t isolated(struct probe *p) {
                 return err;
         for (unsigned i = 0; i < PROBE_TRAILING_SECONDS * 4; i++) {
                 pause_ms(250);
-                if (!tell(p, NULL, false, "waiting for what follows an isolated write"))
+                if (!tell(p, NULL, false, "waiting for delayed I/O after an isolated write"))
                         return -ECANCELED;
         }
         struct counters after = counters_read(p);
@@ -209,7 +209,7 @@ static errint_t idle(struct probe *p) {
         struct counters before = counters_read(p);
         if (r < 0 || !before.known)
                 return r;
-        if (!tell(p, NULL, false, "looking whether the device is idle"))
+        if (!tell(p, NULL, false, "checking that the device is idle"))
                 return -ECANCELED;
         pause_ms(IDLE_SECONDS * 1000);
         struct counters after = counters_read(p);

@@ -19,12 +19,12 @@ static const struct {
         {PROBE_WARN_VOLATILE_CACHE, "the device has a volatile write cache: only methods that flush it are durable"},
         {PROBE_WARN_NO_FLUSH, "some methods return without a flush of the device's cache: they are not durable here and must not be used"},
         {PROBE_WARN_NOT_A_DISK,
-         "this is memory, a network or a FUSE filesystem: durability is what it says, not what can be measured here"},
+         "this is a memory, network or FUSE filesystem: its durability cannot be measured here"},
         {PROBE_WARN_NO_DEVICE, "no block device was found below this directory: bytes and flushes could not be counted"},
-        {PROBE_WARN_NO_DIRECT, "this filesystem refuses O_DIRECT: small records cost whole pages"},
+        {PROBE_WARN_NO_DIRECT, "this filesystem does not support O_DIRECT: small records cost whole pages"},
         {PROBE_WARN_FLUSHES_UNSEEN,
          "no method caused a flush that the device counted: its cache may be safe, or the layers above it ignore flushes"},
-        {PROBE_WARN_BUSY, "others wrote to the device during the measurement: bytes and flushes include theirs"},
+        {PROBE_WARN_BUSY, "other processes wrote to the device during the measurement: bytes and flushes include theirs"},
         {PROBE_WARN_SHARED_BLOCK,
          "logical sectors are smaller than physical ones: padding=4096 if a torn physical block must not harm the record before"},
 };
@@ -171,7 +171,7 @@ static void judge_advice(struct probe_report *r, bool memory) {
                 r->advice.level = LEVEL_FILE;
         const char *why = memory  ? "nothing here survives a power cut anyway"
                           : cheap ? "a durable write is cheap enough for every operation"
-                                  : "a durable write for every operation would be felt; once per interval is not";
+                                  : "a durable write for every operation would be slow; one per interval is cheap";
         if (b->counted && r->idle_bytes == 0)
                 (void)snprintf(r->advice.reason, sizeof r->advice.reason,
                                "%.0f bytes and %.2f flushes of the device per record of %u bytes, p99 %.0f us: %s", b->device_bytes,

@@ -61,13 +61,13 @@ END_TEST
 START_TEST(refused_with_its_cause) {
         ck_assert_str_eq(READ("a = 1\nb\n"), "2: no '=' in \"b\"; write name = value");
         ck_assert_str_eq(READ("a # b = 1\n"), "1: no '=' in \"a\"; write name = value");
-        ck_assert_ptr_nonnull(strstr(READ("a = \"1\n"), "1: a quote without its other one"));
-        ck_assert_ptr_nonnull(strstr(READ("a = \"1\" 2\n"), "1: \"2\" stands behind the quotes"));
+        ck_assert_ptr_nonnull(strstr(READ("a = \"1\n"), "1: unmatched quote"));
+        ck_assert_ptr_nonnull(strstr(READ("a = \"1\" 2\n"), "1: unexpected \"2\" after the closing quote"));
         ck_assert_ptr_nonnull(strstr(READ("a = \xe2\x80\x9c/x\xe2\x80\x9d\n"), "1: typographic quotes"));
         ck_assert_ptr_nonnull(strstr(READ("\xff\xfe"
                                           "a\0=\0"),
                                      "1: the file is in UTF-16"));
-        ck_assert_ptr_nonnull(strstr(READ("a\0=\0"), "1: a zero byte"));
+        ck_assert_ptr_nonnull(strstr(READ("a\0=\0"), "1: the file contains a NUL byte"));
 }
 END_TEST
 

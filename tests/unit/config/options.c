@@ -128,15 +128,15 @@ START_TEST(refusals) {
         REFUSED("needs a value", "/m", "--db");
         REFUSED("needs a value", "-o", "db", "/m");
         REFUSED("yes or no", "--cache=perhaps", "--db=/d", "/m");
-        REFUSED("a group of this system", "--control-group", "no such group", "/m");
-        REFUSED("a group of this system", "--control-group=4294967295", "/m");
-        REFUSED("a group of this system", "-o", "control_group=12K", "/m");
+        REFUSED("a group name or number", "--control-group", "no such group", "/m");
+        REFUSED("a group name or number", "--control-group=4294967295", "/m");
+        REFUSED("a group name or number", "-o", "control_group=12K", "/m");
         REFUSED("no database", "/m");
         REFUSED("no mount point", "--db=/d");
-        REFUSED("one mount point only", "--db=/d", "/m", "/n");
+        REFUSED("after the mount point", "--db=/d", "/m", "/n");
         REFUSED("bad value \"\"", "--db=", "/m");
         REFUSED("did you mean \"padding\"", "-o", "nopading", "--db=/d", "/m");
-        REFUSED("unmount it and mount it again", "-o", "remount,ro", "--db=/d", "/m");
+        REFUSED("unmount and mount again", "-o", "remount,ro", "--db=/d", "/m");
 }
 END_TEST
 
@@ -208,7 +208,7 @@ START_TEST(bad_files) {
         file_refused("\n\ncommit_interval = soon\n", "bad value \"soon\"", 3);
         file_refused("threads = 1000", "0 to 64", 1);
         file_refused("= 3\n", "unknown option \"\"", 1);
-        file_refused("db = \"/x\n", "a quote without its other one", 1);
+        file_refused("db = \"/x\n", "unmatched quote", 1);
         struct options o;
         ck_assert_int_eq(PARSE(&o, "--check-config", "--config", "/nowhere/at/all"), -ENOENT);
         ck_assert_ptr_nonnull(strstr(reason, "/nowhere/at/all"));

@@ -118,6 +118,32 @@ static struct op sample_adopt(void) {
         return op;
 }
 
+static struct op sample_temp(enum adopt_how how, uint32_t reserve) {
+        struct op op = sample_adopt();
+        op.adopt.how = how;
+        op.adopt.reserve = reserve;
+        if (adopt_has_source(how)) {
+                op.adopt.from_parent = 12;
+                op.adopt.from = name_of("late.tmp.1");
+        }
+        return op;
+}
+
+static struct op sample_reserve_many(void) {
+        struct op op = base(OP_RESERVE_INO);
+        op.reserve_ino.extra = 127;
+        return op;
+}
+
+static struct op sample_break_lock(void) {
+        struct op op = base(OP_RMDIR);
+        op.rmdir.parent = 17;
+        op.rmdir.name = name_of("lock");
+        op.rmdir.lock = 77;
+        op.rmdir.renewed = 300;
+        return op;
+}
+
 static struct op sample_named(enum op_kind kind) {
         struct op op = base(kind);
         if (kind == OP_LINK) {
@@ -208,6 +234,16 @@ static struct op_sample sample_of_locks(size_t i) {
         }
 }
 
+/* Deletes /f, and makes /new with three bytes if it is absent. */
+static struct op sample_txn(void) {
+        static const uint8_t table[] = "\0\2/f\1\0\1\3new\2\1\41\244\203\2\0\0\3\3";
+        struct op op = base(OP_TXN);
+        op.txn.table = table;
+        op.txn.table_len = sizeof(table) - 1;
+        op.payload = (struct op_payload){.raw_len = 3, .data = (const uint8_t *)"abc", .len = 3};
+        return op;
+}
+
 struct op_sample op_sample(size_t i) {
         switch (i) {
         case 0:
@@ -244,6 +280,18 @@ struct op_sample op_sample(size_t i) {
                 return (struct op_sample){"setting", sample_named(OP_SETTING)};
         case 16:
                 return (struct op_sample){"log", sample_named(OP_LOG)};
+        case 26:
+                return (struct op_sample){"adopt-publish", sample_temp(ADOPT_PUBLISH, 0)};
+        case 27:
+                return (struct op_sample){"adopt-rename", sample_temp(ADOPT_RENAME, 128)};
+        case 28:
+                return (struct op_sample){"adopt-link", sample_temp(ADOPT_LINK, 0)};
+        case 29:
+                return (struct op_sample){"reserve-ino-many", sample_reserve_many()};
+        case 30:
+                return (struct op_sample){"txn", sample_txn()};
+        case 31:
+                return (struct op_sample){"rmdir-lock", sample_break_lock()};
         default:
                 return sample_of_locks(i);
         }

@@ -71,6 +71,7 @@ static void corpus_write(const struct op_sample *s) {
         case OP_LEASE_KEEP:
         case OP_LEASE_DROP:
         case OP_LOG:
+        case OP_TXN:
                 break;
         default: /* the others begin with the inode */
                 op.setattr.ino = op.kind == OP_SETTING || op.kind == OP_NOTHING || op.kind == OP_RESERVE_INO ? op.setattr.ino : FILE_INO;

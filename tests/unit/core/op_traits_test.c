@@ -18,13 +18,14 @@ static void expect_kinds(enum op_trait trait, const char *expected) {
 #define LOCKS "lock unlock withdraw member-gone lease-take lease-keep lease-drop"
 
 START_TEST(flags) {
-        expect_kinds(OP_HAS_PAYLOAD, "write adopt");
+        expect_kinds(OP_HAS_PAYLOAD, "write adopt txn");
         expect_kinds(OP_EDITS_INODE, "setattr write setxattr removexattr");
-        expect_kinds(OP_ALLOCATES_INO, "create rename reserve-ino");
+        expect_kinds(OP_ALLOCATES_INO, "create rename reserve-ino txn");
         expect_kinds(OP_EDITS_LOCKS, LOCKS);
         expect_kinds(OP_USES_BALLAST, "nothing unlink rmdir removexattr setting " LOCKS);
         expect_kinds(OP_KEPT_IF_LOST, "create link unlink rmdir rename setattr write "
-                                      "setxattr removexattr adopt setting");
+                                      "setxattr removexattr adopt setting txn");
+        expect_kinds(OP_SKIPS_KERNEL, "txn");
 }
 END_TEST
 
@@ -35,7 +36,9 @@ START_TEST(rows_are_consistent) {
                 ck_assert_ptr_nonnull(t->name);
                 for (enum op_kind other = 0; other < kind; other++)
                         ck_assert_str_ne(t->name, op_kind_text(other));
-                ck_assert(op_kind_has(kind, OP_HAS_PAYLOAD) == ((t->head_bits & HEAD_ZSTD) != 0));
+                /* A transaction compresses each content by itself. */
+                ck_assert((op_kind_has(kind, OP_HAS_PAYLOAD) && kind != OP_TXN) ==
+                          ((t->head_bits & HEAD_ZSTD) != 0));
                 ck_assert_uint_le(t->n_paths, OP_TARGETS_MAX);
         }
         ck_assert_str_eq(op_kind_text(OP_KIND_COUNT), "unknown");

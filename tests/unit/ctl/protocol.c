@@ -138,7 +138,7 @@ END_TEST
 START_TEST(hostile_answers) {
         struct ctl_answer a;
         ck_assert_int_eq(ctl_answer_decode("\1\3\3\0", 4, &a), -EBADMSG); /* the client's own status */
-        ck_assert_int_eq(ctl_answer_decode("\1\3\5\0", 4, &a), -EBADMSG); /* no such status */
+        ck_assert_int_eq(ctl_answer_decode("\1\3\6\0", 4, &a), -EBADMSG); /* no such status */
         ck_assert_int_eq(ctl_answer_decode("\1\3\0\5abc", 7, &a), -EBADMSG);
         ck_assert_int_eq(ctl_answer_decode("\1\1\0\0", 4, &a), -EBADMSG); /* a request */
         ck_assert_int_eq(ctl_answer_decode("\7\3\0\0", 4, &a), -EPROTO);

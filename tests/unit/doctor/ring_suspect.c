@@ -48,7 +48,7 @@ START_TEST(without_a_symptom_the_own_links_are_named) {
         expect(LINK_HEALTHY, "link 0 (10.0.0.1) or link 1 (10.0.1.1) answers pings but may drop "
                              "large packets (7 retransmits)");
         stats = (struct ring_stats){0};
-        expect(LINK_HEALTHY, "this node's network may not get this node's packets out");
+        expect(LINK_HEALTHY, "this node's network may fail to send this node's packets");
 }
 END_TEST
 

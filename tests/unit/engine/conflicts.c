@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "core/conflict.h"
+#include "core/txn.h"
 #include "unit.h"
 #include <fcntl.h>
 #include <stdio.h>
@@ -135,6 +136,28 @@ START_TEST(not_writable) {
 }
 END_TEST
 
+START_TEST(a_transaction_is_kept_by_path) {
+        CLEANUP(enc_done) struct enc head;
+        CLEANUP(txn_builder_done) struct txn_builder b;
+        struct conflicts_count count;
+        struct op op = {0};
+
+        make_dir();
+        enc_init(&head, OP_HEAD_MAX);
+        txn_builder_init(&b);
+        ck_assert_int_eq(txn_builder_add(&b, &(struct txn_entry){.path = "/d", .action = TXN_PUT, .node.mode = S_IFDIR}), 0);
+        ck_assert_int_eq(txn_builder_add(&b, &(struct txn_entry){.path = "/d/f", .action = TXN_PUT, .node.mode = S_IFREG}), 0);
+        ck_assert(txn_builder_finish(&b, &op) == 0 && op_encode_head(&op, &head) == 0);
+        struct conflicts *keeper = conflicts_new(db);
+        conflicts_add(keeper, &(struct engine_conflict){.pos = {3, 2}, .head = head.data, .head_len = head.len, .payload = op.payload});
+        conflicts_write(keeper);
+        conflicts_count(keeper, &count);
+        ck_assert(count.waiting == 0 && count.records == 2);
+        conflicts_free(keeper);
+        remove_dir();
+}
+END_TEST
+
 START_TEST(memory_has_a_limit) {
         CLEANUP(enc_done) struct enc a = {0};
         struct op op = create_op(1, "dir", S_IFDIR | 0755);
@@ -160,7 +183,7 @@ START_TEST(memory_has_a_limit) {
 END_TEST
 
 static Suite *conflicts_suite(void) {
-        const TTest *const tests[] = {kept, not_writable, memory_has_a_limit};
+        const TTest *const tests[] = {kept, not_writable, a_transaction_is_kept_by_path, memory_has_a_limit};
         return suite_of("conflicts", tests, sizeof(tests) / sizeof(tests[0]));
 }
 UNIT_SUITE(conflicts_suite)

@@ -395,6 +395,10 @@ START_TEST(lost_locks) {
         ck_assert_int_eq(flocked(k, f, other, 3, F_RDLCK), 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), 0);
         ck_assert_int_eq(do_text(k, f, other, 0, "x"), 0);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 5, 9), 0); /* the rest can still be lost */
+        member_gone(k);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "x"), -EIO);
         do_release(k, f, fh);
         do_release(k, f, other);
         fake_free(k);

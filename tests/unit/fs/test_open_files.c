@@ -149,10 +149,75 @@ START_TEST(a_saved_handle_keeps_the_claim) {
 }
 END_TEST
 
+/* Another node's write is ordered before the claim says "stored", but arrives after the page. */
+START_TEST(a_first_page_keeps_a_write_that_is_under_way) {
+        uint64_t f = 0;
+        struct answer a;
+        char text[8];
+        struct fake *k = cluster_with_file("2", &f);
+        uint64_t fh = do_open(k, f, O_RDWR);
+        k->mode = FAKE_BY_HAND;
+        answer_init(k, &a);
+        fs_write(k->fs, &root_caller, f, fh, 0, "OlD", 3, 0, false, true, &a.reply);
+        ck_assert_int_eq(a.kind, ANSWER_WRITE);
+        answer_done(&a);
+        fake_remote_write(k, f, BLOB_KEEP_ALL, BLOB_KEEP_ALL, 1, "-");
+        fake_all(k);
+        k->mode = FAKE_AT_ONCE;
+        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        fake_content(k, f, text, sizeof(text));
+        ck_assert_str_eq(text, "O-D");
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_write_that_the_first_store_overtakes_fails) {
+        uint64_t f = 0;
+        struct answer a;
+        struct fake *k = cluster_with_file("2", &f);
+        uint64_t fh = do_open(k, f, O_WRONLY);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "new"), 0);
+        k->mode = FAKE_BY_HAND;
+        answer_init(k, &a);
+        fs_flush(k->fs, &root_caller, f, fh, 0, &a.reply);
+        claim_elsewhere(k, f, MAPPING_STORED);
+        fake_all(k);
+        ck_assert_int_eq(a.error, -EBUSY);
+        answer_done(&a);
+        k->mode = FAKE_AT_ONCE;
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_file_that_another_node_has_locked_cannot_be_mapped) {
+        uint64_t f = 0;
+        struct fake *k = cluster_with_file("2", &f);
+        struct op op = {.kind = OP_LOCK, .lock = {.ino = f, .owner = 50, .start = 128, .end = 128}};
+        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+        uint64_t refused = do_open(k, f, O_RDWR);
+        ck_assert_int_eq(handle_of(refused)->mapping, MAPPING_MODE_DIRECT);
+        ck_assert_uint_eq(k->kinds[OP_UNLOCK], 1); /* the claim was given back */
+
+        op.kind = OP_UNLOCK;
+        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+        uint64_t fh = do_open(k, f, O_RDWR);
+        ck_assert_int_eq(handle_of(fh)->mapping, MAPPING_MODE_CLAIMED);
+        do_release(k, f, fh);
+        do_release(k, f, refused);
+        fake_free(k);
+}
+END_TEST
+
 static Suite *suite_open_files(void) {
-        const TTest *const tests[] = {
-                a_silent_generator_is_held_for_a_minute, the_next_writer_does_not_hide_a_close,
-                a_direct_write_waits_for_the_page_cache, a_saved_handle_keeps_the_claim};
+        const TTest *const tests[] = {a_silent_generator_is_held_for_a_minute,
+                                      the_next_writer_does_not_hide_a_close,
+                                      a_direct_write_waits_for_the_page_cache,
+                                      a_saved_handle_keeps_the_claim,
+                                      a_first_page_keeps_a_write_that_is_under_way,
+                                      a_write_that_the_first_store_overtakes_fails,
+                                      a_file_that_another_node_has_locked_cannot_be_mapped};
         Suite *s = suite_of("open_files", tests, ARRAY_LEN(tests));
         TCase *levels = tcase_create("levels");
         tcase_set_timeout(levels, 60);

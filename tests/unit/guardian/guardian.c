@@ -317,7 +317,7 @@ static void killed_while_stuck(struct made *m, int signal) {
         rig_get_stuck(&r);
         ck_assert_int_eq(kill(r.daemon, signal), 0);
         all_end(&r, signal);
-        ck_assert_uint_eq(logged("cut off"), 1);
+        ck_assert_uint_eq(logged("is disconnected"), 1);
         rig_end(&r);
 }
 
@@ -415,7 +415,7 @@ START_TEST(signals_of_others_do_not_touch_it) {
         (void)usleep(100000);
         ck_assert(!gone(r.guardian));
         ck_assert_int_eq(stat(mnt, &st), 0);
-        ck_assert_uint_eq(logged("cut off"), 0);
+        ck_assert_uint_eq(logged("is disconnected"), 0);
         char path[48];
         (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)r.guardian);
         cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -438,7 +438,7 @@ START_TEST(its_own_end_is_told) {
                 command(&r, 'b');
                 expect(&r, 'd');
         }
-        ck_assert_uint_eq(logged("guardian process has ended"), 1);
+        ck_assert_uint_eq(logged("guardian process has exited"), 1);
         command(&r, 's'); /* stopping one that is gone is no trouble */
         expect(&r, 'd');
         rig_end(&r);
@@ -456,17 +456,17 @@ START_TEST(hanging_is_reported_once) {
         (void)usleep(HANG_REPORT_MS * 1300);
         ck_assert_uint_eq(logged("\n"), 0); /* it begins with the first beat: a start may take long */
         command(&r, 'b');
-        for (int i = 0; i < 8 || logged("has made no step") == 0; i++, (void)usleep(50000))
+        for (int i = 0; i < 8 || logged("has made no progress") == 0; i++, (void)usleep(50000))
                 command(&r, 'e');
-        ck_assert_uint_eq(logged("its engine has made no step"), 1);
+        ck_assert_uint_eq(logged("its engine has made no progress"), 1);
         command(&r, 'b');
-        ck_assert(until_logged("the engine goes on", HANGS_MS));
-        ck_assert(until_logged("its main loop has made no step", HANGS_MS)); /* no beat at all */
+        ck_assert(until_logged("the engine resumed", HANGS_MS));
+        ck_assert(until_logged("its main loop has made no progress", HANGS_MS)); /* no beat at all */
         (void)usleep(HANG_REPORT_MS * 1300);
-        ck_assert_uint_eq(logged("has made no step"), 2);
+        ck_assert_uint_eq(logged("has made no progress"), 2);
         command(&r, 'r');
         (void)usleep(HANG_REPORT_MS * 1300);
-        ck_assert_uint_eq(logged("has made no step"), 2);
+        ck_assert_uint_eq(logged("has made no progress"), 2);
         ck_assert(!gone(r.daemon));
         rig_end(&r);
 }
@@ -482,7 +482,7 @@ START_TEST(stopped_is_said_to_be_stopped) {
         expect(&r, 'd');
         (void)kill(r.daemon, SIGSTOP);
         ck_assert(until_logged("it received SIGSTOP", HANGS_MS));
-        ck_assert_uint_eq(logged("made no step"), 0);
+        ck_assert_uint_eq(logged("made no progress"), 0);
         (void)kill(r.daemon, SIGCONT);
         rig_end(&r);
 }
@@ -501,7 +501,7 @@ START_TEST(hanging_may_be_ended) {
         rig_get_stuck(&r);
         ck_assert_int_eq(kill(r.guardian, SIGCONT), 0);
         all_end(&r, SIGKILL);
-        ck_assert_uint_eq(logged("is killed"), 1);
+        ck_assert_uint_eq(logged("killing it"), 1);
         rig_end(&r);
 }
 END_TEST

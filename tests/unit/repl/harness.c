@@ -203,6 +203,9 @@ static void run_effect(struct hcluster *c, size_t i, const struct repl_effect *f
                 x->reason = f->role.reason;
                 x->epoch = f->role.epoch;
                 break;
+        case EFFECT_NODE_STATUS:
+                x->n_statuses++;
+                break;
         case EFFECT_CLOSE_NOTICE:
                 x->close_notice = f->close_notice;
                 x->n_close_notices++;

@@ -44,7 +44,7 @@ struct hnode {
         size_t n_conflicts, n_sends, n_commits, n_replaces, n_flushes, n_persists, n_lines;
         uint64_t told_stable; /* by EFFECT_STABLE */
         struct close_notice close_notice; /* the last one */
-        size_t n_close_notices;
+        size_t n_close_notices, n_statuses;
         struct opbuf *conflict;
         struct discarded *saved; /* the last list */
         const char *save_error;

@@ -13,8 +13,11 @@ int main(void) {
         srunner_add_suite(r, suite_losses());
         srunner_add_suite(r, suite_donor());
         srunner_add_suite(r, suite_freeze());
+        srunner_add_suite(r, suite_portions());
+        srunner_add_suite(r, suite_share());
         srunner_add_suite(r, suite_nodestatus_messages());
         srunner_add_suite(r, suite_closes());
+        srunner_add_suite(r, suite_batch());
         srunner_add_suite(r, suite_founding());
         srunner_add_suite(r, suite_explore());
         srunner_run_all(r, CK_NORMAL);

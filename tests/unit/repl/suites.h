@@ -5,6 +5,7 @@
 
 Suite *suite_alone(void);
 Suite *suite_closes(void);
+Suite *suite_batch(void);
 Suite *suite_cluster(void);
 Suite *suite_continuation(void);
 Suite *suite_donor(void);
@@ -15,6 +16,8 @@ Suite *suite_image(void);
 Suite *suite_losses(void);
 Suite *suite_merge(void);
 Suite *suite_nodestatus_messages(void);
+Suite *suite_portions(void);
+Suite *suite_share(void);
 Suite *suite_split(void);
 Suite *suite_stall(void);
 Suite *suite_wire(void);

@@ -267,7 +267,7 @@ START_TEST(quorum_of_another_ring_says_nothing) {
         struct hview *v = hc_view_bare(&c, HC_SET(0, 1));            /* ring 4 */
         hc_settle(&c);
         ck_assert(!c.nodes[0].primary);
-        ck_assert_str_eq(c.nodes[0].reason, "waiting for the quorum verdict of this ring");
+        ck_assert_str_eq(c.nodes[0].reason, "waiting for corosync to report the quorum");
         hc_quorum(&c, 0, v->ring, true, 2);
         hc_settle(&c);
         hc_quorum(&c, 1, v->ring, true, 2); /* late; the other's STATE was there before */

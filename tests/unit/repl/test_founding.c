@@ -118,7 +118,7 @@ START_TEST(foreign_cluster_is_set_aside) {
         hc_settle(&c);
         ck_assert(c.nodes[0].primary && c.nodes[1].primary && !c.nodes[2].primary);
         ck_assert_uint_eq(c.nodes[0].epoch, 1);
-        ck_assert_str_eq(c.nodes[2].reason, "this node belongs to another cluster than the others here");
+        ck_assert_str_eq(c.nodes[2].reason, "this node belongs to a different cluster than the other nodes");
         hc_work(&c, 0, 1, "a");
         ck_assert(!hc_has(&c, 2, "a0"));
         hc_done(&c);

@@ -1,4 +1,5 @@
-/* test_freeze.c: a capture that is taken in portions, with random operations between them, is the one taken in one step at its end. */
+/* test_freeze.c: a capture that is taken in portions, with random operations between them, is the one taken in one step when its copy ends.
+ */
 #include "opgen.h"
 #include "suites.h"
 #include "transfer.h"
@@ -24,20 +25,44 @@ static bool captures_equal(const struct capture *a, const struct capture *b) {
         return equal && fingerprint_equal(capture_node(a, capture_height(a), 0)->hash, capture_node(b, capture_height(b), 0)->hash);
 }
 
+static void operate_some(struct world *w, struct freeze *noting) {
+        for (uint64_t n = opgen_random(&w->gen, 4); n > 0; n--) {
+                operate(w);
+                if (noting)
+                        freeze_note(noting, w->state.tree, &w->changes);
+        }
+}
+
+/* Independent of the freeze: the state that a capture describes has the digest of the real one. */
+static bool builds_its_state(struct capture *c, struct hash128 digest) {
+        CLEANUP(enc_done) struct enc e;
+        struct transfer_begin begin;
+        struct state built;
+        char fault[200];
+        enc_init(&e, WIRE_BODY_MAX);
+        ck_assert_int_eq(capture_object(c, OBJECT_BEGIN, 0, TRANSFER_BY_DIFFERENCE, &e), 0);
+        ck_assert_int_eq(transfer_begin_decode(e.data, e.len, &begin), 0);
+        if (capture_build(c, &begin, e.data, e.len, 0, &built, fault, sizeof(fault)) < 0)
+                return false;
+        bool same = hash128_equal(tree_digest_recompute(built.tree), digest);
+        state_done(&built);
+        return same;
+}
+
 static bool freezes_rightly(struct world *w, bool noted) {
         CLEANUP(freeze_freep) struct freeze *f = freeze_begin(&w->state, FINGERPRINT_SHA256);
         CLEANUP(capture_freep) struct capture *in_portions = NULL, *at_once = NULL;
-        for (bool more = true; more;) {
-                more = freeze_portion(f, &w->state, 1 + opgen_random(&w->gen, 2000));
-                for (uint64_t n = opgen_random(&w->gen, 4); n > 0; n--) {
-                        operate(w);
-                        if (noted)
-                                freeze_note(f, &w->changes);
-                }
-        }
-        ck_assert_int_eq(freeze_end(f, &w->state, 0, &in_portions), 0);
+        uint64_t most = opgen_random(&w->gen, 2) ? 100 : 2000; /* small portions end within directories */
+        do
+                operate_some(w, noted ? f : NULL);
+        while (freeze_copy(f, &w->state, 0, 1 + opgen_random(&w->gen, most)));
+        struct hash128 digest = tree_digest(w->state.tree);
         ck_assert_int_eq(capture_take(&w->state, FINGERPRINT_SHA256, 0, &at_once), 0);
-        return captures_equal(in_portions, at_once);
+        operate_some(w, f); /* too late to belong to it */
+        while (freeze_hash(f, 1 + opgen_random(&w->gen, most)))
+                ;
+        ck_assert_int_eq(freeze_end(f, &in_portions), 0);
+        return captures_equal(in_portions, at_once) && builds_its_state(in_portions, digest);
 }
 
 static unsigned wrong_captures(uint64_t seed, bool noted) {

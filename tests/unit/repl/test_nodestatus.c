@@ -48,6 +48,8 @@ START_TEST(all_see_it) {
         const uint8_t *p;
         size_t n;
         ck_assert(!repl_node_status(c.nodes[0].r, c.nodes[0].node, &p, &n)); /* of oneself one knows it */
+        for (size_t i = 0; i < 3; i++)
+                ck_assert_uint_ge(c.nodes[i].n_statuses, 1);
         say(&c, 0, &o, "load", NULL);
         hc_settle(&c);
         ck_assert(!knows(&c, 1, 0, "load", "7"));

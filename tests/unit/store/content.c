@@ -87,6 +87,10 @@ START_TEST(the_map_agrees_with_a_simple_one) {
                         free_all = free_all && !used[i];
                         used_all = used_all && used[i];
                 }
+                uint64_t free_ones = 0;
+                for (uint64_t i = start; i < start + n && i < m.total; i++)
+                        free_ones += !used[i];
+                ck_assert_uint_eq(map_free_within(&m, start, n), free_ones);
                 ck_assert_int_eq(map_is_free(&m, start, n), free_all);
                 ck_assert_int_eq(map_is_used(&m, start, n), used_all);
                 if (free_all)
@@ -270,7 +274,7 @@ START_TEST(marking_finds_overlaps) {
         ck_assert_uint_eq(content_file_size(c), size);
         ck_assert_uint_eq(content_live_bytes(c), 0);
         struct oplog_extent bad[] = {{0, 10},
-                                     {offset + 1, 10},
+                                     {4095, 10},
                                      {offset, 0},
                                      {size - 4096, 4097},
                                      {size, 1},
@@ -283,6 +287,9 @@ START_TEST(marking_finds_overlaps) {
         }
         ck_assert_int_eq(content_mark_used(c, a.e, a.n), 0);
         ck_assert_int_eq(content_mark_used(c, &(struct oplog_extent){offset + 8192, 5}, 1), -EBADMSG);
+        ck_assert_int_eq(content_mark_used(c, &(struct oplog_extent){offset + 1, 10}, 1), -EBADMSG);
+        ck_assert_int_eq(content_mark_used(c, &(struct oplog_extent){offset + 9999, 5}, 1), -EBADMSG);
+        ck_assert_int_eq(content_mark_used(c, &(struct oplog_extent){offset + 10000, 5}, 1), 0); /* packed behind it */
         ck_assert_uint_eq(content_live_bytes(c), 3 * 4096);
         ck_assert_int_eq(get(c, &a), 0);
         free(a.e);

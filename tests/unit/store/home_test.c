@@ -88,8 +88,8 @@ START_TEST(log_of_another_size) {
                 uint64_t size;
                 const char *reason;
                 bool served;
-        } cases[] = {{MIB, "longer than its database knows", true},
-                     {5000, "shorter than its database knows", true},
+        } cases[] = {{MIB, "longer than the database expects", true},
+                     {5000, "shorter than the database expects", true},
                      {100, "shorter than", false}};
         for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
                 struct bed b;
@@ -246,7 +246,7 @@ static void copy(const char *from_dir, const char *to_dir, const char *name) {
 
 /* A database of each version opens, and is what it was. */
 START_TEST(golden) {
-        static const char *const all[] = {"v1-clean", "v1-log", "v2-clean", "v2-log", "v3-clean", "v3-log"};
+        static const char *const all[] = {"v1-clean", "v1-log", "v2-clean", "v2-log", "v3-clean", "v3-log", "v3-packed-clean", "v3-packed-log"};
         for (size_t i = 0; i < ARRAY_LEN(all); i++) {
                 char dir[64], from[300], path[80], want[HASH128_TEXT + 1] = "", is[HASH128_TEXT];
                 uint64_t epoch = 0, seq = 0;

@@ -25,7 +25,7 @@ START_TEST(a_record_of_an_earlier_life_never_fits) {
         for (unsigned life = 0; life < 3; life++) {
                 ck_assert_int_eq(simdisk_poke(logrig_sim, PATH, place[3] + 20, "!", 1), 0);
                 l = logrig_reopen();
-                ck_assert_uint_eq(logrig_replay(l, 0, SALT, &end, &chain, "behind sequence 2").n, 2);
+                ck_assert_uint_eq(logrig_replay(l, 0, SALT, &end, &chain, "after sequence 2").n, 2);
                 oplog_start(l, 0, SALT, end, chain);
                 struct oplog_record r = logrig_op(3, 50, 0);
                 ck_assert_int_eq(oplog_append(l, &r), 0);

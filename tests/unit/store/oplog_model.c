@@ -100,7 +100,7 @@ static void make(const struct truth *t, struct made *ret) {
         r->n_extents = t->n_extents;
         for (uint32_t i = 0, left = t->payload_len; i < t->n_extents; i++) {
                 uint32_t len = i + 1 == t->n_extents ? left : left / 2;
-                ret->extents[i] = (struct oplog_extent){.offset = (t->variant % 1000 + i * 7 + 1) * 4096, .length = len};
+                ret->extents[i] = (struct oplog_extent){.offset = (t->variant % 1000 + i * 7 + 1) * 4096 + t->variant % 2 * i, .length = len};
                 left -= len;
         }
 }

@@ -26,7 +26,7 @@ START_TEST(an_unknown_operation_is_never_cut_off) {
         for (int start = 0; start < 2; start++) {
                 rig_close(&b.r);
                 ck_assert_int_eq(rig_open(&b.r), -ENOTSUP);
-                ck_assert_ptr_nonnull(strstr(b.r.loaded.reason, "use a newer one"));
+                ck_assert_ptr_nonnull(strstr(b.r.loaded.reason, "upgrade Coterie"));
         }
         bed_end(&b);
 }

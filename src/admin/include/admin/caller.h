@@ -1,10 +1,12 @@
 /* caller.h: identifies the process behind a request.
  *
- * Any thread may call. Reads /proc and keeps no state. */
+ * Any thread may call. Reads /proc, and keeps descriptors of the latest callers open. */
 #pragma once
 
 #include "core/op.h"
 #include "ctl/server.h"
+
+#define CALLER_KEPT_MAX 16u
 
 /* The process name, zero-padded but not always terminated. All zeros if the process is gone. */
 void caller_program(int32_t pid, char program[LIMIT_PROGRAM]);

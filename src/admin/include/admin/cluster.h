@@ -6,6 +6,7 @@
 
 #include "ctl/server.h"
 #include "engine/engine.h"
+#include "store/cluster_id.h"
 
 struct cluster {
         struct engine *engine;
@@ -14,8 +15,6 @@ struct cluster {
         bool standalone; /* net is the loopback transport */
 };
 
-bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_SIZE]);
-void cluster_id_make(uint8_t ret[CLUSTER_ID_SIZE]);
 /* Returns false on a standalone node. */
 bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret);
 /* "node 2 (two)", or "node 2" if it has no name. Returns buf. */

@@ -5,7 +5,9 @@
  * targets are borrowed until every call has been answered. */
 #pragma once
 
+#include "admin/conf_installer.h"
 #include "admin/feed.h"
+#include "admin/history.h"
 #include "admin/images.h"
 #include "admin/leases.h"
 #include "admin/messages.h"
@@ -21,8 +23,10 @@ struct command_targets {
         struct mount_settings *settings;
         struct messages *messages;
         struct conflict_alarm *alarm;
+        struct conf_installer *installer;
         struct nodekeys *nodekeys;
         struct feed_server *feed;
+        struct history_server *history;
         struct lease_server *leases;
         struct images *images;
         void (*stop)(void *ctx); /* requests a shutdown; must not block */

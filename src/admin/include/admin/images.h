@@ -1,7 +1,7 @@
 /* images.h: serves a snapshot of the state to `coterie backup` and `coterie dump`.
  *
- * The control thread runs the command; the main loop expires abandoned snapshots. The object
- * owns the snapshot and borrows everything in its configuration. */
+ * The control thread runs the command; the main loop takes snapshots and expires abandoned ones.
+ * The object owns the snapshot and borrows everything in its configuration. */
 #pragma once
 
 #include "ctl/server.h"
@@ -13,11 +13,17 @@ struct images_config {
         struct shared_state *state;
         struct fs *fs;
         const char *damage; /* what is wrong with the database; if set, snapshots are refused */
-        int wake;           /* waker of the loop that calls images_expire */
+        int wake;           /* waker of the loop that calls images_tick */
 };
 
 struct images *images_new(const struct images_config *config);
 void images_free(struct images *i);
-/* Drops an idle snapshot. Returns milliseconds until the next call is due, or -1 for never. */
-int images_expire(struct images *i);
+/* Takes the next portion of a snapshot, or drops an idle one. Returns milliseconds until the next
+ * call is due, or -1 for never. */
+int images_tick(struct images *i);
+bool images_in_use(struct images *i);
+void images_stop(struct images *i); /* after the last tick: fails a call that still waits */
+/* Under the state's write lock, after each operation and each takeover. `i` may be NULL. */
+void images_applied(struct images *i, const struct tree *t, const struct change_set *changes);
+void images_replaced(struct images *i);
 void images_command(struct images *i, struct ctl_call *c);

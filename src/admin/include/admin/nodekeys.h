@@ -11,6 +11,7 @@ struct nodekeys;
 
 struct nodekeys *nodekeys_new(struct engine *engine, struct net *net);
 void nodekeys_free(struct nodekeys *k);
+uint32_t nodekeys_self(struct nodekeys *k); /* this node's id; 0: not known yet */
 /* Sets a key of this node; a NULL value removes it. Fails like nodestatus_set. */
 errint_t nodekeys_set(struct nodekeys *k, const char *key, const void *value, size_t n);
 /* Appends a node's encoded pairs to e. Returns -ENOENT if the node is not a member. */

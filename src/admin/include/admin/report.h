@@ -15,6 +15,7 @@ struct report_sources {
         const struct options *options; /* only for options that are fixed at startup */
         struct mount_settings *settings;
         struct shared_state *state;
+        struct fs *fs;
         const struct metrics *metrics;
         struct conflicts *conflicts;
         struct conflict_alarm *alarm;
@@ -25,6 +26,8 @@ struct report_sources {
         bool looks;          /* the store is read-only by request, not because it failed */
 };
 
+/* Whether the mount takes all changes, at least after a wait. */
+bool report_writable(const struct report_sources *src);
 char *report_status(const struct report_sources *src);  /* JSON */
 char *report_metrics(const struct report_sources *src); /* Prometheus text format */
 char *report_usage(struct shared_state *shared);        /* JSON, per user */

@@ -8,7 +8,7 @@
 
 #define METRICS_TABLE(X)                                                                                                                   \
         X(OPERATIONS, "operations", "operations applied")                                                                                  \
-        X(OPERATIONS_REFUSED, "operations_refused", "operations applied with an errno")                                                    \
+        X(OPERATIONS_REFUSED, "operations_refused", "operations that were applied with an error")                                                    \
         X(CONTENT_OPERATIONS, "content_operations", "operations that wrote file content")                                                  \
         X(FUSE_REQUESTS, "fuse_requests", "requests received from the kernel")                                                             \
         X(FUSE_WRITE_CALLS, "fuse_write_calls", "WRITE requests received")                                                                 \
@@ -16,42 +16,42 @@
         X(FUSE_WRITE_MAX, "fuse_write_max", "largest WRITE received, bytes")                                                               \
         X(FUSE_GETXATTR, "fuse_getxattr", "GETXATTR requests received")                                                                    \
         X(FUSE_FORGETS, "fuse_forgets", "inodes forgotten by the kernel")                                                                  \
-        X(OPENS_KEPT, "opens_kept", "opened files and directories whose pages and listings the kernel may go on using")                    \
-        X(NEGATIVE_ENTRIES, "negative_entries", "answers that there is no such name, which the kernel keeps")                                                                  \
+        X(OPENS_KEPT, "opens_kept", "opens that kept the kernel's cached pages or listing")                    \
+        X(NEGATIVE_ENTRIES, "negative_entries", "negative lookups cached by the kernel")                                                                  \
         X(LOOKUPS, "lookups", "LOOKUP requests received")                                                                                  \
         X(GETATTRS, "getattrs", "GETATTR and STATX requests received")                                                                     \
         X(OPENS, "opens", "OPEN requests received")                                                                                        \
         X(READS, "reads", "READ requests received")                                                                                        \
-        X(READ_BYTES, "read_bytes", "bytes answered to READ")                                                                              \
+        X(READ_BYTES, "read_bytes", "bytes returned by READ")                                                                              \
         X(READDIRS, "readdirs", "READDIR and READDIRPLUS requests received")                                                               \
         X(FLUSHES, "fuse_flushes", "FLUSH requests received")                                                                              \
         X(INVALIDATIONS, "invalidations", "notifications sent to the kernel")                                                              \
         X(EPOCHS, "invalidation_epochs", "resets of the kernel's whole name cache; always 0")                                              \
         X(LOOKUP_PAUSES, "lookup_pauses", "times that path walks through a directory waited for its names to be invalidated")              \
-        X(NOTIFY_EVENTS, "notify_events", "changes of other nodes that were told to who watches files here")                               \
-        X(NOTIFY_INSTEAD, "notify_instead", "of these, told by another event, for the name was in use already")                            \
-        X(NOTIFY_COALESCED, "notify_coalesced", "changes of other nodes that were told together with a later one")                         \
-        X(NOTIFY_DROPPED, "notify_dropped", "changes of other nodes that were not told")                                                   \
-        X(NOTIFY_RESYNCS, "notify_resyncs", "times that all who watch files were told to look for themselves")                             \
-        X(NOTIFY_SCANS, "notify_scans", "looks at which processes watch files")                                                            \
+        X(NOTIFY_EVENTS, "notify_events", "changes from other nodes reported to inotify watchers")                               \
+        X(NOTIFY_INSTEAD, "notify_instead", "changes reported with a substitute event because the name was in use")                            \
+        X(NOTIFY_COALESCED, "notify_coalesced", "changes from other nodes merged into a later event")                         \
+        X(NOTIFY_DROPPED, "notify_dropped", "changes from other nodes that were not reported")                                                   \
+        X(NOTIFY_RESYNCS, "notify_resyncs", "times that all watchers were told to rescan")                             \
+        X(NOTIFY_SCANS, "notify_scans", "scans for processes that watch files")                                                            \
         X(NOTIFY_CALLERS, "notify_callers", "starts of the herald process")                                                                \
         X(LOG_RECORDS, "log_records", "records appended to the operation log")                                                             \
         X(LOG_BYTES, "log_bytes", "bytes written to the operation log, padding included")                                                  \
         X(LOG_FLUSHES, "log_flushes", "flushes of the operation log")                                                                      \
         X(CONTENT_BYTES, "content_bytes", "bytes written to the content file")                                                             \
         X(CONTENT_FLUSHES, "content_flushes", "flushes of the content file")                                                               \
-        X(HOME_BYTES, "home_bytes", "bytes written by SQLite to the home, as whole pages of 4 KiB")                                        \
+        X(HOME_BYTES, "home_bytes", "bytes written by SQLite to the database, in whole 4 KiB pages")                                        \
         X(HOME_FLUSHES, "home_flushes", "flushes by SQLite")                                                                               \
-        X(BARRIERS, "barriers", "barriers done")                                                                                           \
-        X(CHECKPOINTS, "checkpoints", "checkpoints done")                                                                                  \
-        X(STORE_ERRORS, "store_errors", "failed calls of the store's I/O")                                                                 \
+        X(BARRIERS, "barriers", "barriers completed")                                                                                           \
+        X(CHECKPOINTS, "checkpoints", "checkpoints completed")                                                                                  \
+        X(STORE_ERRORS, "store_errors", "failed I/O calls on the database files")                                                                 \
         X(MESSAGES_SENT, "messages_sent", "messages handed to the transport")                                                              \
         X(MESSAGES_DELIVERED, "messages_delivered", "messages delivered by the transport")                                                 \
-        X(VIEW_CHANGES, "view_changes", "views begun")                                                                                     \
+        X(VIEW_CHANGES, "view_changes", "membership changes")                                                                                     \
         X(STALLS, "stalls", "times that the ring made no progress for stall_timeout")                                                      \
         X(CONFLICTS, "conflicts", "operations kept as conflict records")                                                                   \
         X(FEED_EVENTS, "feed_events", "events recorded for the change feed")                                                               \
-        X(FEED_GAPS, "feed_gaps", "gaps told to readers of the change feed")
+        X(FEED_GAPS, "feed_gaps", "gaps reported to readers of the change feed")
 
 enum metric {
 #define X(id, name, help) METRIC_##id,
@@ -65,11 +65,11 @@ enum metric {
  * microseconds and more than the one before, the last one what took longer than the last bound. */
 #define HISTOGRAM_BUCKETS 26u /* 1 us to 16.8 s, and more */
 #define HISTOGRAM_TABLE(X)                                                                                                                 \
-        X(FLUSH_LOG, "flush_seconds", "of", "log", "writing records through to the medium, with the content that they name")               \
+        X(FLUSH_LOG, "flush_seconds", "of", "log", "time to flush log records and their content to disk")               \
         X(FLUSH_BARRIER, "flush_seconds", "of", "barrier", "")                                                                             \
-        X(CHECKPOINT, "checkpoint_seconds", "", "", "bringing home what changed since the checkpoint before")                              \
-        X(VIEW_CHANGE, "view_change_seconds", "", "", "from losing a view to being primary again")                                         \
-        X(REPLICATION_ORDER, "replication_seconds", "part", "order", "parts of an operation's way through the cluster")                    \
+        X(CHECKPOINT, "checkpoint_seconds", "", "", "time to checkpoint the log into the database")                              \
+        X(VIEW_CHANGE, "view_change_seconds", "", "", "time from a membership change until the node is writable again")                                         \
+        X(REPLICATION_ORDER, "replication_seconds", "part", "order", "time per replication phase of an operation")                    \
         X(REPLICATION_APPLY, "replication_seconds", "part", "apply", "")                                                                   \
         X(REPLICATION_DISK, "replication_seconds", "part", "disk", "")                                                                     \
         X(REPLICATION_INVALIDATE, "replication_seconds", "part", "invalidate", "")                                                         \

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/log.h"
+#include "base/units.h"
 #include "base/user_dirs.h"
 #include "core/limits.h"
 
@@ -13,50 +14,51 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
 
 #define OPTION_AUTO     2u /* as the maximum of an OPTION_BOOL: it also takes "auto", with this value */
 #define OPTION_TEXT_MAX 4096u
-#define DURATION_NEVER UINT64_MAX
+#define COROSYNC_CONF  "/etc/corosync/corosync.conf"
 #define GROUP_NONE     UINT32_MAX
 
 /* X(field, type, "name", "default", min, max, "choices, in order of their values", "help"). Durations are kept in milliseconds, groups as their number. */
 #define OPTIONS_TABLE(X)                                                                                                                   \
-        X(standalone, OPTION_BOOL, "standalone", "no", 0, 1, NULL, "one node alone, without corosync")                                     \
-        X(db, OPTION_TEXT, "db", "", 1, OPTION_TEXT_MAX, NULL, "the database file; PATH-oplog and PATH-content lie beside it")             \
-        X(mount_at, OPTION_TEXT, "mountpoint", "", 0, OPTION_TEXT_MAX, NULL, "where to mount, if the command line does not say it")             \
-        X(run_dir, OPTION_TEXT, "run_dir", RUN_DIR_SYSTEM, 1, RUN_DIR_MAX, NULL, "directory of the control socket and the pid file; $XDG_RUNTIME_DIR/coterie for a user who cannot write the default") \
-        X(control_group, OPTION_GROUP, "control_group", "", 0, GROUP_NONE, NULL, "whose members may look at the daemon without being root, and change nothing; empty: nobody") \
+        X(standalone, OPTION_BOOL, "standalone", "no", 0, 1, NULL, "run as a single node, without corosync")                                     \
+        X(db, OPTION_TEXT, "db", "", 1, OPTION_TEXT_MAX, NULL, "the database file; PATH-oplog and PATH-content are stored next to it")             \
+        X(mount_at, OPTION_TEXT, "mountpoint", "", 0, OPTION_TEXT_MAX, NULL, "the mount point, unless given on the command line")             \
+        X(run_dir, OPTION_TEXT, "run_dir", RUN_DIR_SYSTEM, 1, RUN_DIR_MAX, NULL, "directory for the control socket and the pid file; $XDG_RUNTIME_DIR/coterie for users who cannot write to the default") \
+        X(control_group, OPTION_GROUP, "control_group", "", 0, GROUP_NONE, NULL, "group whose members get read-only access to the daemon; empty: none") \
         X(source, OPTION_TEXT, "source", "coterie", 1, 255, NULL, "the name shown as the source in /proc/mounts")                          \
-        X(node, OPTION_NUMBER, "node", "1", 1, UINT32_MAX, NULL, "node number when standalone")                                            \
-        X(group, OPTION_TEXT, "group", "coterie", 1, 100, NULL, "corosync's process group; two trees in one cluster need two")               \
-        X(sync_level, OPTION_CHOICE, "sync_level", "filesystem", 0, 2, "none filesystem file", "what is durable before an operation is acknowledged") \
+        X(node, OPTION_NUMBER, "node", "1", 1, UINT32_MAX, NULL, "node id in standalone mode")                                            \
+        X(group, OPTION_TEXT, "group", "coterie", 1, 100, NULL, "corosync process group; each tree in a cluster needs its own")               \
+        X(sync_level, OPTION_CHOICE, "sync_level", "filesystem", 0, 2, "none filesystem file", "durability of an acknowledged operation") \
         X(sync_method, OPTION_CHOICE, "sync_method", "fdatasync", 0, 4, "fdatasync fsync open_datasync open_sync syncfs", "how log writes are made durable") \
-        X(direct, OPTION_BOOL, "direct", "yes", 0, 1, NULL, "O_DIRECT for the log at level file")                                          \
-        X(padding, OPTION_CHOICE, "padding", "auto", 0, 2, "auto 512 4096", "records at level file are padded to so many bytes; auto: the logical sector") \
-        X(log_size, OPTION_BYTES, "log_size", "16M", MIB, GIB, NULL, "operation log, both halves together, when it is created")            \
-        X(commit_interval, OPTION_DURATION, "commit_interval", "5s", 100, 3600000, NULL, "at level filesystem a barrier comes at least so often") \
-        X(commit_bytes, OPTION_BYTES, "commit_bytes", "8M", 64 * KIB, GIB, NULL, "and after so many bytes since the last one")             \
-        X(gather_time, OPTION_DURATION, "gather_time", "1s", 10, 60000, NULL, "writes to an open file become one operation after so long, or at close") \
-        X(feed_size, OPTION_BYTES, "feed_size", "1M", 64 * KIB, 256 * MIB, NULL, "memory for the last events of the change feed, for those who come back to it; about 80 bytes and the paths each") \
-        X(threads, OPTION_NUMBER, "threads", "0", 0, 64, NULL, "threads that serve the kernel; 0: by the number of processors")            \
-        X(max_write, OPTION_BYTES, "max_write", "0", 0, MIB, NULL, "largest write request; 0: what the kernel gives, at most 1M")          \
-        X(cache, OPTION_BOOL, "cache", "yes", 0, 1, NULL, "the kernel may cache names, attributes and pages")                              \
+        X(direct, OPTION_BOOL, "direct", "yes", 0, 1, NULL, "use O_DIRECT for the log at sync level file")                                          \
+        X(padding, OPTION_CHOICE, "padding", "auto", 0, 2, "auto 512 4096", "pad log records to this size at sync level file; auto: the logical sector size") \
+        X(log_size, OPTION_BYTES, "log_size", "16M", MIB, GIB, NULL, "total size of a newly created operation log")            \
+        X(commit_interval, OPTION_DURATION, "commit_interval", "5s", 100, 3600000, NULL, "at sync level filesystem, flush at least this often") \
+        X(commit_bytes, OPTION_BYTES, "commit_bytes", "8M", 64 * KIB, GIB, NULL, "at sync level filesystem, also flush after this many bytes")             \
+        X(gather_time, OPTION_DURATION, "gather_time", "1s", 10, 60000, NULL, "commit writes to an open file after this long, or at close") \
+        X(feed_size, OPTION_BYTES, "feed_size", "2M", 64 * KIB, 256 * MIB, NULL, "memory for recent change feed events, so that readers can resume; each takes about 80 bytes plus its paths") \
+        X(threads, OPTION_NUMBER, "threads", "0", 0, 64, NULL, "threads that serve kernel requests; 0: based on the number of processors")            \
+        X(max_write, OPTION_BYTES, "max_write", "0", 0, MIB, NULL, "largest write request; 0: the kernel's limit, at most 1M")          \
+        X(cache, OPTION_BOOL, "cache", "yes", 0, 1, NULL, "let the kernel cache names, attributes and pages")                              \
         X(epoch, OPTION_BOOL, "epoch", "yes", 0, 1, NULL, "for tests; no: use only the cache notifications that Linux 6.12 has")           \
         X(expire, OPTION_BOOL, "expire", "yes", 0, 1, NULL, "for tests; no: use only the cache notifications that Linux 6.1.0 has")        \
-        X(notify, OPTION_BOOL, "notify", "yes", 0, 1, NULL, "who watches files with inotify(7) hears of what other nodes change")              \
-        X(dev, OPTION_BOOL, "dev", "no", 0, 1, NULL, "device nodes on the mount can be opened")                                            \
-        X(suid, OPTION_BOOL, "suid", "no", 0, 1, NULL, "setuid bits on the mount count")                                                   \
-        X(exec, OPTION_BOOL, "exec", "yes", 0, 1, NULL, "programs on the mount can be run")                                               \
+        X(notify, OPTION_BOOL, "notify", "yes", 0, 1, NULL, "report transactions and changes from other nodes to inotify(7) watchers")              \
+        X(dev, OPTION_BOOL, "dev", "no", 0, 1, NULL, "allow device nodes on the mount to be opened")                                            \
+        X(suid, OPTION_BOOL, "suid", "no", 0, 1, NULL, "honor setuid and setgid bits on the mount")                                                   \
+        X(exec, OPTION_BOOL, "exec", "yes", 0, 1, NULL, "allow programs on the mount to be executed")                                               \
         X(read_only, OPTION_BOOL, "read_only", "no", 0, 1, NULL, "mount read-only; with standalone, the database is not written either")   \
-        X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "auto", 0, OPTION_AUTO, NULL, "while requests come densely, all idle processors poll instead of sleeping (/dev/cpu_dma_latency): faster answers for more power; auto: only in a virtual machine with at most 4 processors") \
-        X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "flock(2) and fcntl(2) locks hold on all nodes, or are this node's own, which the kernel keeps by itself; auto: local if standalone") \
-        X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "a member that makes no progress for so long is expelled") \
-        X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long a quorum that needs a forgetful member waits for the others; or never") \
-        X(read_only_grace, OPTION_DURATION, "read_only_grace", "5s", 1, 300000, NULL, "how long a request waits for a quorum to come back") \
-        X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "calls fail when corosync's ring makes no progress for so long") \
-        X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "bytes sent and not yet acknowledged by all")        \
-        X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "a daemon whose loops make no step for so long is reported in the log; or never") \
-        X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "and killed after so long; or never")                  \
-        X(dead_mount, OPTION_CHOICE, "dead_mount", "keep", 0, 1, "keep detach", "the mount of a daemon that died: every call fails until the next start, or it is unmounted") \
-        X(log_level, OPTION_CHOICE, "log_level", "info", 0, 4, "error warning notice info debug", "how much is logged")                    \
-        X(log_file, OPTION_TEXT, "log_file", "", 0, OPTION_TEXT_MAX, NULL, "log there; empty: standard error in the foreground, else syslog, else RUN-DIR/coteried.log")
+        X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "auto", 0, OPTION_AUTO, NULL, "under load, keep idle processors polling (/dev/cpu_dma_latency) for lower latency at higher power use; auto: only in a virtual machine with at most 4 processors") \
+        X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "whether flock(2) and fcntl(2) locks apply to the whole cluster or only to this node; auto: local if standalone") \
+        X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "expel a member that makes no progress for this long") \
+        X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long to wait for offline nodes if the quorum relies on a node that may have lost writes; or never") \
+        X(read_only_grace, OPTION_DURATION, "read_only_grace", "5s", 1, 300000, NULL, "how long a request waits for the quorum to return") \
+        X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "fail calls when the corosync ring makes no progress for this long") \
+        X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "limit on bytes sent but not yet acknowledged by all members")        \
+        X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "log an error if the daemon makes no progress for this long; or never") \
+        X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "kill the daemon if it makes no progress for this long; or never")                  \
+        X(dead_mount, OPTION_CHOICE, "dead_mount", "keep", 0, 1, "keep detach", "what happens to the mount if the daemon dies: keep it, with every call failing until the next start, or detach it") \
+        X(corosync_conf, OPTION_TEXT, "corosync_conf", COROSYNC_CONF, 0, OPTION_TEXT_MAX, NULL, "the file that `coterie cluster conf apply` on any member replaces; empty: refuse that") \
+        X(log_level, OPTION_CHOICE, "log_level", "info", 0, 4, "error warning notice info debug", "log verbosity")                    \
+        X(log_file, OPTION_TEXT, "log_file", "", 0, OPTION_TEXT_MAX, NULL, "log to this file; empty: standard error in the foreground, otherwise syslog or RUN-DIR/coteried.log")
 
 struct option_value {
         uint64_t number;
@@ -115,11 +117,11 @@ errint_t options_reload(const struct options *from, struct options *ret, char re
 /* FILE:LINE: in front of each reason. -ENOENT and others: the file cannot be read. */
 errint_t config_read(struct options *o, const char *path, char reason[OPTIONS_REASON]);
 errint_t config_read_stream(struct options *o, FILE *f, const char *path, char reason[OPTIONS_REASON]); /* path: for the reason alone */
+/* The file that coterie.service reads: in /etc, or else below the prefix of a build that was installed by hand. */
+const char *config_installed(void);
 void options_usage(int fd);
 
 /* Parsing of values, also for `coterie set`. */
-errint_t parse_bytes(const char *text, uint64_t *ret);    /* 64K, 8M, 1G */
-errint_t parse_duration(const char *text, uint64_t *ret); /* 500ms, 5s, 2min, 1h, never; a bare number: seconds */
 errint_t parse_bool(const char *text, uint64_t *ret);     /* yes no true false on off 1 0 */
 errint_t parse_group(const char *text, uint64_t *ret);    /* a name that the system knows, or a number; "": GROUP_NONE */
 void format_bytes(uint64_t v, char *buf, size_t size);

@@ -26,8 +26,11 @@ struct discarded_item {
         struct blob *content; /* of a file, or the target of a symlink */
         uint8_t *xattrs;      /* as tree_xattrs_encode gives them */
         size_t xattrs_len;
-        char *hard_link; /* another path of the same inode, or NULL */
-        uint64_t value;  /* SETTING */
+        union {
+                char *hard_link; /* ENTRY: another path of the same inode, or NULL */
+                char *text;      /* SETTING: the value if it is a text; NULL if that is empty */
+        };
+        uint64_t value; /* SETTING: as settings_get gives it */
 
         /* Who made the change. The node is 0 if it is unknown. Without has_caller, `operation` is
          * inferred from the difference and `pos` is at or after the change. */
@@ -46,5 +49,10 @@ struct discarded {
 
 /* Appends a zeroed item. The pointer is valid until the next call. */
 struct discarded_item *discarded_add(struct discarded *d);
+/* Fills value and text. */
+void discarded_set_value(struct discarded_item *item, const struct settings *s,
+                         const struct setting_info *info);
+/* The value of a SETTING, as settings_set takes it. */
+void discarded_value_text(const struct discarded_item *item, char ret[SETTING_TEXT_MAX]);
 void discarded_free(struct discarded *d);
 DEFINE_FREEP(discarded_free, struct discarded)

@@ -7,9 +7,13 @@
 
 #include "base/base.h"
 
-#define FEATURE_LEVEL_FIRST  1u
-#define FEATURE_LEVEL_NEWEST 2u
-#define FEATURE_LEVEL_NAME   "feature_level"
+#define FEATURE_LEVEL_FIRST   1u
+#define FEATURE_LEVEL_NEWEST  2u
+#define FEATURE_LEVEL_TEMP    2u /* temporary names */
+#define FEATURE_LEVEL_HISTORY 2u
+#define FEATURE_LEVEL_RULES   2u /* path rules */
+#define FEATURE_LEVEL_TXN     2u /* transactions */
+#define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;
 /* The level that a tree must have for this operation. */

@@ -1,10 +1,10 @@
 /* feed.h: the change feed's events: what an operation did to the tree, for people and programs that watch it.
  *
- * One event per operation that changed something, at the operation's position; so events are the same on all nodes, in the same order and under the
+ * One event per operation that changed something (of a transaction: one per step), at the operation's position; so events are the same on all nodes, in the same order and under the
  * same positions. An event names paths as they were right after the operation. Pure; the caller locks the tree as for reading.
  *
  * Encoded: u8 kind · u8 flags · v epoch · v sequence · v epoch and v sequence of what came before · s seconds · v nanoseconds · v node · v uid · v gid ·
- * s pid · bytes program · v inode · v size · v links · bytes name · bytes from · v count and bytes each of paths. It stays in memory: it has no versions. */
+ * s pid · bytes program · v inode · v size · v links · bytes name · bytes from · v count and bytes each of paths · [of a transaction: v part · v parts]. It stays in memory: it has no versions. */
 #pragma once
 
 #include "core/state.h"
@@ -45,13 +45,14 @@ struct feed_event {
         char program[LIMIT_PROGRAM + 1];
         uint64_t ino, size; /* size: of the content afterwards */
         uint32_t links;     /* names that the inode has afterwards; of a directory: 0 */
+        uint32_t part, parts; /* of a transaction: this event, from 1, and how many it has; else 0 */
         struct feed_text name, from;
         struct feed_text paths[FEED_PATHS_MAX]; /* [0] is the path; WRITE, ATTR, XATTR: all names, in order of their bytes */
         size_t n_paths;                         /* 0: too long to tell (SETTING, GAP, MARK: has none) */
 };
 
 /* What op did, as result, changes and the tree after it say. False: nothing that the feed tells. Paths lie in `room`, all else where op has it. `prev` is
- * left zero. */
+ * left zero, and so are part and parts. `changes`: one part of a set (change_set_part). */
 bool feed_event_of(const struct op *op, const struct op_result *result, const struct change_set *changes, const struct tree *t, struct position pos,
                    char room[FEED_PATH_BYTES], struct feed_event *ret);
 void feed_event_encode(const struct feed_event *ev, struct enc *e); /* fits in FEED_EVENT_MAX */

@@ -27,6 +27,8 @@
 #define LIMIT_LOCK_WAITS_MAX 65536u
 #define LIMIT_TEXT_POOL (64 * MIB)     /* open virtual files of a node; src/fs/budget.h divides pools among users */
 #define LIMIT_UNLINKED_POOL_FILES 16u  /* unlinked files of a node, in files of the largest size */
+#define LIMIT_TEMP_FILES 1024u         /* of a node with a temporary name; further ones are created like any file */
+#define LIMIT_RESERVED_INOS 4096u      /* inode numbers that one operation may reserve */
 #define LIMIT_LEASE_TTL_MS (UINT64_C(1000) * 86400 * 365) /* a year */
 #define LIMIT_LOG_TAG 32u              /* bytes of a tag in the cluster log */
 #define LIMIT_LOG_TEXT 1024u           /* of a message, escaped */
@@ -35,11 +37,17 @@
 #define LIMIT_LOG_BYTES_DEFAULT (512 * KIB)
 #define LIMIT_LOG_BYTES_MAX (4 * MIB)
 #define LIMIT_PROGRAM 16u              /* bytes of a process name kept with an operation, as TASK_COMM_LEN */
+#define LIMIT_TXN_PATHS 16384u         /* entries of a transaction */
+#define LIMIT_TXN_CONTENT (64 * MIB)   /* its contents together, before compression */
+#define LIMIT_TXN_TABLE (16 * MIB)     /* its paths and attributes, encoded */
 
+#define HISTORY_VERSIONS_MAX 1024u     /* upper end of the setting */
 #define BLOB_CHUNK (16 * KIB)          /* unit of sharing between versions of a content */
 #define OP_HEAD_MAX (192 * KIB)        /* an encoded operation without its payload; holds a whole xattr and a full extent list */
 #define OP_EXTENTS_MAX 8192u           /* extents in one write operation: more are merged or flushed by the gatherer */
-#define OP_PAYLOAD_MAX LIMIT_FILE_SIZE_MAX
+#define OP_CONTENT_MAX LIMIT_FILE_SIZE_MAX /* the payload of an operation on one file */
+#define OP_PAYLOAD_MAX (LIMIT_TXN_CONTENT + LIMIT_TXN_TABLE)
 
 static_assert(LIMIT_XATTR_VALUE + LIMIT_XATTR_NAME + 1024 < OP_HEAD_MAX, "a SETXATTR fits in a head");
+static_assert(OP_CONTENT_MAX <= LIMIT_TXN_CONTENT, "a transaction holds the largest file");
 static_assert(OP_EXTENTS_MAX * 20 < OP_HEAD_MAX, "an extent takes at most 20 bytes encoded");

@@ -22,7 +22,7 @@ enum op_kind {
         OP_WRITE = 7,      /* content: extents, truncation, append */
         OP_SETXATTR = 8,   /* flags XATTR_CREATE, XATTR_REPLACE; may change the mode with it (POSIX ACLs) */
         OP_REMOVEXATTR = 9,
-        OP_RESERVE_INO = 10, /* takes a number from the counter for an O_TMPFILE that is local until it is linked */
+        OP_RESERVE_INO = 10, /* takes numbers from the counter for files that are local at first: O_TMPFILE, temporary names */
         OP_ADOPT = 11,       /* links such a file: the inode with all its attributes, xattrs and content (the payload), under a name */
         OP_SETTING = 12,     /* a replicated setting: name and text; empty text: back to the default */
         /* Locks (core/lock.h). Whoever holds or waits is (origin.node, origin.incarnation, owner); result.offset of LOCK and LEASE_TAKE is 0 if
@@ -35,6 +35,7 @@ enum op_kind {
         OP_LEASE_KEEP = 18,   /* its time begins anew; -ESTALE: another token's, or nobody's */
         OP_LEASE_DROP = 19,   /* its holder's, or (with `kept`) a member's that found its time passed; -ESTALE: it was kept since, or is gone */
         OP_LOG = 20,          /* a message for all nodes, in the cluster log */
+        OP_TXN = 21,          /* several paths, all or none (core/txn.h) */
         OP_KIND_COUNT
 };
 
@@ -59,7 +60,7 @@ struct op_payload {
         uint64_t raw_len;    /* bytes after decompression */
         const uint8_t *data; /* as stored and sent */
         size_t len;
-        struct blob *source; /* WRITE without APPEND, where it was made: a content with these bytes at their places; NULL: unknown */
+        struct blob *source; /* ADOPT, and WRITE without APPEND, where it was made: a content with these bytes at their places; NULL: unknown */
 };
 
 enum { SETATTR_MODE = 1, SETATTR_UID = 2, SETATTR_GID = 4, SETATTR_ATIME = 8, SETATTR_MTIME = 16,
@@ -73,6 +74,16 @@ enum { WRITE_APPEND = 1, /* extent offsets count from the end of the file at app
 enum { LOCK_EXCLUSIVE = 1, /* exclusive */
        LOCK_WHOLE = 2, /* flock(2) */
        LOCK_WAIT = 4 };
+
+/* How an adopted file gets its name. All but the first are for files with a temporary name, and need feature level 2. */
+enum adopt_how {
+        ADOPT_TMPFILE = 0,          /* -EEXIST if the name is taken */
+        ADOPT_PUBLISH = 1,          /* under the temporary name; if that is taken, under temp_names_aside */
+        ADOPT_RENAME = 2,           /* replaces what has the name */
+        ADOPT_RENAME_NOREPLACE = 3,
+        ADOPT_LINK = 4,             /* and is published under `from` as well */
+};
+static inline bool adopt_has_source(enum adopt_how how) { return how >= ADOPT_RENAME; }
 
 struct op {
         enum op_kind kind;
@@ -91,7 +102,8 @@ struct op {
                         bool or_open; /* O_CREAT without O_EXCL: an existing name is a success that changes nothing, result.ino names it */
                 } create;
                 struct { uint64_t ino, parent; struct op_name name; } link;
-                struct { uint64_t parent; struct op_name name; } unlink, rmdir;
+                struct { uint64_t parent; struct op_name name;
+                         uint64_t lock, renewed; /* RMDIR, if lock is not 0: only that lock directory, last renewed then (rule.h) */ } unlink, rmdir;
                 struct { uint64_t parent; struct op_name name; uint64_t new_parent; struct op_name new_name; uint32_t flags; } rename;
                 struct { uint64_t ino; uint32_t mask; uint32_t mode /* permissions */, uid, gid; struct timestamp atime, mtime; } setattr;
                 struct {
@@ -106,7 +118,11 @@ struct op {
                          bool kill_sgid; } setxattr;
                 struct { uint64_t ino; struct op_name name; } removexattr;
                 struct { uint64_t ino; uint64_t parent; struct op_name name; struct attr attr;
-                         const uint8_t *xattrs; size_t xattrs_len; /* as tree_xattrs_encode gives */ } adopt; /* payload: the content */
+                         const uint8_t *xattrs; size_t xattrs_len; /* as tree_xattrs_encode gives */
+                         enum adopt_how how;
+                         uint64_t from_parent; struct op_name from; /* the temporary name, if adopt_has_source */
+                         uint32_t reserve; /* also reserves so many numbers; not with ADOPT_TMPFILE */ } adopt; /* payload: the content */
+                struct { uint32_t extra; /* numbers beyond the first; needs feature level 2 */ } reserve_ino;
                 struct { struct op_name name; const char *text; size_t len; } setting;
                 struct { uint64_t ino, owner; uint32_t flags; /* LOCK_* */ uint64_t start, end; /* inclusive; 0 and UINT64_MAX for flock */ } lock, unlock;
                 struct { uint64_t number; } withdraw;
@@ -114,9 +130,12 @@ struct op {
                 struct { struct op_name name; uint64_t owner, ttl_ms; uint32_t flags; /* LOCK_WAIT */ } lease_take;
                 struct { struct op_name name; uint64_t token, kept; /* DROP: if not 0, only unless kept after that position */ } lease_keep, lease_drop;
                 struct { uint8_t severity; const char *tag, *text; size_t tag_len, text_len; } log; /* as clusterlog_check_text likes them */
+                struct { const uint8_t *table; size_t table_len; } txn; /* a long table is the end of the payload */
         };
         struct op_payload payload;
 };
+
+static inline bool op_breaks_lock(const struct op *op) { return op->kind == OP_RMDIR && op->rmdir.lock != 0; }
 
 /* Appends the head. Refuses (-EINVAL, -ENAMETOOLONG, -E2BIG) what apply would have to abort on; a decoded op always encodes to the
  * same bytes. */
@@ -132,5 +151,5 @@ bool op_name_valid(const char *text, size_t len);
 struct op_result {
         int32_t error; /* 0 or a negative errno */
         uint64_t ino;  /* CREATE, LINK, ADOPT, RESERVE_INO; of the inode written, changed or locked otherwise; LEASE_TAKE: the token */
-        uint64_t offset; /* WRITE_APPEND: where the first byte went; LOCK, LEASE_TAKE: 0 granted, else queued */
+        uint64_t offset; /* WRITE_APPEND: where the first byte went; ADOPT: the first reserved number; LOCK, LEASE_TAKE: 0 granted, else queued */
 };

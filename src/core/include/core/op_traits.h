@@ -14,6 +14,7 @@ enum op_trait {
         OP_EDITS_LOCKS = 1 << 3,   /* applies to the lock table, not to the tree */
         OP_USES_BALLAST = 1 << 4,  /* is allowed on a full disk */
         OP_KEPT_IF_LOST = 1 << 5,  /* becomes a conflict record if its history is discarded */
+        OP_SKIPS_KERNEL = 1 << 6,  /* does not come from a kernel, so its origin's must be told */
 };
 
 #define OP_TARGETS_MAX 2u

@@ -38,7 +38,7 @@ typedef bool (*tree_entry_fn)(void *ctx, uint64_t cookie, const char *name, size
 errint_t tree_readdir(const struct tree *t, uint64_t dir, uint64_t after, tree_entry_fn fn, void *ctx);
 errint_t tree_xattr_get(const struct tree *t, uint64_t ino, const char *name, size_t len, const uint8_t **ret, size_t *ret_len); /* valid until the next apply; -ENODATA */
 typedef bool (*tree_xattr_fn)(void *ctx, const char *name, size_t len, const uint8_t *value, size_t value_len);
-errint_t tree_xattr_each(const struct tree *t, uint64_t ino, tree_xattr_fn fn, void *ctx); /* in byte order of names */
+errint_t tree_xattr_each(const struct tree *t, uint64_t ino, tree_xattr_fn fn, void *ctx); /* in byte order of names; not reserved ones (rule.h) */
 errint_t tree_xattrs_encode(const struct tree *t, uint64_t ino, struct enc *e);
 /* A path of an inode ("/a/b"; one of several for hard links; orphans have none: -ENOENT). Writes at most size bytes with the NUL. */
 errint_t tree_path(const struct tree *t, uint64_t ino, char *buf, size_t size);

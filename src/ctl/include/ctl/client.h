@@ -18,5 +18,7 @@ void ctl_result_done(struct ctl_result *r);
 errint_t ctl_ask(int fd, size_t n, const char *const *words, struct ctl_result *ret);
 /* The request alone; ctl_next has its answer. */
 errint_t ctl_send(int fd, size_t n, const char *const *words);
+/* The same with a descriptor, for what is too large for a request. */
+errint_t ctl_send_attached(int fd, size_t n, const char *const *words, int attached);
 /* The next reply, where a request has more than one. */
 errint_t ctl_next(int fd, struct ctl_result *ret);

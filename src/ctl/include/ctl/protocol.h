@@ -5,7 +5,8 @@
  *   wait:    nothing; sent every second while the command runs: the daemon lives and works on it
  *   reply:   u8 status, varint length and bytes of a message (one line, for people), then the body to the end of the frame (JSON or text)
  * A connection carries requests one after the other; each is answered by any number of waits and one reply. After the request `watch` there are only
- * replies, without an end. After `lease` that was answered by 0, whose message is the fencing token, the requests are `keep` and `drop`. */
+ * replies, without an end. After `lease` that was answered by 0, whose message is the fencing token, the requests are `keep` and `drop`.
+ * The request `txn` comes with a sealed memfd (SCM_RIGHTS): admin/txn.h. */
 #pragma once
 
 #include "base/codec.h"
@@ -21,7 +22,8 @@
 #define CTL_RESTART_TOO_OLD "the running daemon is too old to hand over its mount; stop and start it instead"
 
 enum ctl_type { CTL_REQUEST = 1, CTL_WAIT = 2, CTL_REPLY = 3 };
-enum ctl_status { CTL_OK = 0, CTL_FAILED = 1, CTL_USAGE = 2, CTL_NO_DAEMON = 3 /* the client's own */, CTL_NO_QUORUM = 4 }; /* = exit codes */
+enum ctl_status { CTL_OK = 0, CTL_FAILED = 1, CTL_USAGE = 2, CTL_NO_DAEMON = 3 /* the client's own */, CTL_NO_QUORUM = 4,
+                  CTL_CONDITION = 5 /* of a transaction failed */ }; /* = exit codes */
 
 struct ctl_request {
         size_t n;

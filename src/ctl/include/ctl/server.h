@@ -24,6 +24,7 @@ struct ctl_peer { /* who connected */
         bool reader; /* by the group's right alone */
 };
 struct ctl_peer ctl_call_peer(const struct ctl_call *c);
+int ctl_call_attachment(const struct ctl_call *c); /* the descriptor that came with the request, borrowed; -1: none */
 /* Exactly once per call, from any thread; the call is gone then. body may be NULL. message: one line, "" for none. */
 void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len);
 void ctl_call_fail(struct ctl_call *c, enum ctl_status status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));

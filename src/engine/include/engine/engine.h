@@ -67,6 +67,7 @@ struct engine_hooks {
         void (*role)(void *ctx, bool primary, const char *reason);
         void (*locks_stable)(void *ctx, uint64_t seq); /* EFFECT_STABLE */
         void (*close_notice)(void *ctx, const struct close_notice *notice); /* EFFECT_CLOSE_NOTICE */
+        void (*node_status)(void *ctx);                                     /* EFFECT_NODE_STATUS */
         void (*fatal)(void *ctx, const char *reason); /* the node must stop */
         void *ctx;
 };
@@ -89,6 +90,7 @@ struct engine_config {
 struct engine *engine_new(const struct engine_config *config);
 void engine_set_hooks(struct engine *e, const struct engine_hooks *hooks); /* before engine_start */
 void *engine_hooks_ctx(const struct engine *e);
+const struct state *engine_state(const struct engine *e); /* in a hook under its lock */
 struct position engine_position(const struct engine *e); /* of the state, in a hook under its lock */
 uint64_t engine_primary_epoch(const struct engine *e); /* the epoch in which this node is primary; 0: it is not. From any thread */
 bool engine_ring_stalled(const struct engine *e); /* read-only because the ring makes no progress. From any thread, and in the role hook */

@@ -3,8 +3,7 @@
 #pragma once
 
 #include "repl/repl.h"
-
-#define NOTE_SUFFIX "-note"
+#include "store/files.h"
 
 /* Gives zeros if the file cannot be read. */
 void note_read(const char *db, uint8_t ret[REPL_NOTE_SIZE]);

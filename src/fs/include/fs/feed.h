@@ -39,6 +39,7 @@ struct feed_cursor {
         uint64_t at;
         struct position seen; /* everything up to it was read, or is not wanted */
         bool settled;         /* private: seen is of this history */
+        uint32_t part;        /* private: events read of the transaction that follows `seen` */
 };
 void feed_now(struct feed *f, struct feed_cursor *ret);
 void feed_since(struct feed *f, struct position since, struct feed_cursor *ret); /* what came after it; may lie in the future */

@@ -19,6 +19,7 @@
 #include "core/close_notice.h"
 #include "core/state.h"
 #include "fs/feed.h"
+#include "fs/root_files.h"
 #include <sys/uio.h>
 #include <sys/statvfs.h>
 
@@ -154,6 +155,7 @@ struct fs_config {
         const uint64_t *damaged;
         size_t n_damaged;
         struct feed *feed; /* what FS_VIRTUAL_DIR/events shows; stays the caller's until fs_free. NULL: there is none */
+        struct fs_root_files root_files; /* stay the caller's until fs_free */
 };
 struct fs;
 struct fs *fs_new(const struct fs_config *config);
@@ -161,6 +163,8 @@ void fs_free(struct fs *fs); /* after fs_shutdown, when the backend has answered
 DEFINE_FREEP(fs_free, struct fs)
 void fs_set_gather(struct fs *fs, uint64_t ms); /* also what is gathered already waits no longer than that */
 void fs_tick(struct fs *fs, uint64_t now_ms);  /* flushes what has been gathered for gather_ms */
+errint_t fs_limit(struct fs *fs, const char *setting, errint_t error); /* it refused a request: logs that soon, and returns error */
+errint_t fs_writable(struct fs *fs); /* 0, or -EROFS */
 void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx); /* everything gathered */
 void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx);  /* the same, and whoever waits for a lock gets EINTR */
 /* A local operation was applied (also when it was refused: result says so), state write lock held by the caller, before fs_changed of the same

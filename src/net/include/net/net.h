@@ -69,8 +69,8 @@ struct net {
 
 struct net *net_loop_new(uint32_t node, const struct net_handler *handler);
 
-/* net_corosync: CPG (model v1, with ring ids), libquorum, libvotequorum, cmap. One thread of its own talks to corosync; net_send only
- * queues. Corosync's absence, death or restart is survived: `closed` tells, and the thread connects again by itself.
+/* net_corosync: CPG (model v1, with ring ids), libquorum, libvotequorum, cmap. One thread of its own talks to corosync; net_send
+ * queues what corosync does not take at once. Corosync's absence, death or restart is survived: `closed` tells, and the thread connects again by itself.
  *
  * Seen on corosync 3.1.7, and what the simulator therefore does: CONFCHG carries no ring id, TOTEM follows it; a daemon's join, leave or death
  * gives CONFCHG only; another node's corosync dying gives TOTEM only; a fast merge gives two CONFCHG and one TOTEM; a process that
@@ -84,6 +84,7 @@ struct net_corosync_config {
 struct net_cluster_info {
         bool connected;
         char cluster_name[256];
+        uint64_t config_version; /* of corosync.conf; 0: it has none */
         char problem[256]; /* why not connected, in words */
         uint32_t token_ms, consensus_ms; /* effective; 0 while unknown */
         bool quorate; /* what votequorum said last, of whatever ring */

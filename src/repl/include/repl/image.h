@@ -12,9 +12,16 @@
 
 #define IMAGE_FRAME_MAX (96u * 1024u)
 
-/* Giving: copies everything but content, which is shared; O(inodes). The caller holds the state's read lock for this call alone. */
+/* Giving: copies everything but content, which is shared. That is O(inodes), so it is done in portions of `bytes`, and the state may change
+ * between them: begin, copy while that returns true, prepare while that does, finish. The image is of the state that the last image_copy
+ * saw. The caller holds the state's lock for the calls that are given the state or its tree, and for no others. */
 struct image;
-errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret);
+struct image *image_begin(const struct state *s);
+bool image_copy(struct image *i, const struct state *s, uint64_t adopted, uint64_t bytes);
+void image_note(struct image *i, const struct tree *t, const struct change_set *changes); /* right after each operation, while it is copied */
+bool image_prepare(struct image *i, uint64_t bytes);
+errint_t image_finish(struct image *i);
+errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret); /* all that in one step */
 void image_free(struct image *i);
 DEFINE_FREEP(image_free, struct image)
 struct image_info {

@@ -124,6 +124,7 @@ enum repl_effect_kind {
         EFFECT_FATAL,      /* the node must stop: reason */
         EFFECT_LOG,        /* one line for the log: text, level */
         EFFECT_TRACE,      /* text of a state move */
+        EFFECT_NODE_STATUS,  /* a member, perhaps this one, has sent its node status: see repl_node_status */
         EFFECT_CLOSE_NOTICE, /* close_notice: a question to this node, or an answer */
         EFFECT_STABLE      /* stable.seq: all up to it is stable, with it locks that this node's requests waited for, or an epoch that has just begun */
 };
@@ -132,7 +133,8 @@ struct repl_effect {
         union {
                 struct { const void *data; size_t len; const void *data2; size_t len2; } send; /* two pieces, one message */
                 struct { struct position pos; const struct op *op; const void *head; size_t head_len; const struct change_set *changes;
-                         struct op_result result; bool local; uint64_t token; } commit; /* local: our own request `token` */
+                         struct op_result result; bool local; uint64_t token; /* local: our own request `token` */
+                         bool from_kernel; /* local, and our kernel knows what it changed */ } commit;
                 struct { uint64_t seq; } flush, stable;
                 struct { uint64_t promised, adopted; const uint8_t *cluster_id; /* NULL: unchanged; else 16 bytes for store->set_cluster_id */ } persist;
                 struct { uint64_t token; struct op_result result; struct position pos; } reply; /* result.error also EROFS, EIO, EINTR, ESTALE (rules 13, 14) */
@@ -163,6 +165,7 @@ struct repl_effects {
 #define REPL_READ_ONLY_GRACE_MS 5000u
 #define REPL_WINDOW_DEFAULT     (8u * 1024u * 1024u)
 #define REPL_PORTION_DEFAULT    (512u * 1024u)
+#define REPL_BURST_DEFAULT      (8u * 1024u * 1024u)
 
 /* For a machine that keeps the incarnation of its predecessor (rule 20). All zeros: it is new. */
 struct repl_continuation {
@@ -183,6 +186,7 @@ struct repl_config {
         uint64_t stall_timeout_ms;  /* no progress of the ring for so long: requests fail (rule 19). 0: not watched, as on a standalone node */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
+        uint64_t burst_bytes;       /* that writers send before they yield to a newcomer (rule 21); the same on all members */
         uint8_t note[REPL_NOTE_SIZE]; /* the last EFFECT_NOTE; zeros: none */
         uint8_t version_max;        /* newest protocol version to offer; 0: all that this program knows */
 };
@@ -214,7 +218,7 @@ struct repl_progress { /* of catching up; donor 0: none is under way */
         bool writing; /* all is here and being written */
 };
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
-#define REPL_FEW_VOTES_REASON "the members of this view hold no quorum of votes" /* although corosync is quorate */
+#define REPL_FEW_VOTES_REASON "the online members do not have enough votes for a quorum" /* although corosync is quorate */
 struct repl_status {
         const char *state; /* the machine's state in words */
         bool primary;

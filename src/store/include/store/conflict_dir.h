@@ -7,10 +7,10 @@
 #pragma once
 
 #include "core/conflict_record.h"
+#include "store/files.h"
 
 #include <glib.h>
 
-#define CONFLICTS_SUFFIX     "-conflicts"
 #define CONFLICT_FILE_SUFFIX ".paths"
 #define CONFLICT_ID_SIZE     64u
 

@@ -38,6 +38,7 @@ struct store_config {
         uint64_t barrier_bytes;  /* commit_bytes: wants_barrier after so many appended bytes since the last barrier; 0: 8 MiB */
         bool read_only;          /* rescue mount, `coterie check`: opens without writing a byte */
         unsigned feature_level;  /* of a database that is created now; 0: the first */
+        bool history;            /* keep old versions (store/history.h); without it, a write to the database voids them */
         bool may_wait;           /* an existing database opens even if the disk takes no write: see store_loaded.waits_for_room */
         const char *boot_id;     /* of this boot, to tell whether an unclean log may have forgotten */
         struct disk *disk;

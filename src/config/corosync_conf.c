@@ -1,8 +1,10 @@
 /* corosync_conf.c: see corosync_conf.h. The format is corosync.conf(5)'s: sections `name {` ... `}`, lines `key: value`, comments with #.
  */
-#include "corosync_conf.h"
+#include "config/corosync_conf.h"
 
+#include "base/text.h"
 #include <ctype.h>
+#include <glib.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -32,13 +34,32 @@ bool conf_span_is(const struct conf *c, struct conf_span s, const char *text) {
         return s.len == strlen(text) && memcmp(c->text + s.at, text, s.len) == 0;
 }
 
+char *conf_span_text(const struct conf *c, struct conf_span s) {
+        return g_strndup(c->text + s.at, s.len);
+}
+
+bool conf_is_debian_example(const struct conf *c) {
+        return conf_span_is(c, c->cluster_name, "debian") && c->n == 1 && conf_span_is(c, c->nodes[0].address[0], "127.0.0.1");
+}
+
+bool conf_name_is_plain(const char *name) {
+        return name[0] && strlen(name) < 256 && !name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_")];
+}
+
 static bool is_in(const struct scan *s, size_t depth, const char *a, const char *b) {
         return s->depth == depth && conf_span_is(s->conf, s->path[0], a) && (depth < 2 || conf_span_is(s->conf, s->path[1], b));
 }
 
-static errint_t refuse(struct scan *s, const char *why, struct conf_span line) {
-        (void)snprintf(s->reason, s->reason_size, "%s%s%.*s", why, line.len > 0 ? ": " : "", (int)MIN_OF(line.len, (size_t)80),
-                       s->conf->text + line.at);
+static errint_t refuse(struct scan *s, const char *why, struct conf_span where) {
+        const char *text = s->conf->text;
+        char shown[81];
+        size_t line = 1, len = 0;
+
+        for (size_t i = 0; i < where.at; i++)
+                line += text[i] == '\n';
+        where = trim(text, where);
+        (void)text_escape(text + where.at, where.len, shown, sizeof(shown) - 1, &len); /* what fits */
+        (void)snprintf(s->reason, s->reason_size, "line %zu: %s%s%.*s", line, why, len > 0 ? ": " : "", (int)len, shown);
         return -EINVAL;
 }
 
@@ -60,7 +81,7 @@ static errint_t open_section(struct scan *s, struct conf_span name, struct conf_
         if (is_in(s, 1, "totem", NULL))
                 s->conf->totem_line = line;
         if (is_in(s, 2, "nodelist", "node")) {
-                s->node = (struct conf_node){.block = line};
+                s->node = (struct conf_node){.block = line, .votes = 1};
                 s->has_id = false;
         }
         return 0;
@@ -70,7 +91,7 @@ static errint_t close_section(struct scan *s, struct conf_span line) {
         struct conf *c = s->conf;
 
         if (s->depth == 0)
-                return refuse(s, "a section ends that did not begin", line);
+                return refuse(s, "unmatched closing brace", line);
         if (!s->each && is_in(s, 2, "nodelist", "node")) {
                 if (!s->has_id)
                         return refuse(s, "a node without nodeid", s->node.block);
@@ -113,6 +134,18 @@ static errint_t key_value(struct scan *s, struct conf_span key, struct conf_span
         }
         if (is_in(s, 2, "nodelist", "node") && conf_span_is(c, key, "name"))
                 s->node.name = value;
+        for (unsigned link = 0; link < CONF_LINKS_MAX && is_in(s, 2, "nodelist", "node"); link++) {
+                char name[24];
+                (void)snprintf(name, sizeof(name), "ring%u_addr", link);
+                if (conf_span_is(c, key, name))
+                        s->node.address[link] = value;
+        }
+        if (is_in(s, 2, "nodelist", "node") && conf_span_is(c, key, "quorum_votes")) {
+                if (number_of(s, value, &v) < 0 || v > UINT32_MAX)
+                        return refuse(s, "bad quorum_votes", line);
+                s->node.votes = (uint32_t)v;
+                s->node.votes_line = line;
+        }
         if (is_in(s, 2, "nodelist", "node") && conf_span_is(c, key, "nodeid")) {
                 errint_t e = number_of(s, value, &v);
                 if (e < 0 || v == 0 || v > UINT32_MAX)
@@ -160,14 +193,21 @@ static errint_t scan_all(struct scan *s) {
 errint_t conf_parse(const char *text, size_t len, struct conf *ret, char *ret_reason, size_t reason_size) {
         struct conf c = {.text = text, .len = len};
         struct scan s = {.conf = &c, .reason = ret_reason, .reason_size = reason_size};
-        errint_t e = scan_all(&s);
 
+        if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+                return refuse(&s, "corosync cannot read the byte order mark; save the file without it", (struct conf_span){0, 0});
+        const char *zero = len > 0 ? memchr(text, '\0', len) : NULL;
+        if (zero)
+                return refuse(&s, "the file contains a NUL byte; save it as UTF-8", (struct conf_span){(size_t)(zero - text), 0});
+        errint_t e = scan_all(&s);
         if (e < 0)
                 return e;
         if (s.depth > 0)
-                return refuse(&s, "a section has no end", s.path[s.depth - 1]);
-        if (c.n == 0 || c.totem_line.len == 0)
-                return refuse(&s, "no totem section or no nodes", (struct conf_span){0, 0});
+                return refuse(&s, "a section is not closed", s.path[s.depth - 1]);
+        if (c.n == 0 || c.totem_line.len == 0) {
+                (void)snprintf(ret_reason, reason_size, "%s", c.n == 0 ? "no nodes in a nodelist section" : "no totem section");
+                return -EINVAL;
+        }
         *ret = c;
         return 0;
 }
@@ -223,4 +263,20 @@ char *conf_renamed(const struct conf *c, const struct conf_node *node, const cha
                 return spliced(c, node->name, name);
         (void)snprintf(line, sizeof(line), "        name: %s\n", name);
         return spliced(c, (struct conf_span){node->id_line.at + node->id_line.len, 0}, line);
+}
+
+char *conf_with_node(const struct conf *c, uint32_t id, const char *name, const char *const addresses[CONF_LINKS_MAX]) {
+        const struct conf_node *last = &c->nodes[c->n - 1];
+        g_autoptr(GString) block = g_string_new(NULL);
+
+        g_string_append_printf(block, "    node {\n        nodeid: %u\n        name: %s\n        quorum_votes: 0\n", id, name);
+        for (unsigned link = 0; link < CONF_LINKS_MAX; link++)
+                if (addresses[link])
+                        g_string_append_printf(block, "        ring%u_addr: %s\n", link, addresses[link]);
+        g_string_append(block, "    }\n");
+        return spliced(c, (struct conf_span){last->block.at + last->block.len, 0}, block->str);
+}
+
+char *conf_with_vote(const struct conf *c, const struct conf_node *node) {
+        return spliced(c, node->votes_line, "");
 }

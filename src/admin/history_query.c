@@ -1,0 +1,434 @@
+/* history_query.c: see history_query.h and ctl/history_protocol.h. */
+#include "history_query.h"
+
+#include "base/log.h"
+#include "base/moment.h"
+#include "base/utc.h"
+#include "core/feed.h"
+#include "ctl/history_protocol.h"
+
+#include <glib.h>
+#include <sys/stat.h>
+
+#define FUTURE_SECONDS    5  /* that a time may be ahead of this node's clock */
+#define ONE_WRITE_SECONDS 10 /* between emptying a file and filling it */
+
+/* One side of a comparison. */
+struct moment {
+        struct history_mark at; /* the time is zero unless it was given as one */
+        bool present;
+};
+
+struct query {
+        const struct history_sources *sources;
+        struct ctl_call *call;
+        const char *top;
+        struct settings settings;
+        /* The top's present state was read before the view was opened, so that the view has all
+         * changes that led to it. */
+        struct position live_pos;
+        struct path_state live;
+        void *live_xattrs;
+        struct history_view *view;
+        struct moment from, to;
+        bool with_temporaries;
+        struct enc page;
+};
+
+static void query_done(struct query *q) {
+        history_view_close(q->view);
+        free(q->live_xattrs);
+        enc_done(&q->page);
+}
+
+static bool fail(struct ctl_call *c, errint_t error) {
+        if (error == -ESTALE)
+                ctl_call_fail(c, CTL_FAILED,
+                              "the history is not available while the database is read-only");
+        else
+                ctl_call_fail(c, CTL_FAILED, "the history cannot be read: %s",
+                              error == -EBADMSG ? "it is damaged; try another node"
+                                                : strerror(-error));
+        return false;
+}
+
+/* Like all functions here that return bool: false means that the call was answered. */
+static bool query_open(struct query *q) {
+        const struct state *state = NULL;
+
+        enc_init(&q->page, CTL_REPLY_MAX - 2 * CTL_MESSAGE_MAX);
+        q->top = ctl_call_word(q->call, 1);
+        if (q->top[0] != '/' || strlen(q->top) > LIMIT_PATH)
+                return fail(q->call, q->top[0] == '/' ? -ENAMETOOLONG : -EINVAL);
+        state = shared_state_read(q->sources->state);
+        q->settings = *tree_settings(state->tree);
+        q->live_pos = state->pos;
+        tree_path_state(state->tree, q->top, &q->live);
+        q->live.xattrs = q->live_xattrs = g_memdup2(q->live.xattrs, q->live.xattrs_len);
+        shared_state_done_read(q->sources->state);
+
+        errint_t r = versions_enabled(&q->settings)
+                             ? history_view_open(q->sources->history, q->top, q->live_pos, &q->view)
+                             : -ENODATA;
+        if (r != -ENODATA)
+                return r == 0 || fail(q->call, r);
+        ctl_call_fail(
+                q->call, CTL_FAILED, "%s",
+                q->settings.feature_level < FEATURE_LEVEL_HISTORY
+                        ? "history needs a higher feature level; run `coterie cluster upgrade`"
+                        : "history is off; `coterie set history=on` starts it");
+        return false;
+}
+
+static bool was_away(const struct history_span *span) {
+        for (size_t i = 0; i < span->n_gaps; i++)
+                if (!span->gaps[i].patterns[0])
+                        return true;
+        return false;
+}
+
+static bool top_is_known(struct query *q) {
+        const struct position end = history_view_span(q->view)->end.pos;
+        struct history_path any;
+        char quoted[300], utc[UTC_TEXT];
+
+        errint_t r = q->live.mode != 0 ? 0 : history_view_next(q->view, "", end, &any);
+        if (r != -ENOENT)
+                return r == 0 || fail(q->call, r);
+        (void)log_quote(q->top, strlen(q->top), quoted, sizeof(quoted));
+        if (history_excludes(q->settings.history_exclude, q->top))
+                ctl_call_fail(q->call, CTL_FAILED, "%s has no history: history_exclude matches it",
+                              quoted);
+        else
+                ctl_call_fail(
+                        q->call, CTL_FAILED,
+                        "%s does not exist, and is not in this node's history since %s%s", quoted,
+                        utc_text(history_view_span(q->view)->begin.time.sec, utc),
+                        was_away(history_view_span(q->view))
+                                ? ", which has gaps from when it was offline; ask another node"
+                                : "");
+        return false;
+}
+
+/* --- moments */
+
+static bool is_before(const struct when *w, struct history_mark begin) {
+        return w->kind == WHEN_TIME
+                       ? timestamp_cmp((struct timestamp){w->sec, w->nsec}, begin.time) < 0
+                       : position_cmp((struct position){w->epoch, w->seq}, begin.pos) < 0;
+}
+
+/* The position in `coterie status` may have a later epoch than the last operation. */
+static bool is_ahead(const struct when *w, struct position end) {
+        if (w->kind == WHEN_TIME)
+                return w->sec > time(NULL) + FUTURE_SECONDS;
+        return w->seq > end.seq || (w->epoch > end.epoch && w->seq != end.seq);
+}
+
+/* `clamp`: a moment before the history stands for its beginning. */
+static bool resolve(struct query *q, const char *text, bool clamp, struct moment *ret) {
+        const struct history_span *span = history_view_span(q->view);
+        char position[POSITION_TEXT], utc[UTC_TEXT];
+        struct when w;
+        const char *fault = when_parse(text, time(NULL), 0, &w);
+
+        if (fault) {
+                ctl_call_fail(q->call, CTL_USAGE, "%s", fault);
+                return false;
+        }
+        if (is_before(&w, span->begin) && !clamp) {
+                position_text(span->begin.pos, position);
+                ctl_call_fail(q->call, CTL_FAILED,
+                              "that is before this node's history, which begins at %s (%s); "
+                              "`coterie history` lists the positions since then",
+                              position, utc_text(span->begin.time.sec, utc));
+                return false;
+        }
+        if (is_ahead(&w, span->end.pos)) {
+                position_text(span->end.pos, position);
+                ctl_call_fail(q->call, CTL_FAILED, "that is in the future; this node is at %s (%s)",
+                              position, utc_text(time(NULL), utc));
+                return false;
+        }
+        *ret = (struct moment){.at = {{w.epoch, w.seq}, {w.sec, w.nsec}}};
+        errint_t r = 0;
+        if (w.kind == WHEN_TIME)
+                r = history_view_position(q->view, ret->at.time, &ret->at.pos);
+        else if (!is_before(&w, span->begin))
+                r = history_view_check(q->view, ret->at.pos);
+        if (r != -ENOENT)
+                return r == 0 || fail(q->call, r);
+        position_text(ret->at.pos, position);
+        ctl_call_fail(q->call, CTL_FAILED,
+                      "position %s does not exist; `coterie history` lists positions", position);
+        return false;
+}
+
+/* `echo x >f` empties or creates the file in one version, and fills it in the next. */
+static bool is_one_write(const struct history_version *first, const struct history_version *next) {
+        return first->what & (VERSION_CONTENT | VERSION_CREATED) && next->what == VERSION_CONTENT &&
+               S_ISREG(next->was.mode) && next->was.size == 0 && first->node == next->node &&
+               first->caller.pid != 0 && first->caller.pid == next->caller.pid &&
+               next->at.time.sec - first->at.time.sec <= ONE_WRITE_SECONDS;
+}
+
+/* Moves *last back to where its write began. It is a version of the path that follows `cursor`. */
+static errint_t find_write_begin(struct query *q, const char *cursor, struct position *last) {
+        struct history_path p;
+        errint_t r = history_view_next(q->view, cursor, (struct position){0}, &p);
+
+        for (size_t i = 1; r == 0 && i < p.n; i++)
+                if (position_cmp(p.versions[i].at.pos, *last) == 0 &&
+                    is_one_write(&p.versions[i - 1], &p.versions[i]))
+                        *last = p.versions[i - 1].at.pos;
+        return r == -ENOENT ? 0 : r;
+}
+
+static bool resolve_last_change(struct query *q) {
+        g_autoptr(GString) cursor = g_string_new(NULL), before_last = g_string_new(NULL);
+        struct position last = {0};
+        struct history_path p;
+        errint_t r = 0;
+
+        while ((r = history_view_next(q->view, cursor->str, last, &p)) == 0) {
+                for (size_t i = 0; i < p.n; i++) {
+                        if (position_cmp(p.versions[i].at.pos, q->to.at.pos) > 0)
+                                break;
+                        last = p.versions[i].at.pos;
+                        g_string_assign(before_last, cursor->str);
+                }
+                g_string_assign(cursor, p.path);
+        }
+        if (r != -ENOENT)
+                return fail(q->call, r);
+        if (last.seq == 0) {
+                ctl_call_fail(q->call, CTL_FAILED, "this node's history has no changes to it");
+                return false;
+        }
+        r = find_write_begin(q, before_last->str, &last);
+        q->from = (struct moment){.at.pos = {last.epoch, last.seq - 1}};
+        return r == 0 || fail(q->call, r);
+}
+
+/* --- pages */
+
+static void begin_item(struct query *q, enum history_item kind, const char *path, size_t len) {
+        enc_u8(&q->page, (uint8_t)kind);
+        enc_bytes(&q->page, path, len);
+}
+
+static void begin_page(struct query *q) {
+        history_span_encode(history_view_span(q->view), &q->page);
+        history_mark_encode(q->from.at, &q->page);
+        history_mark_encode(q->to.at, &q->page);
+        enc_bytes(&q->page, q->settings.history_exclude, strlen(q->settings.history_exclude));
+}
+
+static void send_page(struct query *q, errint_t error) {
+        if (error < 0 || q->page.err < 0)
+                (void)fail(q->call, error < 0 ? error : q->page.err);
+        else
+                ctl_call_reply(q->call, CTL_OK, "", q->page.data, q->page.len);
+}
+
+static void fill_page(struct query *q, const char *cursor,
+                      void (*put)(struct query *q, const struct history_path *p)) {
+        struct history_path p = {.path = cursor};
+        errint_t r = 0;
+
+        while ((r = history_view_next(q->view, p.path, q->from.at.pos, &p)) == 0) {
+                put(q, &p);
+                if (q->page.len >= HISTORY_PAGE_BYTES) {
+                        begin_item(q, HISTORY_MORE, p.path, strlen(p.path));
+                        break;
+                }
+        }
+        send_page(q, r == -ENOENT ? 0 : r);
+}
+
+/* Versions after the moment are gone. The position of a time is that of a version which is still
+ * there, so it may be too early to tell. */
+static bool is_pruned(const struct history_path *p, const struct moment *m) {
+        return position_cmp(p->floor.pos, m->at.pos) > 0 &&
+               timestamp_cmp(p->floor.time, m->at.time) > 0;
+}
+
+/* --- list */
+
+static void put_versions(struct query *q, const struct history_path *p) {
+        if (is_pruned(p, &q->from)) {
+                begin_item(q, HISTORY_PRUNED, p->path, strlen(p->path));
+                history_mark_encode(p->floor, &q->page);
+        }
+        for (size_t i = 0; i < p->n; i++) {
+                struct history_version v = p->versions[i];
+                v.was.xattrs_len = v.prelude_len = 0;
+                begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
+                history_version_encode(&v, &q->page);
+                enc_u8(&q->page, p->versions[i].prelude_len > 0);
+        }
+}
+
+void history_answer_list(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+        const char *since = ctl_call_word(c, 2);
+
+        if (!query_open(&q) || !top_is_known(&q) ||
+            (since[0] && !resolve(&q, since, true, &q.from)))
+                return;
+        begin_page(&q);
+        fill_page(&q, ctl_call_word(c, 3), put_versions);
+}
+
+void history_answer_known(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+        struct history_path any;
+
+        if (!query_open(&q))
+                return;
+        errint_t r = history_view_next(q.view, "", history_view_span(q.view)->end.pos, &any);
+        begin_page(&q);
+        if (r == 0)
+                begin_item(&q, HISTORY_KNOWN, q.top, strlen(q.top));
+        send_page(&q, r == -ENOENT ? 0 : r);
+}
+
+/* --- compare */
+
+static void put_side(struct query *q, bool known, const struct path_state *state,
+                     struct position at) {
+        enc_u8(&q->page, known);
+        history_state_encode(known ? state : &(struct path_state){0}, 0, &q->page);
+        history_mark_encode((struct history_mark){.pos = at}, &q->page);
+}
+
+static void put_present(struct query *q, const char *path) {
+        struct path_state now;
+
+        if (strcmp(path, q->top) == 0) {
+                put_side(q, true, &q->live, q->live_pos);
+                return;
+        }
+        const struct state *state = shared_state_read(q->sources->state);
+        tree_path_state(state->tree, path, &now);
+        put_side(q, true, &now, state->pos);
+        shared_state_done_read(q->sources->state);
+}
+
+static void put_state(struct query *q, const struct history_path *p, const struct moment *m) {
+        const struct history_version *first = NULL;
+        bool known = m->present || !is_pruned(p, m);
+
+        for (size_t i = p->n; !m->present && i-- > 0;) {
+                if (position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
+                        break;
+                first = &p->versions[i];
+                known = known && !(first->what & VERSION_TOO_DEEP);
+        }
+        if (first || !known) {
+                /* Not the moment itself: pruned versions may lie between that and a given time. */
+                struct position before = first ? first->at.pos : m->at.pos;
+                before.seq -= first != NULL;
+                put_side(q, known, first ? &first->was : NULL, before);
+        } else {
+                put_present(q, p->path);
+        }
+}
+
+static void put_states(struct query *q, const struct history_path *p) {
+        if (p->n == 0 && !is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
+                return;
+        begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
+        put_state(q, p, &q->from);
+        put_state(q, p, &q->to);
+        for (size_t i = 0; q->with_temporaries && i < p->n; i++) {
+                const struct history_version *v = &p->versions[i];
+                struct path_state from = {0}, to = {0};
+                bool at_from = history_temporary_at(v, q->from.at.pos, &from);
+                bool at_to = history_temporary_at(v, q->to.at.pos, &to);
+                if ((!at_from && !at_to) || strcmp(p->path, q->top) == 0)
+                        continue;
+                g_autofree char *path =
+                        g_strdup_printf("%.*s/%.*s", (int)(strrchr(p->path, '/') - p->path),
+                                        p->path, (int)v->other_len, v->other);
+                begin_item(q, HISTORY_TEMPORARY, path, strlen(path));
+                put_side(q, at_from, &from, q->from.at.pos);
+                put_side(q, at_to, &to, q->to.at.pos);
+        }
+}
+
+void history_answer_compare(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+        const char *from = ctl_call_word(c, 2), *to = ctl_call_word(c, 3);
+
+        if (!query_open(&q) || !top_is_known(&q))
+                return;
+        q.to = (struct moment){.at.pos = history_view_span(q.view)->end.pos, .present = true};
+        q.with_temporaries = from[0] != '\0';
+        if ((to[0] && !resolve(&q, to, false, &q.to)) ||
+            !(from[0] ? resolve(&q, from, false, &q.from) : resolve_last_change(&q)))
+                return;
+        if (position_cmp(q.from.at.pos, q.to.at.pos) > 0 && !q.to.present) {
+                ctl_call_fail(c, CTL_USAGE, "--from is later than --to; swap them");
+                return;
+        }
+        begin_page(&q);
+        fill_page(&q, ctl_call_word(c, 4), put_states);
+}
+
+void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c, .to.present = true};
+        struct history_path p;
+
+        if (!query_open(&q) || !top_is_known(&q) ||
+            !resolve(&q, ctl_call_word(c, 2), false, &q.from))
+                return;
+        errint_t r = history_view_next(q.view, "", q.from.at.pos, &p);
+        if (r < 0 || strcmp(p.path, q.top) != 0)
+                p = (struct history_path){.path = q.top};
+        begin_page(&q);
+        put_states(&q, &p);
+        send_page(&q, r == -ENOENT ? 0 : r);
+}
+
+/* --- content */
+
+static bool number(const struct ctl_call *c, size_t word, uint64_t *ret) {
+        guint64 value = 0;
+        bool valid =
+                g_ascii_string_to_unsigned(ctl_call_word(c, word), 10, 0, UINT64_MAX, &value, NULL);
+
+        *ret = value;
+        return valid;
+}
+
+void history_answer_content(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(blob_unrefp) struct blob *live = NULL, *content = NULL;
+        struct path_state wanted = {0};
+        struct position at;
+        uint64_t offset = 0;
+
+        if (!number(c, 1, &wanted.ino) || !number(c, 2, &wanted.size) ||
+            !number(c, 3, &wanted.check) || position_parse(ctl_call_word(c, 4), &at) < 0 ||
+            !number(c, 5, &offset) || offset > wanted.size) {
+                ctl_call_fail(c, CTL_USAGE, "usage: history content INO SIZE CHECK AT OFFSET");
+                return;
+        }
+        const struct state *state = shared_state_read(s->state);
+        const struct position live_pos = state->pos;
+        if (!tree_is_orphan(state->tree, wanted.ino))
+                (void)tree_content(state->tree, wanted.ino, &live); /* it may be gone */
+        shared_state_done_read(s->state);
+
+        errint_t r = history_content(s->history, &wanted, at, live, live_pos, &content);
+        if (r == -ENODATA || r == -EBADMSG) { /* an empty answer: the client says which path */
+                ctl_call_reply(c, CTL_OK, "", NULL, 0);
+                return;
+        }
+        size_t n = (size_t)MIN_OF(wanted.size - offset, (uint64_t)HISTORY_CONTENT_BYTES);
+        cleanup_free uint8_t *bytes = r == 0 ? try_malloc(n + 1) : NULL;
+        if (bytes)
+                ctl_call_reply(c, CTL_OK, "", bytes, blob_read(content, offset, bytes, n));
+        else
+                (void)fail(c, r < 0 ? r : -ENOMEM);
+}

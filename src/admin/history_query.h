@@ -1,0 +1,16 @@
+/* history_query.h (private to admin): the requests that read the history. They block. */
+#pragma once
+
+#include "admin/history.h"
+
+struct history_sources {
+        struct shared_state *state;
+        struct history *history;
+};
+
+/* Each answers the call. The number of words was checked. */
+void history_answer_list(const struct history_sources *s, struct ctl_call *c);
+void history_answer_compare(const struct history_sources *s, struct ctl_call *c);
+void history_answer_state(const struct history_sources *s, struct ctl_call *c);
+void history_answer_known(const struct history_sources *s, struct ctl_call *c);
+void history_answer_content(const struct history_sources *s, struct ctl_call *c);

@@ -1,0 +1,16 @@
+/* history.h: answers the `history` requests (ctl/history_protocol.h).
+ *
+ * Requests read the disk, so a thread of the server's own answers them in turn; it starts with the
+ * first one. The server borrows what it is given. */
+#pragma once
+
+#include "admin/cluster.h"
+#include "store/history.h"
+
+struct history_server;
+/* `history` may be NULL: the database is damaged. */
+struct history_server *history_server_new(const struct cluster *cluster, struct shared_state *state,
+                                          struct history *history);
+/* After the control server has stopped, and before the engine does. Answers what waits. */
+void history_server_free(struct history_server *s);
+void history_command(struct history_server *s, struct ctl_call *c); /* on the control thread */

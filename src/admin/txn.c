@@ -1,0 +1,174 @@
+/* txn.c: see txn.h. */
+#include "txn.h"
+
+#include "admin/caller.h"
+#include "base/log.h"
+#include "core/txn.h"
+#include "fs/restrictions.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#define SEALS (F_SEAL_WRITE | F_SEAL_SHRINK)
+
+struct submission {
+        const struct cluster *cluster;
+        struct ctl_call *call;
+        void *bytes; /* the mapped memfd */
+        size_t len;
+        struct op op;
+};
+
+static void submission_free(struct submission *s) {
+        if (s->bytes)
+                (void)munmap(s->bytes, s->len); /* it is mapped */
+        free(s);
+}
+DEFINE_FREEP(submission_free, struct submission)
+
+static const char *explain_condition(enum txn_condition condition) {
+        switch (condition) {
+        case TXN_IF_ABSENT:
+                return "it exists";
+        case TXN_IF_SHA256:
+                return "it is not a file with that SHA-256";
+        default:
+                return "it was changed in the meantime";
+        }
+}
+
+static const char *explain(errint_t error, const struct txn_entry *e) {
+        switch (error) {
+        case -ECANCELED:
+                return explain_condition(e->condition);
+        case -ENOTEMPTY:
+                return "an entry was added to the directory in the meantime";
+        case -ENOENT:
+                return "its directory does not exist";
+        case -EEXIST:
+                return "it exists with a different file type";
+        case -EFBIG:
+                return "it is larger than the setting file_size_max";
+        case -ENOSPC:
+                return "its xattrs are larger than the setting xattr_inode_max";
+        case -ENOTUNIQ:
+                return "a rule makes this name unique, and another directory has it";
+        case -EPERM:
+                return "a rule allows only regular files and directories here";
+        case -EOPNOTSUPP:
+                return "a rule allows no xattrs here";
+        case -EACCES:
+                return "it is a lock directory; its mtime changes only when the lock is renewed";
+        default:
+                return strerror(-error);
+        }
+}
+
+static void refuse_entry(const struct submission *s, const struct op_result *result) {
+        struct txn_entry e = {.path = ""};
+        struct txn_reader reader;
+        char quoted[1024];
+
+        txn_reader_init(&reader, &s->op);
+        for (uint64_t i = 0; i < result->offset && txn_next(&reader, &e);)
+                i++;
+        bool condition = result->error == -ECANCELED || result->error == -ENOTEMPTY;
+        ctl_call_fail(s->call, condition ? CTL_CONDITION : CTL_FAILED,
+                      "%s: %s; nothing was changed",
+                      log_quote(e.path, strlen(e.path), quoted, sizeof(quoted)),
+                      explain(result->error, &e));
+}
+
+static void answer(void *ctx, const struct op_result *result) {
+        CLEANUP(submission_freep) struct submission *s = ctx;
+        char steps[24];
+
+        if (result->error == 0) {
+                int n = snprintf(steps, sizeof(steps), "%" PRIu64, result->offset);
+                ctl_call_reply(s->call, CTL_OK, "", steps, (size_t)n);
+        } else if (result->error == -EIO) {
+                ctl_call_fail(s->call, CTL_FAILED,
+                              "the outcome is unknown: the transaction is applied either "
+                              "completely or not at all; check `coterie status`");
+        } else if (result->error == -ENOSPC && result->offset == 0) {
+                ctl_call_fail(s->call, CTL_FAILED,
+                              "no space: the disk is full, or the tree would exceed tree_size_max "
+                              "or inodes_max; nothing was changed");
+        } else if (result->offset > 0) {
+                refuse_entry(s, result);
+        } else {
+                cluster_fail_call(s->cluster, s->call, result->error, "");
+        }
+}
+
+static void submit(void *ctx) {
+        struct submission *s = ctx;
+
+        env_system()->realtime(NULL, &s->op.time.sec, &s->op.time.nsec);
+        engine_submit(s->cluster->engine, &s->op, answer, s, NULL);
+}
+
+/* The seals keep the bytes as they were checked, and prove that reading them cannot block. */
+static errint_t load(struct submission *s, int fd, const char *table_length) {
+        int seals = fcntl(fd, F_GET_SEALS);
+        char *end = NULL;
+        size_t table_len = strtoul(table_length, &end, 10);
+        struct stat st;
+
+        if (*end || seals < 0 || (seals & SEALS) != SEALS || fstat(fd, &st) < 0 || st.st_size == 0)
+                return -EINVAL;
+        if ((uint64_t)st.st_size > OP_PAYLOAD_MAX)
+                return -E2BIG;
+        void *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+        if (p == MAP_FAILED)
+                return -errno;
+        s->bytes = p;
+        s->len = (size_t)st.st_size;
+        return txn_from_bytes(p, s->len, table_len, &s->op);
+}
+
+/* What is stored under the name of a virtual file could be neither seen nor removed. */
+static bool refuse_virtual(const struct submission *s, const struct fs *fs) {
+        struct txn_reader reader;
+        struct txn_entry e;
+        char quoted[1024];
+
+        txn_reader_init(&reader, &s->op);
+        while (txn_next(&reader, &e)) {
+                if (e.action == TXN_CHECK || !fs_path_is_root_file(fs, e.path))
+                        continue;
+                ctl_call_fail(s->call, CTL_FAILED,
+                              "%s: the name is reserved for a virtual file, which is not part of "
+                              "the tree; leave it out; nothing was changed",
+                              log_quote(e.path, strlen(e.path), quoted, sizeof(quoted)));
+                return true;
+        }
+        return false;
+}
+
+void txn_command(const struct cluster *cluster, struct fs *fs, struct ctl_call *c) {
+        CLEANUP(submission_freep) struct submission *s = NEW(struct submission);
+
+        *s = (struct submission){.cluster = cluster, .call = c, .op.caller = caller_of(c)};
+        errint_t r = load(s, ctl_call_attachment(c), ctl_call_word(c, 0));
+        if (r < 0) {
+                ctl_call_fail(c, CTL_FAILED, "not a valid transaction: %s", strerror(-r));
+                return;
+        }
+        if (refuse_virtual(s, fs))
+                return;
+        r = txn_only_deletes(&s->op) ? fs_removable(fs) : fs_writable(fs);
+        if (r < 0 && fs_removable(fs) == 0)
+                ctl_call_fail(c, CTL_FAILED,
+                              "this node allows only removals until the tree is repaired; "
+                              "the daemon's log names the paths");
+        else if (r < 0 && engine_writable(cluster->engine) == 0)
+                ctl_call_fail(c, CTL_FAILED, "the tree is mounted read-only on this node");
+        else if (r < 0)
+                cluster_fail_call(cluster, c, r, "");
+        else /* conditions must see what local readers see */
+                fs_flush_all(fs, submit, steal_pointer(&s));
+}

@@ -1,0 +1,16 @@
+/* when.h: points in time as people write them. Any thread. */
+#pragma once
+
+#include "base/base.h"
+
+/* Examples for error messages. */
+#define TIME_SYNTAX "a time such as 10m ago, 2026-11-30 or 2026-11-30 18:05"
+
+/* Returns milliseconds since 1970 for
+ * - a duration with a unit (units.h) and an optional "ago", counted back from now_ms; "now"
+ * - YYYY-MM-DD, optionally followed by HH:MM, :SS and .mmm. That is local time unless it ends with
+ *   Z, UTC or an offset such as +01:00.
+ *
+ * -EINVAL: anything else, or a day that the calendar lacks. -EDOM: a change of daylight saving time
+ * repeats or skips this local time; *ret_ms is then the earlier reading. */
+errint_t parse_time(const char *text, int64_t now_ms, int64_t *ret_ms);

@@ -1,0 +1,335 @@
+/* add.c: `coterie cluster add`: brings another machine into the cluster.
+ *
+ * The new node is listed without a vote at first, so the members keep their quorum however long it
+ * takes to start, and if it never does. It gets its vote when it is synced. Each step can be
+ * repeated, and a second run skips those that are done. */
+#include "setup.h"
+
+#include "base/env.h"
+#include "conf_apply.h"
+#include "config/conf_rollout.h"
+#include "host.h"
+#include "progress.h"
+#include "remote.h"
+#include "repl/repl.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATIENCE_MS  60000u /* without any progress of the new node */
+#define CREATE_FIRST "run `coterie cluster create NAME` first, or run this on a member"
+
+struct adding {
+        struct cli *cli;
+        const struct cluster_arguments *arguments;
+        struct where where;
+        struct conf_file *file; /* the newest; from plan() on, with the new node */
+        struct remote *remote;
+        json_t *machine; /* its reply to "describe" */
+        char *name;
+        uint32_t id;
+        uint64_t votes; /* that both ends must count before the node has arrived */
+};
+
+static void adding_done(struct adding *a) {
+        where_done(&a->where);
+        conf_file_free(a->file);
+        remote_close(a->remote);
+        json_decref(a->machine);
+        free(a->name);
+}
+
+static int refresh(struct adding *a) {
+        where_done(&a->where);
+        a->where = (struct where){0};
+        return where_find(a->cli, &a->where);
+}
+
+static const struct conf_node *node_of(const struct adding *a, uint32_t id) {
+        g_autofree char *text = g_strdup_printf("%u", id);
+
+        return conf_node_by(&a->file->conf, text);
+}
+
+static bool is_synced(const struct adding *a) {
+        return json_is_true(json_object_get(where_member(&a->where, a->id), "synced")) &&
+               json_is_true(json_object_get(a->where.status, "primary"));
+}
+
+static int check_cluster(struct adding *a) {
+        CLEANUP(conf_copies_done) struct conf_copies copies = {0};
+
+        if (access(COROSYNC_CONF, F_OK) < 0 && errno == ENOENT)
+                return cli_fail(a->cli, CTL_FAILED, "%s does not exist; " CREATE_FIRST,
+                                COROSYNC_CONF);
+        if (conf_is_example_installed())
+                return cli_fail(a->cli, CTL_FAILED,
+                                "corosync still has Debian's example configuration; " CREATE_FIRST);
+        int exit = refresh(a);
+        if (exit != 0)
+                return exit;
+        conf_copies_read(&a->where, &copies);
+        if ((exit = conf_copies_need_one(a->cli, &copies)) != 0)
+                return exit;
+        a->file = conf_file_of(xstrdup(copies.newest->text));
+        if (!json_is_true(json_object_get(a->where.status, "writable")) ||
+            !node_of(a, a->where.node))
+                return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
+                                cli_text(a->where.status, "reason"));
+        return 0;
+}
+
+/* The new node needs an address on each link that this node has. */
+static json_t *links_of(const struct adding *a) {
+        const struct conf_node *own = node_of(a, a->where.node);
+        json_t *links = json_array();
+
+        for (size_t link = 0; link < CONF_LINKS_MAX; link++) {
+                g_autofree char *peer = conf_span_text(&a->file->conf, own->address[link]);
+                size_t n = json_array_size(links);
+                if (peer[0])
+                        (void)json_array_append_new(links,
+                                                    json_pack("{ssss*}", "peer", peer, "address",
+                                                              a->arguments->addresses[n]));
+        }
+        return links;
+}
+
+static int meet(struct adding *a) {
+        g_autofree char *key = NULL;
+        g_autoptr(GError) error = NULL;
+        json_auto_t *links = links_of(a);
+        size_t n = json_array_size(links);
+        size_t len = 0;
+
+        if (n == 0)
+                return cli_fail(a->cli, CTL_FAILED, "this node has no ring0_addr in corosync.conf");
+        if (a->arguments->n_addresses > n)
+                return cli_fail(a->cli, CTL_USAGE,
+                                "too many --address options: the cluster has %zu link%s", n,
+                                n == 1 ? "" : "s");
+        if (!g_file_get_contents(COROSYNC_KEY, &key, &len, &error))
+                return cli_fail(a->cli, CTL_FAILED, "%s", error->message);
+        a->remote = remote_open(a->cli, a->arguments->ssh ?: "ssh", a->arguments->words[0]);
+        if (!a->remote)
+                return CTL_FAILED;
+        g_autofree char *encoded = g_base64_encode((const uint8_t *)key, len);
+        a->machine = remote_ask(a->remote, json_pack("{sssOsssO}", "request", "describe", "cluster",
+                                                     where_cluster(&a->where, "name"), "key",
+                                                     encoded, "links", links));
+        if (!a->machine)
+                return CTL_FAILED;
+        if (cli_number(a->machine, "feature_level_max") <
+            cli_number(a->where.status, "feature_level"))
+                return cli_fail(a->cli, CTL_FAILED,
+                                "%s is too old for this cluster; upgrade its packages",
+                                a->arguments->words[0]);
+        return 0;
+}
+
+/* Its addresses by link. Returns the node that has the first of them already, if there is one. */
+static const struct conf_node *take_addresses(const struct adding *a, const char **ret) {
+        const struct conf *c = &a->file->conf;
+        const struct conf_node *own = node_of(a, a->where.node);
+        const struct conf_node *holder = NULL;
+
+        for (size_t link = 0, n = 0; link < CONF_LINKS_MAX; link++) {
+                if (own->address[link].len == 0)
+                        continue;
+                const json_t *text = json_array_get(json_object_get(a->machine, "addresses"), n++);
+                ret[link] = g_hostname_is_ip_address(json_string_value(text) ?: "")
+                                    ? json_string_value(text)
+                                    : NULL;
+                for (size_t i = 0; i < c->n && ret[link] && !holder; i++)
+                        if (conf_span_is(c, c->nodes[i].address[link], ret[link]))
+                                holder = &c->nodes[i];
+        }
+        return holder;
+}
+
+static int plan(struct adding *a) {
+        const struct conf *c = &a->file->conf;
+        const char *addresses[CONF_LINKS_MAX] = {NULL};
+        const struct conf_node *holder = take_addresses(a, addresses);
+        bool enrolled = json_is_true(json_object_get(a->machine, "enrolled"));
+
+        a->name = holder && !a->arguments->name
+                          ? conf_span_text(c, holder->name)
+                          : g_strdup(a->arguments->name ?: cli_text(a->machine, "name"));
+        const struct conf_node *namesake = conf_node_by(c, a->name);
+        if (holder && (namesake != holder || (!enrolled && where_member(&a->where, holder->id))))
+                return cli_fail(a->cli, CTL_FAILED, "node %u already has that address", holder->id);
+        if (!holder && !conf_name_is_plain(a->name))
+                return cli_bad_value(a->cli, "--name", a->name,
+                                     "letters, digits, dots, dashes and underscores");
+        if (!holder && namesake)
+                return cli_fail(a->cli, CTL_FAILED, "node %u is named %s already; %s", namesake->id,
+                                a->name,
+                                a->arguments->name
+                                        ? "choose another name"
+                                        : "change the new node's host name with hostnamectl");
+        if (holder) {
+                a->id = holder->id;
+                return 0;
+        }
+        for (size_t i = 0; i < c->n; i++)
+                a->id = MAX_OF(a->id, c->nodes[i].id);
+        if (c->n >= REPL_MEMBERS_MAX || a->id++ == UINT32_MAX)
+                return cli_fail(a->cli, CTL_FAILED, "the cluster has no room for another node");
+        /* corosync drops two_node at a third node, and a device's vote depends on the nodes. */
+        if (json_string_length(where_cluster(&a->where, "weak_quorum")) > 0 &&
+            json_array_size(json_object_get(a->where.status, "offline")) > 0)
+                return cli_fail(a->cli, CTL_FAILED,
+                                "a node is offline, and another one could end the quorum of the "
+                                "rest; bring it back or remove it first");
+        struct conf_file *draft = conf_file_of(conf_with_node(c, a->id, a->name, addresses));
+        conf_file_free(a->file);
+        a->file = draft;
+        return 0;
+}
+
+static int check_host_name(const struct adding *a) {
+        g_autofree char *mix_up =
+                rollout_mix_up(&a->file->conf, cli_text(a->machine, "host"), a->id);
+
+        return mix_up ? cli_fail(a->cli, CTL_FAILED, "%s: %s", a->arguments->words[0], mix_up) : 0;
+}
+
+static int send_conf(struct adding *a, const char *request) {
+        json_auto_t *reply = remote_ask(
+                a->remote, json_pack("{ssss}", "request", request, "conf", a->file->text));
+
+        return reply ? 0 : CTL_FAILED;
+}
+
+/* Afterwards, a->file is what the members have installed. */
+static int distribute(struct adding *a, const struct conf_file *draft) {
+        CLEANUP(conf_copies_done) struct conf_copies copies = {0};
+        struct apply_options options = {.quiet = true, .dry_run = a->arguments->dry_run};
+
+        conf_copies_read(&a->where, &copies);
+        int exit = conf_apply(a->cli, &a->where, &copies, draft, options);
+        if (exit != 0 || a->arguments->dry_run)
+                return exit;
+        conf_file_free(steal_pointer(&a->file));
+        return conf_file_load(a->cli, a->where.tree, &a->file);
+}
+
+static bool has_settled(const struct adding *a, const json_t *status) {
+        return json_is_true(json_object_get(status, "primary")) &&
+               cli_number(json_object_get(status, "cluster"), "votes") >= a->votes;
+}
+
+static int give_up(const struct adding *a, const json_t *status) {
+        bool connected =
+                json_is_true(json_object_get(json_object_get(status, "cluster"), "connected"));
+
+        if (connected && json_array_size(json_object_get(status, "members")) <= 1)
+                return cli_fail(a->cli, CTL_FAILED,
+                                "%s cannot reach the other nodes; check that UDP port 5405 is open "
+                                "between them, then run this again",
+                                a->name);
+        cleanup_free char *reason =
+                cli_shown(status ? cli_text(status, "reason") : "coteried does not answer");
+        return cli_fail(a->cli, CTL_FAILED,
+                        "%s has not joined: %s; run `coterie doctor` there, then run this again",
+                        a->name, reason);
+}
+
+static int await_sync(struct adding *a) {
+        uint64_t moved_ms = env_monotonic_ms(env_system());
+        uint64_t received = 0;
+
+        progress_step(a->cli, "copying the tree",
+                      cli_number(json_object_get(a->where.status, "usage"), "bytes"),
+                      PROGRESS_BYTES);
+        for (;; (void)usleep(SETUP_POLL_US)) {
+                json_auto_t *reply = remote_ask(a->remote, json_pack("{ss}", "request", "status"));
+                int exit = reply ? refresh(a) : CTL_FAILED;
+                const json_t *status = json_object_get(reply, "status");
+                if (exit != 0 ||
+                    (is_synced(a) && has_settled(a, a->where.status) && has_settled(a, status)))
+                        return exit;
+                const json_t *transfer = json_object_get(status, "catching_up");
+                uint64_t now_ms = env_monotonic_ms(env_system());
+                if (cli_number(transfer, "received_bytes") > received ||
+                    json_is_true(json_object_get(transfer, "writing"))) {
+                        received = cli_number(transfer, "received_bytes");
+                        moved_ms = now_ms;
+                        progress_done(received);
+                }
+                if (now_ms - moved_ms < MAX_OF(PATIENCE_MS, a->cli->timeout_ms))
+                        continue;
+                return give_up(a, status);
+        }
+}
+
+static int start(struct adding *a) {
+        int exit = distribute(a, a->file);
+
+        if (exit != 0)
+                return exit;
+        (void)cli_done(a->cli, "added %s to corosync.conf as node %u", a->name, a->id);
+        progress_step(a->cli, "starting corosync and coteried there", 0, PROGRESS_SHARE);
+        exit = send_conf(a, "start");
+        return exit != 0 ? exit : cli_done(a->cli, "started corosync and coteried on %s", a->name);
+}
+
+static int give_vote(struct adding *a) {
+        const struct conf_node *node = node_of(a, a->id);
+
+        if (node->votes > 0)
+                return 0;
+        CLEANUP(conf_file_freep)
+        struct conf_file *draft = conf_file_of(conf_with_vote(&a->file->conf, node));
+        a->votes = (uint64_t)json_integer_value(where_cluster(&a->where, "votes")) + 1;
+        int exit = distribute(a, draft);
+        return exit != 0 ? exit : await_sync(a);
+}
+
+static int rehearse(struct adding *a) {
+        const struct conf_span block = node_of(a, a->id)->block;
+        int exit = distribute(a, a->file);
+
+        if (exit != 0)
+                return exit;
+        return cli_done(a->cli,
+                        "would add this to corosync.conf on all nodes:\n\n%.*s\n"
+                        "would copy that file and the key to %s, and restart and enable "
+                        "corosync.service and coterie.service there\n"
+                        "would give it a vote when it is synced",
+                        (int)block.len, a->file->text + block.at, a->name);
+}
+
+static int join(struct adding *a) {
+        bool member = where_member(&a->where, a->id) != NULL;
+
+        if (is_synced(a) && node_of(a, a->id)->votes > 0)
+                return cli_done(a->cli, "%s is already node %u; nothing was changed", a->name,
+                                a->id);
+        int exit = send_conf(a, "check");
+        if (exit == 0 && a->arguments->dry_run)
+                return rehearse(a);
+        if (exit == 0 && !member)
+                exit = start(a);
+        if (exit != 0 || (exit = await_sync(a)) != 0 || (exit = give_vote(a)) != 0)
+                return exit;
+        size_t n = a->file->conf.n;
+        conf_warn_of_absent(a->cli, &a->where, &a->file->conf);
+        return cli_done(a->cli, "%s is synced; the cluster has %zu nodes%s", a->name, n,
+                        n == 2 ? ". It needs both to be writable, so add a third" : "");
+}
+
+int cluster_add(struct cli *cli, const struct cluster_arguments *arguments) {
+        CLEANUP(adding_done) struct adding a = {.cli = cli, .arguments = arguments};
+        int exit = check_cluster(&a);
+
+        if (exit == 0)
+                exit = meet(&a);
+        if (exit == 0)
+                exit = plan(&a);
+        if (exit == 0)
+                exit = check_host_name(&a);
+        return exit != 0 ? exit : join(&a);
+}

@@ -1,0 +1,191 @@
+/* conf_apply.c: see conf_apply.h. */
+#include "conf_apply.h"
+
+#include "base/env.h"
+#include "conf_guard.h"
+#include "config/conf_rollout.h"
+#include "config/options.h"
+#include "progress.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define POLL_US    50000u
+#define OPEN_TRIES 3
+
+static const char silent[] = "no answer; version 0.1.0 needs `conf put`, `install` and `reload`";
+
+struct rollout {
+        const struct cli *cli;
+        const struct where *where;
+        const struct conf_file *file;
+        char *pending; /* its path */
+        int fd;        /* of the pending file, locked */
+        uint64_t ino;
+        bool reload_failed;
+};
+
+/* The lock excludes other runs in the whole cluster. A file that an interrupted run has left is
+ * replaced, so that the inode number tells this run's replies from older ones. */
+static errint_t create_pending(struct rollout *r) {
+        for (int tries = 0; tries < OPEN_TRIES; tries++) {
+                struct stat held;
+                struct stat named;
+                cleanup_fd int fd = open(
+                        r->pending, O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0644);
+                if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0 || fstat(fd, &held) < 0)
+                        return -errno;
+                if (stat(r->pending, &named) < 0 || named.st_ino != held.st_ino)
+                        continue;
+                if (held.st_size > 0 || held.st_uid != geteuid()) {
+                        (void)unlink(r->pending); /* if it stays, the tries run out */
+                        continue;
+                }
+                r->ino = held.st_ino;
+                r->fd = steal_fd(&fd);
+                errint_t error = cli_write_all(r->fd, r->file->text, strlen(r->file->text));
+                return error == 0 && fsync(r->fd) < 0 ? -errno : error;
+        }
+        return -EAGAIN;
+}
+
+/* What follows the request in this node's reply; NULL if it has not replied to it. */
+static const char *verdict_of(const json_t *replies, uint64_t node, const char *request) {
+        for (size_t i = 0; i < json_array_size(replies); i++) {
+                const json_t *entry = json_array_get(replies, i);
+                const char *reply =
+                        cli_text(json_array_get(json_object_get(entry, "keys"), 0), "value");
+                if (cli_number(entry, "node") == node && g_str_has_prefix(reply, request) &&
+                    reply[strlen(request)] == ' ')
+                        return reply + strlen(request) + 1;
+        }
+        return NULL;
+}
+
+/* Appends a complaint for each member that has not agreed. Returns whether all have replied. */
+static bool collect(const struct rollout *r, const char *request, GString *complaints) {
+        const json_t *members = json_object_get(r->where->status, "members");
+        json_auto_t *replies =
+                cli_ask_quietly(r->cli, r->cli->timeout_ms, 4,
+                                (const char *const[]){"node", "get", "", ROLLOUT_REPLY});
+        bool all = true;
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                const json_t *m = json_array_get(members, i);
+                const char *verdict = verdict_of(replies, cli_number(m, "node"), request);
+                all = all && verdict;
+                if (verdict && strcmp(verdict, ROLLOUT_OK) == 0)
+                        continue;
+                cleanup_free char *shown = cli_shown(verdict ?: silent);
+                g_string_append_printf(complaints, "node %" PRIu64 " (%s): %s; ",
+                                       cli_number(m, "node"), cli_text(m, "name"), shown);
+        }
+        return all;
+}
+
+static int run_step(const struct rollout *r, const char *step, const char *consequence) {
+        g_autofree char *request = rollout_request(step, r->ino, r->file->text);
+        g_autoptr(GString) complaints = g_string_new(NULL);
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        uint64_t until_ms = env_monotonic_ms(env_system()) + r->cli->timeout_ms;
+        int exit = cli_ask(r->cli, 4,
+                           (const char *const[]){"node", "set", ROLLOUT_REQUEST, request}, &result);
+
+        if (exit != 0)
+                return exit;
+        while (!collect(r, request, g_string_truncate(complaints, 0)) &&
+               env_monotonic_ms(env_system()) < until_ms)
+                (void)usleep(POLL_US);
+        return complaints->len == 0
+                       ? 0
+                       : cli_fail(r->cli, CTL_FAILED, "%s%s", complaints->str, consequence);
+}
+
+/* The installed file becomes the copy in the tree. */
+static int publish(const struct rollout *r) {
+        const json_t *members = json_object_get(r->where->status, "members");
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                g_autofree char *mark = g_strdup_printf(
+                        CONF_MARK "%" PRIu64, cli_number(json_array_get(members, i), "node"));
+                (void)fsetxattr(r->fd, mark, "1", 1, 0); /* only `conf reload` reads it */
+        }
+        if (rename(r->pending, r->where->tree) == 0)
+                return 0;
+        return cli_fail(r->cli, CTL_FAILED, "cannot replace %s: %s; nothing was reloaded",
+                        r->where->tree, strerror(errno));
+}
+
+static int roll_out(struct rollout *r, bool dry_run) {
+        errint_t error = create_pending(r);
+        int exit = 0;
+
+        if (error == -EAGAIN)
+                return cli_fail(r->cli, CTL_FAILED,
+                                "another change of corosync.conf is under way; try again later");
+        if (error < 0)
+                exit = cli_fail(r->cli, error == -EROFS ? CTL_NO_QUORUM : CTL_FAILED,
+                                "cannot write %s: %s", r->pending, strerror(-error));
+        if (exit == 0)
+                exit = run_step(r, ROLLOUT_CHECK, "nothing was changed");
+        if (exit == 0 && !dry_run)
+                exit = run_step(r, ROLLOUT_INSTALL, "nothing was reloaded; run the command again");
+        if (r->fd < 0)
+                return exit;
+        json_decref(cli_ask_quietly(r->cli, r->cli->timeout_ms, 3,
+                                    (const char *const[]){"node", "unset", ROLLOUT_REQUEST}));
+        if (exit == 0 && !dry_run)
+                exit = publish(r);
+        if (exit != 0 || dry_run)
+                (void)unlink(r->pending); /* else the next run replaces it */
+        else if ((exit = conf_reload_all(r->cli)) != 0)
+                r->reload_failed = true;
+        (void)close(r->fd); /* was flushed */
+        return exit;
+}
+
+/* A file that corosync does not take must not wait on the disks for its next start. */
+static void roll_back(struct rollout r, const struct conf_file *previous) {
+        CLEANUP(conf_file_freep)
+        struct conf_file *restored =
+                conf_file_of(conf_with_version(&previous->conf, r.file->conf.version + 1));
+
+        r.file = restored;
+        r.fd = -1;
+        if (roll_out(&r, false) == 0)
+                (void)cli_fail(r.cli, CTL_FAILED,
+                               "the previous configuration was restored on all members");
+}
+
+int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
+               const struct conf_file *draft, struct apply_options options) {
+        CLEANUP(conf_file_freep) struct conf_file *next = NULL;
+        int exit = conf_file_next(cli, w, copies, draft, &next);
+
+        if (exit == 0)
+                exit = conf_guard(cli, w, copies, draft, options.force);
+        if (exit != 0)
+                return exit;
+        g_autofree char *pending =
+                g_build_filename(cli_text(w->status, "mountpoint"), ROLLOUT_FILE, NULL);
+        struct rollout r = {.cli = cli, .where = w, .file = next, .pending = pending, .fd = -1};
+        progress_step(cli, "distributing corosync.conf", 0, PROGRESS_SHARE);
+        exit = roll_out(&r, options.dry_run);
+        if (r.reload_failed && copies->installed)
+                roll_back(r, copies->installed);
+        progress_end();
+        if (exit != 0 || options.quiet)
+                return exit;
+        size_t n = json_array_size(json_object_get(w->status, "members"));
+        (void)printf("%s version %" PRIu64 " of corosync.conf on %zu node%s\n",
+                     options.dry_run ? "would install" : "installed and reloaded",
+                     next->conf.version, n, n == 1 ? "" : "s");
+        conf_warn_of_absent(cli, w, &next->conf);
+        return 0;
+}

@@ -1,0 +1,14 @@
+/* conf_apply.h: `coterie cluster conf apply`: installs a corosync.conf on all members and reloads
+ * it (config/conf_rollout.h). Private to the command. */
+#pragma once
+
+#include "conf_files.h"
+
+struct apply_options {
+        bool dry_run;
+        bool force; /* see conf_guard.h */
+        bool quiet; /* no line about success, none about absent nodes */
+};
+/* Returns 0, or an exit code after printing why. */
+int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
+               const struct conf_file *draft, struct apply_options options);

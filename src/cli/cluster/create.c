@@ -1,0 +1,160 @@
+/* create.c: `coterie cluster create`: makes a cluster of this one machine. */
+#include "setup.h"
+
+#include "addresses.h"
+#include "base/env.h"
+#include "host.h"
+#include "progress.h"
+
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define KEY_BYTES 256u
+#define WAIT_MS   90000u /* above forgetful_wait */
+
+static char *first_conf(const char *cluster, const char *node, const GPtrArray *addresses) {
+        GString *text = g_string_new(NULL);
+
+        g_string_printf(
+                text,
+                "# Change this file with `coterie cluster conf apply`.\n"
+                "totem {\n    version: 2\n    cluster_name: %s\n    config_version: 1\n"
+                "    transport: knet\n    crypto_cipher: aes256\n    crypto_hash: sha256\n}\n"
+                "quorum {\n    provider: corosync_votequorum\n}\n"
+                "logging {\n    to_syslog: yes\n}\n"
+                "system {\n    # For containers, which may not enlarge socket buffers.\n"
+                "    allow_knet_handle_fallback: yes\n}\n"
+                "nodelist {\n    node {\n        nodeid: 1\n        name: %s\n",
+                cluster, node);
+        for (unsigned link = 0; link < addresses->len; link++)
+                g_string_append_printf(text, "        ring%u_addr: %s\n", link,
+                                       (const char *)addresses->pdata[link]);
+        g_string_append(text, "    }\n}\n");
+        return g_string_free(text, false);
+}
+
+/* A key that is there stays: other software may have it too. */
+static GBytes *find_key(void) {
+        char *key = NULL;
+        size_t len = 0;
+
+        if (g_file_get_contents(COROSYNC_KEY, &key, &len, NULL))
+                return g_bytes_new_take(key, len);
+        key = xmalloc(KEY_BYTES);
+        ssize_t got = getrandom(key, KEY_BYTES, 0); /* up to 256 bytes come whole */
+        POST(got == KEY_BYTES);
+        return g_bytes_new_take(key, KEY_BYTES);
+}
+
+static char *choose_addresses(const struct cluster_arguments *a, GPtrArray *ret) {
+        char *problem = NULL;
+
+        if (a->n_addresses == 0)
+                g_ptr_array_add(ret, address_choose(NULL, &problem));
+        for (size_t i = 0; i < a->n_addresses && !problem; i++)
+                g_ptr_array_add(ret, address_verify(a->addresses[i], &problem));
+        return problem;
+}
+
+static bool is_writable_in(const json_t *status, const char *cluster) {
+        return json_is_true(json_object_get(status, "writable")) &&
+               json_is_true(json_object_get(status, "primary")) &&
+               strcmp(cli_text(json_object_get(status, "cluster"), "name"), cluster) == 0;
+}
+
+static char *await_writable(const struct host *h, const char *cluster) {
+        struct cli service = *h->cli;
+        uint64_t until_ms = env_monotonic_ms(env_system()) + WAIT_MS;
+
+        service.run_dir = h->options.run_dir.text;
+        progress_step(h->cli, "waiting until the tree is writable", 0, PROGRESS_SHARE);
+        for (;; (void)usleep(SETUP_POLL_US)) {
+                json_auto_t *status = cli_ask_quietly(&service, service.timeout_ms, 1,
+                                                      (const char *const[]){"status"});
+                if (is_writable_in(status, cluster))
+                        return NULL;
+                if (status && !json_object_get(status, "cluster"))
+                        return g_strdup(
+                                "coteried is still standalone; remove that option from its unit");
+                if (env_monotonic_ms(env_system()) >= until_ms)
+                        return g_strdup_printf("the tree is not writable: %s",
+                                               status ? cli_text(status, "reason")
+                                                      : "coteried does not answer");
+        }
+}
+
+static void describe(const struct host *h, const char *conf) {
+        (void)printf("would write %s:\n\n%s\n", COROSYNC_CONF, conf);
+        (void)printf("would %s %s\n", access(COROSYNC_KEY, F_OK) == 0 ? "keep" : "create",
+                     COROSYNC_KEY);
+        (void)printf("would %s %s\n",
+                     h->has_database ? "keep the tree in" : "create an empty tree in",
+                     h->options.db.text);
+        (void)puts("would restart and enable corosync.service and coterie.service");
+}
+
+static int found(const struct host *h, const char *cluster, const char *conf, bool dry_run) {
+        g_autoptr(GBytes) key = find_key();
+        struct host_plan plan = {.corosync_conf = conf, .key = key, .role = HOST_FOUNDS};
+        g_autofree char *problem = host_check(&plan);
+
+        if (problem)
+                return cli_fail(h->cli, CTL_FAILED, "%s; nothing was changed", problem);
+        if (dry_run) {
+                describe(h, conf);
+                return 0;
+        }
+        progress_step(h->cli, "starting corosync and coteried", 0, PROGRESS_SHARE);
+        problem = host_carry_out(h, &plan) ?: await_writable(h, cluster);
+        if (problem)
+                return cli_fail(h->cli, CTL_FAILED,
+                                "%s; see `journalctl -u corosync -u coterie`, then run this again",
+                                problem);
+        return cli_done(h->cli,
+                        "created the cluster %s; %s is writable%s. Add nodes with `coterie "
+                        "cluster add HOST`",
+                        cluster, h->options.mount_at.text,
+                        h->files ? " and has kept its files" : "");
+}
+
+/* An earlier run has written the file. Only the same cluster of one node may be completed. */
+static int resume(const struct host *h, const struct cluster_arguments *a) {
+        const struct conf *c = &h->corosync->conf;
+        const char *cluster = a->words[0];
+        bool same = conf_span_is(c, c->cluster_name, cluster) && c->n == 1 &&
+                    (!a->name || conf_span_is(c, c->nodes[0].name, a->name));
+
+        for (size_t i = 0; i < a->n_addresses; i++)
+                same = same && conf_span_is(c, c->nodes[0].address[i], a->addresses[i]);
+        if (!same) {
+                g_autofree char *name = conf_span_text(c, c->cluster_name);
+                return cli_fail(h->cli, CTL_FAILED,
+                                "%s already describes the cluster \"%s\" with %zu node%s; move it "
+                                "away if that cluster is no longer in use",
+                                COROSYNC_CONF, name, c->n, c->n == 1 ? "" : "s");
+        }
+        if (is_writable_in(h->status, cluster))
+                return cli_done(h->cli, "the cluster %s already exists; nothing was changed",
+                                cluster);
+        return found(h, cluster, h->corosync->text, a->dry_run);
+}
+
+int cluster_create(struct cli *cli, const struct cluster_arguments *a) {
+        const char *cluster = a->words[0];
+        g_autofree char *node = a->name ? g_strdup(a->name) : host_node_name();
+        g_autoptr(GPtrArray) addresses = g_ptr_array_new_with_free_func(g_free);
+
+        if (!conf_name_is_plain(cluster) || !conf_name_is_plain(node))
+                return cli_bad_value(cli, conf_name_is_plain(cluster) ? "--name" : "NAME",
+                                     conf_name_is_plain(cluster) ? node : cluster,
+                                     "letters, digits, dots, dashes and underscores");
+        CLEANUP(host_done) struct host h;
+        g_autofree char *problem = host_inspect(cli, &h);
+        if (!problem && h.corosync)
+                return resume(&h, a);
+        if (problem || (problem = choose_addresses(a, addresses)))
+                return cli_fail(cli, CTL_FAILED, "%s", problem);
+        g_autofree char *conf = first_conf(cluster, node, addresses);
+        return found(&h, cluster, conf, a->dry_run);
+}

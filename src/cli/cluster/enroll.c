@@ -1,0 +1,128 @@
+/* enroll.c: `coterie cluster enroll`: the new machine's side of `cluster add` (setup.h). */
+#include "setup.h"
+
+#include "addresses.h"
+#include "core/feature.h"
+#include "host.h"
+
+#include <string.h>
+#include <unistd.h>
+
+struct enrollment {
+        const struct cli *cli;
+        struct host host;
+        bool inspected;
+        GBytes *key;   /* NULL until the machine was found fit */
+        bool enrolled; /* by an earlier run */
+};
+
+static bool has_key(GBytes *key) {
+        char *own = NULL;
+        size_t len = 0;
+
+        if (!g_file_get_contents(COROSYNC_KEY, &own, &len, NULL))
+                return false;
+        g_autoptr(GBytes) bytes = g_bytes_new_take(own, len);
+        return g_bytes_equal(bytes, key);
+}
+
+static char *check_fitness(struct enrollment *e, const char *cluster, GBytes *key) {
+        const struct host *h = &e->host;
+        const struct conf *c = h->corosync ? &h->corosync->conf : NULL;
+
+        if (c && (!conf_span_is(c, c->cluster_name, cluster) || !has_key(key))) {
+                g_autofree char *name = conf_span_text(c, c->cluster_name);
+                return g_strdup_printf(
+                        "it belongs to another cluster, \"%s\"; if that is no longer "
+                        "in use, move %s away",
+                        name, COROSYNC_CONF);
+        }
+        e->enrolled = c && !h->options.standalone.number;
+        if (!e->enrolled && h->files > 0)
+                return g_strdup_printf("its database %s holds files, and a new node must be empty; "
+                                       "save them with `coterie dump`, stop coterie.service and "
+                                       "move %s* away",
+                                       h->options.db.text, h->options.db.text);
+        return NULL;
+}
+
+static char *describe(struct enrollment *e, const json_t *request, json_t *reply) {
+        const json_t *links = json_object_get(request, "links");
+        json_t *addresses = json_array();
+        size_t len = 0;
+        uint8_t *bytes = g_base64_decode(cli_text(request, "key"), &len);
+        g_autoptr(GBytes) key = g_bytes_new_take(bytes, len);
+        g_autofree char *name = host_node_name();
+
+        (void)json_object_set_new(reply, "addresses", addresses);
+        (void)json_object_set_new(reply, "name", json_string(name));
+        (void)json_object_set_new(reply, "host", json_string(g_get_host_name()));
+        (void)json_object_set_new(reply, "feature_level_max", json_integer(FEATURE_LEVEL_NEWEST));
+        e->inspected = true;
+        char *problem = host_inspect(e->cli, &e->host)
+                                ?: check_fitness(e, cli_text(request, "cluster"), key);
+        for (size_t i = 0; !problem && i < json_array_size(links); i++) {
+                const json_t *link = json_array_get(links, i);
+                const char *wanted = cli_text(link, "address");
+                g_autofree char *address =
+                        wanted[0] ? address_verify(wanted, &problem)
+                                  : address_choose(cli_text(link, "peer"), &problem);
+                (void)json_array_append_new(addresses, json_string(address ?: ""));
+        }
+        (void)json_object_set_new(reply, "enrolled", json_boolean(e->enrolled));
+        if (!problem)
+                e->key = g_steal_pointer(&key);
+        return problem;
+}
+
+static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
+        const char *kind = cli_text(request, "request");
+        struct host_plan plan = {.corosync_conf = cli_text(request, "conf"),
+                                 .key = e->key,
+                                 .role = e->enrolled ? HOST_REJOINS : HOST_JOINS};
+
+        if (strcmp(kind, "describe") == 0 && !e->inspected)
+                return describe(e, request, reply);
+        if (strcmp(kind, "check") == 0 && e->key)
+                return host_check(&plan);
+        if (strcmp(kind, "start") == 0 && e->key)
+                return host_check(&plan) ?: host_carry_out(&e->host, &plan);
+        if (strcmp(kind, "status") != 0 || !e->key)
+                return g_strdup(
+                        "it does not understand the request; install the same version on both");
+        struct cli service = *e->cli;
+        service.run_dir = e->host.options.run_dir.text;
+        (void)json_object_set_new(
+                reply, "status",
+                cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"}));
+        return NULL;
+}
+
+int cluster_enroll(struct cli *cli, const struct cluster_arguments *a) {
+        struct enrollment e = {.cli = cli};
+        cleanup_free char *line = NULL;
+        size_t size = 0;
+
+        (void)a;
+        if (isatty(STDIN_FILENO))
+                return cli_fail(cli, CTL_USAGE,
+                                "enroll is what `coterie cluster add` runs on a new node");
+        cli->json = true; /* no progress */
+        while (getline(&line, &size, stdin) > 0) {
+                json_auto_t *request = json_loads(line, 0, NULL);
+                json_auto_t *reply = json_pack("{si}", "reply", ENROLL_VERSION);
+                g_autofree char *problem = serve(&e, request, reply);
+                if (problem) {
+                        g_autofree char *valid = g_utf8_make_valid(problem, -1);
+                        (void)json_object_set_new(reply, "problem", json_string(valid));
+                }
+                (void)putchar('\n'); /* after whatever a login script has printed */
+                cli_dump_json(reply, stdout, JSON_COMPACT);
+                (void)putchar('\n');
+                (void)fflush(stdout);
+        }
+        if (e.inspected)
+                host_done(&e.host);
+        g_bytes_unref(e.key);
+        return 0;
+}

@@ -1,0 +1,183 @@
+/* host.c: see host.h. */
+#include "host.h"
+
+#include "base/keyfile.h"
+#include "config/conf_rollout.h"
+#include "config/corosync_check.h"
+#include "config/program.h"
+#include "database.h"
+
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define SYSTEMCTL(...) systemctl((const char *const[]){"systemctl", __VA_ARGS__, NULL})
+
+static char *systemctl(const char *const *argv) {
+        g_autofree char *output = program_run(argv, NULL);
+
+        if (!output)
+                return NULL;
+        g_autofree char *command = g_strjoinv(" ", (char **)(uintptr_t)argv);
+        return g_strdup_printf("`%s` failed: %s", command, program_one_line(output));
+}
+
+static char *check_programs(void) {
+        g_autofree char *corosync = program_find("corosync");
+
+        if (geteuid() != 0)
+                return g_strdup("permission denied; run this as root");
+        if (!corosync)
+                return g_strdup("corosync is not installed; run `apt install corosync`");
+        g_autofree char *manager = SYSTEMCTL("show", "--property=Version");
+        if (manager)
+                return g_strdup("systemd is not running; see \"Without systemd\" in OPERATIONS");
+        g_autofree char *unit = SYSTEMCTL("cat", "coterie.service");
+        return unit ? g_strdup("coterie.service is missing; install the package coteried") : NULL;
+}
+
+static char *read_corosync_conf(struct host *h) {
+        char reason[200];
+
+        if (access(COROSYNC_CONF, F_OK) < 0)
+                return NULL;
+        h->corosync = conf_file_read(COROSYNC_CONF, reason, sizeof(reason));
+        if (!h->corosync)
+                return g_strdup_printf("%s may belong to a cluster, and cannot be read (%s); move "
+                                       "it away if it is not in use",
+                                       COROSYNC_CONF, reason);
+        if (conf_is_debian_example(&h->corosync->conf))
+                conf_file_free(steal_pointer(&h->corosync));
+        return NULL;
+}
+
+static char *look_at_database(struct host *h) {
+        struct cli service = *h->cli;
+
+        service.run_dir = h->options.run_dir.text;
+        h->status =
+                cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"});
+        if (!h->status)
+                return database_inspect(h->options.db.text, &h->has_database, &h->files);
+        g_autofree char *inactive = SYSTEMCTL("is-active", "coterie.service");
+        if (inactive)
+                return g_strdup("a coteried is running outside coterie.service; stop it with "
+                                "`coterie stop`");
+        if (strcmp(cli_text(h->status, "database"), h->options.db.text) != 0)
+                return g_strdup_printf("the running coteried uses another database than %s names; "
+                                       "run `systemctl restart coterie` first",
+                                       config_installed());
+        const json_t *cluster = json_object_get(h->status, "cluster");
+        h->has_database = !cluster || json_is_true(json_object_get(cluster, "member"));
+        h->files = MAX_OF(cli_number(json_object_get(h->status, "usage"), "inodes"), 1) - 1;
+        return NULL;
+}
+
+char *host_inspect(const struct cli *cli, struct host *ret) {
+        char reason[OPTIONS_REASON];
+
+        *ret = (struct host){.cli = cli};
+        options_init(&ret->options);
+        char *problem = check_programs();
+        if (problem)
+                return problem;
+        if (config_read(&ret->options, config_installed(), reason) < 0)
+                return g_strdup(reason);
+        if (ret->options.db.text[0] != '/' || ret->options.mount_at.text[0] != '/')
+                return g_strdup_printf("%s needs absolute paths for db and mountpoint",
+                                       config_installed());
+        problem = read_corosync_conf(ret);
+        return problem ? problem : look_at_database(ret);
+}
+
+void host_done(struct host *h) {
+        options_done(&h->options);
+        conf_file_free(h->corosync);
+        json_decref(h->status);
+}
+
+char *host_node_name(void) {
+        const char *name = g_get_host_name();
+
+        return g_strndup(name, strcspn(name, "."));
+}
+
+char *host_check(const struct host_plan *plan) {
+        cleanup_fd int key = memfd_create("authkey", MFD_CLOEXEC);
+        errint_t error = key < 0 ? -errno
+                                 : cli_write_all(key, g_bytes_get_data(plan->key, NULL),
+                                                 g_bytes_get_size(plan->key));
+
+        if (error < 0)
+                return g_strdup_printf("cannot hold the key in memory: %s", strerror(-error));
+        g_autofree char *path = g_strdup_printf("/proc/%d/fd/%d", (int)getpid(), key);
+        g_autofree char *complaint = corosync_check(plan->corosync_conf, path);
+        return complaint ? g_strconcat("`corosync -t` refuses the configuration: ", complaint, NULL)
+                         : NULL;
+}
+
+/* Comments out every assignment to `standalone`; all other bytes stay. */
+static char *end_standalone(void) {
+        g_autofree char *text = NULL;
+        g_autoptr(GError) error = NULL;
+        size_t len = 0;
+        struct keyfile k;
+
+        if (!g_file_get_contents(config_installed(), &text, &len, &error))
+                return g_strdup(error->message);
+        g_autoptr(GString) edited = g_string_new(NULL);
+        FILE *f = fmemopen(text, len, "r");
+        POST(f != NULL);
+        for (keyfile_begin(&k, f); !k.ended;) {
+                char reason[KEYFILE_REASON];
+                const char *name = NULL;
+                const char *value = NULL;
+                long start = ftell(f);
+                if (keyfile_line(&k, &name, &value, reason) == 0 && name &&
+                    options_find(name) == options_find("standalone"))
+                        g_string_append_c(edited, '#');
+                g_string_append_len(edited, text + start, ftell(f) - start);
+        }
+        (void)fclose(f); /* only read */
+        return replace_keeping_old(config_installed(), edited->str, edited->len, 0644);
+}
+
+static char *make_directories(const struct options *o) {
+        g_autofree char *of_database = g_path_get_dirname(o->db.text);
+        g_autofree char *of_corosync = g_path_get_dirname(COROSYNC_CONF);
+        const char *const paths[] = {of_database, of_corosync, o->mount_at.text};
+
+        for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+                if (access(paths[i], F_OK) < 0 && errno == ENOENT &&
+                    g_mkdir_with_parents(paths[i], i == 0 ? 0700 : 0755) < 0)
+                        return g_strdup_printf("cannot create %s: %s", paths[i], strerror(errno));
+        return NULL;
+}
+
+static char *prepare_database(const struct host *h, const struct host_plan *plan) {
+        if (plan->role == HOST_FOUNDS)
+                return h->has_database ? NULL : database_found(h->options.db.text);
+        if (plan->role == HOST_JOINS && h->has_database)
+                return database_set_aside(h->options.db.text);
+        return NULL;
+}
+
+/* corosync.conf comes last: whoever finds it knows that the database is this cluster's. */
+char *host_carry_out(const struct host *h, const struct host_plan *plan) {
+        char *problem = SYSTEMCTL("stop", "coterie.service");
+
+        problem = problem ?: make_directories(&h->options);
+        problem = problem ?: prepare_database(h, plan);
+        problem = problem ?: end_standalone();
+        problem = problem
+                          ?: replace_keeping_old(COROSYNC_KEY, g_bytes_get_data(plan->key, NULL),
+                                                 g_bytes_get_size(plan->key), 0400);
+        problem = problem
+                          ?: replace_keeping_old(COROSYNC_CONF, plan->corosync_conf,
+                                                 strlen(plan->corosync_conf), 0644);
+        if (!problem) /* the limit on starts must not refuse a second try */
+                free(SYSTEMCTL("reset-failed", "corosync.service", "coterie.service"));
+        problem = problem ?: SYSTEMCTL("enable", "corosync.service", "coterie.service");
+        problem = problem ?: SYSTEMCTL("restart", "corosync.service");
+        return problem ?: SYSTEMCTL("start", "coterie.service");
+}

@@ -1,0 +1,37 @@
+/* host.h: turns this machine into a node: its files and its services. Private to the command.
+ *
+ * `cluster create` uses it directly, and `cluster add` through ssh. A function that returns a
+ * string returns NULL on success, and otherwise the problem with its remedy, which the caller
+ * frees. */
+#pragma once
+
+#include "conf_files.h"
+#include "config/options.h"
+
+#include <glib.h>
+
+#define COROSYNC_KEY "/etc/corosync/authkey"
+
+struct host {
+        const struct cli *cli;
+        struct options options;     /* of coterie.service */
+        struct conf_file *corosync; /* a real cluster's; NULL: none, or Debian's example */
+        json_t *status;             /* of the daemon; NULL: it does not run */
+        bool has_database;          /* that has been used, or was made a founder */
+        uint64_t files;             /* in the tree, without its root */
+};
+/* Looks at the machine and changes nothing. Call host_done in any case. */
+char *host_inspect(const struct cli *cli, struct host *ret);
+void host_done(struct host *h);
+/* The host name up to its first dot. */
+char *host_node_name(void);
+
+struct host_plan {
+        const char *corosync_conf;
+        GBytes *key;
+        enum { HOST_FOUNDS, HOST_JOINS, HOST_REJOINS /* with the database that it has */ } role;
+};
+/* Has corosync check the plan, and changes nothing. */
+char *host_check(const struct host_plan *plan);
+/* Writes the files, and restarts and enables the services. It can be repeated. */
+char *host_carry_out(const struct host *h, const struct host_plan *plan);

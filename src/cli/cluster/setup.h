@@ -1,0 +1,24 @@
+/* setup.h: `coterie cluster create` and `add`. Private to the command. Each returns the exit code.
+ *
+ * `add` runs `coterie cluster enroll` on the new machine through ssh. They exchange lines of JSON,
+ * so nothing that a user has typed passes through the remote shell:
+ *
+ * request  | its keys                      | keys of the reply
+ * describe | cluster, key, links           | name, addresses, enrolled, feature_level_max
+ * check    | conf                          |
+ * start    | conf                          |
+ * status   |                               | status (absent if the daemon does not answer)
+ *
+ * A request names its kind in "request". `key` is base64. Each of `links` has `peer`, an address of
+ * the cluster, and `address` if one was given. A reply has "reply", which is ENROLL_VERSION, and
+ * "problem" if the request has failed. */
+#pragma once
+
+#include "cluster_arguments.h"
+
+#define ENROLL_VERSION 1
+#define SETUP_POLL_US  200000u
+
+int cluster_create(struct cli *cli, const struct cluster_arguments *a);
+int cluster_add(struct cli *cli, const struct cluster_arguments *a);
+int cluster_enroll(struct cli *cli, const struct cluster_arguments *a);

@@ -1,0 +1,120 @@
+/* doctor_peers.c: do the daemons of the other members respond (ctl/ping.h)? */
+#include "doctor.h"
+
+#include "base/env.h"
+#include "core/nodestatus.h"
+#include "ctl/ping.h"
+
+#include <glib.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#define POLL_US 50000u
+
+static json_t *ask(const struct doctor *d, size_t n, const char *const *words) {
+        return cli_ask_quietly(d->cli, d->cli->timeout_ms, n, words);
+}
+
+/* Fails for members of the control group, who may only read. */
+static bool send_ping(const struct doctor *d) {
+        g_autofree char *value = g_strdup_printf("%016" PRIx64, env_random64(env_system()));
+        const char *const words[] = {"node", "set", PING_KEY, value};
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        cleanup_fd int fd = -1;
+
+        return ctl_connect(d->cli->run_dir, d->cli->timeout_ms, &fd) == 0 &&
+               ctl_ask(fd, ARRAY_LEN(words), words, &result) == 0 && result.status == CTL_OK;
+}
+
+static const json_t *keys_of(const json_t *nodes, uint64_t node) {
+        for (size_t i = 0; i < json_array_size(nodes); i++)
+                if (cli_number(json_array_get(nodes, i), "node") == node)
+                        return json_object_get(json_array_get(nodes, i), "keys");
+        return NULL;
+}
+
+static const char *value_of(const json_t *keys, const char *key) {
+        for (size_t i = 0; i < json_array_size(keys); i++)
+                if (strcmp(cli_text(json_array_get(keys, i), "key"), key) == 0)
+                        return cli_text(json_array_get(keys, i), "value");
+        return "";
+}
+
+static bool may_lack_room(const json_t *keys) {
+        size_t bytes = NODESTATUS_VALUE_MAX; /* for the answer and the encoding */
+
+        for (size_t i = 0; i < json_array_size(keys); i++)
+                bytes += NODESTATUS_KEY_MAX + strlen(cli_text(json_array_get(keys, i), "value"));
+        return json_array_size(keys) >= NODESTATUS_KEYS || bytes > NODESTATUS_MAX;
+}
+
+/* The others have findings of their own, or run a version that does not answer. */
+static json_t *members_to_ask(const struct doctor *d) {
+        const json_t *members = json_object_get(d->status, "members");
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                json_t *m = json_array_get(members, i);
+                if (cli_number(m, "node") != cli_number(cluster_of(d), "node") &&
+                    json_is_true(json_object_get(m, "synced")) &&
+                    cli_number(m, "feature_level_max") > 1)
+                        (void)json_array_append(list, m); /* fails only without memory */
+        }
+        return list;
+}
+
+/* Removes from `silent` those that have answered, have left, or cannot answer. Another doctor on
+ * this node may have replaced the ping, which serves as well, or removed it. */
+static bool take_answers(struct doctor *d, json_t *silent) {
+        json_auto_t *nodes = ask(d, 2, (const char *const[]){"node", "get"});
+        const char *ping = value_of(keys_of(nodes, cli_number(cluster_of(d), "node")), PING_KEY);
+
+        if (!ping[0])
+                return nodes && send_ping(d);
+        for (size_t i = json_array_size(silent); i-- > 0;) {
+                uint64_t node = cli_number(json_array_get(silent, i), "node");
+                const json_t *keys = keys_of(nodes, node);
+                if (!keys)
+                        found(d, LEVEL_ADVICE, "peers", "run `coterie doctor` again",
+                              "node %" PRIu64 " went offline during this check", node);
+                if (!keys || strstr(value_of(keys, PONG_KEY), ping) || may_lack_room(keys))
+                        (void)json_array_remove(silent, i); /* it is there */
+        }
+        return true;
+}
+
+static bool await_answers(struct doctor *d, json_t *silent) {
+        uint64_t until_ms = env_monotonic_ms(env_system()) + d->cli->timeout_ms;
+
+        if (!send_ping(d))
+                return false;
+        bool asked = true;
+        while (asked && json_array_size(silent) > 0 && env_monotonic_ms(env_system()) < until_ms) {
+                (void)usleep(POLL_US);
+                asked = take_answers(d, silent);
+        }
+        json_decref(ask(d, 3, (const char *const[]){"node", "unset", PING_KEY}));
+        return asked;
+}
+
+void check_peers(struct doctor *d) {
+        json_auto_t *silent = members_to_ask(d);
+
+        if (!d->ring_moves || json_array_size(silent) == 0)
+                return;
+        if (!await_answers(d, silent)) {
+                found(d, LEVEL_UNSEEN, "peers", "run `coterie doctor` as root",
+                      "cannot ask whether the other daemons respond");
+                return;
+        }
+        if (json_array_size(silent) == 0)
+                found(d, LEVEL_OK, "peers", "", "no member's daemon hangs");
+        for (size_t i = 0; i < json_array_size(silent); i++) {
+                const json_t *m = json_array_get(silent, i);
+                found(d, LEVEL_FAULT, "peers", "run `coterie doctor` there",
+                      "node %" PRIu64 " (%s) is not responding: its coteried is stopped or hung, "
+                      "and will delay the next write",
+                      cli_number(m, "node"), cli_text(m, "name"));
+        }
+}

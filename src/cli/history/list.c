@@ -1,0 +1,328 @@
+/* list.c: `coterie history` and `coterie history forget`. */
+#include "session.h"
+
+#include "base/text.h"
+
+#include <pwd.h>
+#include <sys/stat.h>
+
+#define PRUNED_SHOWN 5u
+
+struct row {
+        const char *path;
+        struct history_version version; /* of a pruned path: only `at` */
+        bool temporary;
+};
+
+struct listing {
+        struct session *session;
+        GStringChunk *paths;
+        GArray *versions, *pruned; /* struct row */
+};
+
+static void take_item(void *ctx, enum history_item kind, const char *path, struct dec *d) {
+        struct listing *l = ctx;
+        struct row row = {.path = g_string_chunk_insert_const(l->paths, path)};
+
+        if (kind == HISTORY_PRUNED) {
+                row.version.at = history_mark_decode(d);
+                g_array_append_val(l->pruned, row);
+                return;
+        }
+        row.version = history_version_decode(d);
+        row.temporary = dec_u8(d) != 0;
+        g_array_append_val(l->versions, row);
+}
+
+static gint by_position(gconstpointer a, gconstpointer b) {
+        return position_cmp(((const struct row *)a)->version.at.pos,
+                            ((const struct row *)b)->version.at.pos);
+}
+
+static const struct {
+        unsigned bit;
+        const char *name;
+} aspects[] = {{VERSION_CONTENT, "content"},
+               {VERSION_MODE, "mode"},
+               {VERSION_OWNER, "owner"},
+               {VERSION_XATTRS, "xattrs"},
+               {VERSION_TOO_DEEP, "long paths"}};
+
+static const char *kind_text(const struct row *row) {
+        unsigned what = row->version.what;
+
+        if (what & VERSION_MOVED_OUT)
+                return "renamed to";
+        if (what & VERSION_MOVED_IN && !row->temporary)
+                return "renamed from";
+        return what & VERSION_CREATED    ? "created"
+               : what & VERSION_DELETED  ? "deleted"
+               : what & VERSION_REPLACED ? "replaced"
+                                         : "changed";
+}
+
+static char *other_path(const struct row *row) {
+        const struct history_version *v = &row->version;
+        return v->other_len > 1 && !row->temporary ? g_strndup(v->other, v->other_len) : NULL;
+}
+
+static const char *user_text(uint32_t uid, char buf[64]) {
+        static uint32_t last_uid;
+        static char last[64];
+
+        if (!last[0] || uid != last_uid) {
+                const struct passwd *p = getpwuid(uid);
+                last_uid = uid;
+                if (!p || g_strlcpy(last, p->pw_name, sizeof(last)) >= sizeof(last))
+                        (void)snprintf(last, sizeof(last), "%u", uid);
+        }
+        return memcpy(buf, last, sizeof(last));
+}
+
+/* --- as a table */
+
+static char *change_text(const struct session *s, const struct row *row) {
+        GString *text = g_string_new(kind_text(row));
+        g_autofree char *other = other_path(row);
+        const char *separator = ": ";
+
+        if (other)
+                g_string_append_printf(text, " %s%s", s->mountpoint, other);
+        for (size_t i = 0; !other && i < ARRAY_LEN(aspects); i++) {
+                if (!(row->version.what & aspects[i].bit))
+                        continue;
+                g_string_append_printf(text, "%s%s", separator, aspects[i].name);
+                separator = ", ";
+        }
+        if (row->version.what & VERSION_CAUGHT_UP)
+                g_string_append(text, " (while this node was offline)");
+        return g_string_free(text, FALSE);
+}
+
+static void add_row(const struct session *s, struct table *t, const struct row *row) {
+        const struct history_version *v = &row->version;
+        const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
+        char position[POSITION_TEXT], time[32], node[16], user[64];
+        g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
+        g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
+        g_autofree char *change = change_text(s, row);
+
+        position_text(v->at.pos, position);
+        (void)snprintf(node, sizeof(node), "%u", v->node);
+        table_row(t, (const char *const[]){position, local_time_text(v->at.time.sec, time),
+                                           anonymous ? "-" : node,
+                                           anonymous ? "-" : user_text(v->caller.uid, user),
+                                           program[0] ? program : "-", path, change});
+}
+
+static bool gap_is_listed(const struct session *s, const struct history_gap *g) {
+        return position_cmp(g->to.pos, s->from.pos) > 0;
+}
+
+static void print_notes(const struct listing *l) {
+        const struct session *s = l->session;
+        char mark[MARK_TEXT];
+
+        if (position_cmp(s->from.pos, s->span.begin.pos) <= 0)
+                (void)printf("This node's history begins at %s.\n", mark_text(s->span.begin, mark));
+        for (size_t i = 0; i < s->span.n_gaps; i++) {
+                const struct history_gap *g = &s->span.gaps[i];
+                g_autofree char *away = session_away_text(g);
+                if (gap_is_listed(s, g) && g->patterns[0])
+                        (void)printf("Not recorded until %s: %s.\n", mark_text(g->to, mark),
+                                     g->patterns);
+                else if (gap_is_listed(s, g))
+                        (void)printf("Gap: %s; other nodes have the individual changes.\n", away);
+        }
+        if (s->exclude[0])
+                (void)printf("Not recorded: %s.\n", s->exclude);
+        for (guint i = 0; i < MIN_OF(l->pruned->len, PRUNED_SHOWN); i++) {
+                const struct row *row = &g_array_index(l->pruned, struct row, i);
+                cleanup_free char *shown = session_shown(s, row->path);
+                (void)printf("Versions of %s up to %s were pruned.\n", shown,
+                             mark_text(row->version.at, mark));
+        }
+        if (l->pruned->len > PRUNED_SHOWN)
+                (void)printf("Versions of %u more paths were pruned; --json lists them.\n",
+                             l->pruned->len - PRUNED_SHOWN);
+}
+
+static void print_table(const struct listing *l) {
+        struct table *t = table_new(7);
+
+        table_row(t, (const char *const[]){"POSITION", "TIME", "NODE", "USER", "PROGRAM", "PATH",
+                                           "CHANGE"});
+        for (guint i = 0; i < l->versions->len; i++)
+                add_row(l->session, t, &g_array_index(l->versions, struct row, i));
+        if (l->versions->len > 0)
+                table_print(t, stdout);
+        else
+                (void)puts("No changes.");
+        table_free(t);
+        print_notes(l);
+}
+
+/* --- as JSON */
+
+static void set(json_t *o, const char *key, json_t *value) {
+        (void)json_object_set_new(o, key, value); /* fails only without memory */
+}
+
+/* As in the change feed: what is not printable is escaped, and KEY_hex has the exact bytes. */
+static void set_bytes(json_t *o, const char *key, const char *text, size_t n) {
+        cleanup_free char *escaped = xmalloc(4 * n + 1);
+        size_t len = 0;
+
+        (void)text_escape(text, n, escaped, 4 * n + 1, &len); /* fits */
+        set(o, key, json_stringn(escaped, len));
+        if (len == n)
+                return;
+        g_autofree char *hex_key = g_strconcat(key, "_hex", NULL);
+        for (size_t i = 0; i < n; i++)
+                (void)snprintf(escaped + 2 * i, 3, "%02x", (uint8_t)text[i]);
+        set(o, hex_key, json_stringn(escaped, 2 * n));
+}
+
+static json_t *position_json(struct position pos) {
+        char text[POSITION_TEXT];
+
+        position_text(pos, text);
+        return json_string(text);
+}
+
+static json_t *mark_json(struct history_mark m) {
+        char time[WHEN_TEXT];
+        return json_pack("{s:o, s:s}", "position", position_json(m.pos), "time",
+                         exact_time_text(m.time, time));
+}
+
+static json_t *pruned_json(const struct row *row) {
+        json_t *o = mark_json(row->version.at);
+
+        set_bytes(o, "path", row->path, strlen(row->path));
+        return o;
+}
+
+static json_t *version_json(const struct row *row) {
+        const struct history_version *v = &row->version;
+        const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
+        g_autofree char *other = other_path(row);
+        json_t *o = pruned_json(row), *changed = json_array();
+        char user[64];
+
+        set(o, "before", position_json((struct position){v->at.pos.epoch, v->at.pos.seq - 1}));
+        set(o, "change", json_string(kind_text(row)));
+        for (size_t i = 0; i < ARRAY_LEN(aspects); i++)
+                if (v->what & aspects[i].bit)
+                        (void)json_array_append_new(changed, json_string(aspects[i].name));
+        set(o, "changed", changed);
+        if (other)
+                set_bytes(o, "other", other, strlen(other));
+        set(o, "away", json_boolean(anonymous));
+        if (anonymous)
+                return o;
+        set(o, "node", json_integer(v->node));
+        set(o, "uid", json_integer(v->caller.uid));
+        (void)user_text(v->caller.uid, user);
+        set_bytes(o, "user", user, strlen(user));
+        set(o, "pid", json_integer(v->caller.pid));
+        set_bytes(o, "program", v->caller.program, strnlen(v->caller.program, LIMIT_PROGRAM));
+        return o;
+}
+
+static void dump(json_t *value) {
+        (void)json_dumpf(value, stdout, JSON_ENCODE_ANY); /* main checks the stream */
+        json_decref(value);
+}
+
+/* Row by row: a million versions would take gigabytes as one JSON value. */
+static void dump_rows(const char *key, const GArray *rows, json_t *(*to_json)(const struct row *)) {
+        (void)printf(",\n \"%s\": [", key);
+        for (guint i = 0; i < rows->len; i++) {
+                (void)fputs(i > 0 ? ",\n  " : "\n  ", stdout);
+                dump(to_json(&g_array_index(rows, struct row, i)));
+        }
+        (void)putchar(']');
+}
+
+static void print_json(const struct listing *l) {
+        const struct session *s = l->session;
+        json_t *gaps = json_array();
+
+        for (const struct history_gap *g = s->span.gaps; g < s->span.gaps + s->span.n_gaps; g++) {
+                if (!gap_is_listed(s, g))
+                        continue;
+                json_t *o = json_pack("{s:o}", "to", mark_json(g->to));
+                if (g->patterns[0])
+                        set(o, "excluded", json_string(g->patterns));
+                else
+                        set(o, "from", mark_json(g->from));
+                (void)json_array_append_new(gaps, o);
+        }
+        (void)fputs("{\"begin\": ", stdout);
+        dump(mark_json(s->span.begin));
+        (void)fputs(",\n \"position\": ", stdout);
+        dump(position_json(s->span.end.pos));
+        (void)fputs(",\n \"excluded\": ", stdout);
+        dump(json_string(s->exclude));
+        (void)fputs(",\n \"gaps\": ", stdout);
+        dump(gaps);
+        dump_rows("pruned", l->pruned, pruned_json);
+        dump_rows("versions", l->versions, version_json);
+        (void)puts("}");
+}
+
+/* --- the command */
+
+/* Other nodes may have versions that this one lacks or cannot read, so it is sent in any case. */
+static int forget(struct listing *l) {
+        struct session *s = l->session;
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        cleanup_free char *shown = session_shown(s, s->path);
+
+        s->quiet = true;
+        (void)session_ask(s, (const char *const[]){"list", s->path, ""}, 3, false, take_item, l);
+        int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, &result);
+        if (exit != 0)
+                return exit;
+        if (s->cli->json) {
+                (void)printf("{\"forgotten\": %u}\n", l->versions->len);
+                return 0;
+        }
+        (void)printf("All nodes forget the history of %s (versions on this node: %u).\n", shown,
+                     l->versions->len);
+        if (l->versions->len == 0)
+                (void)puts("This node had no version of it; check the path if you expected some.");
+        (void)puts("Other names that it had (renames, hard links, copies) need their own forget.\n"
+                   "Its bytes can remain on every node: in free space of the database, in the\n"
+                   "files beside it (-journal, -content, the log), in conflict records and in\n"
+                   "backups. If it was a secret, change the secret.");
+        return 0;
+}
+
+int cli_history(struct cli *cli, int argc, char **argv) {
+        SESSION(s, cli);
+        g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
+        g_autoptr(GArray) versions = g_array_new(FALSE, FALSE, sizeof(struct row));
+        g_autoptr(GArray) pruned = g_array_new(FALSE, FALSE, sizeof(struct row));
+        struct listing l = {&s, paths, versions, pruned};
+        char since[WHEN_TEXT] = "";
+        const struct session_option option = {"--since", since, NULL};
+        const bool forgets = argc > 0 && strcmp(argv[0], "forget") == 0;
+        const char *path = NULL;
+
+        s.forgets = forgets;
+        int exit = session_parse(&s, argc - forgets, argv + forgets, &option, !forgets, &path);
+        if (exit == 0)
+                exit = forgets && !path ? cli_missing(cli, "PATH") : session_open(&s, path);
+        if (exit != 0 || forgets)
+                return exit != 0 ? exit : forget(&l);
+        exit = session_ask(&s, (const char *const[]){"list", s.path, since}, 3, false, take_item,
+                           &l);
+        if (exit != 0)
+                return exit;
+        g_array_sort(versions, by_position); /* stable */
+        (cli->json ? print_json : print_table)(&l);
+        session_warn_if_behind(&s);
+        return 0;
+}

@@ -1,0 +1,434 @@
+/* session.c: see session.h. */
+#include "session.h"
+
+#include "base/env.h"
+#include "base/moment.h"
+#include "conflicts/mounted.h"
+#include "txn/plan.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WORDS_MAX 8
+#define LAST_NSEC 999999999u
+
+void session_done(struct session *s) {
+        cleanup_fdp_(&s->root);
+        cleanup_fdp_(&s->socket);
+        g_free(s->mountpoint);
+        free(s->path);
+        if (s->pages)
+                g_ptr_array_unref(s->pages);
+}
+
+/* --- texts */
+
+const char *local_time_text(int64_t sec, char buf[32]) {
+        const time_t t = sec;
+        struct tm tm;
+
+        return localtime_r(&t, &tm) && strftime(buf, 32, "%Y-%m-%d %H:%M:%S", &tm) > 0 ? buf : "?";
+}
+
+const char *exact_time_text(struct timestamp t, char buf[WHEN_TEXT]) {
+        const time_t sec = t.sec;
+        struct tm tm;
+        size_t n = gmtime_r(&sec, &tm) ? strftime(buf, WHEN_TEXT, "%Y-%m-%dT%H:%M:%S", &tm) : 0;
+
+        (void)snprintf(buf + n, WHEN_TEXT - n, ".%09" PRIu32 "Z", t.nsec);
+        return buf;
+}
+
+const char *mark_text(struct history_mark m, char buf[MARK_TEXT]) {
+        char position[POSITION_TEXT], time[32];
+
+        position_text(m.pos, position);
+        (void)snprintf(buf, MARK_TEXT, "%s (%s)", position, local_time_text(m.time.sec, time));
+        return buf;
+}
+
+char *session_shown(const struct session *s, const char *path) {
+        g_autofree char *whole = g_strconcat(s->mountpoint, path[1] ? path : "", NULL);
+        return cli_shown(whole);
+}
+
+/* --- arguments */
+
+static int parse_when(const struct cli *cli, const struct session_option *o, const char *value) {
+        struct timestamp now;
+        struct when w;
+        char quoted[96];
+
+        env_system()->realtime(NULL, &now.sec, &now.nsec);
+        const char *fault = when_parse(value, now.sec, now.nsec, &w);
+        if (fault)
+                return cli_fail(cli, CTL_USAGE, "%s: bad value %s: %s", o->name,
+                                log_quote(value, strlen(value), quoted, sizeof(quoted)), fault);
+        /* `history` prints times without a fraction. Such a time includes the changes that show it.
+         */
+        if (strchr(value, '-') && !strchr(value, '.') && strcmp(o->name, "--since") != 0)
+                w.nsec = LAST_NSEC;
+        if (w.kind == WHEN_POSITION)
+                position_text((struct position){w.epoch, w.seq}, o->when);
+        else
+                (void)exact_time_text((struct timestamp){MAX_OF(w.sec, 1), w.nsec}, o->when);
+        return 0;
+}
+
+/* -1: argv[*i] is not this option. */
+static int parse_option(const struct cli *cli, int argc, char **argv, int *i,
+                        const struct session_option *o) {
+        if (o->flag) {
+                if (strcmp(argv[*i], o->name) != 0)
+                        return -1;
+                *o->flag = true;
+                return 0;
+        }
+        const char *value = cli_value(o->name, argc, argv, i);
+        if (!value)
+                return -1;
+        bool ago = *i + 1 < argc && strcmp(argv[*i + 1], "ago") == 0; /* without quotes */
+        g_autofree char *text = g_strconcat(value, ago ? " ago" : "", NULL);
+        *i += ago;
+        return parse_when(cli, o, text);
+}
+
+int session_parse(struct session *s, int argc, char **argv, const struct session_option *options,
+                  size_t n, const char **ret_path) {
+        const struct cli *cli = s->cli;
+        bool only_paths = false;
+
+        *ret_path = NULL;
+        for (int i = 0; i < argc; i++) {
+                int exit = -1;
+                if (only_paths || argv[i][0] != '-') {
+                        exit = *ret_path || !argv[i][0] ? -1 : 0;
+                        *ret_path = argv[i];
+                } else if (strcmp(argv[i], "--") == 0) {
+                        only_paths = true;
+                        exit = 0;
+                } else if (strcmp(argv[i], "--no-follow") == 0) {
+                        s->no_follow = true;
+                        exit = 0;
+                } else {
+                        for (size_t k = 0; exit < 0 && k < n; k++)
+                                exit = parse_option(cli, argc, argv, &i, &options[k]);
+                }
+                if (exit != 0)
+                        return exit < 0 ? cli_usage(cli) : exit;
+        }
+        return 0;
+}
+
+static void take_known(void *known, enum history_item kind, const char *path, struct dec *d) {
+        (void)path;
+        (void)d;
+        *(bool *)known = kind == HISTORY_KNOWN;
+}
+
+/* `literal` is what the session's path would be if a symlink in it were a directory. */
+static int refuse_ambiguous(struct session *s, const char *literal) {
+        bool known = false;
+
+        if (strcmp(literal, s->path) == 0)
+                return 0;
+        int exit = session_ask(s, (const char *const[]){"known", literal}, 2, true, take_known,
+                               &known);
+        bool missed = false; /* other nodes may know it */
+        for (size_t i = 0; s->forgets && i < s->span.n_gaps; i++)
+                missed = missed || !s->span.gaps[i].patterns[0];
+        if (exit != 0 || (!known && !missed))
+                return exit;
+        cleanup_free char *own = session_shown(s, literal), *other = session_shown(s, s->path);
+        return cli_fail(s->cli, CTL_USAGE,
+                        "%s %s a history of its own, but a symlink now leads to %s; give the "
+                        "first path with --no-follow, or give the second",
+                        own, known ? "has" : "may have", other);
+}
+
+int session_open(struct session *s, const char *argument) {
+        g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
+        int exit = plan_locate_past(s->cli, argument, s->no_follow, unfollowed, &s->root, &s->path);
+
+        if (exit != 0)
+                return exit;
+        g_autofree char *link = g_strdup_printf("/proc/self/fd/%d", s->root);
+        s->mountpoint = g_file_read_link(link, NULL);
+        if (!s->mountpoint)
+                s->mountpoint = g_strdup("");
+        s->pages = g_ptr_array_new_with_free_func(free);
+        for (guint i = 0; exit == 0 && i < unfollowed->len; i++)
+                exit = refuse_ambiguous(s, unfollowed->pdata[i]);
+        return exit;
+}
+
+/* --- asking */
+
+static int ask(struct session *s, const char *const *words, size_t n, struct ctl_result *ret) {
+        errint_t r = s->socket >= 0 ? ctl_ask(s->socket, n, words, ret) : -ECONNRESET;
+
+        if (r == -ECONNRESET) { /* the daemon closes idle connections */
+                cleanup_fdp_(&s->socket);
+                r = ctl_connect(s->cli->run_dir, s->cli->timeout_ms, &s->socket);
+                r = r < 0 ? r : ctl_ask(s->socket, n, words, ret);
+        }
+        if (s->quiet)
+                return r < 0 ? CTL_FAILED : (int)ret->status;
+        if (r < 0)
+                return cli_fail_asking(s->cli, r);
+        return ret->status == CTL_OK ? 0 : cli_fail(s->cli, (int)ret->status, "%s", ret->message);
+}
+
+char *session_read_only_reason(struct session *s) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        char *reason = NULL;
+
+        s->quiet = true;
+        if (ask(s, (const char *const[]){"status"}, 1, &result) != 0)
+                return NULL;
+        json_t *status = json_loadb((const char *)result.body, result.len, 0, NULL);
+        if (json_is_false(json_object_get(status, "writable")) &&
+            strcmp(cli_text(status, "mode"), "cluster") == 0)
+                reason = g_strdup(cli_text(status, "reason"));
+        json_decref(status);
+        return reason;
+}
+
+void session_warn_if_behind(struct session *s) {
+        g_autofree char *reason = session_read_only_reason(s);
+
+        (void)fflush(stdout); /* main checks the stream */
+        if (reason)
+                (void)cli_fail(s->cli, 0,
+                               "this node is read-only, so its history may be behind: %s", reason);
+}
+
+static char *dec_string(struct dec *d, size_t max) {
+        size_t n = 0;
+        const uint8_t *p = dec_bytes(d, max, &n);
+
+        return g_strndup(p ? (const char *)p : "", n);
+}
+
+static void decode_header(struct session *s, struct dec *d, bool first) {
+        struct history_span span;
+
+        history_span_decode(d, &span);
+        const struct history_mark from = history_mark_decode(d), to = history_mark_decode(d);
+        g_autofree char *exclude = dec_string(d, SETTING_TEXT_MAX - 1);
+        if (!first) {
+                s->span.begin = span.begin; /* pruning goes on */
+                return;
+        }
+        s->span = span;
+        s->from = from;
+        s->to = to;
+        (void)g_strlcpy(s->exclude, exclude, sizeof(s->exclude));
+}
+
+int session_ask(struct session *s, const char *const *words, size_t n, bool single,
+                session_item_fn fn, void *ctx) {
+        const char *all[WORDS_MAX] = {"history"};
+        g_autofree char *cursor = g_strdup("");
+
+        PRE(n + 2 <= WORDS_MAX);
+        memcpy(all + 1, words, n * sizeof(*words));
+        for (bool first = true; cursor; first = false) {
+                CLEANUP(ctl_result_done) struct ctl_result page = {0};
+                struct dec d;
+                all[n + 1] = cursor;
+                int exit = ask(s, all, n + (single ? 1 : 2), &page);
+                if (exit != 0)
+                        return exit;
+                g_clear_pointer(&cursor, g_free);
+                dec_init(&d, page.body, page.len);
+                g_ptr_array_add(s->pages, steal_pointer(&page.body));
+                decode_header(s, &d, first);
+                while (d.err == 0 && !cursor && dec_left(&d) > 0) {
+                        enum history_item kind = dec_u8(&d);
+                        g_autofree char *path = dec_string(&d, LIMIT_PATH);
+                        if (path[0] != '/')
+                                dec_fail(&d);
+                        else if (kind == HISTORY_MORE)
+                                cursor = g_steal_pointer(&path);
+                        else
+                                fn(ctx, kind, path, &d);
+                }
+                if (dec_finish(&d) < 0)
+                        return cli_fail_asking(s->cli, -EPROTO);
+        }
+        return 0;
+}
+
+static struct side decode_side(struct dec *d) {
+        struct side side = {.known = dec_u8(d) != 0};
+
+        side.state = history_state_decode(d, 0);
+        side.at = history_mark_decode(d).pos;
+        return side;
+}
+
+static void change_free(void *change) {
+        g_free(((struct path_change *)change)->path);
+        free(change);
+}
+
+static gint by_path(gconstpointer a, gconstpointer b, gpointer unused) {
+        (void)unused;
+        return txn_path_cmp(a, b);
+}
+
+struct comparison {
+        const struct session *session;
+        GTree *changes;
+};
+
+/* A temporary file's item and its path's own may come in either order. The path's own says that
+ * it did not exist while the temporary file had the name. */
+static void merge_side(struct side *into, struct side side, bool temporary) {
+        if (temporary ? side.known : into->state.mode == 0)
+                *into = side;
+}
+
+static void take_change(void *ctx, enum history_item kind, const char *path, struct dec *d) {
+        struct comparison *c = ctx;
+        const struct side from = decode_side(d), to = decode_side(d);
+        struct path_change *change = g_tree_lookup(c->changes, path);
+
+        if (history_excludes(c->session->exclude, path))
+                return;
+        if (!change) {
+                change = NEW(struct path_change);
+                *change = (struct path_change){
+                        .path = g_strdup(path), .from.known = true, .to.known = true};
+                g_tree_insert(c->changes, change->path, change);
+        }
+        merge_side(&change->from, from, kind == HISTORY_TEMPORARY);
+        merge_side(&change->to, to, kind == HISTORY_TEMPORARY);
+        if (session_excluded_since(c->session, path))
+                change->from.known = false;
+}
+
+static int refuse_excluded(const struct session *s, const char *path) {
+        cleanup_free char *shown = session_shown(s, path);
+
+        if (!history_excludes(s->exclude, path))
+                return 0;
+        return cli_fail(s->cli, CTL_FAILED, "%s has no history: history_exclude matches it", shown);
+}
+
+int session_compare(struct session *s, const char *from, const char *to, GTree **ret) {
+        g_autoptr(GTree) changes = g_tree_new_full(by_path, NULL, NULL, change_free);
+        int exit = session_ask(s, (const char *const[]){"compare", s->path, from, to}, 4, false,
+                               take_change, &(struct comparison){s, changes});
+
+        if (exit == 0)
+                exit = refuse_excluded(s, s->path);
+        if (exit == 0 && session_excluded_since(s, s->path) && !g_tree_lookup(changes, s->path)) {
+                struct path_change *unknown = NEW(struct path_change); /* it has no versions */
+                unknown->path = g_strdup(s->path);
+                g_tree_insert(changes, unknown->path, unknown);
+        }
+        if (exit == 0)
+                *ret = g_steal_pointer(&changes);
+        return exit;
+}
+
+static void take_state(void *ctx, enum history_item kind, const char *path, struct dec *d) {
+        struct path_change *change = ctx;
+
+        (void)kind;
+        (void)path;
+        change->from = decode_side(d);
+        change->to = decode_side(d);
+}
+
+int session_state(struct session *s, const char *path, const char *at, struct path_change *ret) {
+        *ret = (struct path_change){0};
+        int exit =
+                session_ask(s, (const char *const[]){"state", path, at}, 3, true, take_state, ret);
+        if (exit != 0)
+                return exit;
+        ret->from.known = ret->from.known && !session_excluded_since(s, path);
+        return refuse_excluded(s, path);
+}
+
+int session_content(struct session *s, const struct side *side, struct blob **ret, bool *ret_kept) {
+        const struct path_state *state = &side->state;
+        g_autoptr(GByteArray) bytes = g_byte_array_new();
+        char ino[24], size[24], check[24], at[POSITION_TEXT], offset[24];
+        const char *const words[] = {"history", "content", ino, size, check, at, offset};
+
+        (void)snprintf(ino, sizeof(ino), "%" PRIu64, state->ino);
+        (void)snprintf(size, sizeof(size), "%" PRIu64, state->size);
+        (void)snprintf(check, sizeof(check), "%" PRIu64, state->check);
+        position_text(side->at, at);
+        for (*ret_kept = true; *ret_kept && bytes->len < state->size;) {
+                CLEANUP(ctl_result_done) struct ctl_result part = {0};
+                (void)snprintf(offset, sizeof(offset), "%u", bytes->len);
+                int exit = ask(s, words, ARRAY_LEN(words), &part);
+                if (exit != 0)
+                        return exit;
+                g_byte_array_append(bytes, (const guint8 *)part.body, (guint)part.len);
+                *ret_kept = part.len > 0;
+        }
+        errint_t r = blob_from_bytes(bytes->data, *ret_kept ? bytes->len : 0, ret);
+        return r < 0 ? cli_fail(s->cli, CTL_FAILED, "%s", strerror(-r)) : 0;
+}
+
+/* --- gaps */
+
+const struct history_gap *session_away_at(const struct session *s, struct history_mark m) {
+        for (size_t i = 0; i < s->span.n_gaps; i++) {
+                const struct history_gap *g = &s->span.gaps[i];
+                bool after_from = m.time.sec != 0 ? timestamp_cmp(m.time, g->from.time) > 0
+                                                  : position_cmp(m.pos, g->from.pos) > 0 &&
+                                                            m.pos.seq != g->from.pos.seq;
+                if (!g->patterns[0] && after_from && position_cmp(m.pos, g->to.pos) < 0)
+                        return g;
+        }
+        return NULL;
+}
+
+static bool list_has(const char *list, const char *pattern) {
+        g_auto(GStrv) all = g_strsplit(list, ",", -1);
+        return g_strv_contains((const char *const *)all, pattern);
+}
+
+/* A pattern from the root concerns only what shares its fixed beginning. */
+static bool may_concern(const char *pattern, const char *top) {
+        size_t fixed = strcspn(pattern, "*?[\\");
+        return pattern[0] != '/' || strncmp(pattern, top, MIN_OF(fixed, strlen(top))) == 0;
+}
+
+const struct history_gap *session_excluded_since(const struct session *s, const char *path) {
+        for (size_t i = 0; i < s->span.n_gaps; i++) {
+                const struct history_gap *g = &s->span.gaps[i];
+                if (!g->patterns[0] || position_cmp(g->to.pos, s->from.pos) <= 0)
+                        continue;
+                g_auto(GStrv) patterns = g_strsplit(g->patterns, ",", -1);
+                for (char **p = patterns; *p; p++)
+                        if (!list_has(s->exclude, *p) &&
+                            (path ? history_excludes(*p, path) : may_concern(*p, s->path)))
+                                return g;
+        }
+        return NULL;
+}
+
+bool session_may_be_directory(const struct session *s, GTree *changes) {
+        const struct path_change *top = g_tree_lookup(changes, s->path);
+
+        if (top && top->from.known && top->to.known)
+                return S_ISDIR(top->from.state.mode) || S_ISDIR(top->to.state.mode);
+        const uint32_t type = mounted_type(s->root, s->path);
+        return type == 0 || S_ISDIR(type);
+}
+
+char *session_away_text(const struct history_gap *gap) {
+        char from[MARK_TEXT], to[MARK_TEXT];
+
+        return g_strdup_printf("this node was offline from %s to %s", mark_text(gap->from, from),
+                               mark_text(gap->to, to));
+}

@@ -1,0 +1,82 @@
+/* session.h: what `history`, `show`, `diff` and `revert` share: their arguments, and asking the
+ * daemon (ctl/history_protocol.h). Functions that return int return an exit status, after printing
+ * one line if it is not 0. */
+#pragma once
+
+#include "cli.h"
+#include "core/feed.h"
+#include "ctl/history_protocol.h"
+#include "store/history.h"
+
+#include <glib.h>
+
+#define WHEN_TEXT 64
+#define MARK_TEXT (POSITION_TEXT + 48)
+
+struct session {
+        const struct cli *cli;
+        int root, socket; /* the mount, and the connection to the daemon */
+        char *mountpoint;
+        char *path;       /* in the tree */
+        bool no_follow;   /* the option */
+        bool quiet;       /* failed requests print nothing */
+        bool forgets;     /* it acts on the history of other nodes too */
+        GPtrArray *pages; /* decoded items point into them */
+        /* Of the first page of the last request: */
+        struct history_span span;
+        struct history_mark from, to;
+        char exclude[SETTING_TEXT_MAX];
+};
+#define SESSION(name, c)                                                                           \
+        CLEANUP(session_done) struct session name = {.cli = (c), .root = -1, .socket = -1}
+void session_done(struct session *s);
+
+struct session_option {
+        const char *name;
+        char *when; /* WHEN_TEXT bytes for its value as the daemon takes it; or NULL, and: */
+        bool *flag;
+};
+/* Parses the options and at most one PATH, which defaults to the root unless it is required. */
+int session_parse(struct session *s, int argc, char **argv, const struct session_option *options,
+                  size_t n, const char **ret_path);
+/* NULL: the root. Refuses a path that has a history of its own but now leads through a symlink. */
+int session_open(struct session *s, const char *argument);
+/* NULL unless this is a read-only member of a cluster. g_free it. Ask nothing else afterwards. */
+char *session_read_only_reason(struct session *s);
+void session_warn_if_behind(struct session *s); /* after the output */
+
+/* Sends `history WORDS... CURSOR` until the last page, and calls fn, which decodes the rest of
+ * each item. With `single`, the request has no cursor. */
+typedef void (*session_item_fn)(void *ctx, enum history_item kind, const char *path, struct dec *d);
+int session_ask(struct session *s, const char *const *words, size_t n, bool single,
+                session_item_fn fn, void *ctx);
+
+struct side {
+        bool known;
+        struct path_state state;
+        struct position at;
+};
+struct path_change {
+        char *path;
+        struct side from, to;
+};
+/* The paths that changed after `from`, sorted, as a tree of path -> struct path_change.
+ * Excluded paths are left out. */
+int session_compare(struct session *s, const char *from, const char *to, GTree **ret);
+int session_state(struct session *s, const char *path, const char *at, struct path_change *ret);
+/* *ret_kept is false if the content was pruned. */
+int session_content(struct session *s, const struct side *side, struct blob **ret, bool *ret_kept);
+
+/* The gap that hides the state at that moment because the node was away; else NULL. */
+const struct history_gap *session_away_at(const struct session *s, struct history_mark m);
+/* A gap after `from` during which patterns other than today's were excluded; else NULL. With a
+ * path, only one whose patterns match it; without, one that may concern the session's path. */
+const struct history_gap *session_excluded_since(const struct session *s, const char *path);
+/* On either side of the comparison that gave `changes`. */
+bool session_may_be_directory(const struct session *s, GTree *changes);
+char *session_away_text(const struct history_gap *gap); /* g_free it */
+
+char *session_shown(const struct session *s, const char *path); /* with the mountpoint; free it */
+const char *mark_text(struct history_mark m, char buf[MARK_TEXT]); /* "3.1042 (local time)" */
+const char *local_time_text(int64_t sec, char buf[32]);
+const char *exact_time_text(struct timestamp t, char buf[WHEN_TEXT]); /* UTC, with nanoseconds */

@@ -1,0 +1,172 @@
+/* show.c: `coterie show` and `coterie diff`. */
+#include "session.h"
+
+#include "unified.h"
+
+#include <sys/stat.h>
+
+static int refuse_away(const struct session *s, struct history_mark m) {
+        const struct history_gap *gap = session_away_at(s, m);
+        g_autofree char *away = gap ? session_away_text(gap) : NULL;
+
+        return gap ? cli_fail(s->cli, CTL_FAILED, "%s; ask another node", away) : 0;
+}
+
+static int say_unknown(const struct session *s, const char *path) {
+        cleanup_free char *shown = session_shown(s, path);
+
+        return cli_fail(
+                s->cli, CTL_FAILED,
+                "%s: its version from that time was %s; `coterie history` lists what is left",
+                shown, session_excluded_since(s, path) ? "not recorded" : "pruned or forgotten");
+}
+
+int cli_show(struct cli *cli, int argc, char **argv) {
+        SESSION(s, cli);
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        struct path_change change;
+        char at[WHEN_TEXT] = "";
+        const char *path = NULL;
+        bool kept = false;
+
+        int exit =
+                session_parse(&s, argc, argv, &(struct session_option){"--at", at, NULL}, 1, &path);
+        if (exit == 0 && (!path || !at[0]))
+                exit = cli_missing(cli, path ? "--at WHEN" : "PATH");
+        if (exit == 0)
+                exit = !cli->json ? session_open(&s, path) : cli_usage(cli);
+        if (exit != 0 || (exit = session_state(&s, s.path, at, &change)) != 0 ||
+            (exit = refuse_away(&s, s.from)) != 0 ||
+            (exit = session_content(&s, &change.from, &content, &kept)) != 0)
+                return exit;
+        if (!change.from.known || !kept)
+                return say_unknown(&s, s.path);
+
+        const uint32_t mode = change.from.state.mode;
+        cleanup_free char *shown = session_shown(&s, s.path);
+        if (!S_ISREG(mode) && !S_ISLNK(mode))
+                return cli_fail(cli, CTL_FAILED, "%s %s", shown,
+                                mode == 0       ? "did not exist at that time"
+                                : S_ISDIR(mode) ? "was a directory; `coterie diff` compares those"
+                                                : "was a special file, which has no content");
+        const uint8_t *p = NULL;
+        for (size_t offset = 0, n = 0; (n = blob_span(content, offset, &p)) > 0; offset += n)
+                (void)fwrite(p, 1, n, stdout); /* main checks the stream */
+        if (S_ISLNK(mode))
+                (void)putchar('\n');
+        session_warn_if_behind(&s);
+        return 0;
+}
+
+/* --- diff */
+
+static const char *type_text(uint32_t mode) {
+        return S_ISREG(mode)   ? "file"
+               : S_ISDIR(mode) ? "directory"
+               : S_ISLNK(mode) ? "symlink"
+                               : "special file";
+}
+
+static void print_xattrs(const char *age, const struct path_state *state) {
+        struct dec d;
+
+        dec_init(&d, state->xattrs, state->xattrs_len);
+        while (d.err == 0 && dec_left(&d) > 0) {
+                char quoted_name[1100], quoted_value[256];
+                size_t name_len = 0, len = 0;
+                const uint8_t *name = dec_bytes(&d, LIMIT_NAME, &name_len);
+                const uint8_t *value = dec_bytes(&d, state->xattrs_len, &len);
+                if (d.err == 0)
+                        (void)printf("%s xattr %s = %s\n", age,
+                                     log_quote(name, name_len, quoted_name, sizeof(quoted_name)),
+                                     log_quote(value, len, quoted_value, sizeof(quoted_value)));
+        }
+}
+
+static void print_attributes(const char *age, const struct path_state *state, bool with_xattrs) {
+        if (state->mode == 0)
+                return;
+        (void)printf("%s %s, mode %04o, owner %u:%u\n", age, type_text(state->mode),
+                     state->mode & 07777, state->uid, state->gid);
+        if (with_xattrs)
+                print_xattrs(age, state);
+}
+
+struct differ {
+        struct session *session;
+        int exit;
+        bool incomplete;
+};
+
+static int print_change(struct differ *d, const struct path_change *c) {
+        const struct path_state *a = &c->from.state, *b = &c->to.state;
+        CLEANUP(blob_unrefp) struct blob *old = NULL, *new = NULL;
+        bool same_content = a->size == b->size && a->check == b->check;
+        bool has_old = c->from.known, has_new = c->to.known;
+        int exit = 0;
+
+        if (has_old && has_new && !same_content &&
+            ((exit = session_content(d->session, &c->from, &old, &has_old)) != 0 ||
+             (exit = session_content(d->session, &c->to, &new, &has_new)) != 0))
+                return exit;
+        if (!has_old || !has_new) {
+                d->incomplete = say_unknown(d->session, c->path) != 0;
+                return 0;
+        }
+        if (path_state_equal(a, b))
+                return 0;
+        g_autofree char *a_path = g_strconcat("a", c->path, NULL);
+        g_autofree char *b_path = g_strconcat("b", c->path, NULL);
+        cleanup_free char *a_label = cli_shown(a_path), *b_label = cli_shown(b_path);
+        bool same_xattrs = a->xattrs_len == b->xattrs_len &&
+                           (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
+        (void)printf("diff %s %s\n", a_label, b_label);
+        if (a->mode != b->mode || a->uid != b->uid || a->gid != b->gid || !same_xattrs) {
+                print_attributes(b->mode != 0 ? "old" : "deleted", a, !same_xattrs);
+                print_attributes("new", b, !same_xattrs);
+        }
+        return same_content ? 0
+                            : cli_unified_diff(d->session->cli, a->mode ? a_label : "/dev/null",
+                                               old, b->mode ? b_label : "/dev/null", new);
+}
+
+static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
+        struct differ *d = ctx;
+
+        (void)path;
+        d->exit = print_change(d, change);
+        return d->exit != 0;
+}
+
+int cli_diff(struct cli *cli, int argc, char **argv) {
+        SESSION(s, cli);
+        g_autoptr(GTree) changes = NULL;
+        char from[WHEN_TEXT] = "", to[WHEN_TEXT] = "", mark[MARK_TEXT];
+        const struct session_option options[] = {{"--from", from, NULL}, {"--to", to, NULL}};
+        struct differ d = {.session = &s};
+        const char *path = NULL;
+
+        int exit = session_parse(&s, argc, argv, options, ARRAY_LEN(options), &path);
+        if (exit == 0 && !path)
+                exit = cli_missing(cli, "PATH");
+        if (exit == 0)
+                exit = !cli->json ? session_open(&s, path) : cli_usage(cli);
+        if (exit != 0 || (exit = session_compare(&s, from, to, &changes)) != 0 ||
+            (from[0] && (exit = refuse_away(&s, s.from)) != 0) ||
+            (exit = refuse_away(&s, s.to)) != 0)
+                return exit;
+        const struct history_gap *gap = session_away_at(&s, s.from);
+        g_autofree char *away = gap ? session_away_text(gap) : NULL;
+        if (away)
+                (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
+        g_tree_foreach(changes, visit, &d);
+        if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) && fflush(stdout) == 0)
+                (void)cli_fail(cli, 0, "this is only the last change; --from WHEN shows more");
+        if (d.exit == 0)
+                session_warn_if_behind(&s);
+        gap = session_excluded_since(&s, NULL);
+        if (d.exit == 0 && gap && session_may_be_directory(&s, changes))
+                return cli_fail(cli, CTL_FAILED, "incomplete: until %s, %s was not recorded",
+                                mark_text(gap->to, mark), gap->patterns);
+        return d.exit != 0 ? d.exit : d.incomplete ? CTL_FAILED : 0;
+}

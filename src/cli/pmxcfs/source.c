@@ -1,0 +1,194 @@
+/* source.c: see source.h. */
+#include "source.h"
+
+#include "cli.h"
+#include "wal.h"
+
+#include "core/limits.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <zlib.h>
+
+#define SQLITE_MAGIC  "SQLite format 3"
+#define DUMP_MAX      GIB /* pmxcfs holds 128 MiB, which a dump writes in hexadecimal */
+#define WAL_HEADER    32u
+#define COPY_ATTEMPTS 10
+
+static const char *const suffixes[] = {"", "-wal", "-journal", "-shm"};
+#define SUFFIXES_COPIED 3u /* the last file is an index that SQLite rebuilds */
+
+static errint_t fail(errint_t error, const char *what, const char *cause,
+                     char fault[SQL_FAULT_MAX]) {
+        (void)snprintf(fault, SQL_FAULT_MAX, "%s%s", what, cause ? cause : strerror(-error));
+        return error;
+}
+
+/* --- a dump, compressed or not */
+
+static errint_t read_dump(gzFile in, GString *text, char fault[SQL_FAULT_MAX]) {
+        char buffer[64 * KIB];
+        int n = 0, error = Z_OK;
+
+        while (text->len <= DUMP_MAX && (n = gzread(in, buffer, sizeof(buffer))) > 0)
+                g_string_append_len(text, buffer, n);
+        (void)gzerror(in, &error);
+        if (error == Z_ERRNO)
+                return fail(-errno, "", NULL, fault);
+        if (error == Z_BUF_ERROR)
+                return fail(-EBADMSG, "", "the dump is truncated: its gzip stream ends early",
+                            fault);
+        if (error != Z_OK)
+                return fail(-EBADMSG, "", "the dump's gzip stream is damaged", fault);
+        return n > 0 ? fail(-EFBIG, "", "too large for a dump of pmxcfs", fault) : 0;
+}
+
+static errint_t open_dump(int *fd, sqlite3 **ret, char fault[SQL_FAULT_MAX]) {
+        g_autoptr(GString) text = g_string_new("");
+        gzFile in = gzdopen(*fd, "rb");
+
+        if (!in)
+                return fail(-ENOMEM, "", NULL, fault);
+        (void)steal_fd(fd);
+        errint_t r = read_dump(in, text, fault);
+        (void)gzclose(in);
+        return r < 0 ? r : sql_dump_load(text->str, text->len, ret, fault);
+}
+
+/* --- a database, which pmxcfs may be writing */
+
+/* A copy of the database and then of the log is consistent if the log was not started anew in
+ * between, which changes its header. Without a log, the database must not have changed. */
+struct version {
+        uint8_t wal_header[WAL_HEADER];
+        struct timespec changed;
+};
+
+static struct version version_of(const char *path) {
+        g_autofree char *wal = g_strconcat(path, "-wal", NULL);
+        cleanup_fd int fd = open(wal, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        struct version v = {0};
+        struct stat st;
+
+        if ((fd < 0 || read(fd, v.wal_header, WAL_HEADER) != WAL_HEADER) && stat(path, &st) == 0)
+                v.changed = st.st_ctim;
+        return v;
+}
+
+static errint_t copy_file(const char *from, const char *to) {
+        cleanup_fd int in = open(from, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        char buffer[64 * KIB];
+
+        if (in < 0)
+                return -errno;
+        cleanup_fd int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        if (out < 0)
+                return -errno;
+        for (;;) {
+                ssize_t n = read(in, buffer, sizeof(buffer));
+                if (n <= 0)
+                        return n < 0 ? -errno : 0;
+                errint_t r = cli_write_all(out, buffer, (size_t)n);
+                if (r < 0)
+                        return r;
+        }
+}
+
+static void remove_copy(const char *copy) {
+        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+                g_autofree char *path = g_strconcat(copy, suffixes[i], NULL);
+                (void)unlink(path); /* those that exist */
+        }
+}
+
+static errint_t copy_database(const char *path, const char *copy, char fault[SQL_FAULT_MAX]) {
+        for (int attempt = 0; attempt < COPY_ATTEMPTS; attempt++) {
+                struct version before = version_of(path);
+                remove_copy(copy);
+                for (size_t i = 0; i < SUFFIXES_COPIED; i++) {
+                        g_autofree char *from = g_strconcat(path, suffixes[i], NULL);
+                        g_autofree char *to = g_strconcat(copy, suffixes[i], NULL);
+                        errint_t r = copy_file(from, to);
+                        if (r == 0 || (r == -ENOENT && i > 0))
+                                continue;
+                        g_autofree char *what = g_strdup_printf("cannot copy %s to %s: ", from, to);
+                        return fail(r, what, NULL, fault);
+                }
+                struct version after = version_of(path);
+                if (memcmp(&before, &after, sizeof(before)) == 0)
+                        return 0;
+        }
+        return fail(-EBUSY, "", "it keeps changing; stop pmxcfs first", fault);
+}
+
+static errint_t load_copy(const char *copy, sqlite3 **ret, char fault[SQL_FAULT_MAX]) {
+        CLEANUP(sql_closep) sqlite3 *file = NULL;
+        CLEANUP(sql_closep) sqlite3 *memory = NULL;
+        sqlite3_int64 size = 0;
+
+        if (sqlite3_open_v2(copy, &file, SQLITE_OPEN_READWRITE, NULL) != SQLITE_OK ||
+            sqlite3_exec(file,
+                         "PRAGMA trusted_schema = OFF; PRAGMA locking_mode = EXCLUSIVE;"
+                         "PRAGMA synchronous = OFF; PRAGMA journal_mode = DELETE",
+                         NULL, NULL, NULL) != SQLITE_OK)
+                return fail(-EBADMSG,
+                            "the database is damaged or truncated: ", sqlite3_errmsg(file), fault);
+        uint8_t *bytes = sqlite3_serialize(file, "main", &size, 0);
+        if (!bytes || sqlite3_open(":memory:", &memory) != SQLITE_OK) {
+                sqlite3_free(bytes);
+                return fail(-ENOMEM, "", NULL, fault);
+        }
+        if (sqlite3_deserialize(memory, "main", bytes, size, size,
+                                SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_READONLY) !=
+            SQLITE_OK)
+                return fail(-EBADMSG, "", sqlite3_errmsg(memory), fault);
+        *ret = steal_pointer(&memory);
+        return 0;
+}
+
+static errint_t open_database(const char *path, const char *scratch_dir, sqlite3 **ret,
+                              const char **ret_wal_damage, char fault[SQL_FAULT_MAX]) {
+        cleanup_free char *real = realpath(path, NULL); /* the log is beside the file, not a link */
+        g_autofree char *absolute = g_canonicalize_filename(scratch_dir, NULL);
+        g_autofree char *dir = g_build_filename(absolute, ".coterie-import-XXXXXX", NULL);
+
+        if (!real)
+                return fail(-errno, "", NULL, fault);
+        if (!mkdtemp(dir)) {
+                errint_t error = -errno;
+                g_autofree char *what = g_strdup_printf("cannot copy it to %s: ", scratch_dir);
+                return fail(error, what, NULL, fault);
+        }
+        g_autofree char *copy = g_build_filename(dir, "config.db", NULL);
+        errint_t r = copy_database(real, copy, fault);
+        if (r == 0) {
+                g_autofree char *wal = g_strconcat(copy, "-wal", NULL);
+                *ret_wal_damage = wal_damage(wal);
+                r = load_copy(copy, ret, fault);
+        }
+        remove_copy(copy);
+        (void)rmdir(dir);
+        return r;
+}
+
+errint_t source_open(const char *path, const char *scratch_dir, sqlite3 **ret,
+                     const char **ret_wal_damage, char ret_fault[SQL_FAULT_MAX]) {
+        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
+        char magic[sizeof(SQLITE_MAGIC)] = "";
+        sigset_t all, before;
+
+        if (fd < 0)
+                return fail(-errno, "", NULL, ret_fault);
+        if (pread(fd, magic, sizeof(magic), 0) != sizeof(magic) ||
+            memcmp(magic, SQLITE_MAGIC, sizeof(magic)) != 0)
+                return open_dump(&fd, ret, ret_fault);
+        (void)sigfillset(&all); /* the copy holds secrets, so ^C must not leave it behind */
+        (void)pthread_sigmask(SIG_BLOCK, &all, &before);
+        errint_t r = open_database(path, scratch_dir, ret, ret_wal_damage, ret_fault);
+        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+        return r;
+}

@@ -1,0 +1,155 @@
+/* backup.c: `coterie repo backup` and `coterie repo restore`. */
+#include "session.h"
+
+#include "archive/image.h"
+#include "progress.h"
+#include "repo/extract.h"
+#include "repo/writer.h"
+
+#include <time.h>
+#include <unistd.h>
+
+/* --- backup --- */
+
+struct sink {
+        struct repo_session *session;
+        struct repo_writer *writer;
+};
+
+static int no_backup(const struct repo_session *s) {
+        progress_end();
+        return cli_fail(s->cli, CTL_FAILED, "no backup was made: %s", repo_error(s->repo));
+}
+
+static errint_t add_bytes(void *ctx, const void *p, size_t n) {
+        struct sink *sink = ctx;
+        if (repo_writer_add(sink->writer, p, n) == 0)
+                return 0;
+        (void)no_backup(sink->session);
+        return -ECANCELED;
+}
+
+int repo_command_backup(struct repo_session *s) {
+        CLEANUP(repo_writer_freep) struct repo_writer *writer = repo_writer_new(s->chunks);
+        struct backup b = {.confirmed = s->arguments.sync != REPO_SYNC_NONE};
+        struct image_told told;
+        struct timespec now;
+        size_t index_len = 0;
+
+        (void)clock_gettime(CLOCK_REALTIME, &now);
+        int exit = image_fetch(s->cli, NULL, add_bytes, &(struct sink){s, writer}, &told);
+        if (exit != 0)
+                return exit;
+        b.info = (struct index_info){.time = {.sec = now.tv_sec, .nsec = (uint32_t)now.tv_nsec},
+                                     .pos = told.pos,
+                                     .digest = told.digest};
+        (void)g_strlcpy(b.info.host, g_get_host_name(), sizeof(b.info.host));
+        progress_step(s->cli, "syncing", 0, PROGRESS_SHARE);
+        if (repo_writer_finish(writer, &b.info, &b.id, &index_len) < 0)
+                return no_backup(s);
+
+        const struct chunk_counts *c = chunks_counts(s->chunks);
+        uint64_t added = c->added_bytes + index_len;
+        (void)repo_id_text(&b.id, b.name);
+        json_t *result = backup_json(&b);
+        (void)json_object_update_new(
+                result, json_pack("{s:I, s:I, s:I, s:I}", "chunks_added", (json_int_t)c->added,
+                                  "chunks_reused", (json_int_t)c->reused, "chunks_repaired",
+                                  (json_int_t)c->repaired, "bytes_added", (json_int_t)added));
+        session_print(s, stdout, result, "saved backup %.8s: %s, %s; added %s in %s%s%s", b.name,
+                      counted(b.info.inodes, "inode", "inodes").text,
+                      counted_bytes(b.info.bytes).text, counted_bytes(added).text,
+                      counted(c->added, "chunk", "chunks").text, c->repaired ? "; rewrote " : "",
+                      c->repaired ? counted(c->repaired, "damaged chunk", "damaged chunks").text
+                                  : "");
+        return 0;
+}
+
+/* --- restore --- */
+
+static void print_problem(void *ctx, const char *path, const char *what, errint_t error) {
+        cleanup_free char *shown = cli_shown(path);
+        (void)cli_fail(ctx, CTL_FAILED, "%s: cannot %s: %s", shown, what, strerror(-error));
+}
+
+static int restore_files(struct repo_session *s, const struct backup *b,
+                         struct snapshot *snapshot) {
+        const struct repo_arguments *a = &s->arguments;
+        struct extract_options options = {.directory = a->to,
+                                          .paths = a->words + 1,
+                                          .n_paths = a->n_words - 1,
+                                          .overwrite = a->overwrite,
+                                          .problem = print_problem,
+                                          .ctx = s->cli};
+        struct extract_counts c = {0};
+        errint_t r = extract(s->repo, snapshot, &options, &c);
+        json_t *result = json_pack("{s:s, s:o, s:I, s:I, s:I, s:I, s:I, s:I}", "id", b->name,
+                                   "directory", json_escaped(a->to), "files", (json_int_t)c.files,
+                                   "directories", (json_int_t)c.directories, "others",
+                                   (json_int_t)c.others, "bytes", (json_int_t)c.bytes, "lost",
+                                   (json_int_t)c.lost, "problems", (json_int_t)c.problems);
+        int exit = r < 0 ? session_fail(s) : 0;
+        if (r != -EINTR && session_report_damage(s, result) != 0)
+                exit = CTL_FAILED;
+        if (r < 0) {
+                json_decref(result);
+                return exit;
+        }
+        cleanup_free char *shown = cli_shown(a->to);
+        session_print(s, stdout, result, "restored %s and %s (%s) of backup %.8s to %s",
+                      counted(c.files + c.others, "file", "files").text,
+                      counted(c.directories, "directory", "directories").text,
+                      counted_bytes(c.bytes).text, b->name, shown);
+        if (c.lost + c.problems > 0)
+                return cli_fail(s->cli, CTL_FAILED, "%s could not be restored in full; see above",
+                                counted(c.lost + c.problems, "path", "paths").text);
+        return exit;
+}
+
+static int restore_state(struct repo_session *s, const struct backup *b,
+                         struct snapshot *snapshot) {
+        const char *database = s->arguments.database;
+        struct state state;
+        uint64_t adopted = 0;
+        errint_t r = snapshot_to_state(snapshot, &state, &adopted);
+        if (r == -ENODATA) {
+                const struct index *x = snapshot_index(snapshot);
+                for (size_t i = 0; index_nth(x, i); i++) /* so that all bad ones are named */
+                        (void)chunks_is_sound(s->chunks, &index_nth(x, i)->id);
+                json_t *unused = json_object();
+                (void)session_report_damage(s, unused);
+                json_decref(unused);
+                return cli_fail(
+                        s->cli, CTL_FAILED,
+                        "no database was made, since it would be incomplete; --to restores every file that is not named above");
+        }
+        if (r < 0)
+                return session_fail(s);
+        int exit = restore_database(s->cli, database, &state, adopted);
+        state_done(&state);
+        if (exit != 0)
+                return exit;
+        cleanup_free char *shown = cli_shown(database);
+        json_t *result = backup_json(b);
+        (void)json_object_set_new(result, "database", json_escaped(database));
+        session_print(s, stdout, result, "restored backup %.8s to the database %s: %s", b->name,
+                      shown, counted(b->info.inodes, "inode", "inodes").text);
+        return 0;
+}
+
+int repo_command_restore(struct repo_session *s) {
+        CLEANUP(snapshot_freep) struct snapshot *snapshot = NULL;
+        /* Faults found while looking for the latest backup are not this one's. */
+        CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
+        struct backup *b = NULL;
+        int exit = s->arguments.database ? restore_check_absent(s->cli, s->arguments.database) : 0;
+        if (exit != 0)
+                return exit;
+        progress_step(s->cli, "reading the backup", 0, PROGRESS_SHARE);
+        if (session_list(s) < 0 ||
+            backups_find(search, s->backups, s->arguments.words[0], &b) < 0 ||
+            snapshot_load(s->chunks, b, &snapshot) < 0)
+                return session_fail(s);
+        progress_step(s->cli, "restoring", b->info.bytes, PROGRESS_BYTES);
+        return s->arguments.to ? restore_files(s, b, snapshot) : restore_state(s, b, snapshot);
+}

@@ -1,0 +1,144 @@
+/* bench_stream.c: `coterie bench stream`: the rate at which a target takes an export. */
+#include "session.h"
+
+#include "config/options.h"
+#include "interrupt.h"
+#include "repo/stream.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#define VARY_EVERY 4096u /* one changed word per so many bytes defeats deduplication */
+#define MB         1e6
+
+struct stream_bench {
+        const struct cli *cli;
+        const char *target;
+        uint64_t max_bytes, max_ms, interval_ms, commit_bytes;
+        bool overwrite;
+        FILE *out;
+};
+
+struct sample {
+        double seconds;
+        struct stream_counts counts;
+};
+
+static void print_sample(const struct stream_bench *b, const char *kind, struct sample before,
+                         struct sample now) {
+        double rate = (double)(now.counts.bytes - before.counts.bytes) / MB /
+                      MAX_OF(now.seconds - before.seconds, 1e-6);
+        double average = (double)now.counts.bytes / MB / MAX_OF(now.seconds, 1e-6);
+        if (b->cli->json)
+                (void)fprintf(
+                        b->out,
+                        "{\"kind\": \"%s\", \"seconds\": %.3f, \"bytes\": %" PRIu64
+                        ", \"mb_per_second\": %.1f, \"average_mb_per_second\": %.1f, \"commits\": %" PRIu64
+                        "}\n",
+                        kind, now.seconds, now.counts.bytes, rate, average, now.counts.commits);
+        else
+                (void)fprintf(b->out, "%8.1f %12s %10.1f %14.1f %8" PRIu64 "%s\n", now.seconds,
+                              counted_bytes(now.counts.bytes).text, rate, average,
+                              now.counts.commits, strcmp(kind, "total") == 0 ? "  total" : "");
+        (void)fflush(b->out);
+}
+
+static struct sample take_sample(const struct stream_writer *w, int64_t start_us) {
+        return (struct sample){(double)(g_get_monotonic_time() - start_us) / 1e6,
+                               stream_writer_counts(w)};
+}
+
+static errint_t write_chunks(const struct stream_bench *b, int fd) {
+        CLEANUP(stream_writer_freep)
+        struct stream_writer *w = stream_writer_new(fd, b->commit_bytes, interrupted);
+        g_autoptr(GRand) random = g_rand_new();
+        cleanup_free uint32_t *data = xmalloc(CHUNK_MAX);
+        struct stream_record record = {
+                .kind = STREAM_CHUNK, .data = (const uint8_t *)data, .len = CHUNK_MAX};
+        size_t words = CHUNK_MAX / sizeof(*data);
+        for (size_t i = 0; i < words; i++)
+                data[i] = g_rand_int(random);
+
+        if (!b->cli->json)
+                (void)fprintf(b->out, "%8s %12s %10s %14s %8s\n", "seconds", "written", "MB/s",
+                              "average MB/s", "commits");
+        int64_t start_us = g_get_monotonic_time();
+        struct sample shown = {0};
+        struct sample now = {0};
+        errint_t r = 0;
+        for (uint64_t sent = 0; r == 0 && sent < b->max_bytes &&
+                                now.seconds * 1000 < (double)b->max_ms && !interrupted();
+             sent += CHUNK_MAX) {
+                for (size_t i = 0; i < words; i += VARY_EVERY / sizeof(*data))
+                        data[i] = g_rand_int(random);
+                le_put(record.id.bytes, sent, 8); /* an export does not hash here either */
+                r = stream_write(w, &record);
+                now = take_sample(w, start_us);
+                if ((now.seconds - shown.seconds) * 1000 >= (double)b->interval_ms) {
+                        print_sample(b, "interval", shown, now);
+                        shown = now;
+                }
+        }
+        if (r == 0)
+                r = stream_finish(w);
+        print_sample(b, "total", (struct sample){0}, take_sample(w, start_us));
+        return r;
+}
+
+static int parse(struct stream_bench *b, int argc, char **argv) {
+        const struct {
+                const char *name;
+                errint_t (*parse)(const char *text, uint64_t *ret);
+                uint64_t *value, min;
+                const char *valid;
+        } options[] = {
+                {"--max-bytes", parse_bytes, &b->max_bytes, 1, "a size, such as 10G"},
+                {"--commit-bytes", parse_bytes, &b->commit_bytes, STREAM_BLOCK,
+                 "a size of 256K or more"},
+                {"--max-time", parse_duration, &b->max_ms, 1, "a duration, such as 30s"},
+                {"--interval", parse_duration, &b->interval_ms, 1, "a duration, such as 1s"},
+        };
+        for (int i = 1; i < argc; i++) {
+                if (strcmp(argv[i], "--overwrite") == 0) {
+                        b->overwrite = true;
+                        continue;
+                }
+                const char *value = NULL;
+                size_t k = 0;
+                while (k < ARRAY_LEN(options) &&
+                       !(value = cli_value(options[k].name, argc, argv, &i)))
+                        k++;
+                if (value && (options[k].parse(value, options[k].value) < 0 ||
+                              *options[k].value < options[k].min))
+                        return cli_bad_value(b->cli, options[k].name, value, options[k].valid);
+                if (value)
+                        continue;
+                if (b->target || (argv[i][0] == '-' && argv[i][1]))
+                        return cli_usage(b->cli);
+                b->target = argv[i];
+        }
+        return b->target ? 0 : cli_missing(b->cli, "TARGET");
+}
+
+int cli_bench_stream(struct cli *cli, int argc, char **argv) {
+        struct stream_bench b = {.cli = cli,
+                                 .max_bytes = UINT64_C(4) << 30,
+                                 .max_ms = 30000,
+                                 .interval_ms = 1000,
+                                 .commit_bytes = STREAM_COMMIT_BYTES};
+        cleanup_fd int fd = -1;
+        bool created = false;
+        int exit = parse(&b, argc, argv);
+        if (exit != 0 || !b.target)
+                return exit;
+        interrupt_catch();
+        exit = stream_target_open(cli, b.target, b.overwrite, &fd, &created);
+        if (exit != 0)
+                return exit;
+        if (created)
+                (void)unlink(b.target); /* its space is free again however this process ends */
+        b.out = strcmp(b.target, "-") == 0 ? stderr : stdout;
+        errint_t r = write_chunks(&b, fd);
+        cleanup_free char *shown = cli_shown(b.target);
+        return r < 0 ? cli_fail(cli, CTL_FAILED, "cannot write to %s: %s", shown, strerror(-r)) : 0;
+}

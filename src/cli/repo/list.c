@@ -1,0 +1,188 @@
+/* list.c: `coterie repo list`, `diff` and `prune`: the commands that show backups. */
+#include "session.h"
+
+#include "base/utc.h"
+#include "progress.h"
+#include "repo/diff.h"
+
+#include <inttypes.h>
+
+static void add_row(struct table *t, const struct backup *b, const char *last) {
+        char id[BACKUP_SHORT_ID + 1];
+        char time[UTC_TEXT];
+        char inodes[24];
+        (void)g_strlcpy(id, b->name, sizeof(id));
+        (void)snprintf(inodes, sizeof(inodes), "%" PRIu64, b->info.inodes);
+        table_row(t, (const char *const[]){
+                             id, b->error < 0 ? "-" : utc_text(b->info.time.sec, time),
+                             b->info.host, inodes, counted_bytes(b->info.bytes).text, last});
+}
+
+static struct table *backup_table(const char *last) {
+        struct table *t = table_new(6);
+        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", last});
+        return t;
+}
+
+/* --- list --- */
+
+int repo_command_list(struct repo_session *s) {
+        progress_step(s->cli, "reading the indexes", 0, PROGRESS_SHARE);
+        if (session_list(s) < 0)
+                return session_fail(s);
+        struct table *t = backup_table("POSITION");
+        json_t *result = json_array();
+        int exit = 0;
+
+        for (guint i = 0; i < s->backups->len; i++) {
+                const struct backup *b = backup_at(s->backups, i);
+                char position[48];
+                bool whole = backup_is_whole(s->chunks, b);
+                if (repo_check_interrupt(s->repo) < 0) {
+                        exit = session_fail(s);
+                        break;
+                }
+                if (whole) {
+                        (void)snprintf(position, sizeof(position), "%" PRIu64 ".%" PRIu64,
+                                       b->info.pos.epoch, b->info.pos.seq);
+                        add_row(t, b, position);
+                        (void)json_array_append_new(result, backup_json(b));
+                } else if (b->confirmed || b->error == -ENOTSUP) {
+                        (void)backup_fail(s->repo, b);
+                        exit = session_fail(s);
+                } else {
+                        backup_warn_skipped(s->repo, b);
+                }
+        }
+        progress_end();
+        size_t n = json_array_size(result);
+        if (!s->cli->json && n > 0)
+                table_print(t, stdout);
+        table_free(t);
+        session_print(s, stdout, result, "%s", counted(n, "backup", "backups").text);
+        return exit;
+}
+
+/* --- diff --- */
+
+struct changes {
+        json_t *json; /* NULL: print them */
+        uint64_t counts[DIFF_KINDS];
+};
+
+static void add_change(void *ctx, enum diff_change change, const char *path, bool is_directory) {
+        static const char *const words[] = {"added", "removed", "type", "content", "metadata"};
+        struct changes *c = ctx;
+        c->counts[change]++;
+        if (c->json) {
+                (void)json_array_append_new(
+                        c->json, json_pack("{s:s, s:o, s:b}", "change", words[change], "path",
+                                           json_escaped(path), "directory", is_directory));
+                return;
+        }
+        cleanup_free char *shown = cli_shown(path);
+        (void)printf("%c %s%s\n", "+-TMU"[change], shown, is_directory && path[1] ? "/" : "");
+}
+
+/* Without a first id, the whole backup that the same host made before the second. */
+static errint_t find_pair(struct repo_session *s, struct backup **ret_from,
+                          struct backup **ret_to) {
+        CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
+        const struct repo_arguments *a = &s->arguments;
+        errint_t r = session_list(s);
+        if (r == 0)
+                r = backups_find(search, s->backups,
+                                 a->n_words > 0 ? a->words[a->n_words - 1] : "latest", ret_to);
+        if (r < 0 || a->n_words == 2)
+                return r < 0 ? r : backups_find(search, s->backups, a->words[0], ret_from);
+        POST(*ret_to != NULL);
+        for (size_t i = (size_t)(*ret_to - backup_at(s->backups, 0)); i-- > 0;) {
+                struct backup *b = backup_at(s->backups, i);
+                if (strcmp(b->info.host, (*ret_to)->info.host) == 0 && backup_is_whole(search, b)) {
+                        *ret_from = b;
+                        return 0;
+                }
+        }
+        (void)repo_fail(s->repo, -ENOENT, "its host made no backup before %.8s to compare it with",
+                        (*ret_to)->name);
+        return -ENOENT;
+}
+
+int repo_command_diff(struct repo_session *s) {
+        CLEANUP(snapshot_freep) struct snapshot *old = NULL;
+        CLEANUP(snapshot_freep) struct snapshot *new = NULL;
+        struct backup *from = NULL;
+        struct backup *to = NULL;
+
+        progress_step(s->cli, "reading the backups", 0, PROGRESS_SHARE);
+        if (find_pair(s, &from, &to) != 0 || snapshot_load(s->chunks, from, &old) < 0 ||
+            snapshot_load(s->chunks, to, &new) < 0)
+                return session_fail(s);
+        progress_end();
+        json_t *result = json_pack("{s:s, s:s}", "from", from->name, "to", to->name);
+        if (!snapshot_has_all_metadata(old) || !snapshot_has_all_metadata(new)) {
+                int exit = session_report_damage(s, result);
+                json_decref(result);
+                return exit;
+        }
+        struct changes c = {.json = s->cli->json ? json_array() : NULL};
+        snapshot_diff(old, new, add_change, &c);
+        if (c.json)
+                (void)json_object_set_new(result, "changes", c.json);
+        session_print(s, stdout, result,
+                      "from %.8s to %.8s: %" PRIu64 " added, %" PRIu64 " removed, %" PRIu64
+                      " changed",
+                      from->name, to->name, c.counts[DIFF_ADDED], c.counts[DIFF_REMOVED],
+                      c.counts[DIFF_TYPE] + c.counts[DIFF_CONTENT] + c.counts[DIFF_METADATA]);
+        return 0;
+}
+
+/* --- prune --- */
+
+static json_t *add_decision(struct table *t, const struct backup *b, unsigned reasons, bool whole) {
+        static const char *const rules[] = {"last", "hourly", "daily", "weekly", "monthly"};
+        g_autoptr(GString) action = g_string_new(reasons == 0 ? "remove" : "keep");
+        json_t *names = json_array();
+        for (size_t rule = 0; rule < KEEP_RULES; rule++) {
+                if (!(reasons & (1u << rule)))
+                        continue;
+                g_string_append_printf(action, "%s %s", json_array_size(names) == 0 ? ":" : ",",
+                                       rules[rule]);
+                (void)json_array_append_new(names, json_string(rules[rule]));
+        }
+        (void)g_string_append(action, whole ? "" : " (incomplete)");
+        add_row(t, b, action->str);
+        json_t *o = backup_json(b);
+        (void)json_object_set_new(o, "rules", names);
+        (void)json_object_set_new(o, "whole", json_boolean(whole));
+        return o;
+}
+
+int repo_command_prune(struct repo_session *s) {
+        CLEANUP(prune_result_done) struct prune_result p = {0};
+        bool dry_run = s->arguments.dry_run;
+        progress_step(s->cli, "pruning", 0, PROGRESS_SHARE);
+        if (prune(s->chunks, s->arguments.keep, dry_run, &p) < 0)
+                return session_fail(s);
+        progress_end();
+
+        struct table *t = backup_table("ACTION");
+        json_t *kept = json_array();
+        json_t *removed = json_array();
+        for (guint i = 0; i < p.backups->len; i++)
+                (void)json_array_append_new(
+                        p.reasons[i] ? kept : removed,
+                        add_decision(t, backup_at(p.backups, i), p.reasons[i], p.whole[i]));
+        if (!s->cli->json && p.backups->len > 0)
+                table_print(t, stdout);
+        table_free(t);
+        size_t n = json_array_size(removed);
+        json_t *result = json_pack("{s:b, s:o, s:o, s:I, s:I}", "dry_run", dry_run, "kept", kept,
+                                   "removed", removed, "chunks_removed", (json_int_t)p.chunks,
+                                   "bytes_freed", (json_int_t)p.bytes);
+        session_print(s, stdout, result, "%s %s and %s, %s", dry_run ? "would remove" : "removed",
+                      counted(n, "backup", "backups").text,
+                      counted(p.chunks, "unused chunk", "unused chunks").text,
+                      counted_bytes(p.bytes).text);
+        return 0;
+}

@@ -1,0 +1,113 @@
+/* session.c: see session.h. */
+#include "session.h"
+
+#include "base/text.h"
+#include "base/utc.h"
+#include "progress.h"
+#include "repo/damage.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+
+int session_fail(const struct repo_session *s) {
+        progress_end();
+        return cli_fail(s->cli, CTL_FAILED, "%s", repo_error(s->repo));
+}
+
+errint_t session_list(struct repo_session *s) {
+        return s->backups ? 0 : backups_list(s->repo, &s->backups);
+}
+
+void session_print(const struct repo_session *s, FILE *f, json_t *result, const char *format, ...) {
+        va_list ap;
+        progress_end();
+        va_start(ap, format);
+        if (s->cli->json)
+                cli_dump_json(result, f, JSON_INDENT(2));
+        else
+                (void)vfprintf(f, format, ap);
+        va_end(ap);
+        (void)fputc('\n', f);
+        json_decref(result);
+}
+
+json_t *json_escaped(const char *text) {
+        size_t n = strlen(text);
+        cleanup_free char *escaped = xmalloc(4 * n + 1);
+        (void)text_escape(text, n, escaped, 4 * n, &n); /* fits */
+        return json_stringn(escaped, n);
+}
+
+json_t *backup_json(const struct backup *b) {
+        char time[UTC_TEXT];
+        char digest[HASH128_TEXT];
+        hash128_text(b->info.digest, digest);
+        return json_pack("{s:s, s:s, s:o, s:I, s:I, s:s, s:I, s:I, s:b}", "id", b->name, "time",
+                         utc_text(b->info.time.sec, time), "host", json_escaped(b->info.host),
+                         "epoch", (json_int_t)b->info.pos.epoch, "sequence",
+                         (json_int_t)b->info.pos.seq, "digest", digest, "inodes",
+                         (json_int_t)b->info.inodes, "bytes", (json_int_t)b->info.bytes, "synced",
+                         b->confirmed);
+}
+
+struct counted counted_bytes(uint64_t n) {
+        struct counted c;
+        cli_bytes(n, c.text, sizeof(c.text));
+        return c;
+}
+
+struct path_list {
+        json_t *json;
+        bool print;
+};
+
+static gboolean list_path(void *path, void *value, void *ctx) {
+        struct path_list *list = ctx;
+        cleanup_free char *shown = cli_shown(path);
+        (void)value;
+        (void)json_array_append_new(list->json, json_escaped(path));
+        if (list->print)
+                (void)fprintf(stderr, "  %s\n", shown);
+        return FALSE;
+}
+
+static json_t *report_chunk(const struct repo_session *s, const struct damage *d) {
+        g_autoptr(GString) names = g_string_new("");
+        struct path_list paths = {.json = json_array(), .print = !s->cli->json};
+        json_t *backups = json_array();
+        char id[REPO_ID_TEXT];
+
+        for (guint i = 0; i < d->backups->len; i++) {
+                const struct backup *b = g_ptr_array_index(d->backups, i);
+                g_string_append_printf(names, "%s%.8s", i > 0 ? ", " : "", b->name);
+                (void)json_array_append_new(backups, json_string(b->name));
+        }
+        (void)cli_fail(s->cli, CTL_FAILED, "chunk %s is %s; needed by %s %s%s",
+                       repo_id_text(&d->chunk, id), d->fault,
+                       d->backups->len == 1 ? "backup" : "backups", names->str,
+                       g_tree_nnodes(d->paths) == 0
+                               ? " for settings or the cluster log, which only restore --db uses"
+                       : paths.print ? " for:"
+                                     : "");
+        g_tree_foreach(d->paths, list_path, &paths);
+        return json_pack("{s:s, s:s, s:o, s:o}", "chunk", id, "fault", d->fault, "backups", backups,
+                         "paths", paths.json);
+}
+
+int session_report_damage(struct repo_session *s, json_t *result) {
+        g_autoptr(GPtrArray) report = NULL;
+        json_t *list = json_array();
+        (void)json_object_set_new(result, "damaged", list);
+        if (chunks_faults(s->chunks) == 0)
+                return 0;
+        progress_step(s->cli, "finding the affected paths", 0, PROGRESS_SHARE);
+        if (session_list(s) < 0 || damage_report(s->chunks, s->backups, &report) < 0)
+                return session_fail(s);
+        progress_end();
+        for (guint i = 0; i < report->len; i++)
+                (void)json_array_append_new(list, report_chunk(s, g_ptr_array_index(report, i)));
+        return cli_fail(
+                s->cli, CTL_FAILED,
+                "%s; `coterie repo backup` rewrites those that the tree still has, and `coterie repo import` those of an export",
+                counted(report->len, "bad chunk", "bad chunks").text);
+}

@@ -1,0 +1,54 @@
+/* session.h: what the `coterie repo` commands share: their arguments, the open repository, and the
+ * report of bad chunks. Private to cli. Functions that return int return an exit code. */
+#pragma once
+
+#include "cli.h"
+#include "repo/prune.h"
+#include "repo/verify.h"
+
+struct repo_arguments {
+        const char *directory;
+        const char **words; /* those after the directory that are not options */
+        size_t n_words;
+        const char *to, *database;
+        enum repo_sync sync;
+        enum verify_order order;
+        uint64_t keep[KEEP_RULES];
+        uint64_t commit_bytes;
+        bool dry_run, overwrite, verbose;
+};
+
+struct repo_session {
+        struct cli *cli;
+        struct repo_arguments arguments;
+        struct repo *repo;
+        struct chunks *chunks;
+        GArray *backups; /* NULL until session_list */
+};
+
+int session_fail(const struct repo_session *s); /* prints the repository's error */
+errint_t session_list(struct repo_session *s);
+/* Names each chunk that could not be read, with its backups and paths: on standard error, and under
+ * "damaged" in the result. Returns 0 if there is none. */
+int session_report_damage(struct repo_session *s, json_t *result);
+/* The JSON if it was asked for, else the text and a newline. Takes the result over. */
+void session_print(const struct repo_session *s, FILE *f, json_t *result, const char *format, ...)
+        __attribute__((format(printf, 4, 5)));
+
+/* A JSON string for any bytes: what is not printable UTF-8 becomes \xNN. */
+json_t *json_escaped(const char *text);
+json_t *backup_json(const struct backup *b);
+struct counted counted_bytes(uint64_t n);
+
+int repo_command_backup(struct repo_session *s);
+int repo_command_list(struct repo_session *s);
+int repo_command_diff(struct repo_session *s);
+int repo_command_restore(struct repo_session *s);
+int repo_command_verify(struct repo_session *s);
+int repo_command_prune(struct repo_session *s);
+int repo_command_export(struct repo_session *s);
+int repo_command_import(struct repo_session *s);
+
+/* Opens the target of a stream: "-", a device, or a new file (then *ret_created). */
+int stream_target_open(const struct cli *cli, const char *target, bool overwrite, int *ret,
+                       bool *ret_created);

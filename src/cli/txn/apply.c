@@ -1,0 +1,150 @@
+/* apply.c: `coterie apply`: makes a subtree equal to a directory, in one transaction. */
+#include "conflicts/mounted.h"
+#include "core/rule_shape.h"
+#include "plan.h"
+#include "submit.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#define IGNORED ".git" /* neither copied nor deleted */
+
+struct apply {
+        const struct cli *cli;
+        const char *source, *to;
+        bool delete, dry_run, times;
+        struct txn_node owner;
+        unsigned owner_set;
+        int source_fd;
+        const char *target; /* in the tree */
+        struct plan *plan;
+        struct rule_shaper *rules;
+};
+
+static int parse(struct apply *a, int argc, char **argv) {
+        bool options = true;
+        int exit = 0;
+
+        for (int i = 0; i < argc && exit == 0; i++) {
+                const char *value = NULL;
+                if (!options || argv[i][0] != '-') {
+                        exit = a->source || !argv[i][0] ? cli_usage(a->cli) : 0;
+                        a->source = argv[i];
+                } else if (strcmp(argv[i], "--") == 0) {
+                        options = false;
+                } else if (strcmp(argv[i], "--delete") == 0) {
+                        a->delete = true;
+                } else if (strcmp(argv[i], "--dry-run") == 0) {
+                        a->dry_run = true;
+                } else if (strcmp(argv[i], "--times") == 0) {
+                        a->times = true;
+                } else if ((value = cli_value("--to", argc, argv, &i))) {
+                        a->to = value;
+                } else if ((value = cli_value("--owner", argc, argv, &i))) {
+                        exit = submit_parse_owner(a->cli, value, &a->owner, &a->owner_set);
+                } else {
+                        exit = cli_usage(a->cli);
+                }
+        }
+        return exit == 0 && !a->source ? cli_missing(a->cli, "DIR") : exit;
+}
+
+static int fail_source(const struct apply *a, const char *path, errint_t error) {
+        g_autofree char *full = g_build_filename(a->source, path[1] ? path : NULL, NULL);
+
+        return submit_fail_path(a->cli, CTL_FAILED, full,
+                                error == -EFBIG    ? "larger than a transaction can hold"
+                                : error == -EXDEV  ? "another filesystem is mounted there"
+                                : error == -EINVAL ? "this name is reserved for virtual files"
+                                                   : strerror(-error));
+}
+
+/* `path` is relative to the source, with a leading slash. A directory adds its entries to `todo`.
+ */
+static int want(const struct apply *a, const char *path, GPtrArray *todo) {
+        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        g_autofree char *target = g_build_filename(a->target, path[1] ? path : NULL, NULL);
+        g_autoptr(GPtrArray) entries = NULL;
+        errint_t r = mounted_read(a->source_fd, path, &item);
+
+        if (r == 0 && item.kind != DISCARDED_ENTRY)
+                r = -ENOENT;
+        if (r == 0 && S_ISDIR(item.attr.mode))
+                r = mounted_list_foreign(a->source_fd, path, &entries);
+        if (r < 0)
+                return fail_source(a, path, r);
+        for (size_t i = 0; entries && i < entries->len; i++) {
+                const struct mounted_entry *e = entries->pdata[i];
+                g_ptr_array_add(todo, g_build_filename(path, e->name, NULL));
+        }
+        struct txn_node node = plan_node(&item);
+        if (a->owner_set & TXN_SET_UID)
+                node.uid = a->owner.uid;
+        if (a->owner_set & TXN_SET_GID)
+                node.gid = a->owner.gid;
+        r = rule_shape(a->rules, target, &node);
+        return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
+}
+
+/* What a rule forces is no difference: it would be listed on every run. */
+static int load_rules(const struct apply *a) {
+        json_t *rules = NULL;
+        int exit = cli_ask_json(a->cli, 2, (const char *const[]){"rule", "list"}, &rules);
+
+        for (size_t i = 0; exit == 0 && i < json_array_size(rules); i++) {
+                json_t *rule = json_array_get(rules, i), *lines = json_object_get(rule, "lines");
+                g_autoptr(GString) text = g_string_new(NULL);
+                for (size_t k = 0; k < json_array_size(lines); k++)
+                        g_string_append_printf(text, "%s%s", k > 0 ? "\n" : "",
+                                               json_string_value(json_array_get(lines, k)));
+                if (rule_shaper_add(a->rules, cli_text(rule, "name"), text->str) < 0)
+                        exit = cli_fail_asking(a->cli, -EPROTO);
+        }
+        json_decref(rules);
+        return exit;
+}
+
+static int make_plan(const struct apply *a) {
+        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
+        int exit = 0;
+
+        g_ptr_array_add(todo, g_strdup("/"));
+        for (size_t i = 0; exit == 0 && i < todo->len; i++)
+                if (!g_str_has_suffix(todo->pdata[i], "/" IGNORED))
+                        exit = want(a, todo->pdata[i], todo);
+        return exit == 0 && a->delete ? plan_prune(a->plan, a->target) : exit;
+}
+
+int cli_apply(struct cli *cli, int argc, char **argv) {
+        struct apply a = {.cli = cli};
+        cleanup_free char *target = NULL;
+        cleanup_fd int root = -1;
+        int exit = parse(&a, argc, argv);
+
+        if (exit == 0)
+                exit = plan_locate(cli, a.to, true, &root, &target);
+        if (exit != 0 || !a.source || !target)
+                return exit;
+        cleanup_fd int source = open(a.source, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        if (source < 0)
+                return submit_fail_path(cli, CTL_FAILED, a.source, strerror(errno));
+        g_autofree char *parent = g_path_get_dirname(target);
+        if (!S_ISDIR(mounted_type(root, parent)))
+                return submit_fail_path(cli, CTL_FAILED, target, "its directory does not exist");
+        CLEANUP(plan_freep)
+        struct plan *plan =
+                plan_new(cli, root, (struct plan_options){.times = a.times, .spared = IGNORED});
+        a.source_fd = source;
+        a.target = target;
+        a.plan = plan;
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        a.rules = rules;
+        exit = load_rules(&a);
+        if (exit == 0)
+                exit = make_plan(&a);
+        if (exit == 0 && !a.dry_run)
+                exit = plan_submit(plan);
+        if (exit == 0)
+                plan_print(plan);
+        return exit;
+}

@@ -1,0 +1,411 @@
+/* plan.c: see plan.h. */
+#include "plan.h"
+
+#include "conflicts/mounted.h"
+#include "submit.h"
+
+#include <sys/stat.h>
+
+struct item {
+        struct txn_entry entry; /* owns path, xattrs and content */
+        const char *verb;       /* NULL: a directory that only has to keep its mtime */
+        bool is_directory;
+};
+
+struct plan {
+        const struct cli *cli;
+        int root;
+        struct plan_options options;
+        GHashTable *seen; /* paths that were wanted or are deleted */
+        GHashTable *gone; /* directories that are deleted or replaced */
+        GHashTable *dirs; /* with options.times: unchanged directory -> struct item */
+        GPtrArray *items; /* struct item */
+        size_t count;     /* of those with a verb */
+        uint64_t bytes;   /* of their contents */
+};
+
+static void item_free(void *p) {
+        struct item *x = p;
+
+        free((void *)(uintptr_t)x->entry.path);
+        g_free((void *)(uintptr_t)x->entry.node.xattrs);
+        blob_unref(x->entry.node.content);
+        free(x);
+}
+
+struct plan *plan_new(const struct cli *cli, int root, struct plan_options options) {
+        struct plan *p = NEW(struct plan);
+
+        *p = (struct plan){.cli = cli,
+                           .root = root,
+                           .options = options,
+                           .seen = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL),
+                           .gone = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL),
+                           .dirs = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, item_free),
+                           .items = g_ptr_array_new_with_free_func(item_free)};
+        return p;
+}
+
+void plan_free(struct plan *p) {
+        if (!p)
+                return;
+        g_hash_table_unref(p->seen);
+        g_hash_table_unref(p->gone);
+        g_hash_table_unref(p->dirs);
+        g_ptr_array_unref(p->items);
+        free(p);
+}
+
+size_t plan_count(const struct plan *p) {
+        return p->count;
+}
+
+/* --- comparing */
+
+struct txn_node plan_node(const struct discarded_item *x) {
+        return (struct txn_node){.mode = x->attr.mode,
+                                 .uid = x->attr.uid,
+                                 .gid = x->attr.gid,
+                                 .rdev = x->attr.rdev,
+                                 .mtime = x->attr.mtime,
+                                 .xattrs = x->xattrs,
+                                 .xattrs_len = x->xattrs_len,
+                                 .content = x->content};
+}
+
+static bool same_type(const struct txn_node *a, const struct txn_node *b) {
+        return (a->mode & S_IFMT) == (b->mode & S_IFMT);
+}
+
+static bool same_content(const struct txn_node *a, const struct txn_node *b) {
+        return same_type(a, b) && a->rdev == b->rdev && blob_equal(a->content, b->content);
+}
+
+/* NULL if there is no difference. */
+static const char *verb_for(const struct plan *p, const struct txn_node *now,
+                            const struct txn_node *wanted) {
+        if (!now->mode || !wanted->mode)
+                return wanted->mode ? "create" : now->mode ? "delete" : NULL;
+        if (!same_content(now, wanted))
+                return "replace";
+        bool same = now->mode == wanted->mode && now->uid == wanted->uid &&
+                    now->gid == wanted->gid && now->xattrs_len == wanted->xattrs_len &&
+                    (now->xattrs_len == 0 ||
+                     memcmp(now->xattrs, wanted->xattrs, now->xattrs_len) == 0) &&
+                    (!p->options.times || timestamp_cmp(now->mtime, wanted->mtime) == 0);
+        return same ? NULL : "update";
+}
+
+static struct item *item_new(const struct plan *p, const char *path, const struct txn_node *now,
+                             const struct txn_node *wanted) {
+        struct item *x = NEW(struct item);
+        struct txn_entry *e = &x->entry;
+        bool same = same_content(now, wanted);
+
+        x->verb = verb_for(p, now, wanted);
+        x->is_directory = S_ISDIR(wanted->mode ? wanted->mode : now->mode);
+        *e = (struct txn_entry){.path = xstrdup(path),
+                                .action = wanted->mode ? TXN_PUT : TXN_DELETE,
+                                .condition = now->mode ? TXN_IF_STATE : TXN_IF_ABSENT,
+                                .state = txn_node_state(now),
+                                .set = TXN_SET_ALL,
+                                .node = *wanted};
+        if (!S_ISLNK(wanted->mode) && (same || !S_ISREG(wanted->mode)))
+                e->set &= ~(unsigned)TXN_SET_CONTENT;
+        if (same && !p->options.times)
+                e->set &= ~(unsigned)TXN_SET_MTIME;
+        e->node.xattrs = g_memdup2(wanted->xattrs, wanted->xattrs_len);
+        e->node.content = e->set & TXN_SET_CONTENT ? blob_ref(wanted->content) : NULL;
+        return x;
+}
+
+static int too_large(const struct plan *p) {
+        return cli_fail(p->cli, CTL_FAILED,
+                        "too large for one transaction, which holds at most %u paths, %u MiB of "
+                        "content and %u MiB of names and xattrs; nothing was changed; apply one "
+                        "subdirectory at a time",
+                        LIMIT_TXN_PATHS, (unsigned)(LIMIT_TXN_CONTENT / MIB),
+                        (unsigned)(LIMIT_TXN_TABLE / MIB));
+}
+
+static int fail_reading(const struct plan *p, const char *path, errint_t error) {
+        if (error == -ENOENT || error == -ENOTDIR || error == -ESTALE || error == -ENODATA)
+                return submit_fail_path(p->cli, CTL_CONDITION, path,
+                                        "it was changed in the meantime; nothing was changed");
+        return submit_fail_path(p->cli, CTL_FAILED, path,
+                                error == -EXDEV ? "another filesystem is mounted there"
+                                                : strerror(-error));
+}
+
+/* Compares one path. *ret_mode is what the tree has there. */
+static int compare(struct plan *p, const char *path, const struct txn_node *wanted,
+                   uint32_t *ret_mode) {
+        CLEANUP(conflict_item_done) struct discarded_item read = {0};
+        errint_t r = txn_path_check(path);
+
+        if (r == -EINVAL)
+                return submit_fail_path(p->cli, CTL_FAILED, path,
+                                        "a virtual file, not part of the tree");
+        if (r == 0)
+                r = mounted_read(p->root, path, &read);
+        if (r < 0)
+                return fail_reading(p, path, r);
+        const struct txn_node now = plan_node(&read);
+        *ret_mode = now.mode;
+        if (!g_hash_table_add(p->seen, xstrdup(path)))
+                return 0;
+        if (S_ISDIR(now.mode) && !S_ISDIR(wanted->mode))
+                (void)g_hash_table_add(p->gone, xstrdup(path));
+        struct item *x = item_new(p, path, &now, wanted);
+        if (!x->verb && x->is_directory && p->options.times) {
+                (void)g_hash_table_insert(p->dirs, (void *)(uintptr_t)x->entry.path, x);
+        } else if (!x->verb) {
+                item_free(x);
+        } else {
+                g_ptr_array_add(p->items, x);
+                p->count++;
+                p->bytes += blob_size(x->entry.node.content);
+        }
+        bool fits = p->count <= LIMIT_TXN_PATHS && p->bytes <= LIMIT_TXN_CONTENT;
+        return fits || p->options.split ? 0 : too_large(p);
+}
+
+static bool is_spared(const struct plan *p, const struct mounted_entry *e) {
+        return p->options.spared && strcmp(e->name, p->options.spared) == 0;
+}
+
+/* Whether a directory has a spared entry at any depth. */
+static int holds_spared(const struct plan *p, const char *path, bool *ret) {
+        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
+
+        *ret = false;
+        g_ptr_array_add(todo, g_strdup(path));
+        for (size_t i = 0; p->options.spared && !*ret && i < todo->len; i++) {
+                g_autoptr(GPtrArray) entries = NULL;
+                errint_t r = mounted_list(p->root, todo->pdata[i], &entries);
+                if (r < 0)
+                        return fail_reading(p, todo->pdata[i], r);
+                for (size_t k = 0; k < entries->len; k++) {
+                        const struct mounted_entry *e = entries->pdata[k];
+                        *ret = *ret || is_spared(p, e);
+                        if (e->is_directory)
+                                g_ptr_array_add(todo,
+                                                g_build_filename(todo->pdata[i], e->name, NULL));
+                }
+        }
+        return 0;
+}
+
+/* Deletes the entries of one directory that nobody wants, and adds its subdirectories to `todo`. */
+static int prune_directory(struct plan *p, const char *path, GPtrArray *todo) {
+        g_autoptr(GPtrArray) entries = NULL;
+        errint_t r = mounted_list(p->root, path, &entries);
+        int exit = r < 0 ? fail_reading(p, path, r) : 0;
+
+        for (size_t i = 0; r == 0 && exit == 0 && i < entries->len; i++) {
+                const struct mounted_entry *e = entries->pdata[i];
+                g_autofree char *child = g_build_filename(path, e->name, NULL);
+                uint32_t mode = e->is_directory ? S_IFDIR : 0;
+                bool stays = g_hash_table_contains(p->seen, child);
+                if (is_spared(p, e))
+                        continue;
+                /* A directory that goes was searched already. */
+                if (!stays && e->is_directory && !g_hash_table_contains(p->gone, path))
+                        exit = holds_spared(p, child, &stays);
+                if (!stays && exit == 0)
+                        exit = compare(p, child, &(struct txn_node){0}, &mode);
+                if (S_ISDIR(mode))
+                        g_ptr_array_add(todo, g_steal_pointer(&child));
+        }
+        return exit;
+}
+
+int plan_prune(struct plan *p, const char *path) {
+        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
+        int exit = 0;
+
+        if (S_ISDIR(mounted_type(p->root, path)))
+                g_ptr_array_add(todo, g_strdup(path));
+        for (size_t i = 0; exit == 0 && i < todo->len; i++)
+                exit = prune_directory(p, todo->pdata[i], todo);
+        return exit;
+}
+
+int plan_want(struct plan *p, const char *path, const struct txn_node *node) {
+        uint32_t mode = 0;
+        bool holds = false;
+        int exit = compare(p, path, node, &mode);
+
+        if (exit != 0 || !S_ISDIR(mode) || S_ISDIR(node->mode))
+                return exit;
+        exit = holds_spared(p, path, &holds);
+        if (exit != 0 || !holds)
+                return exit != 0 ? exit : plan_prune(p, path);
+        g_autofree char *why = g_strdup_printf(
+                "replacing this directory would delete a %s in it; move that away first",
+                p->options.spared);
+        return submit_fail_path(p->cli, CTL_FAILED, path, why);
+}
+
+/* --- printing */
+
+static int by_path(const void *a, const void *b) {
+        return txn_path_cmp((*(struct item *const *)a)->entry.path,
+                            (*(struct item *const *)b)->entry.path);
+}
+
+static json_t *describe(const struct item *x) {
+        g_autofree char *valid = g_utf8_make_valid(x->entry.path, -1);
+        json_t *o = json_pack("{s:s,s:s,s:b}", "action", x->verb, "path", valid, "directory",
+                              x->is_directory);
+
+        if (strcmp(valid, x->entry.path) != 0) {
+                g_autoptr(GString) hex = g_string_new(NULL);
+                for (const char *c = x->entry.path; *c; c++)
+                        g_string_append_printf(hex, "%02x", (unsigned char)*c);
+                (void)json_object_set_new(o, "path_hex", json_string(hex->str));
+        }
+        return o;
+}
+
+void plan_print(struct plan *p) {
+        json_t *changes = json_array(), *all = json_pack("{s:o}", "changes", changes);
+
+        g_ptr_array_sort(p->items, by_path);
+        for (size_t i = 0; i < p->items->len; i++) {
+                const struct item *x = p->items->pdata[i];
+                cleanup_free char *shown = cli_shown(x->entry.path);
+                if (x->verb && p->cli->json)
+                        (void)json_array_append_new(changes, describe(x));
+                else if (x->verb)
+                        (void)printf("%-7s %s%s\n", x->verb, shown,
+                                     x->is_directory && x->entry.path[1] ? "/" : "");
+        }
+        if (p->cli->json)
+                cli_print_json(all);
+        json_decref(all);
+}
+
+/* --- submitting */
+
+/* A change of an entry would give an unchanged directory a new mtime. */
+static void keep_directory_times(struct plan *p) {
+        for (size_t i = 0, n = p->items->len; i < n; i++) {
+                const struct item *x = p->items->pdata[i];
+                g_autofree char *parent = g_path_get_dirname(x->entry.path);
+                void *dir = NULL;
+                if (g_hash_table_steal_extended(p->dirs, parent, NULL, &dir))
+                        g_ptr_array_add(p->items, dir);
+        }
+        g_ptr_array_sort(p->items, by_path);
+}
+
+/* Adds entries from *at on, while they fit. */
+static errint_t build(struct txn_builder *b, const struct txn_entry *entries, size_t end,
+                      size_t *at) {
+        for (; *at < end; ++*at) {
+                errint_t r = txn_builder_add(b, &entries[*at]);
+                if (r < 0)
+                        return r;
+        }
+        return 0;
+}
+
+static size_t table_bytes(const struct txn_entry *e) {
+        return strlen(e->path) + e->node.xattrs_len + 128;
+}
+
+/* How many entries fit one transaction for certain, counted from the first or from the last. */
+static size_t fitting(const struct txn_entry *entries, size_t n, bool from_last) {
+        uint64_t content = 0, table = 0;
+        size_t i = 0;
+
+        for (; i < n && i < LIMIT_TXN_PATHS; i++) {
+                const struct txn_entry *e = &entries[from_last ? n - 1 - i : i];
+                content += blob_size(e->node.content);
+                table += table_bytes(e);
+                if (i > 0 && (content > LIMIT_TXN_CONTENT || table > LIMIT_TXN_TABLE))
+                        break;
+        }
+        return i;
+}
+
+static int fail_building(const struct plan *p, const struct txn_entry *e, errint_t error) {
+        return error == -E2BIG ? too_large(p)
+                               : submit_fail_path(p->cli, CTL_FAILED, e->path, strerror(-error));
+}
+
+struct batch {
+        const struct txn_entry *entries;
+        size_t n;
+};
+
+static void add_batches(GArray *batches, const GArray *list, bool from_last) {
+        const struct txn_entry *entries = (void *)list->data;
+
+        for (size_t left = list->len; left > 0;) {
+                size_t n = fitting(entries, left, from_last);
+                left -= n;
+                struct batch b = {from_last ? entries + left : entries, n};
+                g_array_append_val(batches, b);
+                entries += from_last ? 0 : n;
+        }
+}
+
+/* Deletions, deepest first; then the rest, parents first; then the mtimes of directories, which
+ * later transactions have disturbed. */
+static int submit_several(const struct plan *p, const GArray *all) {
+        g_autoptr(GArray) deletions = g_array_new(false, false, sizeof(struct txn_entry));
+        g_autoptr(GArray) puts = g_array_new(false, false, sizeof(struct txn_entry));
+        g_autoptr(GArray) times = g_array_new(false, false, sizeof(struct txn_entry));
+        g_autoptr(GArray) batches = g_array_new(false, false, sizeof(struct batch));
+
+        for (size_t i = 0; i < all->len; i++) {
+                struct txn_entry e = g_array_index(all, struct txn_entry, i);
+                (void)g_array_append_vals(e.action == TXN_DELETE ? deletions : puts, &e, 1);
+                if (!S_ISDIR(e.node.mode) || !(e.set & TXN_SET_MTIME))
+                        continue;
+                e.condition = TXN_IF_ANY;
+                e.set = TXN_SET_MTIME;
+                g_array_append_val(times, e);
+        }
+        add_batches(batches, deletions, true);
+        add_batches(batches, puts, false);
+        add_batches(batches, times, false);
+        (void)cli_fail(p->cli, 0, "too large for one transaction: using %u, each of them atomic",
+                       batches->len);
+        for (unsigned i = 0; i < batches->len; i++) {
+                const struct batch *batch = &g_array_index(batches, struct batch, i);
+                CLEANUP(txn_builder_done) struct txn_builder b;
+                size_t at = 0;
+                txn_builder_init(&b);
+                errint_t r = build(&b, batch->entries, batch->n, &at);
+                int exit =
+                        r < 0 ? fail_building(p, &batch->entries[at], r) : submit_txn(p->cli, &b);
+                if (exit != 0)
+                        return cli_fail(p->cli, exit,
+                                        "incomplete: %u of %u transactions were applied; run the "
+                                        "command again for the rest",
+                                        i, batches->len);
+        }
+        return 0;
+}
+
+int plan_submit(struct plan *p) {
+        g_autoptr(GArray) all = g_array_new(false, false, sizeof(struct txn_entry));
+        const struct txn_entry nothing = {.path = "/", .action = TXN_CHECK};
+        CLEANUP(txn_builder_done) struct txn_builder b;
+        size_t at = 0;
+
+        txn_builder_init(&b);
+        keep_directory_times(p);
+        for (size_t i = 0; i < p->items->len; i++)
+                g_array_append_val(all, ((struct item *)p->items->pdata[i])->entry);
+        if (all->len == 0)
+                g_array_append_val(all, nothing);
+        const struct txn_entry *entries = (void *)all->data;
+        errint_t r = build(&b, entries, all->len, &at);
+        if (r == -E2BIG && p->options.split)
+                return submit_several(p, all);
+        return r < 0 ? fail_building(p, &entries[at], r) : submit_txn(p->cli, &b);
+}

@@ -1,0 +1,48 @@
+/* plan.h: turns wanted states of paths into a transaction, and submits it.
+ *
+ * A plan reads the current state through the mount and keeps only the differences, each on the
+ * condition that the path is still as it was read. Paths are those of the tree ("/a/b"). Functions
+ * that return int return an exit status, after printing one line if it is not 0. Main thread. */
+#pragma once
+
+#include "cli.h"
+#include "core/discarded.h"
+#include "core/txn.h"
+
+#include <glib.h>
+
+/* Opens the daemon's mount and translates a path as the shell has it; NULL means the root.
+ * Symlinks in directories are followed, and with `follow` also the last component. The path need
+ * not exist. The caller closes *ret_root and frees *ret_path. */
+int plan_locate(const struct cli *cli, const char *argument, bool follow, int *ret_root,
+                char **ret_path);
+/* The same for a path of the past, whose parents and working directory may be gone or replaced.
+ * With `literal`, no symlink in the tree is followed. Otherwise each one that is adds to
+ * `unfollowed` what the path would be if it were a directory; free those with g_free. */
+int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
+                     GPtrArray *unfollowed, int *ret_root, char **ret_path);
+
+struct plan_options {
+        bool times;         /* a different mtime alone is a difference */
+        bool split;         /* above the size limit, use several transactions instead of refusing */
+        const char *spared; /* entries of this name are never deleted; may be NULL */
+};
+struct plan;
+struct plan *plan_new(const struct cli *cli, int root, struct plan_options options);
+void plan_free(struct plan *p);
+DEFINE_FREEP(plan_free, struct plan)
+
+struct txn_node plan_node(const struct discarded_item *x); /* borrows from x */
+/* Each path once, in any order; `node` is copied. A mode of 0 deletes the path. What a deleted or
+ * replaced directory contains is deleted with it. Parents must exist or be wanted. */
+int plan_want(struct plan *p, const char *path, const struct txn_node *node);
+/* After all plan_want: deletes what is below `path` and was not wanted, except for spared entries
+ * and the directories that hold them. */
+int plan_prune(struct plan *p, const char *path);
+
+size_t plan_count(const struct plan *p); /* paths that differ */
+/* One line per path that differs; with cli->json, one object: {"changes": [...]}. */
+void plan_print(struct plan *p);
+/* An empty plan submits nothing, but needs a quorum. CTL_CONDITION: a path changed meanwhile. If
+ * it takes several transactions, a line on standard error says so, and how far they got. */
+int plan_submit(struct plan *p);

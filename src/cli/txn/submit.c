@@ -1,0 +1,92 @@
+/* submit.c: see submit.h. */
+#include "submit.h"
+
+#include "progress.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <grp.h>
+#include <pwd.h>
+#include <sys/mman.h>
+
+#define PATIENCE_MS_PER_MIB 1000U /* the daemon may give no sign of life while it applies */
+
+int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why) {
+        char quoted[1024];
+
+        return cli_fail(cli, exit, "%s: %s", log_quote(path, strlen(path), quoted, sizeof(quoted)),
+                        why);
+}
+
+static errint_t seal(const struct enc *bytes, int *ret_fd) {
+        cleanup_fd int fd = memfd_create("transaction", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+
+        if (fd < 0)
+                return -errno;
+        errint_t r = cli_write_all(fd, bytes->data, bytes->len);
+        if (r < 0)
+                return r;
+        if (fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_SHRINK | F_SEAL_GROW) < 0)
+                return -errno;
+        *ret_fd = steal_fd(&fd);
+        return 0;
+}
+
+int submit_txn(const struct cli *cli, struct txn_builder *b) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        cleanup_fd int memfd = -1, socket = -1;
+        struct op op = {0};
+        char table_len[24];
+        errint_t r = txn_builder_finish(b, &op);
+
+        if (r == 0)
+                r = seal(&b->payload, &memfd);
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "cannot prepare the transaction: %s",
+                                strerror(-r));
+        (void)snprintf(table_len, sizeof(table_len), "%zu", op.txn.table_len);
+        r = ctl_connect(cli->run_dir,
+                        cli->timeout_ms + b->content_bytes / MIB * PATIENCE_MS_PER_MIB, &socket);
+        if (r == 0)
+                r = ctl_send_attached(socket, 2, (const char *const[]){"txn", table_len}, memfd);
+        if (r < 0)
+                return cli_fail_asking(cli, r);
+        progress_step(cli, "waiting for the daemon", 0, PROGRESS_SHARE);
+        r = ctl_next(socket, &result);
+        progress_end();
+        if (r < 0)
+                return cli_fail(cli, r == -ECONNRESET ? CTL_NO_DAEMON : CTL_FAILED,
+                                "the outcome is unknown: the daemon did not answer (%s); the "
+                                "transaction is applied either completely or not at all",
+                                strerror(-r));
+        return result.status == CTL_OK ? 0
+                                       : cli_fail(cli, (int)result.status, "%s", result.message);
+}
+
+static bool parse_id(const char *text, uint32_t *ret) {
+        guint64 n = 0;
+
+        if (!g_ascii_string_to_unsigned(text, 10, 0, UINT32_MAX - 1, &n, NULL))
+                return false;
+        *ret = (uint32_t)n;
+        return true;
+}
+
+int submit_parse_owner(const struct cli *cli, const char *text, struct txn_node *node,
+                       unsigned *set) {
+        g_autofree char *user = g_strndup(text, strcspn(text, ":"));
+        const char *colon = strchr(text, ':');
+        const struct passwd *pw = user[0] ? getpwnam(user) : NULL;
+        const struct group *gr = colon ? getgrnam(colon + 1) : NULL;
+
+        if (pw)
+                node->uid = pw->pw_uid;
+        if (gr)
+                node->gid = gr->gr_gid;
+        if ((user[0] && !pw && !parse_id(user, &node->uid)) ||
+            (colon && !gr && !parse_id(colon + 1, &node->gid)))
+                return cli_bad_value(cli, "--owner", text,
+                                     "USER, USER:GROUP or :GROUP, as known names or numbers");
+        *set |= (user[0] ? TXN_SET_UID : 0U) | (colon ? TXN_SET_GID : 0U);
+        return 0;
+}

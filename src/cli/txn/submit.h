@@ -1,0 +1,13 @@
+/* submit.h: what the commands that make transactions share. Functions that return int return an
+ * exit status, after printing one line if it is not 0. Main thread only. */
+#pragma once
+
+#include "cli.h"
+#include "core/txn.h"
+
+/* Finishes the builder and waits for the daemon's answer. */
+int submit_txn(const struct cli *cli, struct txn_builder *b);
+/* Parses USER[:GROUP] or :GROUP into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
+int submit_parse_owner(const struct cli *cli, const char *text, struct txn_node *node,
+                       unsigned *set);
+int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why);

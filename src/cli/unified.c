@@ -1,0 +1,40 @@
+/* unified.c: see unified.h. */
+#include "unified.h"
+
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+static errint_t fill(int fd, const struct blob *content) {
+        const uint8_t *p = NULL;
+        errint_t r = 0;
+
+        for (size_t at = 0, n = 0; r == 0 && (n = blob_span(content, at, &p)) > 0; at += n)
+                r = cli_write_all(fd, p, n);
+        return r;
+}
+
+int cli_unified_diff(const struct cli *cli, const char *old_label, const struct blob *old,
+                     const char *new_label, const struct blob *new) {
+        cleanup_fd int before = memfd_create("diff", 0), after = memfd_create("diff", 0);
+        errint_t r = before < 0 || after < 0 ? -errno : fill(before, old);
+        char a[32], b[32];
+        int status = 0;
+
+        if (r < 0 || (r = fill(after, new)) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", old_label, strerror(-r));
+        (void)snprintf(a, sizeof(a), "/proc/self/fd/%d", before);
+        (void)snprintf(b, sizeof(b), "/proc/self/fd/%d", after);
+        (void)fflush(stdout); /* main checks the stream */
+        pid_t pid = fork();
+        if (pid == 0) {
+                (void)execlp("diff", "diff", "-u", "--label", old_label, "--label", new_label, a, b,
+                             (char *)NULL);
+                _exit(127);
+        }
+        if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) ||
+            WEXITSTATUS(status) > 2)
+                return cli_fail(cli, CTL_FAILED, "diff(1) cannot be run");
+        return WEXITSTATUS(status) == 2 ? CTL_FAILED : 0; /* diff has printed the reason */
+}

@@ -1,0 +1,38 @@
+/* corosync_check.c: see corosync_check.h. */
+#include "config/corosync_check.h"
+
+#include "config/program.h"
+
+#include <glib.h>
+#include <string.h>
+
+#define PARSER_ERROR "parser error: /dev/stdin:"
+
+/* Later sections override earlier ones. This keeps the trial out of the real corosync's log. */
+static const char quiet[] = "\nlogging {\nto_stderr: yes\nto_logfile: no\nto_syslog: no\n}\n";
+
+char *corosync_check(const char *text, const char *key_file) {
+        g_autofree char *key =
+                key_file ? g_strdup_printf("totem {\nkeyfile: %s\n}\n", key_file) : NULL;
+        g_autofree char *trial = g_strconcat(text, quiet, key, NULL);
+        g_autofree char *output = program_run(
+                (const char *const[]){"corosync", "-t", "-c", "/dev/stdin", NULL}, trial);
+
+        if (!output)
+                return NULL;
+        const char *parser = strstr(output, PARSER_ERROR);
+        if (parser) {
+                parser += strlen(PARSER_ERROR);
+                return program_one_line(
+                        g_strdup_printf("line %.*s", (int)strcspn(parser, "\n"), parser));
+        }
+        const char *error = strstr(output, "error   [");
+        const char *message = error ? strstr(error, "] ") : NULL;
+        if (!message)
+                return program_one_line(g_steal_pointer(&output));
+        return program_one_line(g_strndup(message + 2, strcspn(message + 2, "\n")));
+}
+
+bool corosync_complaint_is_syntax(const char *complaint) {
+        return g_str_has_prefix(complaint, "line ");
+}

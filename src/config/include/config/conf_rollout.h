@@ -1,0 +1,31 @@
+/* conf_rollout.h: how a new corosync.conf gets onto the disks of all members. Any thread.
+ *
+ * The command writes the text to ROLLOUT_FILE at the top of the tree and sets its node's key
+ * ROLLOUT_REQUEST to "STEP INODE SHA-256", first for the step "check" and then for "install". Every
+ * daemon answers in its key ROLLOUT_REPLY: the request, a blank, and "ok" or the reason for a
+ * refusal. Only root sets keys, so write access to the tree is not enough to change the file. */
+#pragma once
+
+#include "config/corosync_conf.h"
+
+#define ROLLOUT_FILE    "corosync.conf.pending"
+#define ROLLOUT_REQUEST "coteried.conf-request"
+#define ROLLOUT_REPLY   "coteried.conf-reply"
+#define ROLLOUT_CHECK   "check"
+#define ROLLOUT_INSTALL "install"
+#define ROLLOUT_OK      "ok"
+
+/* All strings that these return are to be freed by the caller. */
+char *rollout_request(const char *step, uint64_t ino, const char *text);
+/* corosync finds its own node by the host name before it looks at addresses (corosync.conf(5)).
+ * Returns NULL, or a sentence if that makes the machine `host` (NULL: this one) another node than
+ * `node`. */
+char *rollout_mix_up(const struct conf *c, const char *host, uint32_t node);
+/* NULL if `text` may replace the file at `path` on this machine, which is `node`; otherwise the
+ * reason. */
+char *rollout_refusal(const char *path, const char *text, uint32_t node);
+
+/* Replaces a file atomically and durably, and keeps different old content as PATH.old. An existing
+ * file keeps its mode and owner, and a symbolic link is followed. Returns NULL, or the reason for a
+ * failure. */
+char *replace_keeping_old(const char *path, const void *data, size_t len, mode_t mode);

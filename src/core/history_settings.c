@@ -1,0 +1,55 @@
+/* history_settings.c: see core/history_settings.h. */
+#include "core/history_settings.h"
+
+#include "core/temp_names.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define NONCE_DIGITS 16u
+
+const char *history_exclude_fault(const char *text, size_t len) {
+        char names[LIMIT_NAME + 1];
+
+        if (len > LIMIT_NAME)
+                return temp_names_fault(text, len);
+        bool rooted = false;
+        for (size_t i = 0; i < len; i++) {
+                bool first = i == 0 || text[i - 1] == ',';
+                bool last = i + 1 == len || text[i + 1] == ',';
+                rooted = first ? text[i] == '/' : rooted;
+                if (text[i] == '/' && !rooted)
+                        return "a pattern with a slash must begin with one, at the tree's root";
+                if (text[i] == '/' && last)
+                        return "a pattern ends with a slash; remove it";
+                names[i] = text[i] == '/' ? '_' : text[i];
+        }
+        return len > 0 ? temp_names_fault(names, len) : NULL;
+}
+
+const char *history_forget_fault(const char *text, size_t len) {
+        bool valid = len == 0 || len == HISTORY_FORGET_TEXT - 1;
+
+        for (size_t i = 0; valid && i < len; i++)
+                valid = (text[i] >= '0' && text[i] <= '9') || (text[i] >= 'a' && text[i] <= 'f');
+        return valid ? NULL : "only `coterie history forget` sets it";
+}
+
+void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORGET_TEXT]) {
+        (void)snprintf(ret, NONCE_DIGITS + 1, "%016" PRIx64, nonce);
+        hash128_text(hash128_of(path, strlen(path)), ret + NONCE_DIGITS);
+}
+
+bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path) {
+        char hash[HASH128_TEXT];
+
+        for (size_t len = 1; path[len - 1] != '\0'; len++) {
+                if (len > 1 && path[len] != '/' && path[len] != '\0')
+                        continue;
+                hash128_text(hash128_of(path, len), hash);
+                if (strcmp(hash, request + NONCE_DIGITS) == 0)
+                        return true;
+        }
+        return false;
+}

@@ -1,0 +1,19 @@
+/* history_settings.h: the values of the text settings that belong to history. Pure.
+ *
+ * `history_forget` is how `coterie history forget` reaches all nodes. Its value is 16 random hex
+ * digits and the hash of a path. As replicated state, it also tells a node that catches up by
+ * state transfer that it has missed a request. */
+#pragma once
+
+#include "base/hash.h"
+
+#define HISTORY_FORGET_NAME "history_forget"
+#define HISTORY_FORGET_TEXT (16 + HASH128_TEXT)
+
+/* NULL if the value is valid, else what is wrong with it. */
+const char *history_exclude_fault(const char *text, size_t len);
+const char *history_forget_fault(const char *text, size_t len);
+
+void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORGET_TEXT]);
+/* True: the request names this path or a directory above it. */
+bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path);

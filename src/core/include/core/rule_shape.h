@@ -1,0 +1,14 @@
+/* rule_shape.h: tells a client what the path rules will make of a transaction's entry. Pure. */
+#pragma once
+
+#include "core/txn.h"
+
+struct rule_shaper;
+struct rule_shaper *rule_shaper_new(void);
+void rule_shaper_free(struct rule_shaper *s);
+DEFINE_FREEP(rule_shaper_free, struct rule_shaper)
+
+errint_t rule_shaper_add(struct rule_shaper *s, const char *name, const char *text);
+/* Forces the owner and mode, and drops ACLs, as apply will. The node's xattrs may then point into
+ * the shaper, until the next call. */
+errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *node);

@@ -1,0 +1,300 @@
+/* rule_apply.c: see rule_apply.h, and core/rule.h for rule_violations and orphans. */
+#include "rule_apply.h"
+
+#include "core/op_traits.h"
+
+#include <stdio.h> /* RENAME_* */
+
+void rule_mark_forced(struct apply *a, size_t first) {
+        for (size_t i = first; i < a->changes->n; i++)
+                a->changes->items[i].forced = true;
+}
+
+static bool place_claims(const struct rule_place *p) {
+        static const struct rule_bits none;
+
+        return memcmp(&p->unique, &none, sizeof(none)) != 0;
+}
+
+/* --- names */
+
+errint_t rule_on_create(struct apply *a, const struct inode *dir, struct op_name name,
+                        struct rule_attrs *attrs, struct xattrs **xattrs) {
+        return rule_on_adopt(a, &(struct rule_adoption){.dir = dir, .name = name}, attrs, xattrs);
+}
+
+/* As with any rename, only root and its owner can have a temporary file given away. */
+static bool may_force(const struct op *op, struct rule_attrs before) {
+        return op->kind != OP_ADOPT || op->adopt.how == ADOPT_PUBLISH || op->caller.uid == 0 ||
+               op->caller.uid == before.uid;
+}
+
+errint_t rule_on_adopt(struct apply *a, const struct rule_adoption *d, struct rule_attrs *attrs,
+                       struct xattrs **xattrs) {
+        CLEANUP(rule_check_done) struct rule_check c = rule_check_begin(a);
+        struct rule_attrs before = *attrs;
+
+        if (!c.set)
+                return 0;
+        struct rule_place p = place_in(c.set, d->dir, d->name);
+        rule_check_remove(&c, d->replaced);
+        if (d->second_dir) {
+                struct rule_place second = place_in(c.set, d->second_dir, d->second_name);
+                rule_check_link(&c, &p, d->name, *attrs, *xattrs);
+                rule_check_link(&c, &second, d->second_name, *attrs, *xattrs);
+        } else {
+                rule_check_create(&c, &p, d->name, attrs, xattrs);
+        }
+        errint_t r = rule_check_end(&c);
+        return r == 0 && !rule_attrs_equal(before, *attrs) && !may_force(a->op, before) ? -EXDEV
+                                                                                        : r;
+}
+
+errint_t rule_on_link(struct apply *a, const struct inode *in, const struct inode *dir,
+                      struct op_name name) {
+        CLEANUP(rule_check_done) struct rule_check c = rule_check_begin(a);
+
+        if (!c.set)
+                return 0;
+        if (place_of(c.set, in->names).plain) /* a file with more names has none in such a place */
+                return -EPERM;
+        struct rule_place p = place_in(c.set, dir, name);
+        rule_check_link(&c, &p, name, rule_attrs_of(in), in->xattrs);
+        return rule_check_end(&c);
+}
+
+/* A whiteout is a device of the caller's with mode 0. It is refused where it would not stay so. */
+static bool refuses_whiteout(const struct apply *a, const struct rule_place *p,
+                             const struct inode *dir) {
+        const struct op_caller *who = &a->op->caller;
+        struct rule_attrs attrs = {S_IFCHR, who->uid, dir->mode & S_ISGID ? dir->gid : who->gid};
+
+        return p->plain || place_claims(p) || !rule_attrs_equal(place_force(p, attrs), attrs);
+}
+
+errint_t rule_on_rename(struct apply *a, const struct entry *source, const struct inode *to,
+                        const struct entry *target) {
+        CLEANUP(rule_check_done) struct rule_check c = rule_check_begin(a);
+        const struct op *op = a->op;
+
+        if (!c.set)
+                return 0;
+        struct rule_place there = place_in(c.set, to, op->rename.new_name);
+        rule_check_move(&c, source, &there, op->rename.new_name);
+        rule_check_remove(&c, target);
+        if (op->rename.flags & (RENAME_EXCHANGE | RENAME_WHITEOUT)) {
+                struct rule_place here = place_of(c.set, source);
+                if (op->rename.flags & RENAME_EXCHANGE)
+                        rule_check_move(&c, target, &here, op->rename.name);
+                else if (refuses_whiteout(a, &here, source->parent))
+                        return -EPERM;
+        }
+        errint_t r = rule_check_end(&c);
+        if (r == 0)
+                rule_check_commit(&c);
+        return r;
+}
+
+/* --- edits of one inode */
+
+/* Asking for the place's file mode always succeeds, as programs that set one mode on everything
+ * they make expect. */
+static errint_t check_setattr(const struct rule_place *p, const struct op *op, uint32_t type,
+                              uint32_t *mask) {
+        struct rule_attrs asked = {type | (op->setattr.mode & 07777), op->setattr.uid,
+                                   op->setattr.gid};
+        struct rule_attrs forced = place_force(p, asked);
+
+        if ((*mask & SETATTR_UID && forced.uid != asked.uid) ||
+            (*mask & SETATTR_GID && forced.gid != asked.gid))
+                return -EPERM;
+        if (!(op->setattr.mask & SETATTR_MODE) || forced.mode == asked.mode)
+                return 0;
+        *mask &= ~(uint32_t)SETATTR_MODE;
+        return (asked.mode & 07777) == p->forced.file ? 0 : -EPERM;
+}
+
+static errint_t check_setxattr(const struct rule_place *p, const struct op *op, uint32_t mode) {
+        bool as_acl = xattr_class(op->setxattr.name) == XATTRS_ACL || op->setxattr.set_mode ||
+                      op->setxattr.kill_sgid;
+
+        return p->plain || (as_acl && place_forbids_acls(p, mode)) ? -EOPNOTSUPP : 0;
+}
+
+static errint_t check_edit(const struct rule_place *p, const struct op *op, const struct inode *in,
+                           uint32_t *mask) {
+        return op->kind == OP_SETXATTR ? check_setxattr(p, op, in->mode)
+                                       : check_setattr(p, op, in->mode & S_IFMT, mask);
+}
+
+static errint_t check_edit_by_all_names(const struct apply *a, const struct inode *in,
+                                        uint32_t *mask) {
+        const struct entry *e = in->names;
+        errint_t r = 0;
+
+        if (!a->t->rules || inode_is_orphan(in))
+                return 0;
+        do {
+                struct rule_place p = place_of(a->t->rules, e);
+                r = check_edit(&p, a->op, in, mask);
+        } while (r == 0 && e && (e = e->next));
+        return r;
+}
+
+errint_t rule_on_setattr(const struct apply *a, const struct inode *in, uint32_t *mask) {
+        return *mask & (SETATTR_MODE | SETATTR_UID | SETATTR_GID)
+                       ? check_edit_by_all_names(a, in, mask)
+                       : 0;
+}
+
+errint_t rule_on_setxattr(const struct apply *a, const struct inode *in) {
+        uint32_t unused = 0;
+
+        return check_edit_by_all_names(a, in, &unused);
+}
+
+/* --- files that have a name on one node only */
+
+static bool find_place(const struct tree *t, uint64_t dir, struct op_name name,
+                       struct rule_place *ret) {
+        const struct inode *parent = t->rules ? inode_find(t, dir) : NULL;
+
+        if (parent)
+                *ret = place_in(t->rules, parent, name);
+        return parent != NULL;
+}
+
+void rule_shape_create(const struct tree *t, struct op *op) {
+        struct rule_place p;
+
+        if (!find_place(t, op->create.parent, op->create.name, &p))
+                return;
+        struct rule_attrs attrs = place_force(
+                &p, (struct rule_attrs){op->create.mode, op->create.uid, op->create.gid});
+        op->create.mode = attrs.mode;
+        op->create.uid = attrs.uid;
+        op->create.gid = attrs.gid;
+        if (place_forbids_acls(&p, attrs.mode))
+                op->create.acl_access.len = op->create.acl_default.len = 0;
+}
+
+bool rule_claims_name(const struct tree *t, uint64_t dir, struct op_name name) {
+        struct rule_place p;
+
+        return find_place(t, dir, name, &p) && place_claims(&p);
+}
+
+bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct op_name name) {
+        const struct inode *in = inode_find_any(t, ino);
+        struct rule_place p;
+
+        if (!in || !find_place(t, dir, name, &p))
+                return true;
+        return !place_claims(&p) && !(p.plain && in->xattrs) &&
+               rule_attrs_equal(place_force(&p, rule_attrs_of(in)), rule_attrs_of(in)) &&
+               !(place_forbids_acls(&p, in->mode) && xattrs_have(in->xattrs, XATTRS_ACL));
+}
+
+errint_t rule_edit_orphan(const struct tree *t, struct op *op, uint64_t dir, struct op_name name) {
+        uint32_t unused = 0;
+        struct rule_place p;
+
+        if (op->kind != OP_SETATTR && op->kind != OP_SETXATTR)
+                return 0;
+        const struct inode *in = inode_find_any(t, op_target(op, 0).ino);
+        if (!in || !find_place(t, dir, name, &p))
+                return 0;
+        return check_edit(&p, op, in, op->kind == OP_SETATTR ? &op->setattr.mask : &unused);
+}
+
+/* --- adding and removing rules */
+
+/* The root's attributes after the operation. Returns 1 if they stay as they are. */
+static int next_xattrs(struct apply *a, const struct inode *root, struct xattrs **ret) {
+        const struct op *op = a->op;
+        struct op_name name = op->setxattr.name;
+        const uint8_t *old = NULL;
+        size_t old_len = 0, len = op->setxattr.len;
+
+        if (root->ino != INO_ROOT || name.len <= strlen(RULE_XATTR) ||
+            memcmp(name.text, RULE_XATTR, strlen(RULE_XATTR)) != 0 ||
+            (op->setxattr.flags & ~(uint32_t)(RULE_REPLACE | RULE_FIX)) != 0)
+                return -EINVAL;
+        bool exists = xattrs_find(root->xattrs, name.text, name.len, &old, &old_len);
+        if (len == 0 && !exists)
+                return -ENODATA;
+        if (len > 0 && exists && old_len == len && memcmp(old, op->setxattr.value, len) == 0)
+                return 1;
+        if (len > 0 && exists && !(op->setxattr.flags & RULE_REPLACE))
+                return -EEXIST;
+        errint_t r = len == 0 ? xattrs_drop(root->xattrs, name.text, name.len, ret)
+                              : xattrs_put(root->xattrs, name.text, name.len, op->setxattr.value,
+                                           len, ret);
+        return r < 0 ? apply_fatal(a, r) : 0;
+}
+
+/* Checks the tree against the rules that these attributes hold. The caller frees *ret_set. */
+static errint_t check_rules(struct rule_check *c, const struct xattrs *x,
+                            struct rule_set **ret_set) {
+        errint_t r = rule_set_parse(x, ret_set);
+
+        if (r < 0)
+                return r;
+        c->set = *ret_set;
+        rule_check_tree(c, (c->apply->op->setxattr.flags & RULE_FIX) != 0);
+        return rule_check_end(c);
+}
+
+errint_t rule_apply(struct apply *a, struct inode *in) {
+        CLEANUP(rule_check_done) struct rule_check c = rule_check_begin(a);
+        cleanup_free struct rule_set *set = NULL;
+        cleanup_free struct xattrs *x = NULL;
+        int r = next_xattrs(a, in, &x);
+
+        if (r != 0)
+                return MIN_OF(r, 0);
+        r = check_rules(&c, x, &set);
+        if (r == 0 && xattrs_len(x) > xattrs_len(in->xattrs))
+                r = apply_room(a, 0, xattrs_len(x) - xattrs_len(in->xattrs), 0);
+        if (r < 0)
+                return r;
+        struct touched was = apply_touch(in);
+        apply_xattrs(a, in, steal_pointer(&x));
+        inode_set_ctime(in, a->op->time);
+        apply_settle(a, &was);
+        rule_check_commit(&c);
+        rule_mark_forced(a, 0);
+        free(a->t->rules);
+        a->t->rules = steal_pointer(&set);
+        return 0;
+}
+
+static errint_t report_violations(struct apply *a, const struct xattrs *x, rule_violation_fn fn,
+                                  void *ctx) {
+        CLEANUP(rule_check_done) struct rule_check c = rule_check_begin(a);
+        cleanup_free struct rule_set *set = NULL;
+
+        c.report = fn;
+        c.report_ctx = ctx;
+        return check_rules(&c, x, &set);
+}
+
+errint_t rule_violations(const struct tree *t, const struct op *op, rule_violation_fn fn,
+                         void *ctx) {
+        struct apply a = {.t = (struct tree *)t, .op = op}; /* it is only read */
+        cleanup_free struct xattrs *x = NULL;
+        int r = next_xattrs(&a, inode_find(t, INO_ROOT), &x);
+
+        return r != 0 ? MIN_OF(r, 0) : report_violations(&a, x, fn, ctx);
+}
+
+errint_t rule_text_violations(const struct tree *t, const char *text, rule_violation_fn fn,
+                              void *ctx) {
+        char name[RULE_XATTR_MAX];
+        struct op op = rule_op("only", name, text, strlen(text), 0);
+        struct apply a = {.t = (struct tree *)t, .op = &op};
+        cleanup_free struct xattrs *x = NULL;
+        errint_t r = xattrs_put(NULL, name, strlen(name), op.setxattr.value, op.setxattr.len, &x);
+
+        return r < 0 ? r : report_violations(&a, x, fn, ctx);
+}

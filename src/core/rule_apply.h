@@ -1,0 +1,42 @@
+/* rule_apply.h: what each kind of operation asks the rules before it changes anything. All of it
+ * returns at once in a tree without rules. Private to core. */
+#pragma once
+
+#include "rule_check.h"
+
+/* --- rule_apply.c. Errors as rule_check_end. */
+
+/* These two force *attrs and may replace *xattrs. second_dir: NULL, or where the file gets a
+ * second name. */
+errint_t rule_on_create(struct apply *a, const struct inode *dir, struct op_name name,
+                        struct rule_attrs *attrs, struct xattrs **xattrs);
+struct rule_adoption {
+        const struct inode *dir, *second_dir;
+        struct op_name name, second_name;
+        const struct entry *replaced;
+};
+errint_t rule_on_adopt(struct apply *a, const struct rule_adoption *d, struct rule_attrs *attrs,
+                       struct xattrs **xattrs);
+errint_t rule_on_link(struct apply *a, const struct inode *in, const struct inode *dir,
+                      struct op_name name);
+/* The last check of a rename: if it passes, what moves already has its new owner and mode. */
+errint_t rule_on_rename(struct apply *a, const struct entry *source, const struct inode *to,
+                        const struct entry *target);
+/* -EPERM. Takes SETATTR_MODE out of *mask where the request is accepted without effect. */
+errint_t rule_on_setattr(const struct apply *a, const struct inode *in, uint32_t *mask);
+errint_t rule_on_setxattr(const struct apply *a, const struct inode *in); /* -EOPNOTSUPP */
+
+/* OP_SETXATTR with a reserved name: adds, replaces or removes a rule. */
+errint_t rule_apply(struct apply *a, struct inode *in);
+/* Flags the changes from index `first` on as not asked for by the origin's kernel. */
+void rule_mark_forced(struct apply *a, size_t first);
+
+/* --- rule_lock.c */
+
+/* Replaces *x by attributes which say that the operation's node holds the lock. -ENOMEM. */
+errint_t lock_stamp(const struct apply *a, struct xattrs **x);
+/* A new mtime renews a lock: -EACCES, or *xattrs (NULL: the inode's) is replaced. */
+errint_t lock_on_setattr(struct apply *a, const struct inode *in, struct xattrs **xattrs);
+errint_t lock_on_rmdir(const struct apply *a, const struct inode *in); /* -EACCES */
+/* After any operation: reports a lock that was taken or renewed in the change set. */
+void lock_after_apply(struct apply *a);

@@ -1,0 +1,56 @@
+/* rule_shape.c: see rule_shape.h. */
+#include "core/rule_shape.h"
+
+#include "rule_set.h"
+#include "rule_txn.h"
+
+struct rule_shaper {
+        struct xattrs *rules; /* as the root has them */
+        struct rule_set *set; /* NULL: there are none */
+        struct xattrs *shaped;
+};
+
+struct rule_shaper *rule_shaper_new(void) {
+        return NEW(struct rule_shaper);
+}
+
+void rule_shaper_free(struct rule_shaper *s) {
+        if (!s)
+                return;
+        free(s->rules);
+        free(s->set);
+        free(s->shaped);
+        free(s);
+}
+
+errint_t rule_shaper_add(struct rule_shaper *s, const char *name, const char *text) {
+        char key[RULE_XATTR_MAX];
+
+        if (!rule_name_valid(name, strlen(name)))
+                return -EINVAL;
+        const struct op_name xattr = rule_op(name, key, NULL, 0, 0).setxattr.name;
+        errint_t r = xattrs_set(&s->rules, xattr, text, strlen(text));
+        free(steal_pointer(&s->set));
+        return r < 0 ? r : rule_set_parse(s->rules, &s->set);
+}
+
+errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *node) {
+        if (!s->set)
+                return 0;
+        const struct rule_place place = place_of_path(s->set, path);
+        const struct rule_attrs attrs =
+                place_force(&place, (struct rule_attrs){node->mode, node->uid, node->gid});
+        node->mode = attrs.mode;
+        node->uid = attrs.uid;
+        node->gid = attrs.gid;
+        if (node->xattrs_len == 0 || !place_forbids_acls(&place, node->mode))
+                return 0;
+        free(steal_pointer(&s->shaped));
+        errint_t r = xattrs_copy(node->xattrs, node->xattrs_len, &s->shaped);
+        if (r < 0)
+                return r;
+        xattrs_remove(&s->shaped, XATTRS_ACL);
+        node->xattrs = s->shaped ? s->shaped->data : NULL;
+        node->xattrs_len = xattrs_len(s->shaped);
+        return 0;
+}

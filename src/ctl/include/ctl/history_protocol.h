@@ -1,0 +1,28 @@
+/* history_protocol.h: the `history` requests of the control socket. Values are encoded as
+ * store/history.h does. PATH is a path of the tree, and a WHEN is as base/moment.h takes it.
+ *
+ *   list PATH SINCE CURSOR        the versions of PATH and what is below it; SINCE may be empty
+ *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and
+ *                                 FROM for the moment before the last change up to TO
+ *   state PATH AT                 as compare, for PATH alone
+ *   known PATH                    whether PATH or anything below it has a history
+ *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on
+ *   forget PATH
+ *
+ * The first four answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
+ * then items, each a u8 kind, bytes path, and what its kind says. */
+#pragma once
+
+#define HISTORY_PAGE_BYTES    (1u << 20)
+#define HISTORY_CONTENT_BYTES (7u << 20) /* of one answer */
+
+enum history_item {
+        HISTORY_MORE = 1,    /* the last item: ask again with this path as the cursor */
+        HISTORY_PRUNED = 2,  /* the mark of the newest version that is gone */
+        HISTORY_VERSION = 3, /* a version, without xattrs; u8 1 if through a temporary file */
+        /* For FROM, then TO: u8 known, the state, and a mark at which it had its content. */
+        HISTORY_STATES = 4,
+        /* Likewise, of a temporary file. What is known here replaces what another item says. */
+        HISTORY_TEMPORARY = 5,
+        HISTORY_KNOWN = 6, /* nothing more */
+};

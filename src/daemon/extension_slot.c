@@ -1,0 +1,70 @@
+/* extension_slot.c: see extension_slot.h. */
+#include "extension_slot.h"
+
+void extension_create(struct extension_slot *x, const struct extension_host *host) {
+        if (!x->ops)
+                return;
+        x->state = shared_state_read(host->state);
+        shared_state_done_read(host->state);
+        x->self = x->ops->create(host);
+}
+
+struct fs_root_files extension_files(const struct extension_slot *x) {
+        if (!x->self)
+                return (struct fs_root_files){0};
+        return (struct fs_root_files){.list = x->ops->files, .n = x->ops->n_files, .ctx = x->self};
+}
+
+errint_t extension_load(const struct extension_slot *x, struct handover *state, struct fault *f) {
+        if (!x->self || !handover_has(state, SECTION_EXTENSION))
+                return 0;
+        x->ops->load(x->self, &state->sections[SECTION_EXTENSION]);
+        return handover_check(state, SECTION_EXTENSION, f);
+}
+
+errint_t extension_start(const struct extension_slot *x, struct fault *f) {
+        char reason[EXTENSION_REASON] = "";
+        errint_t r = x->self ? x->ops->start(x->self, reason) : 0;
+
+        return r < 0 ? fault_set(f, 1, r, "%s", reason) : 0;
+}
+
+int extension_tick(const struct extension_slot *x) {
+        return x->self ? x->ops->tick(x->self) : -1;
+}
+
+void extension_stop(const struct extension_slot *x, bool restarting) {
+        if (x->self)
+                x->ops->stop(x->self, restarting);
+}
+
+void extension_save(const struct extension_slot *x, struct handover_writer *w) {
+        if (!x->self)
+                return;
+        x->ops->save(x->self, &w->body);
+        handover_put(w, SECTION_EXTENSION);
+}
+
+void extension_free(struct extension_slot *x) {
+        if (x->self)
+                x->ops->free(steal_pointer(&x->self));
+}
+
+void extension_applied(const struct extension_slot *x, const struct engine_operation *o) {
+        if (x->self)
+                x->ops->applied(x->self, o);
+}
+
+void extension_replaced(const struct extension_slot *x) {
+        if (x->self)
+                x->ops->replaced(x->self, x->state->tree);
+}
+
+void extension_role(const struct extension_slot *x, bool primary) {
+        if (x->self)
+                x->ops->role(x->self, primary);
+}
+
+errint_t extension_writable(const struct extension_slot *x, errint_t verdict) {
+        return x->self ? x->ops->writable(x->self, verdict) : verdict;
+}

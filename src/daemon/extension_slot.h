@@ -1,0 +1,27 @@
+/* extension_slot.h: the daemon's calls into its extension (daemon/extension.h). Without an
+ * extension, or before it is created, they do nothing. */
+#pragma once
+
+#include "daemon/extension.h"
+#include "fault.h"
+#include "handover.h"
+
+struct extension_slot {
+        const struct extension *ops; /* NULL: the plain daemon */
+        void *self;
+        const struct state *state; /* used only in hooks that hold its lock */
+};
+
+void extension_create(struct extension_slot *x, const struct extension_host *host);
+struct fs_root_files extension_files(const struct extension_slot *x);
+errint_t extension_load(const struct extension_slot *x, struct handover *state, struct fault *f);
+errint_t extension_start(const struct extension_slot *x, struct fault *f);
+int extension_tick(const struct extension_slot *x);
+void extension_stop(const struct extension_slot *x, bool restarting);
+void extension_save(const struct extension_slot *x, struct handover_writer *w);
+void extension_free(struct extension_slot *x);
+
+void extension_applied(const struct extension_slot *x, const struct engine_operation *o);
+void extension_replaced(const struct extension_slot *x);
+void extension_role(const struct extension_slot *x, bool primary);
+errint_t extension_writable(const struct extension_slot *x, errint_t verdict);

@@ -1,0 +1,53 @@
+/* extension.h: lets a program of its own add features to the daemon.
+ *
+ * Such a program passes a struct extension to daemon_program; coteried passes none. The daemon
+ * creates one instance and calls it as described below. Every function is required. */
+#pragma once
+
+#include "admin/cluster.h"
+#include "config/options.h"
+
+/* Borrowed until the instance is stopped. */
+struct extension_host {
+        const struct options *options;
+        struct shared_state *state;
+        const struct cluster *cluster; /* the engine and the transport */
+        int wake;                      /* waker_wake makes the main thread call tick */
+};
+
+#define EXTENSION_REASON 512u
+
+struct extension {
+        /* Files in the root of the mount. Their functions get the instance as their context. */
+        const struct fs_root_file *files;
+        size_t n_files;
+
+        /* --- On the main thread, in this order. */
+
+        /* The tree is loaded, and the engine does not run yet. */
+        void *(*create)(const struct extension_host *host);
+        /* Only after `coterie restart`: takes what save has written. Reports errors in d. */
+        void (*load)(void *self, struct dec *d);
+        /* The engine runs, and no request has been served yet. An error ends the daemon. */
+        errint_t (*start)(void *self, char reason[EXTENSION_REASON]);
+        /* Returns the milliseconds until the next call is due, or -1 for never. Only this and start
+         * may submit operations: a restart waits for those that are under way. */
+        int (*tick)(void *self);
+        /* Ends the instance's threads. Also called if start has failed or was never called. The
+         * functions for other threads are still called afterwards. */
+        void (*stop)(void *self, bool restarting);
+        /* Only for `coterie restart`, after stop. */
+        void (*save)(void *self, struct enc *e);
+        void (*free)(void *self);
+
+        /* --- On any thread, from create to free. They must not wait. */
+
+        /* Under the state's write lock, so before any later operation has an effect on this node:
+         * an operation was applied, or the whole tree was replaced. */
+        void (*applied)(void *self, const struct engine_operation *o);
+        void (*replaced)(void *self, const struct tree *tree);
+        void (*role)(void *self, bool primary);
+        /* Returns the error for a change through the mount, FS_ONLY_REMOVALS (fs/restrictions.h),
+         * or 0. verdict is the daemon's own. */
+        errint_t (*writable)(void *self, errint_t verdict);
+};

@@ -1,0 +1,128 @@
+/* rule_locks.c: see rule_locks.h. */
+#include "rule_locks.h"
+
+#include "core/rule.h"
+#include "internal.h"
+
+struct sighting {
+        uint64_t ino, renewed, at_ms;
+};
+
+struct rule_locks {
+        pthread_mutex_t lock; /* protects the rest */
+        GHashTable *seen;     /* of struct sighting, by ino */
+        uint64_t start_seq, start_ms;
+};
+
+struct rule_locks *rule_locks_new(void) {
+        struct rule_locks *l = NEW(struct rule_locks);
+
+        (void)pthread_mutex_init(&l->lock, NULL);
+        l->seen = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
+        return l;
+}
+
+void rule_locks_free(struct rule_locks *l) {
+        g_hash_table_destroy(l->seen);
+        (void)pthread_mutex_destroy(&l->lock);
+        free(l);
+}
+
+static uint64_t now_ms(struct fs *fs) {
+        return backend_of(fs)->monotonic_ms(backend_of(fs)->ctx);
+}
+
+static void remember(struct rule_locks *l, struct sighting what) {
+        struct sighting *s = NEW(struct sighting);
+
+        *s = what;
+        (void)g_hash_table_add(l->seen, s);
+}
+
+void rule_locks_restart(struct fs *fs, uint64_t seq) {
+        struct rule_locks *l = fs->rule_locks;
+        uint64_t now = now_ms(fs);
+
+        (void)pthread_mutex_lock(&l->lock);
+        g_hash_table_remove_all(l->seen);
+        l->start_seq = seq;
+        l->start_ms = now;
+        (void)pthread_mutex_unlock(&l->lock);
+}
+
+void rule_locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq) {
+        struct rule_locks *l = fs->rule_locks;
+
+        for (size_t i = 0; i < changes->n; i++) {
+                const struct change *c = &changes->items[i];
+                if (!c->renews_lock && !(c->kind == CHANGE_INODE_GONE && c->is_dir))
+                        continue;
+                uint64_t now = c->renews_lock ? now_ms(fs) : 0;
+                (void)pthread_mutex_lock(&l->lock);
+                if (c->renews_lock)
+                        remember(l, (struct sighting){c->ino, seq, now});
+                else
+                        (void)g_hash_table_remove(l->seen, &c->ino);
+                (void)pthread_mutex_unlock(&l->lock);
+        }
+}
+
+/* A directory that is older than its rule counts from the first request to break it. */
+static uint64_t unchanged_since_ms(struct rule_locks *l, uint64_t ino, uint64_t renewed,
+                                   uint64_t now) {
+        uint64_t since = now;
+
+        (void)pthread_mutex_lock(&l->lock);
+        const struct sighting *s = g_hash_table_lookup(l->seen, &ino);
+        if (s && s->renewed == renewed)
+                since = s->at_ms;
+        else if (!s && renewed > 0 && renewed <= l->start_seq)
+                since = l->start_ms;
+        else
+                remember(l, (struct sighting){ino, renewed, now});
+        (void)pthread_mutex_unlock(&l->lock);
+        return since;
+}
+
+static void broken(struct flight *f, const struct op_result *r) {
+        struct fs_entry gone = {.ino = f->tmp_attr.ino, .attr = f->tmp_attr};
+
+        gone.attr.nlink = 0;
+        if (r->error < 0)
+                reply_err(f->w.reply, r->error == -ENOENT ? -EACCES : r->error);
+        else if (f->w.reply)
+                f->w.reply->ops->attr(f->w.reply, &gone);
+}
+
+bool rule_locks_break(struct fs *fs, const struct fs_caller *c, uint64_t ino,
+                      const struct fs_set *s, struct fs_reply *r) {
+        char name[LIMIT_NAME + 1] = "";
+        struct rule_lock lock;
+        struct attr attr;
+
+        if ((s->set & (FS_SET_MTIME | FS_SET_MTIME_NOW)) != FS_SET_MTIME || s->mtime.sec != 0)
+                return false;
+        uint64_t now = now_ms(fs), since = now;
+        const struct tree *t = shared_state_read(fs->config.state)->tree;
+        bool is_lock = rule_lock_find(t, ino, &lock) && tree_getattr(t, ino, &attr) == 0;
+        if (is_lock) {
+                memcpy(name, lock.name.text, lock.name.len);
+                since = unchanged_since_ms(fs->rule_locks, ino, lock.renewed, now);
+        }
+        shared_state_done_read(fs->config.state);
+        if (!is_lock)
+                return false;
+        if (now <= since + lock.after_ms) {
+                reply_err(r, -EACCES);
+                return true;
+        }
+        struct flight *f = flight_new(fs, NULL, c, OP_RMDIR, r);
+        f->op.rmdir.parent = lock.parent;
+        f->op.rmdir.name = flight_own_name(f, name);
+        f->op.rmdir.lock = ino;
+        f->op.rmdir.renewed = lock.renewed;
+        f->tmp_attr = attr;
+        f->finish = broken;
+        flight_go(f);
+        return true;
+}

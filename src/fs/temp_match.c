@@ -1,0 +1,44 @@
+/* temp_match.c: see fs/temp_match.h. */
+#include "fs/temp_match.h"
+
+#include "core/temp_names.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#define SIX(x) x x x x x x
+#define RANDOM SIX("[0-9A-Za-z]") /* what mkstemp(3) puts in place of XXXXXX */
+
+static const struct {
+        const char *pattern;
+        const char *program; /* for a name that ends in RANDOM: who creates it */
+} common[] = {
+        {"sed" RANDOM, "sed"}, {".?*." RANDOM, "rsync"},  {".ansible_tmp?*", NULL},
+        {"?*.dpkg-new", NULL}, {"?*.tmp.+([0-9])", NULL}, /* Proxmox VE */
+};
+
+/* As in "sediments", ".env.sample" and ".hosts.202401". One random suffix in 180 looks so. */
+static bool ends_in_word_or_number(const char *name) {
+        return fnmatch("*" SIX("[a-z]"), name, 0) == 0 || fnmatch("*" SIX("[0-9]"), name, 0) == 0;
+}
+
+static bool is_common(const char *name, const char program[LIMIT_PROGRAM]) {
+        for (size_t i = 0; i < ARRAY_LEN(common); i++) {
+                if (fnmatch(common[i].pattern, name, FNM_EXTMATCH) != 0)
+                        continue;
+                if (!common[i].program || !ends_in_word_or_number(name) ||
+                    strncmp(program, common[i].program, LIMIT_PROGRAM) == 0)
+                        return true;
+        }
+        return false;
+}
+
+bool temp_match(const char *list, const char *name, const char program[LIMIT_PROGRAM]) {
+        char pattern[LIMIT_NAME + 1];
+
+        while (temp_names_next(&list, pattern))
+                if (strcmp(pattern, TEMP_NAMES_COMMON) == 0 ? is_common(name, program)
+                                                            : fnmatch(pattern, name, 0) == 0)
+                        return true;
+        return false;
+}

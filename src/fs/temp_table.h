@@ -1,0 +1,94 @@
+/* temp_table.h: what the files behind temp.h share. Functions need the state's write lock unless
+ * they say otherwise. */
+#pragma once
+
+#include "core/temp_names.h"
+#include "internal.h"
+
+#define TEMP_NUMBERS  128u   /* inode numbers are reserved in batches of this size */
+#define TEMP_RETRY_MS 1000u  /* between attempts to publish */
+#define TEMP_BACK_OFF 6u     /* that doubles with each refusal, so many times at most */
+#define TEMP_ASIDE_MS 60000u /* how long the name leads to a closed file that was set aside */
+
+enum temp_state {
+        TEMP_LOCAL,
+        TEMP_ASIDE,
+        TEMP_OVER, /* it is in the tree, or lost; the entry only waits for its operation's answer */
+};
+
+struct temp_key {
+        uint64_t dir;
+        struct op_name name;
+};
+
+struct temp {
+        struct temp_key key;
+        char text[LIMIT_NAME + 1];
+        struct node *node; /* a reference, counted as open */
+        enum temp_state state;
+        struct op_caller caller; /* who created it */
+        uint64_t cookie;
+        uint64_t created_ms;
+        uint64_t not_before_ms; /* the timer leaves it alone until then */
+        bool busy;              /* an OP_ADOPT is under way */
+        GSList *waiters;        /* gates that wait for it */
+        errint_t failure;       /* of the last attempt to publish it */
+        unsigned refusals;
+        const char *loss; /* why it was dropped, for the log; or NULL */
+        GList link;
+};
+
+struct number_range {
+        uint64_t next, end;
+};
+
+struct temps {
+        GHashTable *by_name, *by_ino;
+        GQueue all;         /* in order of cookies */
+        GQueue removed;     /* temp_unlock releases them */
+        GSList *to_pump;    /* references to nodes with new flights, likewise */
+        _Atomic unsigned n; /* entries in both queues; read without the lock */
+        uint64_t cookies;
+        struct number_range numbers[2];
+        uint64_t numbers_epoch;
+        bool reserving; /* an OP_ADOPT under way brings more */
+};
+
+static inline bool temp_any(struct fs *fs) {
+        return atomic_load(&fs->temps->n) > 0;
+}
+
+/* temp_table.c */
+struct state *temp_lock(struct fs *fs);
+void temp_unlock(struct fs *fs); /* and does what had to wait for that */
+struct temp *temp_add(struct fs *fs, struct tree *t, uint64_t dir, struct op_name name,
+                      uint64_t ino);
+void temp_move(struct fs *fs, struct temp *e, uint64_t dir, struct op_name name);
+void temp_drop(struct fs *fs, struct tree *t, struct temp *e);
+void temp_set_state(struct temp *e, const struct tree *t, enum temp_state state);
+void temp_landed(struct temp *e, const struct tree *t); /* the inode has entered the tree */
+/* Drops the entry if it is idle and its name leads nowhere any more. Returns it, or NULL then. */
+struct temp *temp_review(struct fs *fs, struct tree *t, struct temp *e);
+struct temp *temp_by_name(struct fs *fs, uint64_t dir, struct op_name name);    /* any lock */
+struct temp *temp_by_ino(struct fs *fs, uint64_t ino);                          /* any lock */
+bool temp_dir_exists(const struct tree *t, uint64_t dir);                       /* any lock */
+uint64_t temp_in_tree(const struct tree *t, uint64_t dir, struct op_name name); /* likewise */
+void temp_path(struct fs *fs, const struct temp *e, char *ret, size_t size); /* no lock; quoted */
+
+/* temp_create.c */
+bool temp_wants_numbers(struct fs *fs, const struct state *s);
+void temp_add_numbers(struct fs *fs, const struct state *s, uint64_t first, uint64_t count);
+
+/* temp_publish.c. The entry is idle and local. Queues the operation behind the gathered writes. */
+struct temp_target {
+        enum adopt_how how;
+        uint64_t dir;
+        struct op_name name;
+        struct op_caller caller;
+        struct timestamp time;
+        struct fs_reply *reply;
+};
+void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct temp_target *to);
+/* Publishes a local entry unless it is busy. g, if any, waits for either operation. */
+void temp_settle(struct fs *fs, struct state *s, struct temp *e, struct gate *g,
+                 struct timestamp now);

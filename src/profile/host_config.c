@@ -1,0 +1,208 @@
+/* host_config.c: see host_config.h. */
+#include "host_config.h"
+
+#include "base/waker.h"
+#include "config/conf_rollout.h"
+#include "config/corosync_check.h"
+#include "config/corosync_conf.h"
+#include "site.h"
+#include "stored.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define RELOAD_DELAY_MS 1000u /* for the other nodes to install their files */
+#define POLL_MS         100
+#define RETRY_MS        10000u
+
+/* The last change of the tree's copy. */
+struct revision {
+        uint64_t number; /* counts them */
+        uint64_t seq;    /* 0: found at the start, or taken over with another tree */
+        uint32_t origin;
+};
+
+struct host_config {
+        const struct extension_host *host;
+        /* Protected by the state's lock: */
+        struct revision latest;
+        uint64_t ino, change_seq;
+        /* The main thread's: */
+        uint64_t handled; /* a revision's number */
+        uint64_t retry_at_ms, reload_at_ms;
+        pid_t reloader;
+};
+
+struct host_config *host_config_new(const struct extension_host *host) {
+        struct host_config *h = NEW(struct host_config);
+        struct attr a;
+
+        *h = (struct host_config){.host = host, .latest.number = 1};
+        if (stored_find(shared_state_read(host->state)->tree, TREE_COROSYNC, &a)) {
+                h->ino = a.ino;
+                h->change_seq = a.change_seq;
+        }
+        shared_state_done_read(host->state);
+        return h;
+}
+
+void host_config_free(struct host_config *h) {
+        free(h);
+}
+
+void host_config_applied(struct host_config *h, const struct engine_operation *o) {
+        struct attr a;
+
+        if (!stored_find(o->tree, TREE_COROSYNC, &a))
+                a = (struct attr){0};
+        if (a.ino == h->ino && a.change_seq == h->change_seq)
+                return;
+        h->ino = a.ino;
+        h->change_seq = a.change_seq;
+        h->latest = (struct revision){h->latest.number + 1, o->pos.seq, o->changes->origin};
+        waker_wake(h->host->wake);
+}
+
+void host_config_replaced(struct host_config *h) {
+        h->latest = (struct revision){.number = h->latest.number + 1};
+        waker_wake(h->host->wake);
+}
+
+/* 0 if the text has no config_version, or cannot be parsed. */
+static uint64_t version_of(const char *text, size_t len) {
+        cleanup_free struct conf *conf = NEW(struct conf);
+        char reason[256];
+
+        return len > 0 && conf_parse(text, len, conf, reason, sizeof(reason)) == 0 ? conf->version
+                                                                                   : 0;
+}
+
+/* Returns 1 if the host's file was replaced, 0 if it stays, and -1 after a logged error. */
+static int install(const char *text, size_t len) {
+        g_autofree char *present = NULL;
+        g_autofree char *directory = g_path_get_dirname(SITE_COROSYNC);
+        gsize present_len = 0;
+        unsigned long long version = version_of(text, len);
+
+        (void)g_file_get_contents(SITE_COROSYNC, &present, &present_len, NULL); /* may be absent */
+        if (len == 0 || (present_len == len && memcmp(present, text, len) == 0))
+                return 0;
+        if (version == 0 || version < version_of(present, present_len)) {
+                log_warning("the tree's corosync.conf is not installed: it is malformed, "
+                            "or its config_version is missing or lower than the host's");
+                return 0;
+        }
+        /* Only the text counts: this host may get its key, or its entry, later. */
+        g_autofree char *terminated = g_strndup(text, len);
+        g_autofree char *complaint = corosync_check(terminated, NULL);
+        if (complaint && corosync_complaint_is_syntax(complaint)) {
+                log_warning("the tree's corosync.conf is not installed: corosync refuses it: %s",
+                            complaint);
+                return 0;
+        }
+        (void)g_mkdir_with_parents(directory, 0755); /* a failure shows below */
+        cleanup_free char *failure = replace_keeping_old(SITE_COROSYNC, text, len, 0644);
+        if (failure) {
+                log_error("cannot install the tree's corosync.conf: %s", failure);
+                return -1;
+        }
+        log_notice("installed version %llu of corosync.conf", version);
+        return 1;
+}
+
+/* A change that a partition may still take back must not reach the host. */
+static bool is_stable(const struct host_config *h, uint64_t seq) {
+        struct engine_status status;
+
+        engine_status(h->host->cluster->engine, &status);
+        return status.repl.stable_seq >= seq;
+}
+
+/* Returns whether the latest revision has been dealt with. */
+static bool follow_tree(struct host_config *h, uint64_t now_ms) {
+        struct net *net = h->host->cluster->net;
+        CLEANUP(enc_done) struct enc text;
+
+        enc_init(&text, LIMIT_FILE_SIZE_MAX);
+        const struct tree *t = shared_state_read(h->host->state)->tree;
+        struct revision latest = h->latest;
+        if (latest.number != h->handled)
+                (void)stored_read(t, TREE_COROSYNC, &text); /* an absent file is an empty text */
+        shared_state_done_read(h->host->state);
+        if (latest.number == h->handled)
+                return true;
+        if (now_ms < h->retry_at_ms || (latest.seq > 0 && !is_stable(h, latest.seq)))
+                return false;
+        int installed = install((const char *)text.data, text.len);
+        if (installed < 0) {
+                h->retry_at_ms = now_ms + RETRY_MS;
+                return false;
+        }
+        if (installed > 0 && latest.seq > 0 && latest.origin == net->ops->node_id(net))
+                h->reload_at_ms = now_ms + RELOAD_DELAY_MS;
+        h->handled = latest.number;
+        return true;
+}
+
+static void reload_failed(const char *reason) {
+        log_error("corosync has not reloaded its configuration: %s; run corosync-cfgtool -R",
+                  reason);
+}
+
+static void start_reload(struct host_config *h) {
+        char program[] = "corosync-cfgtool", flag[] = "-R";
+        posix_spawn_file_actions_t actions;
+        posix_spawnattr_t attributes;
+        sigset_t none;
+
+        (void)sigemptyset(&none); /* these fail only without memory, and then so does the spawn */
+        (void)posix_spawnattr_init(&attributes);
+        (void)posix_spawnattr_setsigmask(&attributes, &none);
+        (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+        (void)posix_spawn_file_actions_init(&actions);
+        (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+        (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+        int error = posix_spawnp(&h->reloader, program, &actions, &attributes,
+                                 (char *[]){program, flag, NULL}, environ);
+        (void)posix_spawn_file_actions_destroy(&actions);
+        (void)posix_spawnattr_destroy(&attributes);
+        h->reload_at_ms = 0;
+        if (error != 0) {
+                h->reloader = 0;
+                reload_failed(strerror(error));
+        }
+}
+
+static void reap_reloader(struct host_config *h) {
+        int status = 0;
+
+        if (h->reloader == 0 || waitpid(h->reloader, &status, WNOHANG) == 0)
+                return;
+        h->reloader = 0;
+        if (status != 0)
+                reload_failed("corosync-cfgtool failed");
+}
+
+int host_config_tick(struct host_config *h) {
+        uint64_t now_ms = env_monotonic_ms(env_system());
+        bool current = follow_tree(h, now_ms);
+
+        reap_reloader(h);
+        if (h->reload_at_ms != 0 && now_ms >= h->reload_at_ms && h->reloader == 0)
+                start_reload(h);
+        return current && h->reload_at_ms == 0 && h->reloader == 0 ? -1 : POLL_MS;
+}
+
+void host_config_stop(struct host_config *h) {
+        /* Long enough for the delay and the reload; a corosync that hangs is not waited for. */
+        for (unsigned waited_ms = 0; waited_ms < 2 * RELOAD_DELAY_MS; waited_ms += POLL_MS) {
+                if (h->reload_at_ms == 0 && h->reloader == 0)
+                        return;
+                (void)usleep(POLL_MS * 1000); /* an early end only shortens the wait */
+                (void)host_config_tick(h);
+        }
+}

@@ -1,0 +1,15 @@
+/* host_config.h: keeps the host's corosync.conf in step with the tree's copy. Only in a cluster.
+ * Main thread, except for the two functions that the state's write lock guards. */
+#pragma once
+
+#include "daemon/extension.h"
+
+struct host_config;
+
+struct host_config *host_config_new(const struct extension_host *host); /* borrows it */
+void host_config_free(struct host_config *h);
+void host_config_applied(struct host_config *h, const struct engine_operation *o);
+void host_config_replaced(struct host_config *h);
+int host_config_tick(struct host_config *h); /* as extension.tick */
+/* Carries out a reload that is still due. */
+void host_config_stop(struct host_config *h);

@@ -1,0 +1,337 @@
+/* profile.c: see profile.h. */
+#include "profile.h"
+
+#include "base/waker.h"
+#include "fs/restrictions.h"
+#include "host_config.h"
+#include "ipc.h"
+#include "json.h"
+#include "rrd_writer.h"
+#include "runtime.h"
+#include "setup.h"
+
+#include <poll.h>
+#include <syslog.h>
+#include <unistd.h>
+
+#define SETUP_POLL_MS 100
+
+struct profile {
+        struct extension_host host;
+        char name[NAME_SIZE];
+        struct service service;
+        struct rrd_writer *rrd;
+        struct setup *setup;
+        struct host_config *host_config; /* NULL if standalone */
+        enum log_level quiet_level;      /* while .debug is 0 */
+        bool serving;
+        _Atomic bool has_quorum, debug;
+};
+
+/* --- the files in the root */
+
+static void set_owner_and_mode(struct attr *a, uint32_t mode) {
+        a->gid = SITE_GROUP;
+        a->mode = mode;
+}
+
+static void read_only(void *profile, struct attr *a) {
+        (void)profile;
+        set_owner_and_mode(a, 0440);
+}
+
+static void read_write(void *profile, struct attr *a) {
+        (void)profile;
+        set_owner_and_mode(a, 0640);
+}
+
+static void shows_quorum(void *profile, struct attr *a) {
+        set_owner_and_mode(a, atomic_load(&((struct profile *)profile)->service.quorate) ? 0755
+                                                                                         : 0555);
+}
+
+static errint_t refuse_write(void *profile, const void *p, size_t n) {
+        (void)profile, (void)p, (void)n;
+        return -EIO;
+}
+
+static errint_t read_versions(void *profile, struct enc *e) {
+        service_versions(&((struct profile *)profile)->service, e);
+        return 0;
+}
+
+static errint_t read_members(void *profile, struct enc *e) {
+        service_members(&((struct profile *)profile)->service, e);
+        return 0;
+}
+
+static errint_t read_guests(void *profile, struct enc *e) {
+        service_guests(&((struct profile *)profile)->service, e);
+        return 0;
+}
+
+static errint_t read_log(void *profile, struct enc *e) {
+        logbook_json(((struct profile *)profile)->service.logbook, 0, "", e);
+        return 0;
+}
+
+static errint_t read_metrics(void *profile, struct enc *e) {
+        (void)status_metrics(((struct profile *)profile)->service.status, e); /* fresh or not */
+        return 0;
+}
+
+static errint_t read_debug(void *profile, struct enc *e) {
+        json_raw(e, atomic_load(&((struct profile *)profile)->debug) ? "1\n" : "0\n");
+        return 0;
+}
+
+static errint_t write_debug(void *profile, const void *data, size_t n) {
+        struct profile *p = profile;
+        const char *text = data;
+
+        if ((text[0] != '0' && text[0] != '1') || n > 2 || (n == 2 && text[1] != '\n'))
+                return -EINVAL;
+        atomic_store(&p->debug, text[0] == '1');
+        log_set_level(text[0] == '1' ? LOG_LEVEL_DEBUG : p->quiet_level);
+        return 0;
+}
+
+static errint_t link_target(const struct profile *p, const char *below, struct enc *e) {
+        json_raw(e, "nodes/");
+        json_raw(e, p->name);
+        json_raw(e, below);
+        return 0;
+}
+
+static errint_t link_local(void *profile, struct enc *e) {
+        return link_target(profile, "", e);
+}
+
+static errint_t link_qemu(void *profile, struct enc *e) {
+        return link_target(profile, "/qemu-server", e);
+}
+
+static errint_t link_lxc(void *profile, struct enc *e) {
+        return link_target(profile, "/lxc", e);
+}
+
+static errint_t link_openvz(void *profile, struct enc *e) {
+        return link_target(profile, "/openvz", e);
+}
+
+static const struct fs_root_file files[] = {
+        {".version", false, read_only, read_versions, refuse_write},
+        {".members", false, read_only, read_members, refuse_write},
+        {".vmlist", false, read_only, read_guests, refuse_write},
+        {".clusterlog", false, read_only, read_log, refuse_write},
+        {".rrd", false, read_only, read_metrics, refuse_write},
+        {".debug", false, read_write, read_debug, write_debug},
+        {"local", true, shows_quorum, link_local, NULL},
+        {"qemu-server", true, shows_quorum, link_qemu, NULL},
+        {"lxc", true, shows_quorum, link_lxc, NULL},
+        {"openvz", true, shows_quorum, link_openvz, NULL},
+};
+
+/* --- the engine's events */
+
+static void on_applied(void *profile, const struct engine_operation *o) {
+        struct profile *p = profile;
+
+        if (!o->changes || o->changes->n == 0)
+                return;
+        counters_update(p->service.counters, o->tree);
+        guests_update(p->service.guests, o->tree, o->changes);
+        if (p->host_config)
+                host_config_applied(p->host_config, o);
+}
+
+static void on_replaced(void *profile, const struct tree *tree) {
+        struct profile *p = profile;
+
+        counters_replaced(p->service.counters, tree);
+        guests_replaced(p->service.guests, tree);
+        if (p->host_config)
+                host_config_replaced(p->host_config);
+}
+
+/* Both conditions have their own thread; the loop makes the last one to change win. */
+static void publish_quorum(struct profile *p) {
+        bool quorate;
+
+        do {
+                quorate = atomic_load(&p->has_quorum) && setup_is_done(p->setup);
+                atomic_store(&p->service.quorate, quorate);
+        } while (quorate != (atomic_load(&p->has_quorum) && setup_is_done(p->setup)));
+}
+
+/* While a change of membership settles, writes wait instead of failing: the quorum stands. */
+static void on_role(void *profile, bool primary) {
+        struct profile *p = profile;
+        bool settling = engine_writable(p->host.cluster->engine) == 0;
+
+        atomic_store(&p->has_quorum, primary || (settling && atomic_load(&p->has_quorum)));
+        publish_quorum(p);
+        if (!setup_is_done(p->setup))
+                waker_wake(p->host.wake);
+}
+
+/* Before the rule is in place, a secret would be created readable for all. */
+static errint_t check_writable(void *profile, errint_t verdict) {
+        const struct profile *p = profile;
+
+        if (verdict == 0 && setup_is_blocked(p->setup))
+                return FS_ONLY_REMOVALS;
+        return verdict == -EROFS || !setup_is_done(p->setup) ? -EACCES : verdict;
+}
+
+/* --- life cycle */
+
+static void *create(const struct extension_host *host) {
+        struct profile *p = NEW(struct profile);
+        struct service *s = &p->service;
+        enum log_level level = (enum log_level)(LOG_LEVEL_ERROR + host->options->log_level.number);
+
+        p->host = *host;
+        p->debug = level == LOG_LEVEL_DEBUG;
+        p->quiet_level = MIN_OF(level, LOG_LEVEL_INFO);
+        runtime_node_name(p->name);
+        p->rrd = rrd_writer_new();
+        p->setup = setup_new(&p->host);
+        p->host_config = host->cluster->standalone ? NULL : host_config_new(&p->host);
+        s->self = p->name;
+        s->state = host->state;
+        const struct tree *tree = shared_state_read(host->state)->tree;
+        s->counters = counters_new(tree);
+        s->guests = guests_new(tree);
+        shared_state_done_read(host->state);
+        s->status = status_new(&(struct status_config){
+                .self = p->name, .env = env_system(), .metric = rrd_writer_add, .ctx = p->rrd});
+        s->logbook = logbook_new(p->name);
+        s->peers = peers_new(p->name, s->status, s->logbook);
+        s->members = members_new(p->name, host->cluster, s->peers, s->status);
+        return p;
+}
+
+static void load(void *profile, struct dec *d) {
+        peers_load(((struct profile *)profile)->service.peers, d);
+}
+
+static int tick(void *profile) {
+        struct profile *p = profile;
+        int setup_ms = setup_advance(p->setup);
+
+        publish_quorum(p);
+        int config_ms = p->host_config ? host_config_tick(p->host_config) : -1;
+        return setup_ms < 0 || config_ms < 0 ? MAX_OF(setup_ms, config_ms)
+                                             : MIN_OF(setup_ms, config_ms);
+}
+
+static void introduce(struct profile *p) {
+        char address[NAME_SIZE];
+        struct status_value v = {.key = STATUS_ADDRESS_KEY, .data = (const uint8_t *)address};
+
+        if (runtime_node_address(p->name, address)) {
+                v.len = strlen(address);
+                (void)status_set(p->service.status, p->name, &v); /* far from every limit */
+        } else {
+                log_warning("the host name %s has no address other than loopback; "
+                            "add one to /etc/hosts",
+                            p->name);
+        }
+        logbook_write(p->service.logbook, &(struct log_entry){.time = (uint32_t)time(NULL),
+                                                              .pid = (uint32_t)getpid(),
+                                                              .priority = LOG_INFO,
+                                                              .user = "root",
+                                                              .tag = "cluster",
+                                                              .text = "starting cluster log"});
+}
+
+/* A standalone node is writable as soon as it is mounted. */
+static void finish_setup(struct profile *p) {
+        struct pollfd wake = {.fd = p->host.wake, .events = POLLIN};
+
+        for (;;) {
+                waker_clear(wake.fd);
+                (void)setup_advance(p->setup); /* the main loop does the retries */
+                if (setup_is_done(p->setup) || setup_is_blocked(p->setup) ||
+                    engine_primary_epoch(p->host.cluster->engine) == 0)
+                        return;
+                (void)poll(&wake, 1, SETUP_POLL_MS); /* either way, look again */
+        }
+}
+
+static errint_t start_parts(struct profile *p) {
+        errint_t r = runtime_prepare(&p->service.start_time);
+
+        if (r == 0)
+                r = rrd_writer_start(p->rrd);
+        if (r == 0 && !p->host.cluster->standalone)
+                r = peers_start(p->service.peers, p->host.options->group.text);
+        if (r == 0)
+                r = ipc_start(&p->service);
+        return r < 0 ? r : runtime_announce_start();
+}
+
+static errint_t start(void *profile, char reason[EXTENSION_REASON]) {
+        struct profile *p = profile;
+
+        introduce(p);
+        if (p->host.cluster->standalone)
+                finish_setup(p);
+        (void)tick(p); /* installs corosync.conf before corosync starts; the main loop goes on */
+        errint_t r = start_parts(p);
+        if (r < 0)
+                (void)snprintf(reason, EXTENSION_REASON, "cannot start the pmxcfs profile: %s",
+                               r == -EADDRINUSE ? "another process serves pve2; stop pmxcfs first"
+                                                : strerror(-r));
+        p->serving = r == 0;
+        return r;
+}
+
+static void stop(void *profile, bool restarting) {
+        struct profile *p = profile;
+
+        if (p->host_config)
+                host_config_stop(p->host_config);
+        if (p->serving)
+                runtime_announce_stop(restarting);
+        ipc_stop();
+        peers_stop(p->service.peers);
+        rrd_writer_stop(p->rrd);
+}
+
+static void save(void *profile, struct enc *e) {
+        struct profile *p = profile;
+
+        status_save(p->service.status, e);
+        logbook_save(p->service.logbook, e);
+}
+
+static void destroy(void *profile) {
+        struct profile *p = profile;
+
+        members_free(p->service.members);
+        peers_free(p->service.peers);
+        logbook_free(p->service.logbook);
+        status_free(p->service.status);
+        guests_free(p->service.guests);
+        counters_free(p->service.counters);
+        host_config_free(p->host_config);
+        setup_free(p->setup);
+        rrd_writer_free(p->rrd);
+        free(p);
+}
+
+const struct extension pmxcfs_profile = {.files = files,
+                                         .n_files = ARRAY_LEN(files),
+                                         .create = create,
+                                         .load = load,
+                                         .start = start,
+                                         .tick = tick,
+                                         .stop = stop,
+                                         .save = save,
+                                         .free = destroy,
+                                         .applied = on_applied,
+                                         .replaced = on_replaced,
+                                         .role = on_role,
+                                         .writable = check_writable};

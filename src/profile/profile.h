@@ -1,0 +1,7 @@
+/* profile.h: the pmxcfs profile as an extension of the daemon. It owns the other modules of this
+ * folder and connects them. */
+#pragma once
+
+#include "daemon/extension.h"
+
+extern const struct extension pmxcfs_profile;

@@ -1,0 +1,75 @@
+/* runtime.c: see runtime.h. */
+#include "runtime.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <inttypes.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define START_TIME_FILE SITE_RUN_DIR "/starttime"
+
+void runtime_node_name(char ret[NAME_SIZE]) {
+        if (gethostname(ret, NAME_SIZE) < 0)
+                ret[0] = '\0';
+        ret[strcspn(ret, ".")] = '\0';
+}
+
+static bool is_loopback(const struct sockaddr *address) {
+        const struct sockaddr_in *v4 = (const void *)address;
+        const struct sockaddr_in6 *v6 = (const void *)address;
+
+        if (address->sa_family == AF_INET)
+                return ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+        return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr);
+}
+
+bool runtime_node_address(const char *node, char ret[NAME_SIZE]) {
+        struct addrinfo *list = NULL;
+        bool found = false;
+
+        if (getaddrinfo(node, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list) != 0)
+                return false;
+        for (const struct addrinfo *a = list; a && !found; a = a->ai_next)
+                found = !is_loopback(a->ai_addr) &&
+                        getnameinfo(a->ai_addr, a->ai_addrlen, ret, NAME_SIZE, NULL, 0,
+                                    NI_NUMERICHOST) == 0;
+        freeaddrinfo(list);
+        return found;
+}
+
+static errint_t write_number(const char *path, uint64_t n) {
+        cleanup_fd int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+
+        return fd < 0 || dprintf(fd, "%" PRIu64 "\n", n) < 0 ? -errno : 0;
+}
+
+errint_t runtime_prepare(uint64_t *ret_start_time) {
+        g_autofree char *last = NULL;
+        uint64_t now = (uint64_t)time(NULL);
+
+        if ((mkdir(SITE_RUN_DIR, 0750) < 0 && errno != EEXIST) ||
+            chown(SITE_RUN_DIR, 0, SITE_GROUP) < 0 || chmod(SITE_RUN_DIR, 0750) < 0)
+                return -errno;
+        if (g_file_get_contents(START_TIME_FILE, &last, NULL, NULL))
+                now = MAX_OF(now, g_ascii_strtoull(last, NULL, 10) + 1);
+        *ret_start_time = now;
+        return write_number(START_TIME_FILE, now);
+}
+
+errint_t runtime_announce_start(void) {
+        if (unlink(SITE_RESTART_FLAG) < 0 && errno != ENOENT)
+                return -errno;
+        return write_number(SITE_PID_FILE, (uint64_t)getpid());
+}
+
+void runtime_announce_stop(bool restarting) {
+        cleanup_fd int fd = open(SITE_RESTART_FLAG, O_WRONLY | O_CREAT | O_CLOEXEC, 0444);
+
+        /* Without the flag, clients only fail sooner. */
+        if (!restarting)
+                (void)unlink(SITE_PID_FILE);
+}

@@ -1,0 +1,35 @@
+/* service.h: answers the requests of the service pve2, and makes the texts that the virtual files
+ * share with them. Any thread. A struct service borrows its parts. */
+#pragma once
+
+#include "counters.h"
+#include "guests.h"
+#include "members.h"
+
+#include <stdatomic.h>
+
+struct service {
+        const char *self;
+        uint64_t start_time;
+        struct shared_state *state;
+        struct counters *counters;
+        struct guests *guests;
+        struct status *status;
+        struct logbook *logbook;
+        struct peers *peers;
+        struct members *members;
+        _Atomic bool quorate;
+};
+
+struct service_client {
+        bool is_root; /* else it is of the group www-data */
+        uint32_t pid;
+};
+
+/* Appends the body of the reply, which is to be discarded after an error. */
+errint_t service_answer(struct service *s, struct service_client client, int32_t id,
+                        const void *body, size_t len, struct enc *out);
+
+void service_versions(struct service *s, struct enc *out);
+void service_members(struct service *s, struct enc *out);
+void service_guests(struct service *s, struct enc *out);

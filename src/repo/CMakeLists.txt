@@ -1,0 +1,1 @@
+coterie_library(repo USES base core repl LIBS PkgConfig::ZSTD)

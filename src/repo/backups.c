@@ -1,0 +1,223 @@
+/* backups.c: see repo/backups.h. */
+#include "repo/backups.h"
+
+#include "base/log.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define CONFIRMED   ".index"
+#define UNCONFIRMED ".unconfirmed"
+
+const char *backup_path(const struct backup *b, char buf[BACKUP_PATH]) {
+        (void)snprintf(buf, BACKUP_PATH, "backups/%s%s", b->name,
+                       b->confirmed ? CONFIRMED : UNCONFIRMED);
+        return buf;
+}
+
+static errint_t read_index(struct repo *r, const struct backup *b, struct index **ret) {
+        char path[BACKUP_PATH];
+        cleanup_free uint8_t *data = NULL;
+        size_t len = 0;
+        errint_t error = repo_read(r, backup_path(b, path), INDEX_MAX, &data, &len);
+        if (error < 0)
+                return error;
+        struct repo_id id = repo_id_of(data, len);
+        return repo_id_equal(&id, &b->id) ? index_decode(data, len, ret) : -EBADMSG;
+}
+
+static errint_t fail(struct repo *r, const struct backup *b, errint_t error) {
+        char path[BACKUP_PATH];
+        if (error == -ENOTSUP)
+                return repo_fail(r, error, "backup %.8s has a newer format; upgrade coterie",
+                                 b->name);
+        if (error == -EBADMSG && !b->confirmed)
+                return repo_fail(
+                        r, error,
+                        "the index of backup %.8s was never synced and is damaged; `coterie repo prune` removes it",
+                        b->name);
+        if (error == -EBADMSG || error == -EFBIG)
+                return repo_fail(
+                        r, error,
+                        "the index of backup %.8s is damaged; import it from an export, or remove the file %s",
+                        b->name, backup_path(b, path));
+        return repo_fail_at(r, error, "read", backup_path(b, path));
+}
+
+void backup_warn_skipped(struct repo *r, const struct backup *b) {
+        g_autofree char *text = g_strdup_printf(
+                "backup %.8s is incomplete and was skipped; %s", b->name,
+                b->error < 0 ? "`coterie repo prune` removes it"
+                             : "`coterie repo restore` with that id saves what is left of it");
+        repo_warn(r, text);
+}
+
+errint_t backup_fail(struct repo *r, const struct backup *b) {
+        return fail(r, b, b->error);
+}
+
+errint_t backup_load(struct repo *r, const struct backup *b, struct index **ret) {
+        errint_t error = read_index(r, b, ret);
+        return error < 0 ? fail(r, b, error) : 0;
+}
+
+struct listing {
+        struct repo *repo;
+        GArray *backups;
+};
+
+static errint_t list_entry(void *ctx, const char *dir, const char *name, uint64_t ino) {
+        struct listing *l = ctx;
+        CLEANUP(index_freep) struct index *x = NULL;
+        size_t len = strcspn(name, ".");
+        struct backup b = {.confirmed = strcmp(name + len, CONFIRMED) == 0};
+        (void)dir;
+        (void)ino;
+        if (!repo_id_parse(name, len, &b.id) ||
+            (!b.confirmed && strcmp(name + len, UNCONFIRMED) != 0))
+                return 0;
+        (void)repo_id_text(&b.id, b.name);
+        b.error = read_index(l->repo, &b, &x);
+        char path[BACKUP_PATH];
+        struct stat st;
+        if (x)
+                b.info = x->info;
+        else if (fstatat(repo_fd(l->repo), backup_path(&b, path), &st, 0) == 0)
+                b.info.time = (struct timestamp){.sec = st.st_mtim.tv_sec,
+                                                 .nsec = (uint32_t)st.st_mtim.tv_nsec};
+        (void)g_array_append_vals(l->backups, &b, 1);
+        return repo_check_interrupt(l->repo);
+}
+
+static int by_age(const void *x, const void *y) {
+        const struct backup *a = x;
+        const struct backup *b = y;
+        if (a->info.time.sec != b->info.time.sec)
+                return a->info.time.sec < b->info.time.sec ? -1 : 1;
+        if (a->info.time.nsec != b->info.time.nsec)
+                return a->info.time.nsec < b->info.time.nsec ? -1 : 1;
+        int order = strcmp(a->name, b->name);
+        return order != 0 ? order : (int)b->confirmed - (int)a->confirmed;
+}
+
+errint_t backups_list(struct repo *r, GArray **ret) {
+        g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(struct backup));
+        if (faccessat(repo_fd(r), "backups", F_OK, 0) < 0 && errno == ENOENT)
+                return repo_fail(
+                        r, -ENOENT,
+                        "the repository lacks its directory \"backups\"; put it back, or make a new backup");
+        errint_t error = repo_each_entry(r, "backups", list_entry, &(struct listing){r, all});
+        if (error < 0)
+                return error;
+        g_array_sort(all, by_age);
+        for (guint i = all->len; i > 1; i--) /* an import can leave both forms for a moment */
+                if (repo_id_equal(&backup_at(all, i - 1)->id, &backup_at(all, i - 2)->id))
+                        (void)g_array_remove_index(all, i - 1);
+        *ret = steal_pointer(&all);
+        return 0;
+}
+
+bool backup_is_whole(struct chunks *c, const struct backup *b) {
+        CLEANUP(index_freep) struct index *x = NULL;
+        if (b->error < 0 || b->confirmed)
+                return b->error == 0;
+        if (read_index(chunks_repo(c), b, &x) < 0)
+                return false;
+        for (size_t i = 0; index_nth(x, i); i++)
+                if (repo_check_interrupt(chunks_repo(c)) < 0 ||
+                    !chunks_is_sound(c, &index_nth(x, i)->id))
+                        return false;
+        return true;
+}
+
+static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **ret) {
+        struct repo *r = chunks_repo(c);
+        for (guint i = backups->len; i > 0; i--) {
+                struct backup *b = backup_at(backups, i - 1);
+                if (backup_is_whole(c, b)) {
+                        *ret = b;
+                        return 0;
+                }
+                if (repo_check_interrupt(r) < 0)
+                        return -EINTR;
+                if (b->confirmed ||
+                    b->error == -ENOTSUP) { /* an older one is not what was asked for */
+                        (void)backup_fail(r, b);
+                        return repo_fail(
+                                r, b->error,
+                                "%s. It may be the latest backup; to use another one, give its id",
+                                repo_error(r));
+                }
+                backup_warn_skipped(r, b);
+        }
+        return repo_fail(r, -ENOENT,
+                         "the repository has no %sbackup; `coterie repo backup` makes one",
+                         backups->len > 0 ? "whole " : "");
+}
+
+errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struct backup **ret) {
+        struct repo *r = chunks_repo(c);
+        struct backup *found = NULL;
+        char quoted[128];
+
+        if (strcmp(name, "latest") == 0)
+                return find_latest(c, backups, ret);
+        (void)log_quote(name, strlen(name), quoted, sizeof(quoted));
+        for (guint i = 0; i < backups->len; i++) {
+                struct backup *b = backup_at(backups, i);
+                if (!name[0] || g_ascii_strncasecmp(b->name, name, strlen(name)) != 0)
+                        continue;
+                if (found)
+                        return repo_fail(r, -EINVAL,
+                                         "several backups begin with %s; give more digits", quoted);
+                found = b;
+        }
+        if (!found)
+                return repo_fail(r, -ENOENT,
+                                 "there is no backup %s; `coterie repo list` shows the ids",
+                                 quoted);
+        *ret = found;
+        return 0;
+}
+
+errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whole,
+                        struct repo_id *ret) {
+        static const unsigned sync_flags[] = {[REPO_SYNC_NONE] = 0,
+                                              [REPO_SYNC_FILESYSTEM] = REPO_PUT_SYNCFS,
+                                              [REPO_SYNC_FILE] = REPO_PUT_FSYNC};
+        struct repo *r = chunks_repo(c);
+        unsigned flags = sync_flags[chunks_sync_level(c)];
+        struct backup b = {.id = repo_id_of(index, n), .confirmed = whole && flags != 0};
+        char path[BACKUP_PATH];
+
+        (void)repo_id_text(&b.id, b.name);
+        errint_t error = chunks_sync_directories(c);
+        if (error == 0)
+                error = repo_check_interrupt(r);
+        if (error == 0)
+                error = repo_put(r, backup_path(&b, path), index, n, flags);
+        if (error == -EEXIST) /* imported again: the old file may be damaged */
+                error = repo_put(r, path, index, n, REPO_PUT_REPLACE);
+        if (error == 0 && flags != 0)
+                error = repo_fsync(r, "backups");
+        if (error < 0)
+                return error;
+        if (b.confirmed) {
+                b.confirmed = false;
+                (void)unlinkat(repo_fd(r), backup_path(&b, path), 0); /* of an earlier import */
+        }
+        *ret = b.id;
+        return 0;
+}
+
+errint_t backup_confirm(struct repo *r, struct backup *b) {
+        char from[BACKUP_PATH];
+        char to[BACKUP_PATH];
+        (void)backup_path(b, from);
+        b->confirmed = true;
+        if (renameat(repo_fd(r), from, repo_fd(r), backup_path(b, to)) == 0)
+                return 0;
+        b->confirmed = false;
+        return repo_fail_at(r, -errno, "rename", from);
+}

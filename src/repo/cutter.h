@@ -1,0 +1,23 @@
+/* cutter.h: cuts one section of a backup into chunks at places that its content decides, so that
+ * a change leaves the other chunks as they were. Private to repo. */
+#pragma once
+
+#include "repo/chunks.h"
+#include "repo/index.h"
+
+struct cutter;
+/* Appends a struct index_chunk to `list` for each chunk that it has put. */
+struct cutter *cutter_new(struct chunks *c, GArray *list);
+void cutter_free(struct cutter *c);
+
+/* A section takes either plain bytes, which may be cut anywhere ... */
+errint_t cutter_add_bytes(struct cutter *c, const void *p, size_t n);
+/* ... or items, which stay whole. Whether a chunk ends after one depends on its key alone. If the
+ * item begins a chunk, `first` and `offset` go into the index. */
+struct cutter_item {
+        const void *p;
+        size_t len;
+        uint64_t key, first, offset;
+};
+errint_t cutter_add_item(struct cutter *c, const struct cutter_item *item);
+errint_t cutter_finish(struct cutter *c);

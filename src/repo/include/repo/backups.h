@@ -1,0 +1,42 @@
+/* backups.h: the backups of a repository, each an index file named by its own SHA-256.
+ *
+ * An index is *confirmed* if its chunks were on disk before it got its name. An unconfirmed one may
+ * have outlived its chunks in a power cut, so it counts only once they have all been read. */
+#pragma once
+
+#include "repo/chunks.h"
+#include "repo/index.h"
+
+#define BACKUP_SHORT_ID 8
+#define BACKUP_PATH     (sizeof("backups/.unconfirmed") + REPO_ID_TEXT)
+
+struct backup {
+        struct repo_id id;
+        char name[REPO_ID_TEXT]; /* the id as text */
+        bool confirmed;
+        errint_t error; /* why the index cannot be read; then info has only the file's time */
+        struct index_info info;
+};
+
+/* Every index file as a struct backup, oldest first. */
+errint_t backups_list(struct repo *r, GArray **ret);
+static inline struct backup *backup_at(GArray *backups, size_t i) {
+        return &g_array_index(backups, struct backup, i);
+}
+/* False for an unreadable index, and for an unconfirmed one that lacks a chunk. */
+bool backup_is_whole(struct chunks *c, const struct backup *b);
+/* By the beginning of an id, or "latest": the newest that is whole. */
+errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struct backup **ret);
+
+const char *backup_path(const struct backup *b, char buf[BACKUP_PATH]);
+errint_t backup_load(struct repo *r, const struct backup *b, struct index **ret);
+/* For an unconfirmed backup that is not whole. */
+void backup_warn_skipped(struct repo *r, const struct backup *b);
+/* Leaves the line for b->error. */
+errint_t backup_fail(struct repo *r, const struct backup *b);
+
+/* Syncs the chunks as their level demands, then adds the index. whole: all its chunks were put. */
+errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whole,
+                        struct repo_id *ret);
+/* For a whole backup, after repo_syncfs. */
+errint_t backup_confirm(struct repo *r, struct backup *b);

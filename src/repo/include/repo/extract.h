@@ -1,0 +1,24 @@
+/* extract.h: restores a snapshot, or some of its paths, as files in a directory. Symbolic links in
+ * that directory are never followed. A file appears with all its content or not at all. */
+#pragma once
+
+#include "repo/snapshot.h"
+
+struct extract_options {
+        const char *directory;    /* made if it is missing */
+        const char *const *paths; /* in the tree, each with all below it */
+        size_t n_paths;           /* 0: all */
+        bool overwrite;           /* else an existing file ends it before anything is written */
+        /* A path could not be restored as it was, for a reason other than a bad chunk. */
+        void (*problem)(void *ctx, const char *path, const char *what, errint_t error);
+        void *ctx;
+};
+
+struct extract_counts {
+        uint64_t files, directories, others, bytes;
+        uint64_t lost; /* left out, or restored without attributes, because of a bad chunk */
+        uint64_t problems;
+};
+
+errint_t extract(struct repo *r, struct snapshot *s, const struct extract_options *options,
+                 struct extract_counts *ret);

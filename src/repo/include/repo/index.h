@@ -1,0 +1,57 @@
+/* index.h: the index of one backup: when and where it was made, and its chunks. Pure.
+ * docs/FORMAT.md has the bytes. */
+#pragma once
+
+#include "base/codec.h"
+#include "core/state.h"
+#include "repo/repo.h"
+
+#include <glib.h>
+
+#define INDEX_MAX      ((size_t)256 << 20)
+#define INDEX_HOST_MAX 255u
+
+enum index_section {
+        SECTION_HEAD,    /* the image's frames before the inodes: position and settings */
+        SECTION_NAMES,   /* directory entries, in order of their directories' inode numbers */
+        SECTION_INODES,  /* in order of their numbers */
+        SECTION_CONTENT, /* of all inodes, in that order, without holes */
+        SECTION_TAIL,    /* the frames after the inodes: cluster log, results of requests */
+        SECTION_COUNT
+};
+
+struct index_chunk {
+        struct repo_id id;
+        uint64_t len;
+        uint64_t first;  /* NAMES: the first entry's directory. INODES: the first inode */
+        uint64_t offset; /* INODES: where that inode's content begins. CONTENT: its own offset */
+};
+
+struct index_info {
+        struct timestamp time;
+        char host[INDEX_HOST_MAX + 1];
+        struct position pos;
+        struct hash128 digest;
+        uint64_t inodes, bytes; /* of content, without holes */
+};
+
+struct index {
+        struct index_info info;
+        GArray *sections[SECTION_COUNT]; /* struct index_chunk */
+};
+
+struct index *index_new(void);
+void index_free(struct index *x);
+DEFINE_FREEP(index_free, struct index)
+static inline const struct index_chunk *index_chunk(const struct index *x, enum index_section s,
+                                                    size_t i) {
+        return &g_array_index(x->sections[s], struct index_chunk, i);
+}
+/* All sections as one list. NULL after the last chunk. */
+const struct index_chunk *index_nth(const struct index *x, size_t i);
+/* The last chunk that begins at or before this inode number (CONTENT: offset), or else 0. */
+size_t index_find(const struct index *x, enum index_section s, uint64_t key);
+
+errint_t index_encode(const struct index *x, struct enc *e);
+/* -EBADMSG; -ENOTSUP: a newer version. */
+errint_t index_decode(const void *p, size_t n, struct index **ret);

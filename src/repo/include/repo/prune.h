@@ -1,0 +1,25 @@
+/* prune.h: removes old backups, and the chunks that no remaining backup needs. */
+#pragma once
+
+#include "repo/backups.h"
+
+enum keep_rule { KEEP_LAST, KEEP_HOURLY, KEEP_DAILY, KEEP_WEEKLY, KEEP_MONTHLY, KEEP_RULES };
+#define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule was given */
+
+/* For each host by itself: the newest whole backup in each of the last keep[rule] periods that have
+ * one, in local time. An incomplete backup is kept by the same rules, but takes no whole one's
+ * place. ret: for each backup, a bit for each rule that keeps it; 0: remove it. */
+void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_RULES],
+                  unsigned *ret);
+
+struct prune_result {
+        GArray *backups;   /* as backups_list gives them */
+        unsigned *reasons; /* as prune_decide gives them */
+        bool *whole;
+        uint64_t chunks, bytes;
+};
+void prune_result_done(struct prune_result *p);
+
+/* The repository must be open exclusively, unless this is a dry run. */
+errint_t prune(struct chunks *c, const uint64_t keep[KEEP_RULES], bool dry_run,
+               struct prune_result *result);

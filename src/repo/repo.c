@@ -1,0 +1,383 @@
+/* repo.c: see repo/repo.h. */
+#include "repo/repo.h"
+
+#include "base/env.h"
+#include "base/log.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <glib.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define MARKER       "coterie-repository"
+#define LOCK         "lock"
+#define LOCK_POLL_US 50000u
+
+static const char *const directories[] = {"backups", "chunks", "tmp"};
+
+struct repo {
+        char *path;
+        char shown[1024]; /* the path, quoted */
+        int fd, lock;
+        uid_t owner;
+        struct repo_hooks hooks;
+        char *error;
+};
+
+struct repo_id repo_id_of(const void *p, size_t n) {
+        struct repo_id id;
+        struct sha256 h;
+        sha256_begin(&h);
+        sha256_add(&h, p, n);
+        sha256_end(&h, id.bytes);
+        return id;
+}
+
+const char *repo_id_text(const struct repo_id *id, char buf[REPO_ID_TEXT]) {
+        static const char digits[] = "0123456789abcdef";
+        for (size_t i = 0; i < SHA256_SIZE; i++) {
+                buf[2 * i] = digits[id->bytes[i] >> 4];
+                buf[2 * i + 1] = digits[id->bytes[i] & 15];
+        }
+        buf[REPO_ID_TEXT - 1] = '\0';
+        return buf;
+}
+
+bool repo_id_parse(const char *text, size_t len, struct repo_id *ret) {
+        if (len != REPO_ID_TEXT - 1 || strspn(text, "0123456789abcdef") < len)
+                return false;
+        for (size_t i = 0; i < SHA256_SIZE; i++)
+                ret->bytes[i] = (uint8_t)(g_ascii_xdigit_value(text[2 * i]) << 4 |
+                                          g_ascii_xdigit_value(text[2 * i + 1]));
+        return true;
+}
+
+unsigned repo_id_hash(const void *id) {
+        unsigned hash = 0;
+        memcpy(&hash, id, sizeof(hash));
+        return hash;
+}
+
+int repo_id_equal(const void *a, const void *b) {
+        return memcmp(a, b, sizeof(struct repo_id)) == 0;
+}
+
+struct repo *repo_new(const char *path, const struct repo_hooks *hooks) {
+        struct repo *r = NEW(struct repo);
+        r->path = xstrdup(path);
+        (void)log_quote(path, strlen(path), r->shown, sizeof(r->shown));
+        r->fd = r->lock = -1;
+        if (hooks)
+                r->hooks = *hooks;
+        return r;
+}
+
+void repo_free(struct repo *r) {
+        if (!r)
+                return;
+        cleanup_fdp_(&r->lock);
+        cleanup_fdp_(&r->fd);
+        g_free(r->error);
+        free(r->path);
+        free(r);
+}
+
+int repo_fd(const struct repo *r) {
+        return r->fd;
+}
+
+const char *repo_error(const struct repo *r) {
+        return r->error ? r->error : "";
+}
+
+errint_t repo_fail(struct repo *r, errint_t error, const char *format, ...) {
+        va_list ap;
+        va_start(ap, format);
+        char *text = g_strdup_vprintf(format, ap);
+        va_end(ap);
+        g_free(r->error);
+        r->error = text;
+        return error;
+}
+
+errint_t repo_fail_at(struct repo *r, errint_t error, const char *verb, const char *name) {
+        bool full = error == -ENOSPC || error == -EDQUOT;
+        return repo_fail(r, error, "cannot %s %s in %s: %s%s", verb, name, r->shown,
+                         strerror(-error),
+                         full ? "; free some space, for example with `coterie repo prune`" : "");
+}
+
+void repo_warn(struct repo *r, const char *text) {
+        if (r->hooks.warn)
+                r->hooks.warn(r->hooks.ctx, text);
+}
+
+errint_t repo_check_interrupt(struct repo *r) {
+        bool interrupted = r->hooks.interrupted && r->hooks.interrupted();
+        return interrupted ? repo_fail(r, -EINTR, "interrupted") : 0;
+}
+
+void repo_progress(struct repo *r, uint64_t done) {
+        if (r->hooks.progress)
+                r->hooks.progress(done);
+}
+
+/* --- files --- */
+
+errint_t repo_read(struct repo *r, const char *name, size_t max, uint8_t **ret, size_t *ret_len) {
+        cleanup_fd int fd = openat(r->fd, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        struct stat st;
+        if (fd < 0 || fstat(fd, &st) < 0)
+                return -errno;
+        if ((uint64_t)st.st_size > max)
+                return -EFBIG;
+        size_t size = (size_t)st.st_size;
+        cleanup_free uint8_t *data = try_malloc(size + 1);
+        if (!data)
+                return -ENOMEM;
+        size_t len = 0;
+        for (ssize_t n = 1; len < size && n > 0; len += (size_t)n) {
+                n = read(fd, data + len, size - len);
+                if (n < 0)
+                        return -errno;
+        }
+        data[len] = '\0';
+        *ret = steal_pointer(&data);
+        *ret_len = len;
+        return 0;
+}
+
+/* What root adds to another user's repository stays readable for that user. */
+static void hand_over(const struct repo *r, const char *name) {
+        if (geteuid() == 0 && r->owner != 0) /* a filesystem that maps owners may refuse */
+                (void)!fchownat(r->fd, name, r->owner, (gid_t)-1, AT_SYMLINK_NOFOLLOW);
+}
+
+static errint_t make_directory(const struct repo *r, const char *name) {
+        if (mkdirat(r->fd, name, 0700) < 0)
+                return errno == EEXIST ? 0 : -errno;
+        hand_over(r, name);
+        return 0;
+}
+
+static errint_t write_temporary(struct repo *r, const char *name, const uint8_t *p, size_t n,
+                                unsigned flags) {
+        cleanup_fd int fd = openat(r->fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        if (fd < 0 && errno == ENOENT && make_directory(r, "tmp") == 0) /* lost in a copy */
+                fd = openat(r->fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        if (fd < 0)
+                return -errno;
+        hand_over(r, name);
+        for (size_t at = 0; at < n;) {
+                ssize_t done = write(fd, p + at, n - at);
+                if (done < 0)
+                        return -errno;
+                at += (size_t)done;
+        }
+        if ((flags & (REPO_PUT_FSYNC | REPO_PUT_REPLACE)) && fsync(fd) < 0)
+                return -errno;
+        if ((flags & REPO_PUT_SYNCFS) && syncfs(fd) < 0)
+                return -errno;
+        return close(steal_fd(&fd)) < 0 ? -errno : 0; /* NFS reports a full disk here */
+}
+
+static errint_t give_name(struct repo *r, const char *temporary, const char *name, bool replace) {
+        if (renameat2(r->fd, temporary, r->fd, name, replace ? 0 : RENAME_NOREPLACE) == 0)
+                return 0;
+        if (errno != EINVAL || replace)
+                return -errno;
+        /* NFS has no RENAME_NOREPLACE. A synced copy can replace another one safely. */
+        cleanup_fd int fd = openat(r->fd, temporary, O_RDONLY | O_CLOEXEC);
+        return fd < 0 || fsync(fd) < 0 || renameat(r->fd, temporary, r->fd, name) < 0 ? -errno : 0;
+}
+
+errint_t repo_put(struct repo *r, const char *name, const void *p, size_t n, unsigned flags) {
+        char temporary[32];
+        (void)snprintf(temporary, sizeof(temporary), "tmp/%016" PRIx64, env_random64(env_system()));
+        errint_t error = write_temporary(r, temporary, p, n, flags);
+        if (error == 0)
+                error = give_name(r, temporary, name, flags & REPO_PUT_REPLACE);
+        if (error == -ENOENT) {
+                g_autofree char *parent = g_path_get_dirname(name);
+                error = make_directory(r, parent);
+                if (error == 0)
+                        error = give_name(r, temporary, name, flags & REPO_PUT_REPLACE);
+        }
+        if (error == 0)
+                return 0;
+        (void)unlinkat(r->fd, temporary, 0); /* else pruning removes it */
+        return error == -EEXIST ? error : repo_fail_at(r, error, "write", name);
+}
+
+errint_t repo_fsync(struct repo *r, const char *name) {
+        cleanup_fd int fd = openat(r->fd, name, O_RDONLY | O_CLOEXEC);
+        return fd < 0 || fsync(fd) < 0 ? repo_fail_at(r, -errno, "sync", name) : 0;
+}
+
+errint_t repo_syncfs(struct repo *r) {
+        return syncfs(r->fd) < 0 ? repo_fail_at(r, -errno, "sync", "the files") : 0;
+}
+
+errint_t repo_each_entry(struct repo *r, const char *dir, repo_entry_fn fn, void *ctx) {
+        cleanup_fd int fd = openat(r->fd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        DIR *d = fd < 0 ? NULL : fdopendir(fd);
+        if (!d)
+                return errno == ENOENT ? 0 : repo_fail_at(r, -errno, "list", dir);
+        (void)steal_fd(&fd);
+        errint_t error = 0;
+        while (error == 0) {
+                errno = 0;
+                const struct dirent *e = readdir(d);
+                if (!e) {
+                        error = errno != 0 ? repo_fail_at(r, -errno, "list", dir) : 0;
+                        break;
+                }
+                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
+                        error = fn(ctx, dir, e->d_name, e->d_ino);
+        }
+        (void)closedir(d);
+        return error;
+}
+
+/* --- making and opening --- */
+
+static errint_t open_directory(struct repo *r) {
+        r->fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        struct stat st;
+        if (r->fd >= 0 && fstat(r->fd, &st) == 0) {
+                r->owner = st.st_uid;
+                return 0;
+        }
+        errint_t error = -errno;
+        return repo_fail(r, error, "cannot open the repository %s: %s%s", r->shown,
+                         strerror(-error),
+                         error == -ENOENT   ? "; `coterie repo init` makes one"
+                         : error == -EACCES ? "; only its owner can read it"
+                                            : "");
+}
+
+static errint_t refuse_entry(void *ctx, const char *dir, const char *name, uint64_t ino) {
+        struct repo *r = ctx;
+        (void)ino;
+        if (strcmp(name, "lost+found") == 0)
+                return 0;
+        /* What an interrupted init has left. */
+        if (strcmp(dir, ".") == 0 && (strcmp(name, LOCK) == 0 || strcmp(name, "tmp") == 0))
+                return 0;
+        if (strcmp(dir, ".") == 0 && (strcmp(name, "backups") == 0 || strcmp(name, "chunks") == 0))
+                return repo_each_entry(r, name, refuse_entry, r);
+        return repo_fail(r, -ENOTEMPTY, "%s is not empty; choose a new or empty directory",
+                         r->shown);
+}
+
+/* Of the directory, or else of the nearest one above it that exists. */
+static bool is_in_a_tree(const char *path) {
+        g_autofree char *at = g_canonicalize_filename(path, NULL);
+        while (access(at, F_OK) < 0 && strcmp(at, "/") != 0) {
+                g_autofree char *missing = at;
+                at = g_path_get_dirname(missing);
+        }
+        return getxattr(at, "coterie.version", NULL, 0) >= 0;
+}
+
+errint_t repo_init(struct repo *r) {
+        if (is_in_a_tree(r->path))
+                return repo_fail(
+                        r, -EINVAL,
+                        "%s is inside a Coterie tree; choose a directory on another filesystem",
+                        r->shown);
+        if (g_mkdir_with_parents(r->path, 0700) < 0) {
+                errint_t error = -errno;
+                return repo_fail(r, error, "cannot create %s: %s", r->shown, strerror(-error));
+        }
+        errint_t error = open_directory(r);
+        if (error < 0)
+                return error;
+        if (faccessat(r->fd, MARKER, F_OK, 0) == 0)
+                return repo_fail(r, -EEXIST, "%s is already a repository", r->shown);
+        error = repo_each_entry(r, ".", refuse_entry, r);
+        if (error < 0)
+                return error;
+        if (fchmod(r->fd, 0700) < 0)
+                return repo_fail_at(r, -errno, "restrict", "the access to files");
+        for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
+                error = make_directory(r, directories[i]);
+                if (error < 0)
+                        return repo_fail_at(r, error, "create", directories[i]);
+        }
+
+        char text[32];
+        int n = snprintf(text, sizeof(text), "%u\n", REPO_VERSION);
+        error = repo_put(r, LOCK, "", 0, 0);
+        if (error == 0 || error == -EEXIST)
+                error = repo_put(r, MARKER, text, (size_t)n, REPO_PUT_REPLACE | REPO_PUT_SYNCFS);
+        return error < 0 ? error : repo_fsync(r, ".");
+}
+
+static errint_t check_version(struct repo *r) {
+        cleanup_free uint8_t *text = NULL;
+        size_t len = 0;
+        guint64 version = 0;
+        errint_t error = repo_read(r, MARKER, 4096, &text, &len);
+        if (error == -ENOENT && faccessat(r->fd, "chunks", F_OK, 0) == 0 &&
+            faccessat(r->fd, "backups", F_OK, 0) == 0)
+                return repo_fail(r, error,
+                                 "%s lacks the file " MARKER
+                                 "; if it is a Coterie repository, write 1 into that file",
+                                 r->shown);
+        if (error == -ENOENT)
+                return repo_fail(r, error,
+                                 "%s is not a Coterie repository; `coterie repo init` makes one",
+                                 r->shown);
+        if (error < 0)
+                return repo_fail_at(r, error, "read", MARKER);
+        char *line = (char *)text;
+        line[strcspn(line, "\r\n")] = '\0';
+        if (!g_ascii_string_to_unsigned(line, 10, 1, UINT32_MAX, &version, NULL))
+                return repo_fail(r, -EBADMSG,
+                                 "the file " MARKER
+                                 " in %s is damaged; it should hold the format version, such as 1",
+                                 r->shown);
+        if (version > REPO_VERSION)
+                return repo_fail(
+                        r, -ENOTSUP,
+                        "%s has the newer format %u, and this version reads format %u; upgrade coterie",
+                        r->shown, (unsigned)version, REPO_VERSION);
+        return 0;
+}
+
+static errint_t take_lock(struct repo *r, bool exclusive) {
+        r->lock = openat(r->fd, LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        if (r->lock < 0 && !exclusive && (errno == EROFS || errno == EACCES)) {
+                r->lock = openat(r->fd, LOCK, O_RDONLY | O_CLOEXEC);
+                if (r->lock < 0 && errno == ENOENT) /* a read-only copy without empty files */
+                        return 0;
+        }
+        if (r->lock < 0)
+                return repo_fail_at(r, -errno, "open", LOCK);
+        for (bool first = true; flock(r->lock, (exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) < 0;
+             first = false) {
+                if (errno != EWOULDBLOCK)
+                        return repo_fail_at(r, -errno, "take the", LOCK);
+                if (first)
+                        repo_warn(r, "waiting for another command that uses the repository");
+                if (repo_check_interrupt(r) < 0)
+                        return -EINTR;
+                g_usleep(LOCK_POLL_US);
+        }
+        return 0;
+}
+
+errint_t repo_open(struct repo *r, bool exclusive) {
+        errint_t error = open_directory(r);
+        if (error == 0)
+                error = check_version(r);
+        return error < 0 ? error : take_lock(r, exclusive);
+}

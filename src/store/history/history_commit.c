@@ -1,0 +1,298 @@
+/* history_commit.c: the history's part of a checkpoint. */
+#include "history_private.h"
+
+/* Versions, whose paths may change more pages than should stay in memory. */
+#define SPILL_FROM 4096u
+#define INLINE_MAX 511u /* larger contents go to the content file */
+
+void history_span_begin_at(struct history_span *span, struct history_mark begin) {
+        size_t kept = 0;
+
+        if (position_cmp(begin.pos, span->begin.pos) > 0)
+                span->begin.pos = begin.pos;
+        if (timestamp_cmp(begin.time, span->begin.time) > 0)
+                span->begin.time = begin.time;
+        for (size_t i = 0; i < span->n_gaps; i++)
+                if (position_cmp(span->gaps[i].to.pos, span->begin.pos) > 0)
+                        span->gaps[kept++] = span->gaps[i];
+        span->n_gaps = kept;
+}
+
+void history_span_add(struct history_span *span, const struct batch *b) {
+        if (b->restart) {
+                span->begin = b->begin;
+                span->n_gaps = 0;
+        }
+        span->end = b->end;
+        if (b->has_gap && span->n_gaps == HISTORY_GAPS_MAX)
+                history_span_begin_at(span, span->gaps[0].to);
+        if (b->has_gap)
+                span->gaps[span->n_gaps++] = b->gap;
+}
+
+/* --- the versions of a batch, by path */
+
+static gint by_path(gconstpointer a, gconstpointer b) {
+        return strcmp((*(struct pending *const *)a)->path, (*(struct pending *const *)b)->path);
+}
+
+static const GPtrArray *sorted_by_path(struct batch *b) {
+        if (!b->by_path) {
+                b->by_path = g_ptr_array_sized_new(b->versions->len);
+                g_ptr_array_extend(b->by_path, b->versions, NULL, NULL);
+                g_ptr_array_sort(b->by_path, by_path); /* stable */
+        }
+        return b->by_path;
+}
+
+static guint end_of_path(const GPtrArray *sorted, guint from) {
+        guint to = from + 1;
+
+        while (to < sorted->len && by_path(&sorted->pdata[from], &sorted->pdata[to]) == 0)
+                to++;
+        return to;
+}
+
+/* Versions beyond the limit of their path are never written. */
+static void choose(const GPtrArray *sorted, uint64_t versions_max) {
+        for (guint from = 0, to = 0; from < sorted->len; from = to) {
+                to = end_of_path(sorted, from);
+                for (guint i = from; i < to; i++)
+                        ((struct pending *)sorted->pdata[i])->ref.id = to - i <= versions_max;
+        }
+}
+
+/* The index of the first captured batch that is not void. */
+static guint first_valid(const struct history *h) {
+        guint first = 0;
+
+        for (guint i = 0; i < h->captured->len; i++)
+                if (((const struct batch *)h->captured->pdata[i])->restart)
+                        first = i;
+        return h->gives_up || !versions_enabled(&h->captured_settings) ? h->captured->len : first;
+}
+
+/* --- contents */
+
+static errint_t encode_blob(struct pending_content *c) {
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, 2 * LIMIT_FILE_SIZE_MAX);
+        const size_t size = (size_t)blob_size(c->blob);
+        const bool holes = blob_allocated(c->blob) < size;
+        uint8_t *plain = holes ? NULL : enc_space(&e, size);
+        if (holes)
+                (void)history_patch_encode(c->blob, NULL, &e); /* it is not empty */
+        else if (plain)
+                (void)blob_read(c->blob, 0, plain, size);
+        if (e.err < 0)
+                return e.err;
+        blob_unref(steal_pointer(&c->blob));
+        c->place = (struct history_place){.kind = holes ? CONTENT_ALONE : CONTENT_PLAIN,
+                                          .raw_len = e.len,
+                                          .stored_len = e.len};
+        c->data = xrealloc(steal_pointer(&e.data), e.len);
+        return 0;
+}
+
+static errint_t write_content(struct history *h, struct pending_content *c) {
+        struct history_place *place = &c->place;
+        uint8_t *packed = NULL;
+        size_t len = 0;
+        errint_t r = c->blob ? encode_blob(c) : 0;
+
+        if (r < 0)
+                return r;
+        if (place->form == FORM_RAW && compress_zstd(c->data, place->raw_len, &packed, &len) == 0) {
+                free(c->data);
+                c->data = packed;
+                place->form = FORM_ZSTD;
+                place->stored_len = len;
+        }
+        place->crc = crc32c(0, c->data, place->stored_len);
+        if (place->stored_len > INLINE_MAX) {
+                r = h->config.write(h->config.ctx, c->data, place->stored_len, &place->extents,
+                                    &place->n_extents);
+                if (r < 0 && !disk_is_full(r))
+                        return r;
+                place->kind = r < 0 ? CONTENT_NONE : place->kind;
+                free(steal_pointer(&c->data));
+        }
+        c->written = true;
+        return 0;
+}
+
+errint_t history_write_contents(struct history *h) {
+        errint_t r = 0;
+
+        for (guint i = h ? first_valid(h) : 0; h && r == 0 && i < h->captured->len; i++) {
+                struct batch *b = h->captured->pdata[i];
+                choose(sorted_by_path(b), h->captured_settings.history_versions_max);
+                for (guint k = 0; r == 0 && k < b->versions->len; k++) {
+                        const struct pending *v = b->versions->pdata[k];
+                        if (v->ref.id != 0 && v->content && !v->content->written)
+                                r = write_content(h, v->content);
+                }
+        }
+        return r;
+}
+
+/* --- the transaction */
+
+static void discard(struct pruning *p, const struct pending *v) {
+        if (v->content)
+                g_array_append_vals(p->freed, v->content->place.extents,
+                                    (guint)v->content->place.n_extents);
+}
+
+static errint_t put_version(struct pruning *p, struct pending *v) {
+        struct history_new_row row = {
+                .id = p->meta.next_id++, .ino = v->ino, .version = pending_encoded(v)};
+
+        if (v->content && v->content->place.kind != CONTENT_NONE) {
+                row.place = v->content->place;
+                row.inlined = v->content->data;
+        }
+        v->ref.id = row.id;
+        return history_rows_add(&p->rows, &row, &v->ref.bytes);
+}
+
+static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_max) {
+        const GPtrArray *sorted = sorted_by_path(b);
+        struct pending *const *all = (struct pending *const *)sorted->pdata;
+        errint_t r = sorted->len >= SPILL_FROM ? history_db_spill(p->home) : 0;
+
+        for (guint i = 0; r == 0 && i < b->versions->len; i++) {
+                struct pending *v = b->versions->pdata[i];
+                if (v->ref.id != 0)
+                        r = put_version(p, v);
+                else
+                        discard(p, v);
+        }
+        for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
+                to = end_of_path(sorted, from);
+                guint first = to - (guint)MIN_OF(to - from, versions_max);
+                r = prune_add(p, all[from]->path, all + first, to - first,
+                              first > from ? &all[first - 1]->at : NULL, versions_max);
+        }
+        r = r < 0 ? r : history_rows_flush(&p->rows, p->freed);
+        history_span_add(&p->meta.span, b);
+        return r == 0 && b->forget[0] ? prune_forget(p, b->forget) : r;
+}
+
+/* Extents of damaged tables stay in use until the next start. */
+static errint_t clear(struct history *h, struct pruning *p, bool exists, bool create) {
+        errint_t r = exists && !h->unowned ? history_db_extents(p->home, p->freed) : 0;
+
+        if (r == 0 || r == -EBADMSG)
+                r = exists ? history_db_drop(p->home) : 0;
+        p->meta.count = p->meta.bytes = 0;
+        p->meta.next_id = MAX_OF(p->meta.next_id, UINT64_C(1));
+        p->meta.span.begin = p->meta.span.end;
+        p->meta.span.n_gaps = 0;
+        return r == 0 && create ? history_db_create(p->home) : r;
+}
+
+static void pruning_free(struct pruning *p) {
+        history_rows_done(&p->rows);
+        free(p);
+}
+DEFINE_FREEP(pruning_free, struct pruning)
+
+/* The meta row is read each time, as a commit that failed may have happened. */
+static errint_t begin(struct history *h, struct pruning *p) {
+        *p = (struct pruning){
+                .home = h->config.home, .rows.home = h->config.home, .freed = h->freed};
+        g_array_set_size(h->freed, 0);
+        errint_t r = history_db_get_meta(p->home, &p->meta);
+        if (r < 0)
+                p->meta = (struct history_meta){0};
+        return r;
+}
+
+/* Erasing needs more room in the journal, so the last resort on a full disk does without. */
+errint_t history_prepare(struct history *h) {
+        for (guint i = 0; h && !h->gives_up && i < h->captured->len; i++)
+                if (((const struct batch *)h->captured->pdata[i])->forget[0])
+                        return history_db_erase(h->config.home);
+        return 0;
+}
+
+errint_t history_put(struct history *h) {
+        if (!h)
+                return 0;
+        CLEANUP(pruning_freep) struct pruning *p = NEW(struct pruning);
+        const struct settings *settings = &h->captured_settings;
+        const guint first = first_valid(h), n = h->captured->len;
+        const struct batch *last = h->captured->pdata[n - 1];
+        const bool on = versions_enabled(settings);
+        errint_t found = begin(h, p), r = found == -ENOENT || found == -EBADMSG ? 0 : found;
+
+        h->shedding = false;
+        const struct batch *valid = first < n ? h->captured->pdata[first] : NULL;
+        if (r == 0 && (found < 0 || !valid || (valid->restart && valid->serial > p->meta.serial))) {
+                p->meta.span.end = valid ? valid->begin : last->end;
+                r = clear(h, p, found != -ENOENT, on);
+                if (valid && !valid->restart)
+                        r = -EBADMSG; /* the versions before it are lost */
+        }
+        for (guint i = 0; r == 0 && i < n; i++) {
+                struct batch *b = h->captured->pdata[i];
+                if (b->serial <= p->meta.serial)
+                        continue;
+                for (guint k = 0; i < first && k < b->versions->len; k++)
+                        discard(p, b->versions->pdata[k]);
+                if (i >= first)
+                        r = put_batch(p, b, settings->history_versions_max);
+        }
+        p->meta.serial = last->serial;
+        p->meta.span.end = last->end;
+        if (r == 0 && on)
+                r = prune_to_settings(p, settings);
+        h->stored_after = p->meta.count;
+        return r == 0 && on ? history_db_put_meta(p->home, &p->meta) : r;
+}
+
+bool history_give_up(struct history *h) {
+        if (!h || h->gives_up || !versions_enabled(&h->captured_settings))
+                return false;
+        h->gives_up = true;
+        return true;
+}
+
+bool history_has_stored(struct history *h) {
+        return h && atomic_load(&h->stored) > 0;
+}
+
+bool history_was_shed(struct history *h) {
+        return h && atomic_exchange(&h->was_shed, false);
+}
+
+errint_t history_shed(struct history *h, bool all) {
+        CLEANUP(pruning_freep) struct pruning *p = NEW(struct pruning);
+        errint_t r = begin(h, p);
+
+        h->shedding = true;
+        if (r < 0 || h->unowned)
+                return r < 0 ? r : -EBADMSG;
+        r = all ? clear(h, p, true, true) : prune_to_bytes(p, p->meta.bytes / 4 * 3);
+        h->stored_after = p->meta.count;
+        return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
+}
+
+void history_settle(struct history *h, uint64_t tick) {
+        if (!h)
+                return;
+        content_free_at(h->config.content, (void *)h->freed->data, h->freed->len, tick);
+        g_array_unref(h->freed);
+        h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        atomic_store(&h->stored, h->stored_after);
+        if (h->shedding) {
+                atomic_store(&h->was_shed, true);
+                return;
+        }
+        h->unowned = h->gives_up = false;
+        HOLD(&h->lock);
+        g_ptr_array_remove_range(h->batches, 0, h->captured->len);
+        g_ptr_array_set_size(h->captured, 0);
+}

@@ -1,0 +1,299 @@
+/* history_db.c: see history_db.h. Versions are appended in the order of time, so that a checkpoint
+ * writes few pages however long the history is. A path's row lists the ids of its versions.
+ * The meta row is that of the empty path. */
+#include "history_db.h"
+
+#include "home/home_private.h"
+
+enum statement {
+        HAS_TABLES,
+        GET_META,
+        PUT_META,
+        GET_ENTRY,
+        NEXT_ENTRY,
+        PUT_ENTRY,
+        DELETE_ENTRY,
+        NEXT_VERSIONS,
+        PUT_VERSIONS,
+        DELETE_VERSIONS,
+        NEXT_CONTENT,
+        PUT_CONTENT,
+        DELETE_CONTENT,
+        NEXT_PLACES,
+        PUT_PLACES,
+        DELETE_PLACES,
+        STATEMENTS
+};
+static_assert(STATEMENTS <= HOME_HISTORY_STATEMENTS, "the home has a slot for each statement");
+
+static const char *const sql[STATEMENTS] = {
+        [HAS_TABLES] = "SELECT 1 FROM sqlite_master WHERE name = 'history_paths'",
+        [GET_META] = "SELECT data FROM history_paths WHERE path = x''",
+        [PUT_META] =
+                "INSERT INTO history_paths VALUES(x'', ?1) ON CONFLICT DO UPDATE SET data = ?1",
+        [GET_ENTRY] = "SELECT path, data FROM history_paths WHERE path = ?1",
+        [NEXT_ENTRY] = "SELECT path, data FROM history_paths WHERE path > ?1 ORDER BY path LIMIT 1",
+        [PUT_ENTRY] =
+                "INSERT INTO history_paths VALUES(?1, ?2) ON CONFLICT DO UPDATE SET data = ?2",
+        [DELETE_ENTRY] = "DELETE FROM history_paths WHERE path = ?1",
+        [NEXT_VERSIONS] =
+                "SELECT id, data FROM history_versions WHERE id >= ?1 ORDER BY id LIMIT 1",
+        [PUT_VERSIONS] = "INSERT INTO history_versions VALUES(?1, ?2)",
+        [DELETE_VERSIONS] = "DELETE FROM history_versions WHERE id = ?1",
+        [NEXT_CONTENT] =
+                "SELECT id FROM history_contents WHERE ino = ?1 AND id > ?2 ORDER BY id LIMIT 1",
+        [PUT_CONTENT] = "INSERT INTO history_contents VALUES(?1, ?2)",
+        [DELETE_CONTENT] = "DELETE FROM history_contents WHERE ino = ?1 AND id = ?2",
+        [NEXT_PLACES] = "SELECT id, data FROM history_extents WHERE id >= ?1 ORDER BY id LIMIT 1",
+        [PUT_PLACES] = "INSERT INTO history_extents VALUES(?1, ?2)",
+        [DELETE_PLACES] = "DELETE FROM history_extents WHERE id = ?1",
+};
+
+/* One execution of a statement. The first error sticks. */
+struct query {
+        struct home *home;
+        sqlite3_stmt *st;
+        errint_t error;
+        int bound;
+};
+
+static struct query query_begin(struct home *h, enum statement which) {
+        struct query q = {.home = h, .error = h->db ? 0 : -EIO};
+
+        if (q.error == 0 && !h->history[which])
+                q.error = home_error(h, sqlite3_prepare_v3(h->db, sql[which], -1,
+                                                           SQLITE_PREPARE_PERSISTENT,
+                                                           &h->history[which], NULL));
+        q.st = h->history[which];
+        return q;
+}
+
+static void query_end(struct query *q) {
+        if (!q->st)
+                return;
+        (void)sqlite3_reset(q->st); /* repeats the error of step */
+        (void)sqlite3_clear_bindings(q->st);
+}
+#define QUERY(name, home, which) CLEANUP(query_end) struct query name = query_begin(home, which)
+
+static void bind_number(struct query *q, uint64_t v) {
+        if (q->error == 0)
+                q->error = home_error(q->home, sqlite3_bind_int64(q->st, ++q->bound, (int64_t)v));
+}
+
+static void bind_bytes(struct query *q, const void *p, size_t n) {
+        if (q->error == 0)
+                q->error = home_error(
+                        q->home, sqlite3_bind_blob64(q->st, ++q->bound, p, n, SQLITE_TRANSIENT));
+}
+
+static void bind_value(struct query *q, const struct enc *e) {
+        q->error = q->error < 0 ? q->error : e->err;
+        bind_bytes(q, e->data, e->len);
+}
+
+/* -ENOENT: there are no more rows. */
+static errint_t fetch(struct query *q) {
+        if (q->error < 0)
+                return q->error;
+        int code = sqlite3_step(q->st);
+        return code == SQLITE_DONE ? -ENOENT : home_error(q->home, code);
+}
+
+static errint_t run(struct query *q) {
+        return q->error < 0 ? q->error : home_error(q->home, sqlite3_step(q->st));
+}
+
+static const void *column(struct query *q, int i, size_t *ret_len) {
+        const void *p = sqlite3_column_blob(q->st, i);
+
+        *ret_len = p ? (size_t)sqlite3_column_bytes(q->st, i) : 0;
+        return p ? p : "";
+}
+
+errint_t history_db_create(struct home *h) {
+        return home_exec(
+                h, "CREATE TABLE history_paths(path BLOB PRIMARY KEY, data BLOB)"
+                   " WITHOUT ROWID;"
+                   "CREATE TABLE history_versions(id INTEGER PRIMARY KEY, data BLOB);"
+                   "CREATE TABLE history_contents(ino, id, PRIMARY KEY(ino, id)) WITHOUT ROWID;"
+                   "CREATE TABLE history_extents(id INTEGER PRIMARY KEY, data BLOB)");
+}
+
+errint_t history_db_drop(struct home *h) {
+        return home_exec(h, "DROP TABLE IF EXISTS history_paths;"
+                            "DROP TABLE IF EXISTS history_versions;"
+                            "DROP TABLE IF EXISTS history_contents;"
+                            "DROP TABLE IF EXISTS history_extents");
+}
+
+errint_t history_db_spill(struct home *h) {
+        return home_exec(h, "PRAGMA cache_spill = ON");
+}
+
+errint_t history_db_erase(struct home *h) {
+        return home_exec(h, "PRAGMA secure_delete = ON");
+}
+
+errint_t history_db_get_meta(struct home *h, struct history_meta *ret) {
+        QUERY(has, h, HAS_TABLES);
+        errint_t r = fetch(&has);
+        size_t n = 0;
+
+        if (r < 0)
+                return r;
+        QUERY(q, h, GET_META);
+        r = fetch(&q);
+        if (r < 0)
+                return r == -ENOENT ? -EBADMSG : r;
+        const void *p = column(&q, 0, &n);
+        return history_meta_decode(p, n, ret);
+}
+
+errint_t history_db_put_meta(struct home *h, const struct history_meta *m) {
+        CLEANUP(enc_done) struct enc e;
+        QUERY(q, h, PUT_META);
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_meta_encode(m, &e);
+        bind_value(&q, &e);
+        return run(&q);
+}
+
+/* --- paths */
+
+static errint_t fetch_entry(struct home *h, enum statement which, const char *key,
+                            char ret_path[LIMIT_PATH + 1], struct history_entry *ret) {
+        QUERY(q, h, which);
+        size_t n = 0;
+
+        bind_bytes(&q, key, strlen(key));
+        errint_t r = fetch(&q);
+        if (r < 0)
+                return r;
+        const char *p = column(&q, 0, &n);
+        if (n > LIMIT_PATH || p[0] != '/' || memchr(p, '\0', n))
+                return -EBADMSG;
+        memcpy(ret_path, p, n);
+        ret_path[n] = '\0';
+        p = column(&q, 1, &n);
+        return history_entry_decode(ret_path, p, n, ret);
+}
+
+errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret) {
+        char found[LIMIT_PATH + 1];
+        return fetch_entry(h, GET_ENTRY, path, found, ret);
+}
+
+errint_t history_db_next_entry(struct home *h, const char *after, char ret_path[LIMIT_PATH + 1],
+                               struct history_entry *ret) {
+        return fetch_entry(h, NEXT_ENTRY, after, ret_path, ret);
+}
+
+errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x) {
+        CLEANUP(enc_done) struct enc e;
+        QUERY(q, h, PUT_ENTRY);
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_entry_encode(path, x, &e);
+        bind_bytes(&q, path, strlen(path));
+        bind_value(&q, &e);
+        return run(&q);
+}
+
+errint_t history_db_delete_entry(struct home *h, const char *path) {
+        QUERY(q, h, DELETE_ENTRY);
+
+        bind_bytes(&q, path, strlen(path));
+        return run(&q);
+}
+
+/* --- blocks */
+
+errint_t history_db_next_block(struct home *h, enum history_table table, uint64_t id,
+                               struct history_block *ret) {
+        QUERY(q, h, table == HISTORY_PLACES ? NEXT_PLACES : NEXT_VERSIONS);
+        size_t n = 0;
+
+        bind_number(&q, id);
+        errint_t r = fetch(&q);
+        if (r < 0)
+                return r;
+        const void *p = column(&q, 1, &n);
+        return history_block_decode((uint64_t)sqlite3_column_int64(q.st, 0), p, n, ret);
+}
+
+errint_t history_db_put_block(struct home *h, enum history_table table,
+                              const struct history_block *block) {
+        CLEANUP(enc_done) struct enc e;
+        QUERY(q, h, table == HISTORY_PLACES ? PUT_PLACES : PUT_VERSIONS);
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_block_encode(block, &e);
+        bind_number(&q, history_block_key(block));
+        bind_value(&q, &e);
+        return run(&q);
+}
+
+errint_t history_db_delete_block(struct home *h, enum history_table table, uint64_t key) {
+        QUERY(q, h, table == HISTORY_PLACES ? DELETE_PLACES : DELETE_VERSIONS);
+
+        bind_number(&q, key);
+        return run(&q);
+}
+
+static errint_t append_extents(const struct history_block *b, GArray *extents) {
+        for (const struct history_item *x = b->items; x < b->items + b->n; x++) {
+                struct history_place place = {0};
+                errint_t r =
+                        history_place_decode(b->records.data + x->record_at, x->record_len, &place);
+                if (r < 0)
+                        return r;
+                g_array_append_vals(extents, place.extents, (guint)place.n_extents);
+                free(place.extents);
+        }
+        return 0;
+}
+
+errint_t history_db_extents(struct home *h, GArray *extents) {
+        errint_t r = 0;
+
+        for (uint64_t id = 0; r == 0 && id <= INT64_MAX;) {
+                CLEANUP(history_block_done) struct history_block b = {0};
+                r = history_db_next_block(h, HISTORY_PLACES, id, &b);
+                if (r == 0) {
+                        r = append_extents(&b, extents);
+                        id = history_block_key(&b) + 1;
+                }
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
+/* --- contents */
+
+errint_t history_db_next_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id) {
+        QUERY(q, h, NEXT_CONTENT);
+
+        bind_number(&q, ino);
+        bind_number(&q, id);
+        errint_t r = fetch(&q);
+        if (r == 0)
+                *ret_id = (uint64_t)sqlite3_column_int64(q.st, 0);
+        return r;
+}
+
+static errint_t run_on_content(struct home *h, enum statement which, uint64_t ino, uint64_t id) {
+        QUERY(q, h, which);
+
+        bind_number(&q, ino);
+        bind_number(&q, id);
+        return run(&q);
+}
+
+errint_t history_db_put_content(struct home *h, uint64_t ino, uint64_t id) {
+        return run_on_content(h, PUT_CONTENT, ino, id);
+}
+
+errint_t history_db_delete_content(struct home *h, uint64_t ino, uint64_t id) {
+        return run_on_content(h, DELETE_CONTENT, ino, id);
+}

@@ -1,0 +1,39 @@
+/* history_db.h (private to store): the history's tables in the home. The caller holds the home's
+ * lock, and has begun a transaction for whatever writes. */
+#pragma once
+
+#include "history_format.h"
+#include "home/home.h"
+
+errint_t history_db_create(struct home *h);
+errint_t history_db_drop(struct home *h); /* needs almost no room in the journal */
+/* Until the transaction ends, SQLite may write changed pages early instead of keeping them. */
+errint_t history_db_spill(struct home *h);
+errint_t history_db_erase(struct home *h); /* until the transaction ends, zero what it frees */
+
+errint_t history_db_get_meta(struct home *h, struct history_meta *ret); /* -ENOENT: no tables */
+errint_t history_db_put_meta(struct home *h, const struct history_meta *m);
+
+/* -ENOENT: there is no such row. */
+errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret);
+/* The first path above `after`. ret_path may be `after`. */
+errint_t history_db_next_entry(struct home *h, const char *after, char ret_path[LIMIT_PATH + 1],
+                               struct history_entry *ret);
+errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x);
+errint_t history_db_delete_entry(struct home *h, const char *path);
+
+/* The tables of blocks: the versions, and the places of their contents in extents. */
+enum history_table { HISTORY_VERSIONS, HISTORY_PLACES };
+/* The block with the lowest key of at least `id`. */
+errint_t history_db_next_block(struct home *h, enum history_table table, uint64_t id,
+                               struct history_block *ret);
+errint_t history_db_put_block(struct home *h, enum history_table table,
+                              const struct history_block *block);
+errint_t history_db_delete_block(struct home *h, enum history_table table, uint64_t key);
+/* Appends all extents that the places name, as struct oplog_extent. */
+errint_t history_db_extents(struct home *h, GArray *extents);
+
+/* The next version above `id` with a content of that inode. */
+errint_t history_db_next_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id);
+errint_t history_db_put_content(struct home *h, uint64_t ino, uint64_t id);
+errint_t history_db_delete_content(struct home *h, uint64_t ino, uint64_t id);

@@ -1,0 +1,458 @@
+/* history_format.c: see history_format.h, and the codec of store/history.h. */
+#include "history_format.h"
+
+#include <fnmatch.h>
+
+#include "core/temp_names.h"
+
+#define FORMAT_VERSION 1u
+
+bool history_path_within(const char *path, const char *top) {
+        size_t n = strlen(top);
+        return n == 1 || (strncmp(path, top, n) == 0 && (path[n] == '\0' || path[n] == '/'));
+}
+
+static bool matches_a_name(const char *pattern, const char *path) {
+        for (const char *slash = path; slash && slash[1]; slash = strchr(slash + 1, '/'))
+                if (fnmatch(pattern, slash + 1, FNM_PATHNAME | FNM_LEADING_DIR) == 0)
+                        return true;
+        return false;
+}
+
+bool history_excludes(const char *patterns, const char *path) {
+        char pattern[LIMIT_NAME + 1];
+
+        while (patterns[0] && temp_names_next(&patterns, pattern))
+                if (pattern[0] == '/' ? fnmatch(pattern, path, FNM_PATHNAME | FNM_LEADING_DIR) == 0
+                                      : matches_a_name(pattern, path))
+                        return true;
+        return false;
+}
+
+static uint32_t dec_varint32(struct dec *d) {
+        return (uint32_t)dec_at_most(d, UINT32_MAX);
+}
+
+/* Into `size` bytes, padded with zeros. */
+static void dec_text(struct dec *d, char *out, size_t most, size_t size) {
+        size_t n = 0;
+        const uint8_t *p = dec_bytes(d, most, &n);
+
+        memset(out, 0, size);
+        if (p)
+                memcpy(out, p, n);
+}
+
+static struct timestamp dec_time(struct dec *d) {
+        const struct timestamp t = dec_timestamp(d);
+
+        if (t.nsec > 999999999)
+                dec_fail(d);
+        return t;
+}
+
+void history_mark_encode(struct history_mark m, struct enc *e) {
+        enc_varint(e, m.pos.epoch);
+        enc_varint(e, m.pos.seq);
+        enc_timestamp(e, m.time);
+}
+
+struct history_mark history_mark_decode(struct dec *d) {
+        struct history_mark m = {.pos.epoch = dec_varint(d)};
+
+        m.pos.seq = dec_varint(d);
+        m.time = dec_time(d);
+        return m;
+}
+
+/* Bits above the mode and above VERSION_ALL: the field follows. */
+enum {
+        HAS_MTIME = 1 << 16,
+        HAS_CHECK = 1 << 17,
+        HAS_OWNER = 1 << 18,
+        HAS_LINKS = 1 << 19,
+        HAS_XATTRS = 1 << 20,
+        HAS_RDEV = 1 << 21,
+};
+enum { HAS_PRELUDE = VERSION_ALL + 1, HAS_USER = HAS_PRELUDE << 1, HAS_OTHER = HAS_PRELUDE << 2 };
+
+void history_state_encode(const struct path_state *s, int64_t near_sec, struct enc *e) {
+        const struct timestamp mtime = {(int64_t)((uint64_t)s->mtime.sec - (uint64_t)near_sec),
+                                        s->mtime.nsec};
+        unsigned has = (mtime.sec != 0 || mtime.nsec != 0 ? HAS_MTIME : 0u) |
+                       (s->check != 0 ? HAS_CHECK : 0u) |
+                       (s->uid != 0 || s->gid != 0 ? HAS_OWNER : 0u) |
+                       (s->rdev != 0 ? HAS_RDEV : 0u) | (s->nlink > 1 ? HAS_LINKS : 0u) |
+                       (s->xattrs_len > 0 ? HAS_XATTRS : 0u);
+
+        enc_varint(e, s->mode != 0 ? s->mode | has : 0);
+        if (s->mode == 0)
+                return;
+        enc_varint(e, s->ino);
+        enc_varint(e, s->size);
+        if (has & HAS_MTIME)
+                enc_timestamp(e, mtime);
+        if (has & HAS_CHECK)
+                enc_u64(e, s->check);
+        if (has & HAS_OWNER) {
+                enc_varint(e, s->uid);
+                enc_varint(e, s->gid);
+        }
+        if (has & HAS_RDEV)
+                enc_varint(e, s->rdev);
+        if (has & HAS_LINKS)
+                enc_varint(e, s->nlink);
+        if (has & HAS_XATTRS)
+                enc_bytes(e, s->xattrs, s->xattrs_len);
+}
+
+struct path_state history_state_decode(struct dec *d, int64_t near_sec) {
+        const uint64_t has = dec_at_most(d, 2 * HAS_RDEV - 1);
+        struct path_state s = {.mode = has & UINT16_MAX};
+
+        if (s.mode == 0)
+                return s;
+        s.ino = dec_varint(d);
+        s.size = dec_at_most(d, LIMIT_FILE_SIZE_MAX);
+        s.mtime = has & HAS_MTIME ? dec_time(d) : (struct timestamp){0};
+        s.mtime.sec = (int64_t)((uint64_t)s.mtime.sec + (uint64_t)near_sec);
+        s.check = has & HAS_CHECK ? dec_u64(d) : 0;
+        s.uid = has & HAS_OWNER ? dec_varint32(d) : 0;
+        s.gid = has & HAS_OWNER ? dec_varint32(d) : 0;
+        s.rdev = has & HAS_RDEV ? dec_varint32(d) : 0;
+        s.nlink = has & HAS_LINKS ? dec_varint32(d) : 1;
+        s.xattrs = has & HAS_XATTRS ? dec_bytes(d, OP_HEAD_MAX, &s.xattrs_len) : NULL;
+        return s;
+}
+
+void history_version_encode(const struct history_version *v, struct enc *e) {
+        unsigned has = (v->prelude_len > 0 ? HAS_PRELUDE : 0u) |
+                       (v->other_len > 0 ? HAS_OTHER : 0u) |
+                       (v->caller.uid != 0 || v->caller.gid != 0 ? HAS_USER : 0u);
+
+        enc_varint(e, v->what | has);
+        history_mark_encode(v->at, e);
+        enc_varint(e, v->node);
+        enc_varint(e, (uint32_t)v->caller.pid);
+        enc_bytes(e, v->caller.program, strnlen(v->caller.program, LIMIT_PROGRAM));
+        history_state_encode(&v->was, v->at.time.sec, e);
+        if (has & HAS_USER) {
+                enc_varint(e, v->caller.uid);
+                enc_varint(e, v->caller.gid);
+        }
+        if (has & HAS_OTHER)
+                enc_bytes(e, v->other, v->other_len);
+        if (has & HAS_PRELUDE)
+                enc_bytes(e, v->prelude, v->prelude_len);
+}
+
+struct history_version history_version_decode(struct dec *d) {
+        const uint64_t has = dec_at_most(d, 2 * HAS_OTHER - 1);
+        struct history_version v = {.what = has & VERSION_ALL};
+
+        v.at = history_mark_decode(d);
+        v.node = dec_varint32(d);
+        v.caller.pid = (int32_t)dec_varint32(d);
+        dec_text(d, v.caller.program, LIMIT_PROGRAM, LIMIT_PROGRAM);
+        v.was = history_state_decode(d, v.at.time.sec);
+        v.caller.uid = has & HAS_USER ? dec_varint32(d) : 0;
+        v.caller.gid = has & HAS_USER ? dec_varint32(d) : 0;
+        v.other = has & HAS_OTHER ? (const char *)dec_bytes(d, LIMIT_PATH, &v.other_len) : NULL;
+        v.prelude = has & HAS_PRELUDE ? dec_bytes(d, HISTORY_VALUE_MAX, &v.prelude_len) : NULL;
+        return v;
+}
+
+void history_prelude_add(const struct history_version *replace, uint64_t seq,
+                         const struct path_state *was, struct enc *prelude) {
+        struct path_state state = *was;
+
+        state.mtime = (struct timestamp){replace->at.time.sec, 0}; /* which takes no room */
+        enc_varint(prelude, replace->at.pos.seq - seq);
+        history_state_encode(&state, replace->at.time.sec, prelude);
+}
+
+bool history_temporary_at(const struct history_version *v, struct position at,
+                          struct path_state *ret) {
+        struct dec d;
+
+        if (v->prelude_len == 0)
+                return false;
+        dec_init(&d, v->prelude, v->prelude_len);
+        while (d.err == 0 && dec_left(&d) > 0) {
+                const struct position step = {v->at.pos.epoch, v->at.pos.seq - dec_varint(&d)};
+                const struct path_state was = history_state_decode(&d, v->at.time.sec);
+                if (d.err < 0 || position_cmp(step, at) <= 0)
+                        continue;
+                *ret = was;
+                return was.mode != 0;
+        }
+        return false;
+}
+
+void history_span_encode(const struct history_span *s, struct enc *e) {
+        history_mark_encode(s->begin, e);
+        history_mark_encode(s->end, e);
+        enc_varint(e, s->n_gaps);
+        for (size_t i = 0; i < s->n_gaps; i++) {
+                history_mark_encode(s->gaps[i].from, e);
+                history_mark_encode(s->gaps[i].to, e);
+                enc_bytes(e, s->gaps[i].patterns, strlen(s->gaps[i].patterns));
+        }
+}
+
+void history_span_decode(struct dec *d, struct history_span *ret) {
+        ret->begin = history_mark_decode(d);
+        ret->end = history_mark_decode(d);
+        ret->n_gaps = (size_t)dec_at_most(d, HISTORY_GAPS_MAX);
+        for (size_t i = 0; i < ret->n_gaps; i++) {
+                ret->gaps[i].from = history_mark_decode(d);
+                ret->gaps[i].to = history_mark_decode(d);
+                dec_text(d, ret->gaps[i].patterns, SETTING_TEXT_MAX - 1, SETTING_TEXT_MAX);
+        }
+}
+
+/* --- values with a CRC */
+
+static uint32_t id_crc(uint64_t id) {
+        uint8_t key[8];
+
+        le_put(key, id, sizeof(key));
+        return crc32c(0, key, sizeof(key));
+}
+
+static void seal(struct enc *e, uint32_t key_crc) {
+        if (e->err == 0)
+                enc_patch_u32(e, 0, crc32c(key_crc, e->data + 4, e->len - 4));
+}
+
+static struct dec unseal(const void *p, size_t n, uint32_t key_crc) {
+        struct dec d;
+
+        dec_init(&d, p, n);
+        uint32_t crc = dec_u32(&d);
+        if (d.err == 0 && crc != crc32c(key_crc, d.p, dec_left(&d)))
+                dec_fail(&d);
+        return d;
+}
+
+void history_meta_encode(const struct history_meta *m, struct enc *e) {
+        enc_u32(e, 0);
+        enc_u8(e, FORMAT_VERSION);
+        enc_varint(e, m->serial);
+        enc_varint(e, m->next_id);
+        enc_varint(e, m->count);
+        enc_varint(e, m->bytes);
+        enc_varint(e, m->versions_max);
+        history_span_encode(&m->span, e);
+        seal(e, 0);
+}
+
+errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) {
+        struct dec d = unseal(p, n, 0);
+
+        if (dec_u8(&d) != FORMAT_VERSION)
+                return d.err < 0 ? d.err : -ENOTSUP;
+        ret->serial = dec_varint(&d);
+        ret->next_id = dec_at_most(&d, INT64_MAX);
+        ret->count = dec_varint(&d);
+        ret->bytes = dec_varint(&d);
+        ret->versions_max = dec_varint(&d);
+        history_span_decode(&d, &ret->span);
+        return dec_finish(&d);
+}
+
+void history_entry_encode(const char *path, const struct history_entry *x, struct enc *e) {
+        enc_u32(e, 0);
+        enc_varint(e, x->n << 2 | (x->floor.pos.seq > 0 ? 2u : 0u) | x->deleted);
+        if (x->floor.pos.seq > 0)
+                history_mark_encode(x->floor, e);
+        for (size_t i = 0; i < x->n; i++) {
+                enc_varint(e, x->refs[i].id - (i > 0 ? x->refs[i - 1].id : 0));
+                enc_varint(e, x->refs[i].bytes);
+        }
+        seal(e, crc32c(0, path, strlen(path)));
+}
+
+errint_t history_entry_decode(const char *path, const void *p, size_t n,
+                              struct history_entry *ret) {
+        struct dec d = unseal(p, n, crc32c(0, path, strlen(path)));
+        uint64_t id = 0;
+
+        const uint64_t head = dec_at_most(&d, HISTORY_VERSIONS_MAX << 2 | 3);
+        ret->n = (size_t)(head >> 2);
+        ret->deleted = head & 1;
+        ret->floor = head & 2 ? history_mark_decode(&d) : (struct history_mark){0};
+        for (size_t i = 0; i < ret->n; i++) {
+                id += dec_at_most(&d, INT64_MAX - id);
+                ret->refs[i] = (struct history_ref){.id = id, .bytes = dec_varint32(&d)};
+        }
+        return dec_finish(&d);
+}
+
+/* --- records and blocks */
+
+/* The record of such a content leaves out its size and digest. */
+static bool is_verbatim(const struct history_place *place) {
+        return place->kind == CONTENT_PLAIN && place->form == FORM_RAW && place->n_extents == 0;
+}
+
+void history_record_encode(struct dec version, const struct history_place *place, struct enc *e) {
+        bool packed = place->form == FORM_ZSTD && place->n_extents == 0;
+
+        if (is_verbatim(place)) {
+                struct history_version v = history_version_decode(&version);
+                v.was.size = v.was.check = 0;
+                history_version_encode(&v, e);
+        } else {
+                enc_raw(e, version.p, dec_left(&version));
+        }
+        enc_varint(e, (packed ? place->raw_len : 0) << 2 | place->kind);
+}
+
+errint_t history_record_decode(const void *p, size_t n, const uint8_t *inlined, size_t inlined_len,
+                               struct history_version *ret, struct history_place *ret_place) {
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        struct dec d;
+
+        dec_init(&d, p, n);
+        *ret = history_version_decode(&d);
+        const uint64_t tail = dec_at_most(&d, 8 * LIMIT_FILE_SIZE_MAX), raw_len = tail >> 2;
+        *ret_place = (struct history_place){.kind = (enum content_kind)(tail & 3),
+                                            .form = raw_len > 0 ? FORM_ZSTD : FORM_RAW,
+                                            .raw_len = raw_len > 0 ? raw_len : inlined_len,
+                                            .stored_len = inlined_len};
+        if (dec_finish(&d) < 0 || !inlined || !is_verbatim(ret_place))
+                return dec_finish(&d);
+        errint_t r = blob_from_bytes(inlined, inlined_len, &content);
+        ret->was.size = inlined_len;
+        ret->was.check = version_check(content);
+        return r;
+}
+
+void history_place_encode(const struct history_place *place, struct enc *e) {
+        enc_u8(e, (uint8_t)place->kind);
+        enc_u8(e, (uint8_t)place->form);
+        enc_varint(e, place->raw_len);
+        enc_varint(e, place->stored_len);
+        enc_u32(e, place->crc);
+        enc_varint(e, place->n_extents);
+        for (size_t i = 0; i < place->n_extents; i++) {
+                enc_varint(e, place->extents[i].offset);
+                enc_varint(e, place->extents[i].length);
+        }
+}
+
+errint_t history_place_decode(const void *p, size_t n, struct history_place *ret) {
+        struct dec d;
+
+        dec_init(&d, p, n);
+        struct history_place place = {.kind = (enum content_kind)dec_at_most(&d, CONTENT_PATCH)};
+        uint64_t total = 0;
+
+        place.form = (enum content_form)dec_at_most(&d, FORM_ZSTD);
+        place.raw_len = dec_at_most(&d, 2 * LIMIT_FILE_SIZE_MAX);
+        place.stored_len = dec_at_most(&d, place.raw_len);
+        place.crc = dec_u32(&d);
+        place.n_extents = (size_t)dec_at_most(&d, OPLOG_EXTENTS_MAX);
+        cleanup_free struct oplog_extent *extents = xcalloc(place.n_extents + 1, sizeof(*extents));
+        for (size_t i = 0; i < place.n_extents; i++) {
+                extents[i].offset = dec_at_most(&d, INT64_MAX);
+                extents[i].length = dec_varint32(&d);
+                total += extents[i].length;
+        }
+        if (dec_finish(&d) < 0 || place.kind == CONTENT_NONE || place.stored_len == 0 ||
+            total != place.stored_len ||
+            (place.form == FORM_RAW && place.stored_len != place.raw_len))
+                return -EBADMSG;
+        place.extents = steal_pointer(&extents);
+        *ret = place;
+        return 0;
+}
+
+void history_block_done(struct history_block *b) {
+        free(b->items);
+        enc_done(&b->records);
+        enc_done(&b->contents);
+        *b = (struct history_block){0};
+}
+
+static void push_item(struct history_block *b, struct history_item item) {
+        if (b->n == b->cap) {
+                b->cap = MAX_OF(2 * b->cap, (size_t)64);
+                b->items = xrealloc(b->items, b->cap * sizeof(*b->items));
+        }
+        b->items[b->n++] = item;
+}
+
+void history_block_add(struct history_block *b, uint64_t id, const void *record, size_t record_len,
+                       const void *inlined, size_t inlined_len) {
+        if (b->n == 0) {
+                enc_init(&b->records, HISTORY_VALUE_MAX);
+                enc_init(&b->contents, HISTORY_VALUE_MAX);
+        }
+        enc_varint(&b->records, id - (b->n > 0 ? b->items[b->n - 1].id : 0));
+        enc_varint(&b->records, inlined_len);
+        enc_varint(&b->records, record_len);
+        push_item(b, (struct history_item){id, b->records.len, record_len, b->contents.len,
+                                           inlined_len});
+        enc_raw(&b->records, record, record_len);
+        if (inlined_len > 0)
+                enc_raw(&b->contents, inlined, inlined_len);
+}
+
+static void enc_compressed(struct enc *e, const struct enc *raw) {
+        cleanup_free uint8_t *packed = NULL;
+        size_t len = raw->len;
+
+        e->err = e->err < 0 ? e->err : raw->err;
+        if (len > 0)
+                (void)compress_zstd(raw->data, raw->len, &packed, &len); /* else it stays raw */
+        enc_varint(e, raw->len);
+        enc_bytes(e, packed ? packed : raw->data, len);
+}
+
+static void dec_compressed(struct dec *d, struct enc *ret) {
+        size_t raw_len = (size_t)dec_at_most(d, HISTORY_VALUE_MAX), len = 0;
+        const uint8_t *stored = dec_bytes(d, raw_len, &len);
+
+        enc_init(ret, HISTORY_VALUE_MAX);
+        if (d->err < 0 || raw_len == 0)
+                return;
+        uint8_t *raw = enc_space(ret, raw_len);
+        if (raw && len == raw_len)
+                memcpy(raw, stored, len);
+        else if (!raw || decompress_zstd(stored, len, raw, raw_len) < 0)
+                dec_fail(d);
+}
+
+void history_block_encode(const struct history_block *b, struct enc *e) {
+        enc_u32(e, 0);
+        enc_compressed(e, &b->records);
+        enc_compressed(e, &b->contents);
+        seal(e, id_crc(history_block_key(b)));
+}
+
+errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret) {
+        struct dec d = unseal(p, n, id_crc(key));
+        struct history_block b = {0};
+        struct history_item x = {0};
+
+        dec_compressed(&d, &b.records);
+        dec_compressed(&d, &b.contents);
+        if (dec_finish(&d) == 0 && b.records.len > 0)
+                dec_init(&d, b.records.data, b.records.len);
+        while (d.err == 0 && dec_left(&d) > 0) {
+                x.id += dec_at_most(&d, key - x.id);
+                x.inlined_at += x.inlined_len;
+                x.inlined_len = (size_t)dec_at_most(&d, b.contents.len - x.inlined_at);
+                const uint8_t *record = dec_bytes(&d, HISTORY_VALUE_MAX, &x.record_len);
+                x.record_at = record ? (size_t)(record - b.records.data) : 0;
+                push_item(&b, x);
+        }
+        if (d.err < 0 || b.n == 0 || x.id != key) {
+                history_block_done(&b);
+                return -EBADMSG;
+        }
+        *ret = b;
+        return 0;
+}

@@ -1,0 +1,94 @@
+/* history_format.h (private to store): the values in the history's tables. Pure.
+ * docs/FORMAT.md has the layouts. Each value begins with a CRC of the rest and of its key. */
+#pragma once
+
+#include "oplog/oplog.h"
+#include "store/history.h"
+
+#include <glib.h>
+
+#define HISTORY_VALUE_MAX (16 * MIB)
+
+static inline uint64_t dec_at_most(struct dec *d, uint64_t most) {
+        uint64_t v = dec_varint(d);
+
+        if (v > most)
+                dec_fail(d);
+        return v > most ? 0 : v;
+}
+
+struct history_meta {
+        uint64_t serial; /* of the last batch that the tables hold */
+        uint64_t next_id, count, bytes;
+        uint64_t versions_max; /* that all paths comply with */
+        struct history_span span;
+};
+
+enum content_kind {
+        CONTENT_NONE = 0,
+        CONTENT_PLAIN = 1, /* the bytes themselves */
+        CONTENT_ALONE = 2, /* a patch of nothing, for a content with holes */
+        CONTENT_PATCH = 3, /* a patch of the inode's next content */
+};
+/* Where an old content is: in extents, or else in its version's block. */
+struct history_place {
+        enum content_kind kind;
+        enum content_form form;
+        uint64_t raw_len, stored_len;
+        uint32_t crc;                 /* of what the extents hold */
+        struct oplog_extent *extents; /* malloc'ed */
+        size_t n_extents;
+};
+
+struct history_ref {
+        uint64_t id, bytes;
+};
+/* The row of a path. */
+struct history_entry {
+        struct history_mark floor;
+        bool deleted; /* by its last version */
+        size_t n;
+        struct history_ref refs[2 * HISTORY_VERSIONS_MAX]; /* oldest first; half is for new ones */
+};
+
+/* Encoders fill an empty `e`. Decoders return -EBADMSG, or -ENOTSUP for a newer format. */
+void history_meta_encode(const struct history_meta *m, struct enc *e);
+errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret);
+void history_entry_encode(const char *path, const struct history_entry *x, struct enc *e);
+errint_t history_entry_decode(const char *path, const void *p, size_t n, struct history_entry *ret);
+/* The record of an encoded version. `place` has kind 0 if it has no content. Of a content in
+ * extents, the record has only the kind. */
+void history_record_encode(struct dec version, const struct history_place *place, struct enc *e);
+errint_t history_record_decode(const void *p, size_t n, const uint8_t *inlined, size_t inlined_len,
+                               struct history_version *ret, struct history_place *ret_place);
+
+/* The record of a content in extents. */
+void history_place_encode(const struct history_place *place, struct enc *e);
+errint_t history_place_decode(const void *p, size_t n, struct history_place *ret);
+
+/* Records with ascending ids. All zeros is an empty block. Its key is its last id. */
+struct history_block {
+        struct history_item {
+                uint64_t id;
+                size_t record_at, record_len, inlined_at, inlined_len;
+        } *items;
+        size_t n, cap;
+        struct enc records, contents;
+};
+void history_block_done(struct history_block *b);
+static inline uint64_t history_block_key(const struct history_block *b) {
+        return b->items[b->n - 1].id;
+}
+void history_block_add(struct history_block *b, uint64_t id, const void *record, size_t record_len,
+                       const void *inlined, size_t inlined_len);
+void history_block_encode(const struct history_block *b, struct enc *e); /* it is not empty */
+errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret);
+
+/* Appends what the temporary file was before operation `seq`, which is of the replace's epoch. */
+void history_prelude_add(const struct history_version *replace, uint64_t seq,
+                         const struct path_state *was, struct enc *prelude);
+
+/* What turns `next` (NULL: nothing) back into `old`. False, with nothing encoded: cutting it off
+ * is enough. */
+bool history_patch_encode(const struct blob *old, const struct blob *next, struct enc *e);
+errint_t history_patch_apply(const void *p, size_t n, struct blob *next, struct blob **ret);

@@ -1,0 +1,102 @@
+/* history_private.h: what the history's files share.
+ * Lock order: the home's lock, the store's lock, history.lock. */
+#pragma once
+
+#include "history_rows.h"
+#include "history_store.h"
+#include "hold.h"
+
+#include <stdatomic.h>
+
+/* An old content that waits. Once its operation has ended, the home's lock protects it. */
+struct pending_content {
+        struct history_place place;
+        uint8_t *data;           /* the stored form, while it is not in extents */
+        struct blob *blob;       /* instead, until a checkpoint encodes it */
+        bool written;            /* `place` is final; kind 0: there was no room */
+        struct pending *earlier; /* in its batch, with a content of the same inode */
+};
+
+struct pending {
+        struct history_mark at;
+        uint64_t ino;
+        struct pending_content *content; /* NULL: none */
+        struct history_ref ref; /* the checkpoint's own; id 0: beyond the limit of its path */
+        uint32_t len;           /* of the encoded version, which follows the path */
+        uint16_t what, path_len;
+        char path[];
+};
+static inline struct dec pending_encoded(const struct pending *p) {
+        struct dec d;
+
+        dec_init(&d, p->path + p->path_len + 1, p->len);
+        return d;
+}
+static inline struct history_version pending_version(const struct pending *p) {
+        struct dec d = pending_encoded(p);
+
+        return history_version_decode(&d);
+}
+
+/* Versions in the order of their positions, and what happened before and after them. */
+struct batch {
+        uint64_t serial;
+        bool restart;              /* all that came before is void */
+        struct history_mark begin; /* of a restart */
+        GPtrArray *versions;       /* struct pending */
+        GHashTable *contents;      /* ino -> the last struct pending with a content */
+        uint64_t memory, kept;
+        /* Once it is closed: */
+        struct history_mark end;
+        char forget[HISTORY_FORGET_TEXT]; /* the request that closed it; else empty */
+        bool has_gap;
+        struct history_gap gap;
+        GPtrArray *by_path; /* the checkpoint's own: `versions`, sorted */
+};
+
+struct history {
+        struct history_config config;
+
+        pthread_mutex_t lock;
+        /* protected by lock: */
+        struct settings settings;
+        struct history_mark end;
+        GPtrArray *batches;          /* oldest first; the last one is open */
+        struct enc version, prelude; /* buffers, kept between operations */
+        bool urgent;                 /* a setting changed */
+        bool fresh;                  /* nothing was recorded or stored yet */
+        /* Written by capture, then the checkpoint's: */
+        GPtrArray *captured; /* the first of `batches` */
+        struct settings captured_settings;
+
+        /* protected by the home's lock: */
+        bool unowned;          /* the tables' extents are not marked as used */
+        bool gives_up;         /* see history_give_up */
+        bool shedding;         /* the transaction is that of history_shed */
+        GArray *freed;         /* by the transaction: struct oplog_extent */
+        uint64_t stored_after; /* versions, if it commits */
+        _Atomic uint64_t stored;
+        _Atomic bool was_shed;
+};
+
+/* history_record.c */
+struct timestamp history_now(void);
+/* history_commit.c. Adds what a batch says of the span, and drops gaps that are before it. */
+void history_span_add(struct history_span *span, const struct batch *b);
+void history_span_begin_at(struct history_span *span, struct history_mark begin);
+
+/* history_prune.c: one transaction on the tables. */
+struct pruning {
+        struct home *home;
+        struct history_rows rows;
+        struct history_meta meta;
+        GArray *freed;
+        struct history_entry entry; /* scratch */
+};
+/* Adds versions, oldest first, to a path, and removes those beyond its limit. `floor` is that of
+ * newer versions that were not stored; NULL if there are none. */
+errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
+                   const struct history_mark *floor, uint64_t versions_max);
+errint_t prune_forget(struct pruning *p, const char *request);
+errint_t prune_to_settings(struct pruning *p, const struct settings *s);
+errint_t prune_to_bytes(struct pruning *p, uint64_t target);

@@ -1,0 +1,496 @@
+/* history_read.c: reads the tables and the versions that wait in memory as one history. The home's
+ * lock is held for one path or one content at a time. */
+#include "history_private.h"
+
+#include <unistd.h>
+
+#define RECORD_WAIT_MS 5000u
+
+struct forget {
+        char request[HISTORY_FORGET_TEXT];
+        struct position pos;
+};
+
+struct history_view {
+        struct history *history;
+        char *top;
+        struct history_span span;
+        uint64_t versions_max;
+        uint64_t end_id;    /* stored versions from here on are in `waiting`, or came later */
+        GPtrArray *waiting; /* copies of struct pending, by path */
+        GArray *marks;      /* of all that wait, in order, with one per position */
+        GArray *forgets;
+        /* The current path: */
+        char path[LIMIT_PATH + 1];
+        struct history_entry entry;
+        struct history_rows stored;
+        GArray *rows, *versions;
+};
+
+/* An operation is recorded just after it was applied. */
+static errint_t wait_for(struct history *h, struct position live) {
+        for (unsigned waited = 0; waited < RECORD_WAIT_MS; waited++) {
+                {
+                        HOLD(&h->lock);
+                        if (position_cmp(h->end.pos, live) >= 0 || h->end.pos.seq == live.seq)
+                                return versions_enabled(&h->settings) ? 0 : -ENODATA;
+                }
+                (void)usleep(1000);
+        }
+        return -ESTALE;
+}
+
+/* The index of the first batch that counts and that the tables lack. Under both locks. */
+static guint first_waiting(const struct history *h, uint64_t serial, bool *ret_tables_count) {
+        guint first = 0;
+
+        *ret_tables_count = true;
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                if (b->serial <= serial) {
+                        first = i + 1;
+                } else if (b->restart) {
+                        first = i;
+                        *ret_tables_count = false;
+                }
+        }
+        return first;
+}
+
+static errint_t read_meta(struct history *h, struct history_meta *meta) {
+        errint_t r = h->unowned ? -ENOENT : history_db_get_meta(h->config.home, meta);
+
+        if (r < 0)
+                *meta = (struct history_meta){0};
+        return r == -ENOENT ? 0 : r;
+}
+
+/* --- views */
+
+static void copy_batch(struct history_view *v, const struct batch *b) {
+        history_span_add(&v->span, b);
+        for (guint i = 0; i < b->versions->len; i++) {
+                const struct pending *p = b->versions->pdata[i];
+                if (position_cmp(p->at.pos, v->history->end.pos) > 0)
+                        break; /* its operation is being recorded */
+                g_array_append_val(v->marks, p->at);
+                if (!history_path_within(p->path, v->top))
+                        continue;
+                struct pending *copy = xmalloc(sizeof(*p) + p->path_len + 1 + p->len);
+                *copy = (struct pending){.at = p->at, .len = p->len, .path_len = p->path_len};
+                memcpy(copy->path, p->path, p->path_len + 1u + p->len);
+                g_ptr_array_add(v->waiting, copy);
+        }
+        if (b->forget[0]) {
+                struct forget f = {.pos = b->end.pos};
+                memcpy(f.request, b->forget, sizeof(f.request));
+                g_array_append_val(v->forgets, f);
+        }
+}
+
+static gint by_path(gconstpointer a, gconstpointer b) {
+        return strcmp((*(struct pending *const *)a)->path, (*(struct pending *const *)b)->path);
+}
+
+static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
+        struct history *h = v->history;
+        struct history_meta meta;
+        bool tables_count = false;
+
+        HOLD_AS(home, h->config.home_lock);
+        errint_t r = read_meta(h, &meta);
+        if (r < 0)
+                return r;
+        HOLD(&h->lock);
+        v->span = meta.span;
+        for (guint i = first_waiting(h, meta.serial, &tables_count); i < h->batches->len; i++)
+                copy_batch(v, h->batches->pdata[i]);
+        v->span.end = h->end;
+        v->end_id = tables_count ? meta.next_id : 0;
+        v->versions_max = h->settings.history_versions_max;
+        *ret_age = h->settings.history_age_max;
+        return 0;
+}
+
+static void row_clear(void *row) {
+        history_row_done(row);
+}
+
+errint_t history_view_open(struct history *h, const char *top, struct position live,
+                           struct history_view **ret) {
+        errint_t r = h ? wait_for(h, live) : -ESTALE;
+        uint64_t age = 0;
+
+        if (r < 0)
+                return r;
+        CLEANUP(history_view_closep) struct history_view *v = NEW(struct history_view);
+        v->history = h;
+        v->stored.home = h->config.home;
+        v->top = xstrdup(top);
+        v->waiting = g_ptr_array_new_with_free_func(free);
+        v->marks = g_array_new(FALSE, FALSE, sizeof(struct history_mark));
+        v->forgets = g_array_new(FALSE, FALSE, sizeof(struct forget));
+        v->rows = g_array_new(FALSE, FALSE, sizeof(struct history_row));
+        g_array_set_clear_func(v->rows, row_clear);
+        v->versions = g_array_new(FALSE, FALSE, sizeof(struct history_version));
+        r = take_snapshot(v, &age);
+        if (r < 0)
+                return r;
+        g_ptr_array_sort(v->waiting, by_path); /* stable */
+
+        struct history_mark oldest = {.time = history_now()};
+        oldest.time.sec -= (int64_t)age;
+        if (timestamp_cmp(oldest.time, v->span.begin.time) > 0) {
+                r = history_view_position(v, oldest.time, &oldest.pos);
+                history_span_begin_at(&v->span, oldest);
+        }
+        if (r == 0)
+                *ret = steal_pointer(&v);
+        return r;
+}
+
+void history_view_close(struct history_view *v) {
+        if (!v)
+                return;
+        g_ptr_array_unref(v->waiting);
+        g_array_unref(v->marks);
+        g_array_unref(v->forgets);
+        g_array_unref(v->rows);
+        g_array_unref(v->versions);
+        history_rows_done(&v->stored);
+        free(v->top);
+        free(v);
+}
+
+const struct history_span *history_view_span(const struct history_view *v) {
+        return &v->span;
+}
+
+errint_t history_view_position(struct history_view *v, struct timestamp time,
+                               struct position *ret) {
+        struct history_mark found = v->span.begin;
+        uint64_t id = 0;
+        guint i = v->marks->len;
+
+        while (i > 0 &&
+               timestamp_cmp(g_array_index(v->marks, struct history_mark, i - 1).time, time) > 0)
+                i--;
+        if (i > 0) {
+                found = g_array_index(v->marks, struct history_mark, i - 1);
+        } else {
+                HOLD(v->history->config.home_lock);
+                errint_t r = history_rows_find_time(&v->stored, v->end_id, time, &id, &found);
+                if (r < 0)
+                        return r;
+        }
+        for (size_t g = 0; g < v->span.n_gaps; g++)
+                if (timestamp_cmp(v->span.gaps[g].to.time, time) <= 0 &&
+                    position_cmp(v->span.gaps[g].to.pos, found.pos) > 0)
+                        found = v->span.gaps[g].to;
+        *ret = position_cmp(found.pos, v->span.begin.pos) > 0 ? found.pos : v->span.begin.pos;
+        return 0;
+}
+
+/* The last versions that a bisection looks at are the neighbors of `pos`. */
+static errint_t stored_neighbors(struct history_view *v, struct position pos,
+                                 struct position *before, struct position *after) {
+        HOLD(v->history->config.home_lock);
+        for (uint64_t low = 1, high = v->end_id; low < high;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                const uint64_t middle = low + (high - low) / 2;
+                errint_t r = history_rows_next(&v->stored, middle - 1, &row);
+                if (r < 0 && r != -ENOENT)
+                        return r;
+                if (r == 0 && position_cmp(row.version.at.pos, pos) <= 0) {
+                        *before = row.version.at.pos;
+                        low = row.id + 1;
+                } else {
+                        *after = r == 0 ? row.version.at.pos : *after;
+                        high = middle;
+                }
+        }
+        return 0;
+}
+
+static void narrow(struct position known, struct position pos, struct position *before,
+                   struct position *after) {
+        if (position_cmp(known, pos) <= 0 && position_cmp(known, *before) > 0)
+                *before = known;
+        if (position_cmp(known, pos) > 0 && position_cmp(known, *after) < 0)
+                *after = known;
+}
+
+/* Sequences ascend over all epochs, so that of `pos` lies between those of its neighbors. */
+errint_t history_view_check(struct history_view *v, struct position pos) {
+        struct position before = {0}, after = {UINT64_MAX, UINT64_MAX};
+        errint_t r = stored_neighbors(v, pos, &before, &after);
+
+        if (r < 0)
+                return r;
+        narrow(v->span.begin.pos, pos, &before, &after);
+        narrow(v->span.end.pos, pos, &before, &after);
+        for (guint i = 0; i < v->marks->len; i++)
+                narrow(g_array_index(v->marks, struct history_mark, i).pos, pos, &before, &after);
+        for (const struct history_gap *g = v->span.gaps; g < v->span.gaps + v->span.n_gaps; g++) {
+                if (g->patterns[0])
+                        continue;
+                /* Across a gap the sequence can go back, if the cluster discarded operations. */
+                if (position_cmp(g->from.pos, pos) <= 0 && position_cmp(pos, g->to.pos) < 0)
+                        return 0;
+                narrow(g->from.pos, pos, &before, &after);
+                narrow(g->to.pos, pos, &before, &after);
+        }
+        return before.seq <= pos.seq && pos.seq <= after.seq ? 0 : -ENOENT;
+}
+
+/* The first stored path of the view above `cursor`, into v->path and v->entry. */
+static errint_t next_stored(struct history_view *v, const char *cursor) {
+        struct home *home = v->history->config.home;
+        g_autofree char *below = g_strconcat(v->top, v->top[1] ? "/" : "", NULL);
+
+        if (v->end_id == 0)
+                return -ENOENT;
+        if (strcmp(cursor, v->top) < 0) {
+                errint_t r = history_db_get_entry(home, v->top, &v->entry);
+                (void)g_strlcpy(v->path, v->top, sizeof(v->path));
+                if (r != -ENOENT)
+                        return r;
+        }
+        errint_t r = history_db_next_entry(home, strcmp(cursor, below) < 0 ? below : cursor,
+                                           v->path, &v->entry);
+        return r == 0 && !history_path_within(v->path, v->top) ? -ENOENT : r;
+}
+
+static guint waiting_above(const struct history_view *v, const char *cursor) {
+        guint low = 0, high = v->waiting->len;
+
+        while (low < high) {
+                guint middle = low + (high - low) / 2;
+                if (strcmp(((struct pending *)v->waiting->pdata[middle])->path, cursor) <= 0)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low;
+}
+
+/* Takes the versions of v->path from the newest backwards. */
+struct collection {
+        struct history_view *view;
+        struct position after, forgotten;
+        struct history_mark floor;
+};
+
+/* False: no older one is wanted. */
+static bool collect(struct collection *c, const struct history_version *version) {
+        GArray *versions = c->view->versions;
+
+        if (position_cmp(version->at.pos, c->forgotten) <= 0 ||
+            versions->len == c->view->versions_max) {
+                c->floor = version->at;
+                return false;
+        }
+        if (position_cmp(version->at.pos, c->after) <= 0)
+                return false;
+        g_array_prepend_vals(versions, version, 1);
+        return true;
+}
+
+static errint_t collect_all(struct collection *c, guint from, guint to) {
+        struct history_view *v = c->view;
+
+        while (to-- > from) {
+                const struct history_version version = pending_version(v->waiting->pdata[to]);
+                if (!collect(c, &version))
+                        return 0;
+        }
+        for (size_t i = v->entry.n; i-- > 0;) {
+                struct history_row row = {0};
+                if (v->entry.refs[i].id >= v->end_id)
+                        continue;
+                errint_t r = history_rows_get(&v->stored, v->entry.refs[i].id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? -EBADMSG : r;
+                g_array_append_val(v->rows, row);
+                if (!collect(c, &row.version))
+                        break;
+        }
+        return 0;
+}
+
+errint_t history_view_next(struct history_view *v, const char *cursor, struct position after,
+                           struct history_path *ret) {
+        const guint from = waiting_above(v, cursor);
+        const struct pending *waiting = from < v->waiting->len ? v->waiting->pdata[from] : NULL;
+        g_autofree char *copy = g_strdup(cursor);
+
+        g_array_set_size(v->rows, 0);
+        g_array_set_size(v->versions, 0);
+        HOLD(v->history->config.home_lock);
+        errint_t r = next_stored(v, copy);
+        if (r < 0 && (r != -ENOENT || !waiting))
+                return r;
+        if (waiting && (r < 0 || strcmp(waiting->path, v->path) < 0)) {
+                (void)g_strlcpy(v->path, waiting->path, sizeof(v->path));
+                v->entry.floor = (struct history_mark){0};
+                v->entry.n = 0;
+        }
+        struct collection c = {.view = v, .after = after, .floor = v->entry.floor};
+        if (position_cmp(after, v->span.begin.pos) < 0)
+                c.after = v->span.begin.pos;
+        for (guint i = 0; i < v->forgets->len; i++) {
+                const struct forget *f = &g_array_index(v->forgets, struct forget, i);
+                if (history_forget_covers(f->request, v->path))
+                        c.forgotten = f->pos;
+        }
+        r = collect_all(&c, from, waiting_above(v, v->path));
+        if (position_cmp(c.floor.pos, v->span.begin.pos) <= 0)
+                c.floor = (struct history_mark){0};
+        *ret = (struct history_path){.path = v->path,
+                                     .floor = c.floor,
+                                     .versions = (void *)v->versions->data,
+                                     .n = v->versions->len};
+        return r;
+}
+
+/* --- contents */
+
+/* One step back in an inode's contents: a stored version or one that waits. */
+struct step {
+        uint64_t id;
+        const struct pending_content *waiting;
+};
+
+struct chain {
+        struct history *history;
+        struct history_rows *stored;
+        uint64_t ino;
+        struct position at, live_pos;
+        GArray *steps; /* oldest first */
+        bool complete; /* the last step depends on nothing */
+};
+
+static void chain_add(struct chain *c, struct position pos, struct step step, bool depends) {
+        if (c->complete || position_cmp(pos, c->at) <= 0 || position_cmp(pos, c->live_pos) > 0)
+                return;
+        g_array_append_val(c->steps, step);
+        c->complete = !depends;
+}
+
+static errint_t chain_add_stored(struct chain *c) {
+        for (uint64_t id = 0; !c->complete;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                errint_t r = history_db_next_content(c->stored->home, c->ino, id, &id);
+                if (r == 0)
+                        r = history_rows_get(c->stored, id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? 0 : r;
+                chain_add(c, row.version.at.pos, (struct step){.id = id},
+                          row.place.kind == CONTENT_PATCH);
+        }
+        return 0;
+}
+
+static errint_t chain_find(struct chain *c) {
+        struct history *h = c->history;
+        g_autoptr(GPtrArray) waiting = g_ptr_array_new(); /* newest first */
+        struct history_meta meta;
+        bool tables_count = false;
+        errint_t r = read_meta(h, &meta);
+
+        if (r < 0)
+                return r;
+        {
+                HOLD(&h->lock);
+                guint first = first_waiting(h, meta.serial, &tables_count);
+                for (guint i = h->batches->len; i-- > first;) {
+                        const struct batch *b = h->batches->pdata[i];
+                        struct pending *p = g_hash_table_lookup(b->contents, &c->ino);
+                        for (; p; p = p->content->earlier)
+                                if (position_cmp(p->at.pos, h->end.pos) <= 0)
+                                        g_ptr_array_add(waiting, p);
+                }
+        }
+        r = tables_count && meta.next_id > 0 ? chain_add_stored(c) : 0;
+        for (guint i = waiting->len; i-- > 0;) {
+                const struct pending *p = waiting->pdata[i];
+                chain_add(c, p->at.pos, (struct step){.waiting = p->content},
+                          p->content->place.kind == CONTENT_PATCH);
+        }
+        return r;
+}
+
+static errint_t restore(struct history *h, const struct history_place *place, const uint8_t *data,
+                        struct blob *next, struct blob **ret) {
+        cleanup_free uint8_t *stored = NULL, *raw = NULL;
+        errint_t r = place->kind == CONTENT_NONE ? -ENODATA : 0;
+
+        if (r == 0 && place->n_extents > 0) {
+                data = stored = try_malloc(place->stored_len);
+                r = !stored ? -ENOMEM
+                            : content_read(h->config.content, place->extents, place->n_extents,
+                                           stored, place->stored_len, place->crc);
+        }
+        if (r == 0 && place->form == FORM_ZSTD) {
+                raw = try_malloc(place->raw_len);
+                r = raw ? decompress_zstd(data, place->stored_len, raw, place->raw_len) : -ENOMEM;
+                data = raw;
+        }
+        if (r < 0)
+                return r;
+        return place->kind == CONTENT_PLAIN ? blob_from_bytes(data, place->raw_len, ret)
+                                            : history_patch_apply(data, place->raw_len, next, ret);
+}
+
+static errint_t step_back(const struct chain *c, struct step step, struct blob *next,
+                          struct blob **ret) {
+        struct history *h = c->history;
+        CLEANUP(history_row_done) struct history_row row = {0};
+
+        if (step.waiting && step.waiting->blob) {
+                *ret = blob_ref(step.waiting->blob);
+                return 0;
+        }
+        if (step.waiting)
+                return restore(h, &step.waiting->place, step.waiting->data, next, ret);
+        errint_t r = history_rows_get(c->stored, step.id, &row);
+        return r < 0 ? r : restore(h, &row.place, row.inlined, next, ret);
+}
+
+/* An append leaves no content behind, so the result may have to be cut off. The digest tells
+ * whether a step was missing. */
+static errint_t cut_to(const struct path_state *state, struct blob *content, struct blob **ret) {
+        CLEANUP(blob_unrefp) struct blob *cut = NULL;
+
+        if (blob_size(content) < state->size)
+                return -ENODATA;
+        errint_t r = blob_edit(content, state->size, NULL, 0, NULL, 0, state->size, &cut);
+        if (r < 0 || version_check(cut) != state->check)
+                return r < 0 ? r : -ENODATA;
+        *ret = steal_pointer(&cut);
+        return 0;
+}
+
+errint_t history_content(struct history *h, const struct path_state *state, struct position at,
+                         struct blob *live, struct position live_pos, struct blob **ret) {
+        errint_t r = cut_to(state, live, ret);
+
+        if (r != -ENODATA)
+                return r;
+        r = h ? wait_for(h, live_pos) : -ESTALE;
+        if (r < 0)
+                return r;
+        g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct step));
+        CLEANUP(blob_unrefp) struct blob *content = blob_ref(live);
+        CLEANUP(history_rows_done) struct history_rows stored = {.home = h->config.home};
+        struct chain c = {h, &stored, state->ino, at, live_pos, steps, false};
+        HOLD(h->config.home_lock);
+        r = chain_find(&c);
+        for (guint i = steps->len; r == 0 && i-- > 0;) {
+                struct blob *older = NULL;
+                r = step_back(&c, g_array_index(steps, struct step, i), content, &older);
+                blob_unref(content);
+                content = older;
+        }
+        return r < 0 ? r : cut_to(state, content, ret);
+}

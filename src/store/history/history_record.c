@@ -1,0 +1,441 @@
+/* history_record.c: opening the history, and the versions that wait in memory. */
+#include "history_private.h"
+
+#include "base/env.h"
+#include "base/log.h"
+
+#include <sys/stat.h>
+
+#define MEMORY_DUE   (2 * MIB)
+#define MEMORY_FULL  (4 * MIB)
+#define ALLOCATION   24u  /* malloc's overhead, and a pointer in an array */
+#define TEMP_REACH   256u /* versions of other paths that may lie within a replace */
+#define TEMP_SECONDS 60
+#define TEMP_BYTES   (16 * KIB) /* of a temporary file's versions */
+
+struct timestamp history_now(void) {
+        struct timestamp t;
+
+        env_system()->realtime(NULL, &t.sec, &t.nsec);
+        return t;
+}
+
+/* --- batches */
+
+static void content_free(struct pending_content *c) {
+        if (!c)
+                return;
+        free(c->place.extents);
+        free(c->data);
+        blob_unref(c->blob);
+        free(c);
+}
+
+static void pending_free(void *pending) {
+        content_free(((struct pending *)pending)->content);
+        free(pending);
+}
+
+static uint64_t pending_memory(const struct pending *p) {
+        return sizeof(*p) + p->path_len + p->len + ALLOCATION;
+}
+
+static void batch_free(void *batch) {
+        struct batch *b = batch;
+
+        g_hash_table_destroy(b->contents);
+        g_clear_pointer(&b->by_path, g_ptr_array_unref);
+        g_ptr_array_unref(b->versions);
+        free(b);
+}
+
+static struct batch *open_batch(const struct history *h) {
+        return h->batches->pdata[h->batches->len - 1];
+}
+
+static struct batch *batch_add(struct history *h, uint64_t serial) {
+        struct batch *b = NEW(struct batch);
+
+        b->serial = serial;
+        b->memory = sizeof(*b) + KIB;
+        b->versions = g_ptr_array_new_with_free_func(pending_free);
+        b->contents = g_hash_table_new(g_int64_hash, g_int64_equal);
+        g_ptr_array_add(h->batches, b);
+        return b;
+}
+
+/* Returns the batch that was closed. */
+static struct batch *close_batch(struct history *h) {
+        struct batch *b = open_batch(h);
+
+        b->end = h->end;
+        (void)batch_add(h, b->serial + 1);
+        return b;
+}
+
+static void restart(struct history *h) {
+        struct batch *b = open_batch(h);
+
+        if (b->versions->len > 0) {
+                (void)close_batch(h);
+                b = open_batch(h);
+        }
+        b->restart = true;
+        b->begin = h->end;
+}
+
+static struct history_backlog backlog(const struct history *h) {
+        uint64_t memory = 0, kept = 0;
+
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                memory += b->memory;
+                kept += b->kept;
+        }
+        return (struct history_backlog){.due = h->urgent || memory > MEMORY_DUE ||
+                                               memory + kept > h->settings.history_bytes_max,
+                                        .full = memory > MEMORY_FULL,
+                                        .kept = kept};
+}
+
+struct history_backlog history_backlog(struct history *h) {
+        if (!h)
+                return (struct history_backlog){0};
+        HOLD(&h->lock);
+        return backlog(h);
+}
+
+void history_capture(struct history *h, struct position pos) {
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        h->end.pos = pos;
+        if (h->batches->len > 1 && open_batch(h)->versions->len == 0 && !open_batch(h)->restart)
+                ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
+                        h->end; /* a retry */
+        else
+                (void)close_batch(h);
+        g_ptr_array_set_size(h->captured, 0);
+        for (guint i = 0; i + 1 < h->batches->len; i++)
+                g_ptr_array_add(h->captured, h->batches->pdata[i]);
+        h->captured_settings = h->settings;
+        h->urgent = h->fresh = false;
+}
+
+/* --- opening */
+
+static errint_t load(struct history *h, struct position pos, struct history_meta *meta) {
+        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        errint_t r = history_db_get_meta(h->config.home, meta);
+
+        if (r == 0 && position_cmp(meta->span.end.pos, pos) != 0)
+                r = -ESTALE;
+        if (r == 0)
+                r = history_db_extents(h->config.home, extents);
+        return r < 0 ? r
+                     : content_mark_used(h->config.content, (void *)extents->data, extents->len);
+}
+
+errint_t history_open(const struct history_config *config, const struct state *state,
+                      struct history **ret) {
+        struct history *h = NEW(struct history);
+        struct history_meta meta = {0};
+
+        h->config = *config;
+        enc_init(&h->version, HISTORY_VALUE_MAX);
+        enc_init(&h->prelude, HISTORY_VALUE_MAX);
+        (void)pthread_mutex_init(&h->lock, NULL);
+        h->settings = *tree_settings(state->tree);
+        h->batches = g_ptr_array_new_with_free_func(batch_free);
+        h->captured = g_ptr_array_new();
+        h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        errint_t r = load(h, state->pos, &meta);
+        if (r < 0 && r != -ENOENT && r != -ESTALE && r != -EBADMSG) {
+                history_close(h);
+                return r;
+        }
+        if (r < 0 && r != -ENOENT)
+                log_warning("store: the history is damaged and starts anew; the tree is intact");
+        (void)batch_add(h, meta.serial + 1);
+        h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
+        h->unowned = r < 0 && r != -ENOENT;
+        h->fresh = r < 0;
+        atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
+        if (r < 0)
+                restart(h);
+        *ret = h;
+        return 0;
+}
+
+void history_close(struct history *h) {
+        if (!h)
+                return;
+        g_ptr_array_unref(h->captured);
+        g_ptr_array_unref(h->batches);
+        g_array_unref(h->freed);
+        enc_done(&h->version);
+        enc_done(&h->prelude);
+        (void)pthread_mutex_destroy(&h->lock);
+        free(h);
+}
+
+/* --- versions */
+
+static struct pending *pending_new(const char *path, const struct history_version *v,
+                                   struct enc *e) {
+        size_t path_len = strlen(path);
+
+        enc_reset(e);
+        history_version_encode(v, e);
+        POST(e->err == 0);
+        struct pending *p = xmalloc(sizeof(*p) + path_len + 1 + e->len);
+        *p = (struct pending){.at = v->at,
+                              .ino = v->was.ino,
+                              .len = (uint32_t)e->len,
+                              .what = (uint16_t)v->what,
+                              .path_len = (uint16_t)path_len};
+        memcpy(p->path, path, path_len + 1);
+        memcpy(p->path + path_len + 1, e->data, e->len);
+        return p;
+}
+
+static struct pending *content_of_now(const struct batch *b, uint64_t ino, struct position now) {
+        struct pending *p = g_hash_table_lookup(b->contents, &ino);
+        return p && position_cmp(p->at.pos, now) == 0 ? p : NULL;
+}
+
+static void add(struct history *h, const struct version_note *n, struct history_version v) {
+        struct batch *b = open_batch(h);
+
+        v.what |= n->what;
+        v.was = n->was;
+        v.other = n->other && v.prelude_len > 0 ? strrchr(n->other, '/') + 1 : n->other;
+        v.other_len = v.other ? strlen(v.other) : 0;
+        struct pending *p = pending_new(n->path, &v, &h->version);
+        g_ptr_array_add(b->versions, p);
+        b->memory += pending_memory(p);
+
+        bool same = blob_size(n->after) == n->was.size && version_check(n->after) == n->was.check;
+        if (n->was.size == 0 || same || content_of_now(b, p->ino, p->at.pos))
+                return;
+        p->content = NEW(struct pending_content);
+        p->content->blob = blob_ref(n->content);
+        p->content->earlier = g_hash_table_lookup(b->contents, &p->ino);
+        g_hash_table_replace(b->contents, &p->ino, p);
+}
+
+static bool same_directory(const char *a, const char *b) {
+        size_t n = (size_t)(strrchr(a, '/') - a);
+        return strncmp(a, b, n + 1) == 0 && !strchr(b + n + 1, '/');
+}
+
+/* The index of the version that created the temporary file, if all its versions can be folded. */
+static bool find_creation(const struct batch *b, const char *path, struct history_mark now,
+                          guint *ret) {
+        size_t bytes = 0;
+
+        for (guint back = 1; back <= MIN_OF(b->versions->len, TEMP_REACH); back++) {
+                const guint i = b->versions->len - back;
+                const struct pending *p = b->versions->pdata[i];
+                if (strcmp(p->path, path) != 0)
+                        continue;
+                bytes += p->len;
+                if (p->content || bytes > TEMP_BYTES || p->what & VERSION_REPLACED ||
+                    p->at.pos.epoch != now.pos.epoch)
+                        return false;
+                *ret = i;
+                if (p->what & VERSION_CREATED)
+                        return p->what == VERSION_CREATED &&
+                               p->at.time.sec >= now.time.sec - TEMP_SECONDS;
+        }
+        return false;
+}
+
+/* A new file is renamed over its neighbor: its versions become the prelude of the target's. */
+static bool add_replace(struct history *h, const struct version_list *l, struct history_version v) {
+        struct batch *b = open_batch(h);
+        guint at = 0;
+
+        if (l->n != 2)
+                return false;
+        bool first_moves = (l->notes[0].what & VERSION_MOVED_OUT) != 0;
+        const struct version_note *temp = &l->notes[!first_moves], *target = &l->notes[first_moves];
+        if (!(temp->what & VERSION_MOVED_OUT) || !(target->what & VERSION_REPLACED) ||
+            S_ISDIR(temp->was.mode) || !same_directory(temp->path, target->path) ||
+            history_excludes(h->settings.history_exclude, target->path) ||
+            !find_creation(b, temp->path, v.at, &at))
+                return false;
+        enc_reset(&h->prelude);
+        while (at < b->versions->len) {
+                const struct pending *p = b->versions->pdata[at];
+                if (strcmp(p->path, temp->path) != 0) {
+                        at++;
+                        continue;
+                }
+                const struct history_version step = pending_version(p);
+                history_prelude_add(&v, step.at.pos.seq, &step.was, &h->prelude);
+                b->memory -= pending_memory(p);
+                g_ptr_array_remove_index(b->versions, at);
+        }
+        history_prelude_add(&v, v.at.pos.seq, &temp->was, &h->prelude);
+        POST(h->prelude.err == 0);
+        v.prelude = h->prelude.data;
+        v.prelude_len = h->prelude.len;
+        add(h, target, v);
+        return true;
+}
+
+static void add_all(struct history *h, const struct version_list *l, struct history_version v) {
+        for (size_t i = 0; i < l->n; i++)
+                if (!history_excludes(h->settings.history_exclude, l->notes[i].path))
+                        add(h, &l->notes[i], v);
+}
+
+/* Reduces an old content to a patch if its inode lives on. False: it needs none. */
+static bool make_patch(struct pending_content *c, const struct blob *next) {
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, 2 * LIMIT_FILE_SIZE_MAX);
+        bool needed = history_patch_encode(c->blob, next, &e);
+        if (e.err < 0 || (needed && e.len > blob_allocated(c->blob) / 2))
+                return true; /* the whole content is about as cheap, and depends on nothing */
+        blob_unref(steal_pointer(&c->blob));
+        c->place = (struct history_place){
+                .kind = CONTENT_PATCH, .raw_len = e.len, .stored_len = e.len};
+        c->data = needed ? xrealloc(steal_pointer(&e.data), e.len) : NULL;
+        return needed;
+}
+
+/* For the contents whose extents were not kept. */
+static void finish_contents(struct batch *b, const struct version_list *l, struct position now) {
+        for (size_t i = 0; i < l->n; i++) {
+                const struct version_note *n = &l->notes[i];
+                struct pending *p = content_of_now(b, n->was.ino, now);
+                if (!p || strcmp(p->path, n->path) != 0)
+                        continue;
+                struct pending_content *c = p->content;
+                if (!c->blob || !n->after || make_patch(c, n->after)) {
+                        b->memory += sizeof(*c) + 3 * ALLOCATION + blob_allocated(c->blob) +
+                                     (c->data ? c->place.stored_len : 0);
+                        continue;
+                }
+                if (c->earlier)
+                        g_hash_table_replace(b->contents, &c->earlier->ino, c->earlier);
+                else
+                        g_hash_table_remove(b->contents, &p->ino);
+                content_free(steal_pointer(&p->content));
+        }
+}
+
+bool history_offer(struct history *h, uint64_t ino, const struct history_place *place) {
+        if (!h)
+                return false;
+        HOLD(&h->lock);
+        struct batch *b = open_batch(h);
+        struct pending *p = g_hash_table_lookup(b->contents, &ino);
+        if (!p || position_cmp(p->at.pos, h->end.pos) <= 0 || !p->content->blob ||
+            blob_size(p->content->blob) != place->raw_len)
+                return false;
+        blob_unref(steal_pointer(&p->content->blob));
+        p->content->place = *place;
+        p->content->written = true;
+        b->kept += place->stored_len;
+        return true;
+}
+
+/* --- settings */
+
+/* Takes effect at h->end. */
+static void take_settings(struct history *h, const struct settings *next) {
+        const struct settings *was = &h->settings;
+        bool on = versions_enabled(was);
+
+        if (on != versions_enabled(next)) {
+                restart(h);
+                h->urgent |= on;
+        } else if (on && strcmp(was->history_forget, next->history_forget) != 0) {
+                memcpy(close_batch(h)->forget, next->history_forget, HISTORY_FORGET_TEXT);
+                h->urgent = true;
+        } else if (on && was->history_exclude[0] &&
+                   strcmp(was->history_exclude, next->history_exclude) != 0) {
+                struct batch *b = close_batch(h);
+                b->has_gap = true;
+                b->gap.to = h->end;
+                memcpy(b->gap.patterns, was->history_exclude, SETTING_TEXT_MAX);
+        }
+        h->urgent |= on && (next->history_age_max < was->history_age_max ||
+                            next->history_versions_max < was->history_versions_max ||
+                            next->history_bytes_max < was->history_bytes_max);
+        h->settings = *next;
+}
+
+/* --- operations */
+
+void history_record_begin(struct history *h, const struct store_record *r, bool stuck) {
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        const struct history_version v = {
+                .at = {r->pos, r->op->time}, .node = r->op->origin.node, .caller = r->op->caller};
+        struct batch *b = open_batch(h);
+        if (r->changes->versions.n == 0)
+                return;
+        if (stuck && backlog(h).full) {
+                h->end = v.at;
+                restart(h);
+                return;
+        }
+        if (h->fresh && timestamp_cmp(v.at.time, b->begin.time) < 0)
+                b->begin.time = v.at.time; /* replayed: the history began in an earlier run */
+        h->fresh = false;
+        if (!add_replace(h, &r->changes->versions, v))
+                add_all(h, &r->changes->versions, v);
+}
+
+void history_record_end(struct history *h, const struct store_record *r) {
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        finish_contents(open_batch(h), &r->changes->versions, r->pos);
+        h->end.pos = r->pos;
+        if (r->changes->n > 0)
+                h->end.time = r->op->time;
+        if (r->op->kind == OP_SETTING && r->changes->n > 0) {
+                struct settings next = h->settings;
+                (void)settings_set(&next, r->op->setting.name.text, r->op->setting.name.len,
+                                   r->op->setting.text, r->op->setting.len); /* apply took it */
+                take_settings(h, &next);
+        }
+}
+
+void history_replaced(struct history *h, const struct state *old, const struct state *now) {
+        CLEANUP(version_list_done) struct version_list l = {0};
+        const struct settings *next = tree_settings(now->tree);
+
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        const struct history_mark from = h->end, to = {now->pos, history_now()};
+        bool same = position_cmp(now->pos, from.pos) == 0 &&
+                    hash128_equal(tree_digest(old->tree), tree_digest(now->tree));
+        if (same)
+                return;
+        /* A missed request to forget names no path that is known here, so everything goes. */
+        bool goes_on = versions_enabled(&h->settings) && versions_enabled(next) &&
+                       from.pos.seq > 0 && position_cmp(now->pos, from.pos) > 0 &&
+                       strcmp(h->settings.history_forget, next->history_forget) == 0;
+        h->end = to;
+        h->fresh = false;
+        if (!goes_on) {
+                restart(h);
+                h->settings = *next;
+                return;
+        }
+        versions_between(old->tree, now->tree, &l);
+        add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP});
+        finish_contents(open_batch(h), &l, to.pos);
+        struct batch *b = close_batch(h);
+        b->has_gap = true;
+        b->gap = (struct history_gap){.from = from, .to = to};
+        take_settings(h, next);
+}

@@ -1,0 +1,233 @@
+/* history_rows.c: see history_rows.h. */
+#include "history_rows.h"
+
+/* Before compression. Reading or deleting one record decodes its whole block. */
+static const size_t block_bytes[] = {[HISTORY_VERSIONS] = 8 * KIB, [HISTORY_PLACES] = 2 * KIB};
+#define INDEX_BYTES 16u /* of a version in the rows that name it */
+
+void history_row_done(struct history_row *row) {
+        free(row->place.extents);
+        free(row->memory);
+        *row = (struct history_row){0};
+}
+
+void history_rows_done(struct history_rows *r) {
+        for (size_t i = 0; i < ARRAY_LEN(r->tables); i++) {
+                history_block_done(&r->tables[i].read);
+                history_block_done(&r->tables[i].added);
+                g_clear_pointer(&r->tables[i].deleted, g_array_unref);
+        }
+        enc_done(&r->scratch);
+}
+
+/* --- reading */
+
+/* The first record from `id` on. It is in the table's `read` block. */
+static errint_t find(struct history_rows *r, enum history_table table, uint64_t id,
+                     const struct history_item **ret) {
+        struct history_block *b = &r->tables[table].read;
+
+        if (b->n == 0 || id < b->items[0].id || id > history_block_key(b)) {
+                history_block_done(b);
+                errint_t error = history_db_next_block(r->home, table, id, b);
+                if (error < 0)
+                        return error;
+        }
+        size_t low = 0, high = b->n - 1;
+        while (low < high) {
+                size_t middle = low + (high - low) / 2;
+                if (b->items[middle].id < id)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        *ret = &b->items[low];
+        return 0;
+}
+
+static errint_t get_place(struct history_rows *r, uint64_t id, struct history_place *ret) {
+        const struct history_item *item = NULL;
+        errint_t error = find(r, HISTORY_PLACES, id, &item);
+
+        if (error < 0 || item->id != id)
+                return error < 0 && error != -ENOENT ? error : -EBADMSG;
+        return history_place_decode(r->tables[HISTORY_PLACES].read.records.data + item->record_at,
+                                    item->record_len, ret);
+}
+
+errint_t history_rows_next(struct history_rows *r, uint64_t after, struct history_row *ret) {
+        CLEANUP(history_row_done) struct history_row row = {0};
+        const struct history_block *b = &r->tables[HISTORY_VERSIONS].read;
+        const struct history_item *item = NULL;
+        errint_t error = find(r, HISTORY_VERSIONS, after + 1, &item);
+
+        if (error < 0)
+                return error;
+        uint8_t *memory = xmalloc(item->record_len + item->inlined_len + 1);
+        memcpy(memory, b->records.data + item->record_at, item->record_len);
+        if (item->inlined_len > 0)
+                row.inlined = memcpy(memory + item->record_len, b->contents.data + item->inlined_at,
+                                     item->inlined_len);
+        row.id = item->id;
+        row.memory = memory;
+        error = history_record_decode(memory, item->record_len, row.inlined, item->inlined_len,
+                                      &row.version, &row.place);
+        if (error == 0 && row.place.kind != CONTENT_NONE && !row.inlined)
+                error = get_place(r, row.id, &row.place);
+        if (error < 0)
+                return error;
+        *ret = row;
+        memset(&row, 0, sizeof(row)); /* moved */
+        return 0;
+}
+
+errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_row *ret) {
+        errint_t error = history_rows_next(r, id - 1, ret);
+
+        if (error < 0 || ret->id == id)
+                return error;
+        history_row_done(ret);
+        return -ENOENT;
+}
+
+errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct timestamp time,
+                                uint64_t *ret_id, struct history_mark *ret) {
+        *ret_id = 0;
+        for (uint64_t low = 1, high = end_id; low < high;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                uint64_t middle = low + (high - low) / 2;
+                errint_t error = history_rows_next(r, middle - 1, &row);
+                if (error < 0 && error != -ENOENT)
+                        return error;
+                if (error < 0 || timestamp_cmp(row.version.at.time, time) > 0) {
+                        high = middle;
+                        continue;
+                }
+                *ret_id = row.id;
+                *ret = row.version.at;
+                low = row.id + 1;
+        }
+        return 0;
+}
+
+/* --- writing */
+
+/* Empties the block. */
+static errint_t write_block(struct history_rows *r, enum history_table table,
+                            struct history_block *block) {
+        errint_t error = block->n > 0 ? history_db_put_block(r->home, table, block) : 0;
+
+        history_block_done(block);
+        return error;
+}
+
+static struct enc *begin_record(struct history_rows *r) {
+        r->scratch.max = HISTORY_VALUE_MAX;
+        enc_reset(&r->scratch);
+        return &r->scratch;
+}
+
+static errint_t add_record(struct history_rows *r, enum history_table table, uint64_t id,
+                           const void *inlined, size_t inlined_len) {
+        struct history_block *b = &r->tables[table].added;
+
+        if (r->scratch.err < 0)
+                return r->scratch.err;
+        history_block_add(b, id, r->scratch.data, r->scratch.len, inlined, inlined_len);
+        return b->records.len + b->contents.len >= block_bytes[table] ? write_block(r, table, b)
+                                                                      : 0;
+}
+
+errint_t history_rows_add(struct history_rows *r, const struct history_new_row *row,
+                          uint64_t *ret_bytes) {
+        const struct history_place *place = &row->place;
+
+        history_record_encode(row->version, place, begin_record(r));
+        *ret_bytes = INDEX_BYTES * (1 + 2 * place->n_extents) + r->scratch.len + place->stored_len;
+        errint_t error = add_record(r, HISTORY_VERSIONS, row->id, row->inlined,
+                                    row->inlined ? place->stored_len : 0);
+        if (error == 0 && place->n_extents > 0) {
+                history_place_encode(place, begin_record(r));
+                error = add_record(r, HISTORY_PLACES, row->id, NULL, 0);
+        }
+        if (error < 0 || place->kind == CONTENT_NONE)
+                return error;
+        return history_db_put_content(r->home, row->ino, row->id);
+}
+
+static void delete_later(struct history_rows *r, enum history_table table, uint64_t id) {
+        if (!r->tables[table].deleted)
+                r->tables[table].deleted = g_array_new(FALSE, FALSE, sizeof(id));
+        g_array_append_val(r->tables[table].deleted, id);
+}
+
+void history_rows_delete(struct history_rows *r, uint64_t id) {
+        delete_later(r, HISTORY_VERSIONS, id);
+}
+
+static errint_t delete_content(struct history_rows *r, uint64_t id, GArray *freed) {
+        CLEANUP(history_row_done) struct history_row row = {0};
+        errint_t error = history_rows_get(r, id, &row);
+
+        if (error < 0 || row.place.kind == CONTENT_NONE)
+                return error;
+        if (row.place.n_extents > 0)
+                delete_later(r, HISTORY_PLACES, id);
+        g_array_append_vals(freed, row.place.extents, (guint)row.place.n_extents);
+        return history_db_delete_content(r->home, row.version.was.ino, id);
+}
+
+static gint by_id(gconstpointer a, gconstpointer b) {
+        uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+        return x < y ? -1 : x > y;
+}
+
+/* Rewrites the block of ids[*at] without the ids that it has, and advances *at past them. */
+static errint_t delete_from_block(struct history_rows *r, enum history_table table,
+                                  const GArray *ids, guint *at, GArray *freed) {
+        CLEANUP(history_block_done) struct history_block rest = {0};
+        struct history_block *b = &r->tables[table].read;
+        const struct history_item *x = NULL;
+        const uint64_t *id = (const void *)ids->data;
+        errint_t error = find(r, table, id[*at], &x);
+
+        if (error < 0 || x->id != id[*at])
+                return error < 0 && error != -ENOENT ? error : -EBADMSG;
+        for (x = b->items; error == 0 && x < b->items + b->n; x++) {
+                if (*at == ids->len || id[*at] != x->id) {
+                        history_block_add(&rest, x->id, b->records.data + x->record_at,
+                                          x->record_len,
+                                          x->inlined_len ? b->contents.data + x->inlined_at : NULL,
+                                          x->inlined_len);
+                        continue;
+                }
+                ++*at;
+                if (table == HISTORY_VERSIONS)
+                        error = delete_content(r, x->id, freed);
+        }
+        if (error == 0)
+                error = history_db_delete_block(r->home, table, history_block_key(b));
+        history_block_done(b);
+        return error < 0 ? error : write_block(r, table, &rest);
+}
+
+static errint_t delete_all(struct history_rows *r, enum history_table table, GArray *freed) {
+        g_autoptr(GArray) ids = g_steal_pointer(&r->tables[table].deleted);
+        errint_t error = 0;
+
+        if (ids)
+                g_array_sort(ids, by_id);
+        for (guint at = 0; error == 0 && ids && at < ids->len;)
+                error = delete_from_block(r, table, ids, &at, freed);
+        return error;
+}
+
+errint_t history_rows_flush(struct history_rows *r, GArray *freed) {
+        errint_t error = write_block(r, HISTORY_VERSIONS, &r->tables[HISTORY_VERSIONS].added);
+
+        if (error == 0)
+                error = write_block(r, HISTORY_PLACES, &r->tables[HISTORY_PLACES].added);
+        if (error == 0)
+                error = delete_all(r, HISTORY_VERSIONS, freed);
+        return error < 0 ? error : delete_all(r, HISTORY_PLACES, freed);
+}

@@ -1,0 +1,48 @@
+/* history_rows.h (private to store): versions by id. They are stored in compressed blocks, as
+ * neighbors have most of their bytes in common. The caller holds the home's lock. */
+#pragma once
+
+#include "history_db.h"
+
+/* One version. It owns what it points to; all zeros is an empty one. */
+struct history_row {
+        uint64_t id;
+        struct history_version version;
+        struct history_place place; /* kind 0: the version has no content of its own */
+        const uint8_t *inlined;     /* the content, if it is not in extents */
+        void *memory;
+};
+void history_row_done(struct history_row *row);
+
+/* Keeps the blocks that were read last, and changes that are not written yet. Begin with all zeros
+ * but `home`. */
+struct history_rows {
+        struct home *home;
+        struct history_pending_table {
+                struct history_block read, added;
+                GArray *deleted; /* ids */
+        } tables[HISTORY_PLACES + 1];
+        struct enc scratch;
+};
+void history_rows_done(struct history_rows *r);
+
+/* -ENOENT: there is no such version. Changes are seen after history_rows_flush. */
+errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_row *ret);
+errint_t history_rows_next(struct history_rows *r, uint64_t after, struct history_row *ret);
+/* The newest version at or before `time`, by bisection below end_id. ret_id is 0 and `ret` is
+ * untouched if there is none. */
+errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct timestamp time,
+                                uint64_t *ret_id, struct history_mark *ret);
+
+struct history_new_row {
+        uint64_t id, ino;
+        struct dec version; /* encoded */
+        struct history_place place;
+        const uint8_t *inlined;
+};
+/* Ids ascend. *ret_bytes is what the version takes, before the compression of its block. */
+errint_t history_rows_add(struct history_rows *r, const struct history_new_row *row,
+                          uint64_t *ret_bytes);
+void history_rows_delete(struct history_rows *r, uint64_t id);
+/* Appends the extents of the deleted versions to `freed`. */
+errint_t history_rows_flush(struct history_rows *r, GArray *freed);

@@ -1,0 +1,59 @@
+/* history_store.h (private to store): what the store tells its history.
+ *
+ * New versions wait in memory, where replay rebuilds them after a crash. A checkpoint writes them
+ * in its own transaction, so the tables always end at the home's position. An old content that is
+ * one piece of the content file stays where it is, and the history becomes the owner of its
+ * extents. Of any other, the history writes what differs from the next content.
+ *
+ * All functions accept NULL, for a store without a history. */
+#pragma once
+
+#include "history_format.h"
+#include "home/home.h"
+
+struct history_config {
+        struct home *home;
+        pthread_mutex_t *home_lock;
+        struct content *content;
+        /* Writes for the running checkpoint, as store_write_content does. -ENOSPC: no room. */
+        errint_t (*write)(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,
+                          size_t *ret_n);
+        void *ctx;
+};
+/* After the home was loaded into `state`, before replay. Marks the history's extents as used.
+ * Tables that are damaged, or end elsewhere, are dropped by the next checkpoint. */
+errint_t history_open(const struct history_config *config, const struct state *state,
+                      struct history **ret);
+void history_close(struct history *h);
+
+/* --- an operation: begin, any number of offers, end. One thread at a time. */
+
+/* `stuck`: checkpoints fail. The history then starts anew rather than outgrow its memory. */
+void history_record_begin(struct history *h, const struct store_record *r, bool stuck);
+/* The inode's old content is superseded. True: the history has taken place->extents. */
+bool history_offer(struct history *h, uint64_t ino, const struct history_place *place);
+void history_record_end(struct history *h, const struct store_record *r);
+
+/* --- any thread */
+struct history_backlog {
+        bool due;      /* for a checkpoint */
+        bool full;     /* operations should wait for it */
+        uint64_t kept; /* bytes in extents that only a checkpoint can make prunable */
+};
+struct history_backlog history_backlog(struct history *h);
+
+/* --- a checkpoint: capture, then under the home's lock write_contents, put and settle */
+void history_capture(struct history *h, struct position pos);
+errint_t history_write_contents(struct history *h); /* before the content file is flushed */
+errint_t history_prepare(struct history *h);        /* first in the transaction */
+errint_t history_put(struct history *h);            /* in the transaction; may be repeated */
+/* From now on `put` drops all versions. False: that would gain nothing. */
+bool history_give_up(struct history *h);
+/* After the commit of `put` or `shed`. What they freed is superseded at `tick`. */
+void history_settle(struct history *h, uint64_t tick);
+
+/* --- a full disk; under the home's lock */
+bool history_has_stored(struct history *h); /* also without the lock */
+bool history_was_shed(struct history *h);   /* since the last call; likewise */
+/* In a transaction of its own: prunes a quarter of the stored versions, or all. */
+errint_t history_shed(struct history *h, bool all);

@@ -1,0 +1,25 @@
+/* files.h: the files that belong to the database PATH (docs/FORMAT.md). Any thread. */
+#pragma once
+
+#include "base/base.h"
+
+#define OPLOG_SUFFIX     "-oplog"
+#define CONTENT_SUFFIX   "-content"
+#define JOURNAL_SUFFIX   "-journal"
+#define BALLAST_SUFFIX   "-ballast"
+#define CUT_SUFFIX       "-cut" /* followed by the suffix of the file that was truncated */
+#define NOTE_SUFFIX      "-note"
+#define CONFLICTS_SUFFIX "-conflicts" /* a directory */
+
+struct store_file {
+        const char *suffix;
+        bool essential; /* no other database may take the name PATH while this file exists */
+};
+
+/* The first is PATH itself, with an empty suffix. */
+#define STORE_FILES 11u
+extern const struct store_file store_files[STORE_FILES];
+
+/* Renames the files that exist, and PATH last, so that a database at `to` is always complete.
+ * Replaces nothing and flushes nothing. After an error, some files may have moved. */
+errint_t store_files_move(const char *from, const char *to);

@@ -1,0 +1,98 @@
+/* history.h: the old versions that a node keeps on its disk (docs/HISTORY.md).
+ *
+ * A version says who changed a path and what the path was before. So the state of a path at a
+ * position is that in its first version after the position, or the present one if there is none.
+ * Contents are found by inode number: a rename or chmod copies nothing.
+ *
+ * The SQLite store owns the history and records into it. Any thread may read; a read waits for a
+ * running checkpoint, so the caller must not hold the state's lock. */
+#pragma once
+
+#include "core/state.h"
+
+#define HISTORY_GAPS_MAX 32u
+
+struct history;
+struct store;
+
+struct history_mark {
+        struct position pos;
+        struct timestamp time;
+};
+
+struct history_version {
+        struct history_mark at;
+        uint32_t node;
+        struct op_caller caller;
+        unsigned what;     /* VERSION_* */
+        const char *other; /* of a move; not terminated */
+        size_t other_len;
+        struct path_state was;
+        /* If the path was replaced through a temporary file beside it: the states of that file.
+         * `other` is then its name alone. */
+        const uint8_t *prelude;
+        size_t prelude_len;
+};
+
+/* Changes between two marks that were not recorded one by one. */
+struct history_gap {
+        struct history_mark from, to;
+        char patterns[SETTING_TEXT_MAX]; /* that were excluded; empty: the node was away */
+};
+
+struct history_span {
+        struct history_mark begin, end;
+        struct history_gap gaps[HISTORY_GAPS_MAX]; /* oldest first */
+        size_t n_gaps;
+};
+
+struct history_path {
+        const char *path;
+        struct history_mark floor; /* of the newest version that was removed; zeros: none */
+        const struct history_version *versions; /* oldest first */
+        size_t n;
+};
+
+/* The codec, which the control socket uses too. Results point into the input; errors are d's. */
+void history_mark_encode(struct history_mark m, struct enc *e);
+struct history_mark history_mark_decode(struct dec *d);
+void history_state_encode(const struct path_state *s, int64_t near_sec, struct enc *e);
+struct path_state history_state_decode(struct dec *d,
+                                       int64_t near_sec); /* times near it are short */
+void history_version_encode(const struct history_version *v, struct enc *e);
+struct history_version history_version_decode(struct dec *d);
+void history_span_encode(const struct history_span *s, struct enc *e);
+void history_span_decode(struct dec *d, struct history_span *ret);
+
+/* False: the temporary file of this version did not exist at that position. */
+bool history_temporary_at(const struct history_version *v, struct position at,
+                          struct path_state *ret);
+bool history_excludes(const char *patterns, const char *path); /* as in history_exclude */
+bool history_path_within(const char *path, const char *top);   /* it is top, or below it */
+
+/* Of a store from store_open_sqlite; NULL unless store_config.history was set. */
+struct history *store_history(struct store *s);
+/* Another state was taken over. Call it under the state's lock, before the store's `replace`. */
+void history_replaced(struct history *h, const struct state *old, const struct state *now);
+
+/* A view of `top` and what is below it, with all changes up to at least `live`.
+ * -ENODATA: history is off. -ESTALE: the store does not record, as it is read-only. */
+struct history_view;
+errint_t history_view_open(struct history *h, const char *top, struct position live,
+                           struct history_view **ret);
+void history_view_close(struct history_view *v);
+DEFINE_FREEP(history_view_close, struct history_view)
+const struct history_span *history_view_span(const struct history_view *v);
+/* Of the last version of any path at or before that time; at least the span's beginning. */
+errint_t history_view_position(struct history_view *v, struct timestamp time, struct position *ret);
+/* -ENOENT: the versions around this position show that its epoch never had this sequence. */
+errint_t history_view_check(struct history_view *v, struct position pos);
+/* The first path above `cursor` ("" to begin) in byte order, with its versions after `after`.
+ * The result is valid until the next call, and its path may be the cursor. -ENOENT at the end. */
+errint_t history_view_next(struct history_view *v, const char *cursor, struct position after,
+                           struct history_path *ret);
+
+/* The content that `state` had at position `at`. `live` is the content of state->ino at
+ * `live_pos`, or NULL. -ENODATA: it was pruned. */
+errint_t history_content(struct history *h, const struct path_state *state, struct position at,
+                         struct blob *live, struct position live_pos, struct blob **ret);

@@ -1,0 +1,30 @@
+/* placement.h (private to store): where a content is written. Pure; the caller locks.
+ *
+ * Inline, a content is written to the log, then to a row, and when it is replaced, to SQLite's
+ * journal. In the content file it is written once, but the next barrier then has a second file to
+ * flush. That pays for a small content only if many share the barrier.
+ * See docs/decisions/0025-packed-contents.md. */
+#pragma once
+
+#include "base/base.h"
+
+#define PACK_FEATURE_LEVEL 2u /* from here on, extents may begin inside a unit */
+
+enum placement {
+        PLACE_INLINE,
+        PLACE_EITHER, /* cheaper in the content file, if it can be packed and there is room */
+        PLACE_EXTENTS,
+};
+
+/* Of `raw_len` bytes for a file of `file_size`, which take `stored_len` after compression. */
+enum placement placement_of(uint64_t file_size, uint64_t raw_len, uint64_t stored_len, bool bulk);
+/* True: so many bytes of content justify a flush. `record_max` scales with the size of the log. */
+bool placement_is_bulk(uint64_t bytes, uint64_t record_max);
+
+/* Bytes of payload since the last barrier, and in the interval before it. Zeros to start with. */
+struct burst {
+        uint64_t current, previous;
+};
+void burst_add(struct burst *b, uint64_t bytes);
+void burst_barrier(struct burst *b);
+bool burst_is_on(const struct burst *b, uint64_t record_max);

@@ -1,0 +1,60 @@
+/* store_content.c: writes a content to the content file, for an append or a checkpoint. */
+#include "store_private.h"
+
+struct method {
+        bool direct, packed;
+        bool has_room; /* for contents that could go elsewhere */
+};
+
+static struct method choose(struct sqlite_store *s, const struct content_request *q) {
+        (void)pthread_mutex_lock(&s->lock);
+        struct method m = {.direct = s->direct && s->level == LEVEL_FILE,
+                           .has_room = !s->no_space && !s->tight && !s->waits_for_room};
+        /* During a takeover, the durable home may still have an older feature level. */
+        bool allowed = q->stream == CONTENT_STREAM_CHECKPOINT
+                               ? s->capture.feature_level >= PACK_FEATURE_LEVEL
+                               : s->feature_level >= PACK_FEATURE_LEVEL && !s->replacing;
+        (void)pthread_mutex_unlock(&s->lock);
+        bool cached = !m.direct || q->stream == CONTENT_STREAM_CHECKPOINT; /* which flushes once */
+        m.packed = allowed && cached && q->len <= CONTENT_PACK_MAX;
+        m.has_room = m.has_room && ballast_is_held(s->ballast);
+        return m;
+}
+
+static errint_t write_once(struct sqlite_store *s, const struct content_request *q, struct method m,
+                           struct oplog_extent **ret_extents, size_t *ret_n) {
+        return m.packed ? content_pack(s->content, q->stream, q->data, q->len, ret_extents, ret_n)
+                        : content_write(s->content, q->data, q->len, m.direct, ret_extents, ret_n);
+}
+
+/* Takes neither the ballast's room nor units that are reserved for others. */
+static errint_t write_optional(struct sqlite_store *s, const struct content_request *q,
+                               struct method m, struct oplog_extent **ret_extents, size_t *ret_n) {
+        if (!m.packed || !m.has_room)
+                return 0;
+        errint_t r = content_reserve(s->content, q->len);
+        if (r == 0) {
+                r = write_once(s, q, m, ret_extents, ret_n);
+                content_release(s->content, q->len);
+        }
+        return disk_is_full(r) ? 0 : r;
+}
+
+errint_t store_write_content(struct sqlite_store *s, const struct content_request *q,
+                             struct oplog_extent **ret_extents, size_t *ret_n) {
+        const struct method m = choose(s, q);
+        *ret_n = 0;
+        errint_t r = q->optional ? write_optional(s, q, m, ret_extents, ret_n)
+                                 : write_once(s, q, m, ret_extents, ret_n);
+        while (disk_is_full(r) && (q->stream == CONTENT_STREAM_LOG ? store_shed_history(s)
+                                                                   : store_shed_history_locked(s)))
+                r = write_once(s, q, m, ret_extents, ret_n);
+        if (disk_is_full(r) && store_make_room(s))
+                r = write_once(s, q, m, ret_extents, ret_n);
+        if (r < 0 || *ret_n == 0)
+                return r;
+        (void)pthread_mutex_lock(&s->lock);
+        s->content_new = true;
+        (void)pthread_mutex_unlock(&s->lock);
+        return 0;
+}

@@ -1,0 +1,91 @@
+/* store_history.c: connects the store with its history (history/history_store.h). */
+#include "hold.h"
+#include "store_private.h"
+
+/* An old version takes no units that are reserved for others. */
+static errint_t write_version(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,
+                              size_t *ret_n) {
+        struct sqlite_store *s = ctx;
+        const struct content_request q = {CONTENT_STREAM_CHECKPOINT, p, n, false};
+        errint_t r = content_reserve(s->content, n);
+
+        if (r < 0)
+                return r;
+        r = store_write_content(s, &q, ret_extents, ret_n);
+        content_release(s->content, n);
+        return r;
+}
+
+errint_t store_open_history(struct sqlite_store *s, const struct state *state) {
+        const struct history_config config = {.home = s->home,
+                                              .home_lock = &s->home_lock,
+                                              .content = s->content,
+                                              .write = write_version,
+                                              .ctx = s};
+        return history_open(&config, state, &s->history);
+}
+
+void store_history_keep(struct sqlite_store *s, struct file *f) {
+        struct file_piece *p = &f->pieces[0];
+        const struct history_place place = {.kind = CONTENT_PLAIN,
+                                            .form = (enum content_form)p->form,
+                                            .raw_len = p->raw_len,
+                                            .stored_len = p->stored_len,
+                                            .crc = p->crc,
+                                            .extents = p->extents,
+                                            .n_extents = p->n_extents};
+        bool whole = f->n == 1 && p->base && !p->pending && p->edit_len == 0 && p->n_extents > 0;
+        bool trusted = p->in_home || s->content_lost == 0;
+
+        if (!whole || !trusted || p->seq >= s->pos.seq ||
+            !history_offer(s->history, f->ino, &place))
+                return;
+        p->extents = NULL;
+        p->n_extents = 0;
+}
+
+void store_history_begin(struct sqlite_store *s, const struct store_record *r) {
+        history_record_begin(s->history, r, s->no_space || s->waits_for_room);
+}
+
+void store_history_end(struct sqlite_store *s, const struct store_record *r) {
+        history_record_end(s->history, r);
+        /* The change set lives until the next operation, and must not pin old contents. */
+        version_list_done((struct version_list *)(uintptr_t)&r->changes->versions);
+}
+
+static errint_t shed_once(struct sqlite_store *s, bool all) {
+        errint_t r = store_fresh_home(s);
+
+        if (r == 0)
+                r = home_begin(s->home);
+        if (r == 0)
+                r = history_shed(s->history, all);
+        if (r == 0)
+                r = home_commit(s->home, &s->meta);
+        if (r < 0) {
+                home_rollback(s->home);
+                s->home_doubtful = true;
+        }
+        return r;
+}
+
+bool store_shed_history_locked(struct sqlite_store *s) {
+        if (!history_has_stored(s->history))
+                return false;
+        errint_t r = shed_once(s, false);
+        if (r < 0)
+                r = shed_once(s, true);
+        if (disk_is_full(r) && store_make_room(s))
+                r = shed_once(s, true);
+        if (r == 0)
+                history_settle(s->history, 0); /* no record of the log names those extents */
+        return r == 0;
+}
+
+bool store_shed_history(struct sqlite_store *s) {
+        if (!history_has_stored(s->history))
+                return false;
+        HOLD(&s->home_lock);
+        return store_shed_history_locked(s);
+}

@@ -1,0 +1,115 @@
+"""What users read: it fits the terminal, uses the field's words, and says what happened."""
+import fcntl
+import json
+import os
+import pty
+import re
+import struct
+import subprocess
+import termios
+
+from daemon import BIN
+from harness import eq, test
+
+PRIVATE = re.compile(r'\b(medium|home|forgetful|unseen|donor|fate|sign of life|no right)\b', re.I)
+
+
+def output(program, *argv):
+    return subprocess.run([str(BIN / program), *argv], check=True, capture_output=True,
+                          text=True).stdout
+
+
+def on_terminal(d, columns, *argv):
+    master, slave = pty.openpty()
+    fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
+    seen = b''
+    with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *argv], stdout=slave):
+        os.close(slave)
+        try:
+            while chunk := os.read(master, 65536):
+                seen += chunk
+        except OSError:  # EIO: the command has closed the terminal
+            pass
+    os.close(master)
+    return seen.decode()
+
+
+def too_wide(text, columns):
+    return [line for line in text.splitlines() if len(line) > columns]
+
+
+@test(needs_fuse=False)
+def help_is_narrow_and_plain(t):
+    overview = output('coterie', '--help')
+    names = re.findall(r'^  ([a-z][a-z-]*)', overview, re.M)
+    eq(sorted(names), sorted(re.findall(r'-a (\S+) -d', output('coterie', 'completion', 'fish'))))
+    eq(overview.split('Other:\n')[1].split('\n\n')[0].count('\n'), 1, 'a command has no group')
+    for text in (overview, output('coteried', '--help'),
+                 *(output('coterie', name, '--help') for name in names)):
+        eq(too_wide(text, 100), [])
+        eq(PRIVATE.findall(text), [], text)
+
+
+@test
+def reports_are_plain(t):
+    d = t.daemon()
+    for command in ('status', 'doctor', 'get', 'members', 'metrics'):
+        text = on_terminal(d, 200, command).replace(str(t.dir), '').replace(str(BIN), '')
+        eq((command, len(text) > 0, PRIVATE.findall(text)), (command, True, []))
+    eq(PRIVATE.findall(output('coterie', 'doctor', '--help')), [])
+
+
+@test
+def tables_fit_and_lose_nothing(t):
+    d = t.daemon()
+    settings = json.loads(d.coterie('get', '--json').stdout)
+    piped = d.coterie('get').stdout
+    eq([line.split()[0] for line in piped.splitlines()[1:]], [s['name'] for s in settings])
+    eq(too_wide(piped, 100), [])
+    findings = json.loads(d.coterie('--run-dir', t.dir / 'none', 'doctor', '--json',
+                                    check=False).stdout)
+    remedies = [f['remedy'] for f in findings if f['check'] == 'daemon']
+    eq(len(remedies) > 0 and all(remedies), True)
+    for columns in (60, 80, 100, 160):
+        for argv, texts in ((['get'], [s['help'] for s in settings]), (['status'], ['on disk:']),
+                            (['--run-dir', str(t.dir / 'none'), 'doctor'], remedies)):
+            shown = on_terminal(d, columns, *argv)
+            eq([line for line in too_wide(shown, columns) if str(t.dir) not in line], [])
+            eq([text for text in texts if text not in ' '.join(shown.split())], [])
+
+
+@test(needs_fuse=False)
+def usage_errors_name_what_is_missing(t):
+    for argv, says in (('set', 'NAME=VALUE is missing'), ('check', 'DATABASE is missing'),
+                       ('backup', 'FILE is missing'), ('restore x', '--db DATABASE is missing'),
+                       ('restore x --db', '--db needs a value'), ('log -n', '-n needs a value'),
+                       ('node set a', 'VALUE is missing'), ('lock', 'NAME is missing'),
+                       ('lock a', '"-- COMMAND" is missing'), ('probe-sync', 'DIRECTORY is'),
+                       ('bench write', 'DIRECTORY is missing'), ('conflicts drop', '--all is'),
+                       ('cluster crate x', 'unknown subcommand "crate"; did you mean "create"?'),
+                       ('cluster conf aply', 'unknown subcommand "aply"; did you mean "apply"?'),
+                       ('cluster add a b', 'unexpected argument "b"'),
+                       ('cluster remove a --dry-run', 'remove does not take --dry-run'),
+                       ('cluster add a --address 127.0.0.1 --address 127.0.0.1', 'given twice'),
+                       ('restore a b --db c', 'unexpected argument "b"'),
+                       ('import pmxcfs a b --db c', 'unexpected argument "b"')):
+        done = subprocess.run([str(BIN / 'coterie'), *argv.split()], capture_output=True, text=True)
+        eq((argv, done.returncode, says in done.stderr), (argv, 2, True), done.stderr)
+
+
+@test
+def changes_are_reported(t):
+    d = t.daemon()
+    (d.mnt / 'file').write_text('x')
+    for argv, says in (('set file_size_max=32M', 'set file_size_max to 32M for the cluster'),
+                       ('set log_level=info',
+                        'set log_level to info on this node, until the daemon stops'),
+                       ('sync', 'all changes are on disk'),
+                       ('node set role a', 'set role on this node'),
+                       ('log --append x', 'added 1 message to the cluster log')):
+        eq(d.coterie(*argv.split()).stdout, says + '\n')
+        eq(d.coterie('--json', *argv.split()).stdout, '')
+    eq(d.coterie('dump', t.dir / 'a.tar').stdout.startswith('1 file, '), True)
+    d.expect_alive = False
+    eq(d.coterie('stop').stdout, 'stopped the daemon\n')
+    d.wait_gone()

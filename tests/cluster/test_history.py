@@ -1,0 +1,143 @@
+"""The history in a cluster: every node has its own, and says where it has gaps."""
+import shutil
+
+from harness import eq
+from versions import changes, listing, position, refused, state
+from workload import difference
+
+ALL = (1, 2, 3)
+TOKEN_MS = 1000
+OPTIONS = ['--ack-timeout=60s', '--log-size=1M']
+
+
+def now(c):
+    return position(c.status(1))
+
+
+def while_3_is_away(c, change):
+    """With so many operations that node 3 catches up by state transfer."""
+    c.coterie(3, 'stop')
+    c.wait_primary((1, 2), 60, 2)
+    result = change()
+    for _ in range(3):
+        c.write(1, 'noise', now(c))
+        for n in (1, 2):
+            c.coterie(n, 'sync', '--checkpoint')
+    c.boot(3)
+    c.wait_primary(ALL, 60, 3)
+    return result
+
+
+def any_node_reverts_what_another_deleted(c):
+    (c.mnt(1) / 'app/sub').mkdir(parents=True)
+    c.write(1, 'app/sub/conf', 'good')
+    good, wanted = now(c), state(c.mnt(1) / 'app')
+    shutil.rmtree(c.mnt(2) / 'app')
+    lists = [listing(c.coterie(n, 'history', '--json', '/mnt/app'))['versions'] for n in ALL]
+    eq(lists[1:], lists[:1] * 2)
+    eq([v['node'] for v in lists[0]], [1, 1, 1, 1, 2, 2, 2])
+    c.coterie(3, 'revert', '/mnt/app', '--to', good)
+    for n in ALL:
+        eq(difference(state(c.mnt(n) / 'app'), wanted), '', 'node %d' % n)
+
+
+def a_node_that_was_away_says_so(c):
+    (c.mnt(1) / 'away').mkdir()
+    c.write(1, 'away/conf', 'before')
+    before = now(c)
+
+    def change():
+        c.write(1, 'away/conf', 'between')
+        between = now(c)
+        (c.mnt(1) / 'away/conf').unlink()
+        return between
+    between = while_3_is_away(c, change)
+    found = listing(c.coterie(3, 'history', '--json', '/mnt/away/conf', '--since', before))
+    eq([(v['change'], v['away']) for v in found['versions']], [('deleted', True)])
+    eq(len(found['gaps']), 1)
+    eq('this node was offline' in c.coterie(3, 'history', '/mnt/away').stdout, True)
+    for words in (['show', '/mnt/away/conf', '--at'], ['diff', '/mnt/away', '--from'],
+                  ['revert', '/mnt/away', '--to']):
+        refused(c.coterie(3, *words, between, check=False), 1, 'this node was offline')
+    eq(c.coterie(1, 'show', '/mnt/away/conf', '--at', between).stdout, 'between')
+    c.write(1, 'away/later', 'new')
+    partial = c.coterie(3, 'revert', '/mnt/away', '--to', between, '--partial', check=False)
+    eq((partial.returncode, list((c.mnt(1) / 'away').iterdir())), (1, []))
+    eq('left unchanged: /mnt/away/conf' in partial.stderr, True, partial.stderr)
+    c.coterie(3, 'revert', '/mnt/away', '--to', before)
+    eq(c.read(1, 'away/conf'), 'before')
+
+
+def forget_reaches_all_nodes_and_one_that_was_away(c):
+    c.write(1, 'secret', 'leaked')
+    leaked = now(c)
+    c.write(1, 'secret', 'new')
+    eq([c.coterie(n, 'show', '/mnt/secret', '--at', leaked).stdout for n in ALL], ['leaked'] * 3)
+    while_3_is_away(c, lambda: c.coterie(1, 'history', 'forget', '/mnt/secret'))
+    for n in ALL:
+        eq(changes(c.coterie(n, 'history', '--json', '/mnt/secret')), [])
+        refused(c.coterie(n, 'show', '/mnt/secret', '--at', leaked, check=False), 1)
+
+
+def a_node_that_missed_a_file_can_forget_it(c):
+    def change():
+        c.write(1, 'missed', 'leaked')
+        leaked = now(c)
+        (c.mnt(1) / 'missed').unlink()
+        return leaked
+    leaked = while_3_is_away(c, change)
+    refused(c.coterie(3, 'history', '/mnt/missed', check=False), 1, 'gaps', 'another node')
+    eq(c.coterie(1, 'show', '/mnt/missed', '--at', leaked).stdout, 'leaked')
+    (c.mnt(1) / 'here').symlink_to('.')
+    refused(c.coterie(3, 'history', 'forget', '/mnt/here/missed', check=False), 2, 'may have')
+    eq('had no version' in c.coterie(3, 'history', 'forget', '/mnt/missed').stdout, True)
+    for n in (1, 2):
+        refused(c.coterie(n, 'show', '/mnt/missed', '--at', leaked, check=False), 1, 'pruned')
+
+
+def a_position_that_never_existed_is_refused(c):
+    c.write(1, 'epochs', 'old')
+    old = now(c)
+    while_3_is_away(c, lambda: None)
+    for text in ('new', 'newer'):
+        c.write(1, 'epochs', text)
+    new = now(c)
+    (old_epoch, old_sequence), (epoch, sequence) = old.split('.'), new.split('.')
+    for _ in ('in memory', 'in the database'):
+        for never in (f'{epoch}.1', f'{epoch}.{old_sequence}', f'{old_epoch}.{sequence}'):
+            refused(c.coterie(1, 'revert', '/mnt/epochs', '--to', never, check=False), 1,
+                    'position %s does not exist' % never)
+        for n in ALL:
+            eq([c.coterie(n, 'show', '/mnt/epochs', '--at', at).stdout for at in (old, new)],
+               ['old', 'newer'])
+        c.coterie(1, 'sync', '--checkpoint')
+
+
+def without_a_quorum_it_can_only_be_read(c):
+    c.write(1, 'forgotten', 'one')
+    c.write(1, 'alone', 'one')
+    one = now(c)
+    c.write(1, 'forgotten', 'two')
+    c.coterie(1, 'history', 'forget', '/mnt/forgotten')
+    c.write(1, 'alone', 'two')
+    eq(c.coterie(1, 'history', '/mnt/alone').stderr, '')
+    c.shutdown(2, 3)
+    c.wait_not_primary(1, 60)
+    for words in (['history'], ['diff'], ['show', '--at', one],
+                  ['revert', '--dry-run', '--to', one]):
+        eq('may be behind' in c.coterie(1, *words, '/mnt/alone').stderr, True, words[0])
+    eq(c.coterie(1, 'show', '/mnt/alone', '--at', one).stdout, 'one')
+    for path in ('/mnt/alone', '/mnt/forgotten'):
+        refused(c.coterie(1, 'revert', path, '--to', one, check=False), 4, 'read-only')
+    refused(c.coterie(1, 'history', 'forget', '/mnt/alone', check=False), 4, 'read-only')
+    eq(c.read(1, 'alone'), 'two')
+    c.boot(2, 3)
+    c.wait_primary(ALL, 60, 3)
+
+
+TESTS = [(any_node_reverts_what_another_deleted, 240),
+         (a_node_that_was_away_says_so, 240),
+         (forget_reaches_all_nodes_and_one_that_was_away, 240),
+         (a_node_that_missed_a_file_can_forget_it, 240),
+         (a_position_that_never_existed_is_refused, 240),
+         (without_a_quorum_it_can_only_be_read, 240)]

@@ -1,0 +1,74 @@
+"""What a write costs on a real ring, in operations and messages."""
+import os
+import time
+
+from harness import at_least, at_most, eq
+
+ALL = (1, 2, 3)
+# No probes, no expulsions and no early publishing, however slow the machine is.
+OPTIONS = ['--ack-timeout=60s', '--gather-time=60s', '--stall-timeout=3600s',
+           '--commit-interval=3600s']
+COUNT = 100
+BACKGROUND = 5  # operations of the daemons themselves: lines of the cluster log
+ACK_IDLE_SECONDS = 0.009  # REPL_ACK_IDLE_MS, less the clock's resolution
+
+
+def overwrite(path):
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT)
+    os.write(fd, os.urandom(1024))
+    os.close(fd)
+
+
+def replace(path):
+    temporary = path.with_name(path.name + '.tmp.1')
+    overwrite(temporary)
+    os.rename(temporary, path)
+
+
+def check_rounds(c, write, rounds):
+    """Each round is one message from the writer and one from every other member."""
+    def counters():
+        return {n: c.status(n)['counters'] for n in ALL}
+
+    c.wait_primary(ALL, 30, synced=3)
+    path = c.mnt(1) / 'target'
+    overwrite(path)
+    before, began = counters(), time.monotonic()
+    for _ in range(COUNT):
+        write(path)
+        for n in ALL:
+            eq((c.mnt(n) / 'target').read_bytes(), path.read_bytes())
+    pauses = (time.monotonic() - began) // ACK_IDLE_SECONDS
+    after = counters()
+    least = rounds * COUNT
+    for n in ALL:
+        # The writer acknowledges separately only after a pause.
+        idle = min(pauses, least) if n == 1 else 0
+        for name, more in (('operations', BACKGROUND), ('messages_sent', 2 * BACKGROUND + idle)):
+            at_least(after[n][name] - before[n][name], least, f'{name} of node {n}')
+            at_most(after[n][name] - before[n][name], least + more, f'{name} of node {n}')
+
+
+def an_overwrite_is_one_round(c):
+    check_rounds(c, overwrite, 1)
+
+
+def a_replace_is_three_rounds(c):
+    check_rounds(c, replace, 3)
+
+
+def a_put_is_one_round(c):
+    check_rounds(c, lambda path: c.inside(1, 'sh', '-c', 'date +%s%N | "$0" put /mnt/target',
+                                          c.bin / 'coterie'), 1)
+
+
+def a_replace_through_a_temporary_name_is_one_round(c):
+    c.coterie(1, 'set', 'temp_names=*.tmp.*')
+    try:
+        check_rounds(c, replace, 1)
+    finally:
+        c.coterie(1, 'set', 'temp_names=')
+
+
+TESTS = [(an_overwrite_is_one_round, 90), (a_replace_is_three_rounds, 90),
+         (a_put_is_one_round, 180), (a_replace_through_a_temporary_name_is_one_round, 90)]

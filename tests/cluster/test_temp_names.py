@@ -1,0 +1,216 @@
+"""Temporary names in a cluster: one operation per replace, and what other nodes see of it."""
+import errno
+import json
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import TWO_NODE, on
+from harness import eq, fails
+from replacing import costs, description, prepare, replace, reserve_numbers
+from syscalls import RENAME_NOREPLACE, renameat2
+from test_inotify import Watcher
+from test_stall import be_impatient, recover, results, start_calls
+
+ALL = (1, 2, 3)
+OPTIONS = ['--gather-time=60s', '--ack-timeout=60s']
+TOKEN_MS = 6000  # long enough for a stopped corosync to remain a member
+IN_MOVED_TO = 0x80
+
+
+def begin(c, name):
+    """A new directory, as each node sees it."""
+    nodes = range(1, c.count + 1)
+    c.wait_primary(nodes, 60, synced=c.count)
+    c.coterie(1, 'set', 'temp_names=*.tmp.*')
+    (c.mnt(1) / name).mkdir()
+    for n in nodes:
+        reserve_numbers(c.mnt(n))
+    return [c.mnt(n) / name for n in nodes]
+
+
+def assert_same(dirs, *names):
+    for name in ('.',) + names:
+        for other in dirs[1:]:
+            eq(description(other / name), description(dirs[0] / name), name)
+
+
+def a_replace_is_one_operation(c):
+    one, two, three = dirs = begin(c, 'replace')
+    (one / 'sub').mkdir()
+    (one / 'f').write_text('old')
+    assert_same(dirs, 'f', 'sub')
+    with costs(c.mnt(1)):
+        ino = prepare(one / 'f.tmp.1', b'new')
+        eq(sorted(os.listdir(one)), ['f', 'f.tmp.1', 'sub'])
+        eq(sorted(os.listdir(two)), ['f', 'sub'])
+    with costs(c.mnt(1), adopt=1):
+        os.rename(one / 'f.tmp.1', one / 'f')
+    eq(((three / 'f').read_text(), (three / 'f').stat().st_ino), ('new', ino))
+    assert_same(dirs, 'f')
+    with costs(c.mnt(2), adopt=2):
+        prepare(two / 'a.tmp.1', b'moved')
+        renameat2(two / 'a.tmp.1', two / 'sub/a', RENAME_NOREPLACE)
+        prepare(two / 'b.tmp.1', b'linked')
+        os.link(two / 'b.tmp.1', two / 'sub/b')
+    assert_same(dirs, 'sub', 'sub/a', 'sub/b', 'b.tmp.1')
+    with costs(c.mnt(1), adopt=300):  # more than two batches of inode numbers
+        for i in range(300):
+            replace(one / 'f', b'%d' % i)
+            eq((two / 'f').read_text(), str(i))
+
+
+def all_nodes_use_one_temporary_name(c):
+    dirs = begin(c, 'contended')
+
+    def write(n):
+        for i in range(60):
+            replace(dirs[n] / 'f', b'%d %3d\n' % (n, i) * 50)
+            lines = (dirs[n] / 'f').read_bytes().splitlines()
+            eq((len(lines), len(set(lines))), (50, 1))
+    with costs(c.mnt(1), adopt=180), ThreadPoolExecutor(3) as pool:
+        list(pool.map(write, range(3)))
+    assert_same(dirs, 'f')
+    eq(os.listdir(dirs[0]), ['f'])
+
+
+def a_clash_loses_no_bytes(c):
+    one, two, three = dirs = begin(c, 'clash')
+    ino = prepare(one / 'f.tmp.1', b'one')
+    prepare(two / 'f.tmp.1', b'two', sync=True)
+    eq([(d / 'f.tmp.1').read_text() for d in dirs], ['one', 'two', 'two'])
+    c.coterie(1, 'sync')
+    aside = 'f.tmp.1.conflict-%d' % ino
+    for d in dirs:
+        eq((sorted(os.listdir(d)), (d / aside).read_text()), (['f.tmp.1', aside], 'one'))
+    c.coterie(1, 'restart', '--within', 120)
+    os.rename(one / 'f.tmp.1', one / 'first')
+    eq(((one / 'f.tmp.1').read_text(), (one / aside).exists()), ('two', False))
+    os.rename(two / 'f.tmp.1', two / 'second')
+    eq({p.name: p.read_text() for p in three.iterdir()}, {'first': 'one', 'second': 'two'})
+    assert_same(dirs, 'first', 'second')
+
+
+def another_node_moves_or_removes_the_directory(c):
+    one, two, _ = begin(c, 'parents')
+    for name in ('moved', 'removed'):
+        (one / name).mkdir()
+        prepare(one / name / 'f.tmp.1', b'bytes')
+    os.rename(two / 'moved', two / 'there')
+    os.rename(one / 'there/f.tmp.1', one / 'there/f')
+    eq((two / 'there/f').read_text(), 'bytes')
+    with open(one / 'removed/f.tmp.1') as still_open:
+        os.rmdir(two / 'removed')
+        fails(errno.ENOENT, os.rename, one / 'removed/f.tmp.1', one / 'f')
+        c.coterie(1, 'sync')
+        eq(still_open.read(), 'bytes')
+    eq(os.listdir(one), ['there'])
+
+
+def watchers_and_the_feed_see_a_rename(c):
+    one = begin(c, 'watched')[0]
+    (one / 'f').write_text('old')
+    with Watcher(c, 2, 'watched', mask=IN_MOVED_TO) as watcher, \
+            open(c.mnt(3) / '.coterie/events', 'rb', buffering=0) as events:
+        replace(one / 'f', b'new')
+        replace(one / 'g', b'new')
+        c.wait(lambda: [e[2] for e in watcher.look()] == ['f', 'g'], 20,
+               lambda: 'IN_MOVED_TO: %s' % watcher.events)
+        text = b''
+        while b'/watched/g' not in text:
+            text += events.read(65536)
+    seen = [e for e in map(json.loads, text.splitlines()) if e['kind'] == 'rename']
+    eq([(e['from'], e['path'], e.get('replaced', False)) for e in seen],
+       [('/watched/f.tmp.1', '/watched/f', True), ('/watched/g.tmp.1', '/watched/g', False)])
+
+
+def locks_follow_the_file(c):
+    begin(c, 'locked')
+    script = ('cd /mnt/locked; exec 9>f.tmp.1; flock 9; mv f.tmp.1 f; '
+              'if flock -n f true; then echo free; else echo held; fi')
+    eq(c.inside(1, 'sh', '-ec', script).stdout, 'held\n')
+
+
+def the_quorum_is_lost_before_the_rename(c):
+    one, two, _ = begin(c, 'cut')
+    prepare(one / 'kept.tmp.1', b'kept')
+    prepare(one / 'dropped.tmp.1', b'dropped')
+    c.script('partition', '1', '2,3')
+    c.wait_not_primary(1, 60)
+    c.wait(lambda: c.is_refused(1), 120, 'node 1 refuses writes')
+    fails(errno.EROFS, prepare, one / 'new.tmp.1', b'')
+    fails(errno.EROFS, os.rename, one / 'kept.tmp.1', one / 'kept')
+    os.unlink(one / 'dropped.tmp.1')
+    c.wait_primary((2, 3), 60, synced=2)
+    (two / 'meanwhile').write_text('x')
+    c.script('heal')
+    c.wait_primary(ALL, 60, synced=3)
+    os.rename(one / 'kept.tmp.1', one / 'kept')
+    eq({p.name: p.read_text() for p in two.iterdir()}, {'kept': 'kept', 'meanwhile': 'x'})
+
+
+def a_rename_happens_after_its_eio(c):
+    *_, three = dirs = begin(c, 'late')
+    prepare(three / 'f.tmp.1', b'bytes')
+    with ThreadPoolExecutor(1) as pool:
+        c.script('stop', 3, 'corosync')
+        try:
+            calls = start_calls(c, pool, (os.rename, three / 'f.tmp.1', three / 'f'))
+            be_impatient(c)
+            eq(results(calls), ['EIO'])
+            eq(((three / 'f.tmp.1').read_text(), (three / 'f').exists()), ('bytes', False))
+        finally:
+            c.script('cont', 3, 'corosync')
+    recover(c)
+    (name,) = os.listdir(dirs[0])
+    c.notes.append('after the stall: ' + name)
+    for other in ('f', 'f.tmp.1'):
+        eq((three / other).exists(), other == name, other)
+    c.wait(lambda: description(three / name) == description(dirs[0] / name), 20, 'equal files')
+
+
+def a_stop_publishes_and_a_newcomer_gets_the_setting(c):
+    one, two, _ = begin(c, 'stopped')
+    prepare(one / 'f.tmp.1', b'bytes')
+    c.coterie(1, 'stop')
+    eq((two / 'f.tmp.1').read_text(), 'bytes')
+    c.coterie(2, 'set', 'temp_names=common,*.new')
+    c.coterie(2, 'sync', '--checkpoint')
+    c.coterie(3, 'sync', '--checkpoint')
+    c.script('start', 1, 'daemon')
+    c.wait_primary(ALL, 60, synced=3)
+    c.wait_equal()
+    eq(c.coterie(1, 'get', 'temp_names').stdout, 'common,*.new\n')
+
+
+@on(TWO_NODE)
+def a_discarded_replace_is_a_conflict_record(c):
+    one, two = begin(c, 'split')
+    (one / 'f').write_text('old')
+    prepare(two / 'waiting.tmp.1', b'waiting')
+    c.script('partition', 1, 2)
+    c.wait_primary((1, 2), 60, synced=1)
+    replace(two / 'f', b'loser')
+    c.coterie(2, 'set', 'temp_names=*.tmp.*,*.loser')
+    for i in range(20):
+        (one / 'winner').write_text(str(i))
+    while c.status(1)['adopted'] <= c.status(2)['adopted']:
+        c.coterie(1, 'stop')
+        c.boot(1)
+        c.wait_primary([1], 60, 1)
+    c.script('heal')
+    c.wait_primary((1, 2), 60, synced=2)
+    eq((two / 'f').read_text(), 'old')
+    os.rename(two / 'waiting.tmp.1', two / 'waiting')
+    records = json.loads(c.coterie(2, 'conflicts', '--json').stdout)
+    eq(sorted((r['path'], r['contested']) for r in records),
+       [('/split/f', False), ('temp_names', False)])
+    c.coterie(2, 'conflicts', 'apply', '--all')
+    eq([(one / name).read_text() for name in ('f', 'waiting')], ['loser', 'waiting'])
+    eq(c.coterie(1, 'get', 'temp_names').stdout, '*.tmp.*,*.loser\n')
+
+
+TESTS = [(test, 300) for test in (
+    a_replace_is_one_operation, all_nodes_use_one_temporary_name, a_clash_loses_no_bytes,
+    another_node_moves_or_removes_the_directory, watchers_and_the_feed_see_a_rename,
+    locks_follow_the_file, the_quorum_is_lost_before_the_rename, a_rename_happens_after_its_eio,
+    a_stop_publishes_and_a_newcomer_gets_the_setting, a_discarded_replace_is_a_conflict_record)]

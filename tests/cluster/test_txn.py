@@ -1,0 +1,159 @@
+"""Transactions on three nodes."""
+import json
+import os
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from cluster import NO_QUORUM, TWO_NODE, Cluster, on
+from harness import at_least, at_most, eq
+from test_inotify import Watcher
+from transactions import CONTENT_MAX, assert_equal, fill, snapshot
+
+ALL = (1, 2, 3)
+OPTIONS = ['--stall-timeout=3600s']
+BACKGROUND = 5  # operations of the daemons themselves
+INCREMENTS = int(os.environ.get('COTERIE_ROUNDS', '20'))
+INCREMENT = '''
+done=0 lost=0
+while [ $done -lt $1 ]; do
+    old=$(cat /mnt/counter)
+    status=0
+    echo $((old + 1)) | "$0" put /mnt/counter --if-sha256 $(echo $old | sha256sum | cut -c-64) \\
+        2>/dev/null || status=$?
+    case $status in 0) done=$((done + 1)) ;; 5) lost=$((lost + 1)) ;; *) exit $status ;; esac
+done
+echo $lost'''
+
+
+def source(c: Cluster, files: dict[str, str]) -> Path:
+    root = c.dir / 'source'
+    shutil.rmtree(root, ignore_errors=True)
+    root.mkdir()
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    return root
+
+
+def counters(c: Cluster) -> dict[int, dict[str, int]]:
+    return {n: c.status(n)['counters'] for n in ALL}
+
+
+def every_node_sees_each_path_at_once(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    c.coterie(1, 'apply', source(c, {'gone': '', 'text': '1', 'type/f': ''}), '--to', '/mnt/a')
+    for n in ALL:  # fill the kernels' caches
+        snapshot(c.mnt(n) / 'a')
+        eq((c.mnt(n) / 'a/new').exists(), False)
+    src = source(c, {'new': 'n', 'text': '22', 'type': 'a file'})
+    since = '{epoch}.{sequence}'.format(**c.status(1))
+    c.coterie(2, 'apply', src, '--to', '/mnt/a', '--delete')
+    for n in ALL:
+        assert_equal(c.mnt(n) / 'a', src)
+    feeds = [c.coterie(n, 'watch', '--since', since, '--count', 6, '--json').stdout for n in ALL]
+    eq(len(set(feeds)), 1)
+    events = [json.loads(line) for line in feeds[0].splitlines()]
+    eq([(e['kind'], e['path']) for e in events],
+       [('delete', '/a/type/f'), ('delete', '/a/type'), ('delete', '/a/gone'),
+        ('create', '/a/new'), ('write', '/a/text'), ('create', '/a/type')])
+    eq(len({e['position'] for e in events}), 1)
+
+
+def watchers_on_all_nodes_hear_of_each_path(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    c.coterie(1, 'apply', source(c, {'gone': '', 'text': '1', 'mode': ''}), '--to', '/mnt/w')
+    src = source(c, {'new': 'n', 'text': '22', 'mode': '', 'dir/f': ''})
+    (src / 'mode').chmod(0o600)
+    with ExitStack() as stack:
+        watchers = [stack.enter_context(Watcher(c, n, 'w')) for n in ALL]
+        c.coterie(2, 'apply', src, '--to', '/mnt/w', '--delete')
+        for w in watchers:
+            for flag, name in (('DELETE', 'gone'), ('CREATE', 'dir'), ('ATTRIB', 'mode'),
+                               ('CREATE', 'new'), ('CLOSE_WRITE', 'new'), ('CLOSE_WRITE', 'text')):
+                w.wait_for(flag, name, 30)
+
+
+def compare_and_swap_loses_nothing(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    c.write(1, 'counter', '0\n')
+    with ThreadPoolExecutor() as pool:
+        lost = list(pool.map(lambda n: int(c.inside(n, 'sh', '-ec', INCREMENT, c.bin / 'coterie',
+                                                    INCREMENTS, timeout=600).stdout), ALL))
+    eq([c.read(n, 'counter') for n in ALL], [f'{3 * INCREMENTS}\n'] * 3)
+    at_least(sum(lost), 1, 'races that a node lost')
+    c.notes.append(f'{3 * INCREMENTS} increments, {sum(lost)} failed conditions')
+
+
+def ten_thousand_paths_and_64_mib(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    src = source(c, {})
+    fill(src, 10000, CONTENT_MAX)
+    (c.mnt(1) / 'large/d99').mkdir(parents=True)
+    with Watcher(c, 2, 'large/d99') as watcher:
+        status, before, began = c.status(1), counters(c), time.monotonic()
+        changes = c.coterie(1, 'apply', src, '--to', '/mnt/large').stdout.count('\n')
+        c.notes.append(f'{changes} paths in {time.monotonic() - began:.1f} s')
+        for i in range(9900, 10000):  # the last of the transaction
+            watcher.wait_for('CLOSE_WRITE', f'f{i}', 30)
+    eq(c.wait_equal()[0], status['epoch'], 'nobody was expelled')
+    assert_equal(c.mnt(3) / 'large', src)
+    since = '{epoch}.{sequence}'.format(**status)
+    feed = c.coterie(2, 'watch', '--since', since, '--count', changes, '--json').stdout
+    eq([json.loads(line)['part'] for line in feed.splitlines()], list(range(1, changes + 1)))
+    for n in ALL:
+        c.coterie(n, 'sync', '--checkpoint')
+    for n, after in counters(c).items():
+        written = [after[k] - before[n][k] for k in ('content_bytes', 'log_bytes', 'home_bytes')]
+        at_most(after['operations'] - before[n]['operations'], 1 + BACKGROUND, 'operations')
+        at_least(written[0], CONTENT_MAX, f'content bytes of node {n}')
+        at_most(sum(written), CONTENT_MAX * 1.1, f'bytes that node {n} wrote')
+    c.notes.append(f'content file, log, database: {written} bytes')
+    c.coterie(3, 'apply', source(c, {}), '--to', '/mnt/large', '--delete')
+    eq([os.listdir(c.mnt(n) / 'large') for n in ALL], [[]] * 3)
+
+
+def a_node_without_quorum_refuses_and_catches_up(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    c.script('partition', '1,2', '3')
+    c.wait_not_primary(3, 60)
+    c.wait_primary([1, 2], 60, synced=2)
+    src = source(c, {})
+    fill(src, 200, 1 << 20)
+    for argv in (['put', '/mnt/b'], ['apply', src, '--to', '/mnt/b']):
+        done = c.coterie(3, *argv, check=False)
+        eq((done.returncode, done.stdout, done.stderr.count('\n'), 'quorum' in done.stderr),
+           (NO_QUORUM, '', 1, True), done.stderr)
+    eq((c.mnt(3) / 'b').exists(), False)
+    c.coterie(1, 'apply', src, '--to', '/mnt/b')
+    c.script('heal')
+    c.wait_primary(ALL, 60, synced=3)
+    assert_equal(c.mnt(3) / 'b', src)
+
+
+@on(TWO_NODE)
+def a_lost_transaction_has_a_conflict_record_per_path(c: Cluster) -> None:
+    c.wait_primary([1, 2], 60, synced=2)
+    files = {'gone/f': '', 'text': '1', 'mode': '', 'same': ''}
+    c.coterie(1, 'apply', source(c, files), '--to', '/mnt/a')
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 60, synced=1)
+    src = source(c, {'new/f': 'n', 'text': '2', 'mode': '', 'same': ''})
+    (src / 'mode').chmod(0o600)
+    c.coterie(2, 'apply', src, '--to', '/mnt/a', '--delete')
+    for i in range(150):
+        c.write(1, 'winner', str(i))
+    c.script('heal')
+    c.wait_primary([1, 2], 60, synced=2)
+    eq(sorted(r['path'] for r in json.loads(c.coterie(2, 'conflicts', '--json').stdout)),
+       ['/a/gone', '/a/gone/f', '/a/mode', '/a/new', '/a/new/f', '/a/text'])
+    c.coterie(2, 'conflicts', 'apply', '--all')
+    assert_equal(c.mnt(1) / 'a', src)
+
+
+TESTS = [(every_node_sees_each_path_at_once, 120),
+         (watchers_on_all_nodes_hear_of_each_path, 120), (compare_and_swap_loses_nothing, 600),
+         (ten_thousand_paths_and_64_mib, 300), (a_node_without_quorum_refuses_and_catches_up, 120),
+         (a_lost_transaction_has_a_conflict_record_per_path, 120)]

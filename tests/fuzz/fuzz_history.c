@@ -1,0 +1,90 @@
+/* fuzz_history.c: the values of the history's tables, and its settings. The input is given to each
+ * decoder, with a CRC that fits.
+ *
+ * Checked: what is decoded encodes to something that decodes again; a patch between the input's
+ * halves gives the first from the second. */
+#include "history/history_format.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void sealed(struct enc *e, uint32_t key_crc, const uint8_t *data, size_t size) {
+        enc_reset(e);
+        enc_u32(e, crc32c(key_crc, data, size));
+        enc_raw(e, data, size);
+}
+
+static void check_values(const uint8_t *data, size_t size) {
+        static struct history_meta meta;
+        static struct history_entry entry;
+        CLEANUP(enc_done) struct enc in, out;
+        struct history_place place;
+        struct history_version v;
+        struct history_block block;
+        struct path_state temporary;
+
+        enc_init(&in, HISTORY_VALUE_MAX);
+        enc_init(&out, HISTORY_VALUE_MAX);
+        sealed(&in, 0, data, size);
+        if (history_meta_decode(in.data, in.len, &meta) == 0) {
+                history_meta_encode(&meta, &out);
+                POST(history_meta_decode(out.data, out.len, &meta) == 0);
+        }
+        sealed(&in, crc32c(0, "/a", 2), data, size);
+        enc_reset(&out);
+        if (history_entry_decode("/a", in.data, in.len, &entry) == 0) {
+                history_entry_encode("/a", &entry, &out);
+                POST(history_entry_decode("/a", out.data, out.len, &entry) == 0);
+        }
+        enc_reset(&out);
+        if (history_place_decode(data, size, &place) == 0) {
+                history_place_encode(&place, &out);
+                POST(out.len == size && memcmp(out.data, data, size) == 0);
+                free(place.extents);
+        }
+        enc_reset(&out);
+        if (history_record_decode(data, size, data, 1, &v, &place) == 0) {
+                history_version_encode(&v, &out);
+                POST(out.err == 0);
+                (void)history_temporary_at(&v, (struct position){0}, &temporary);
+        }
+        sealed(&in, crc32c(0, (const uint8_t[8]){2}, 8), data, size);
+        enc_reset(&out);
+        if (history_block_decode(2, in.data, in.len, &block) == 0) {
+                const struct history_item *last = &block.items[block.n - 1];
+                POST(last->record_at + last->record_len <= block.records.len);
+                POST(last->inlined_at + last->inlined_len <= block.contents.len);
+                history_block_encode(&block, &out);
+                history_block_done(&block);
+                POST(history_block_decode(2, out.data, out.len, &block) == 0);
+                history_block_done(&block);
+        }
+}
+
+static void check_patches(const uint8_t *data, size_t size) {
+        CLEANUP(blob_unrefp) struct blob *old = NULL, *next = NULL, *made = NULL, *any = NULL;
+        CLEANUP(enc_done) struct enc patch;
+        size_t half = data[0] * size / 256;
+
+        enc_init(&patch, HISTORY_VALUE_MAX);
+        POST(blob_from_bytes(data, half, &old) == 0);
+        POST(blob_from_bytes(data + half, size - half, &next) == 0);
+        (void)history_patch_apply(data, size, next, &any); /* may be refused */
+        if (history_patch_encode(old, next, &patch))
+                POST(history_patch_apply(patch.data, patch.len, next, &made) == 0 &&
+                     blob_equal(made, old));
+        else
+                POST(half <= size - half && memcmp(data, data + half, half) == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+        if (size == 0 || size > MIB)
+                return -1;
+        check_values(data, size);
+        check_patches(data, size);
+        g_autofree char *text = g_strndup((const char *)data, size);
+        if (!history_exclude_fault((const char *)data, size))
+                (void)history_excludes(text, "/a/b.log");
+        if (!history_forget_fault((const char *)data, size))
+                (void)history_forget_covers(text, "/a/b.log");
+        return 0;
+}

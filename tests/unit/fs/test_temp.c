@@ -1,0 +1,316 @@
+/* Temporary names: what needs a backend that the test drives step by step. */
+#include "fake.h"
+#include "unit.h"
+
+#include "core/temp_names.h"
+#include "fs/handover.h"
+#include "internal.h"
+
+#include <stdio.h>
+
+static struct op_name name_of(const char *text) {
+        return (struct op_name){text, strlen(text)};
+}
+
+static int set(struct fake *k, const char *name, const char *text) {
+        struct op op = {.kind = OP_SETTING, .setting = {name_of(name), text, strlen(text)}};
+        return fake_remote(k, &op).error;
+}
+
+static uint64_t prepare(struct fake *k, const char *name, const char *text) {
+        uint64_t fh, ino = do_create(k, INO_ROOT, name, 0644, &fh);
+
+        ck_assert_int_eq(do_text(k, ino, fh, 0, text), 0);
+        ck_assert_int_eq(do_flush(k, ino, fh), 0);
+        do_release(k, ino, fh);
+        return ino;
+}
+
+/* With inode numbers in stock, and no operation counted. */
+static struct fake *begin(enum fake_mode mode) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+
+        ck_assert_int_eq(set(k, FEATURE_LEVEL_NAME, "2"), 0);
+        ck_assert_int_eq(set(k, "temp_names", "*.tmp"), 0);
+        (void)prepare(k, "first.tmp", "x");
+        ck_assert_int_eq(do_unlink(k, INO_ROOT, "first.tmp"), 0);
+        ck_assert_uint_eq(k->submits, 1);
+        k->submits = 0;
+        k->mode = mode;
+        return k;
+}
+
+static void assert_content(struct fake *k, const char *name, const char *wanted) {
+        char text[64];
+
+        fake_content(k, fake_lookup(k, INO_ROOT, name), text, sizeof(text));
+        ck_assert_str_eq(text, wanted);
+}
+
+static uint64_t shown(struct fake *k, const char *name) {
+        struct fs_entry e = {0};
+
+        (void)do_lookup(k, INO_ROOT, name, &e);
+        return e.ino;
+}
+
+static uint64_t remote_create(struct fake *k, const char *name) {
+        struct op op = {.kind = OP_CREATE, .create = {INO_ROOT, name_of(name), S_IFREG | 0644}};
+        return fake_remote(k, &op).ino;
+}
+
+static void end(struct fake *k) {
+        ck_assert_uint_eq(atomic_load(&k->fs->growth), 0);
+        fake_free(k);
+}
+
+START_TEST(needs_feature_level_2) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        struct op many = {.kind = OP_RESERVE_INO, .reserve_ino.extra = 1};
+        struct op adopt = {
+                .kind = OP_ADOPT,
+                .adopt = {2, INO_ROOT, name_of("f"), {.mode = S_IFREG}, NULL, 0, ADOPT_PUBLISH}};
+
+        ck_assert_int_eq(set(k, "temp_names", "*.tmp"), -EOPNOTSUPP);
+        ck_assert_int_eq(fake_remote(k, &many).error, -EOPNOTSUPP);
+        ck_assert_int_eq(fake_remote(k, &adopt).error, -EOPNOTSUPP);
+        end(k);
+}
+END_TEST
+
+START_TEST(published_after_gather_time) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        uint64_t fh, open = do_create(k, INO_ROOT, "open.tmp", 0644, &fh);
+
+        ck_assert_int_eq(do_text(k, open, fh, 0, "half"), 0);
+        fake_advance(k, 500);
+        (void)prepare(k, "closed.tmp", "whole");
+        fake_advance(k, 499);
+        ck_assert_uint_eq(k->submits, 0);
+        fake_advance(k, 1);
+        ck_assert_uint_eq(k->submits, 1);
+        assert_content(k, "open.tmp", "half");
+        fake_advance(k, 500);
+        ck_assert_uint_eq(k->submits, 2);
+        assert_content(k, "closed.tmp", "whole");
+        ck_assert_int_eq(do_text(k, open, fh, 4, " and more"), 0);
+        ck_assert_int_eq(do_flush(k, open, fh), 0);
+        assert_content(k, "open.tmp", "half and more");
+        do_release(k, open, fh);
+        end(k);
+}
+END_TEST
+
+START_TEST(a_rename_waits_for_the_publication) {
+        struct fake *k = begin(FAKE_BY_HAND);
+        uint64_t ino = prepare(k, "f.tmp", "bytes");
+        struct answer a;
+
+        fake_advance(k, 1000);
+        k->refuse = _i ? -EROFS : 0;
+        answer_init(k, &a);
+        fs_rename(k->fs, &root_caller, INO_ROOT, "f.tmp", INO_ROOT, "f", 0, &a.reply);
+        ck_assert_uint_eq(k->submits, 1);
+        fake_apply(k);
+        ck_assert_uint_eq(shown(k, "f.tmp"), ino);
+        k->refuse = 0;
+        fake_all(k);
+        ck_assert(answer_there(&a) && a.error == 0);
+        ck_assert_uint_eq(k->kinds[OP_RENAME], _i ? 0 : 1);
+        assert_content(k, "f", "bytes");
+        ck_assert_uint_eq(shown(k, "f.tmp"), 0);
+        end(k);
+}
+END_TEST
+
+START_TEST(an_fsync_outlasts_a_refused_rename) {
+        struct fake *k = begin(FAKE_BY_HAND);
+        uint64_t fh, ino = do_create(k, INO_ROOT, "f.tmp", 0644, &fh);
+        struct answer renamed, synced;
+
+        (void)remote_create(k, "f");
+        ck_assert_int_eq(do_text(k, ino, fh, 0, "bytes"), 0);
+        answer_init(k, &renamed);
+        answer_init(k, &synced);
+        fs_rename(k->fs, &root_caller, INO_ROOT, "f.tmp", INO_ROOT, "f", RENAME_NOREPLACE,
+                  &renamed.reply);
+        fs_fsync(k->fs, ino, fh, false, &synced.reply);
+        fake_all(k);
+        ck_assert_int_eq(renamed.error, -EEXIST);
+        ck_assert(answer_there(&synced) && synced.error == 0 && k->barriers == 1);
+        assert_content(k, "f.tmp", "bytes");
+        do_release(k, ino, fh);
+        end(k);
+}
+END_TEST
+
+START_TEST(a_failed_publication_is_tried_again) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        uint64_t fh, ino = do_create(k, INO_ROOT, "f.tmp", 0644, &fh);
+
+        ck_assert_int_eq(do_text(k, ino, fh, 0, "bytes"), 0);
+        k->refuse = -ENOSPC;
+        ck_assert_int_eq(do_fsync(k, ino, fh), -ENOSPC);
+        do_release(k, ino, fh);
+        for (int second = 0; second < 200; second++)
+                fake_advance(k, 1000);
+        ck_assert_uint_eq(k->submits, 9); /* after 1, 3, 7 ... 127 and 191 s */
+        k->refuse = 0;
+        k->not_writable = -EROFS;
+        fake_advance(k, 64000);
+        ck_assert_uint_eq(k->submits, 9);
+        k->not_writable = 0;
+        fake_advance(k, 1000);
+        assert_content(k, "f.tmp", "bytes");
+        end(k);
+}
+END_TEST
+
+/* The publication ends with EIO. Case 1: it is applied later, with the content of that time. */
+START_TEST(writes_after_an_unknown_outcome_are_kept) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        uint64_t fh, ino = do_create(k, INO_ROOT, "f.tmp", 0644, &fh);
+        struct op late = {.kind = OP_ADOPT,
+                          .adopt = {ino,
+                                    INO_ROOT,
+                                    name_of("f.tmp"),
+                                    {.mode = S_IFREG | 0644},
+                                    NULL,
+                                    0,
+                                    ADOPT_PUBLISH},
+                          .payload = {.raw_len = 3, .data = (const uint8_t *)"old", .len = 3}};
+        struct answer closed;
+
+        ck_assert_int_eq(do_text(k, ino, fh, 0, "old"), 0);
+        k->refuse = -EIO;
+        fake_advance(k, 1000);
+        k->refuse = 0;
+        k->mode = FAKE_BY_HAND;
+        ck_assert_int_eq(do_text(k, ino, fh, 3, " and new"), 0);
+        answer_init(k, &closed);
+        fs_flush(k->fs, &root_caller, ino, fh, 0, &closed.reply);
+        if (_i)
+                ck_assert_int_eq(fake_remote(k, &late).error, 0);
+        fake_all(k);
+        ck_assert(answer_there(&closed) && closed.error == 0);
+        k->mode = FAKE_AT_ONCE;
+        do_release(k, ino, fh);
+        ck_assert_int_eq(do_rename(k, INO_ROOT, "f.tmp", INO_ROOT, "f", 0), 0);
+        assert_content(k, "f", "old and new");
+        ck_assert_uint_eq(shown(k, "f.tmp"), 0);
+        end(k);
+}
+END_TEST
+
+START_TEST(the_name_of_a_clash_is_given_up_in_the_end) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        uint64_t ours = prepare(k, "f.tmp", "ours"), theirs = remote_create(k, "f.tmp");
+        char aside[LIMIT_NAME + 1];
+        struct fs_entry e;
+
+        fake_advance(k, 1000);
+        assert_content(k, temp_names_aside(name_of("f.tmp"), ours, aside).text, "ours");
+        ck_assert_int_eq(do_lookup(k, INO_ROOT, "f.tmp", &e), 0);
+        ck_assert(e.ino == ours && !e.cacheable);
+        (void)prepare(k, "g.tmp", "third");
+        ck_assert_int_eq(do_rename(k, INO_ROOT, "g.tmp", INO_ROOT, "f.tmp", 0), -EBUSY);
+        if (_i)
+                ck_assert_int_eq(do_unlink(k, INO_ROOT, "f.tmp"), 0);
+        fake_advance(k, 59999);
+        ck_assert_uint_eq(shown(k, "f.tmp"), _i ? theirs : ours);
+        fake_advance(k, 1);
+        ck_assert_uint_eq(shown(k, "f.tmp"), theirs);
+        ck_assert_uint_eq(shown(k, aside), _i ? 0 : ours);
+        end(k);
+}
+END_TEST
+
+START_TEST(a_number_of_a_lost_history_never_names_another_file) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        uint64_t fh, ino = do_create(k, INO_ROOT, "f.tmp", 0644, &fh);
+
+        ck_assert_int_eq(do_text(k, ino, fh, 0, "bytes"), 0);
+        fake_other_history(k, 5, UINT64_MAX, NULL);
+        ck_assert_uint_eq(fake_lookup(k, INO_ROOT, "1"), ino);
+        ck_assert_uint_eq(shown(k, "f.tmp"), 0);
+        ck_assert_int_eq(do_flush(k, ino, fh), -ESTALE);
+        do_release(k, ino, fh);
+        fake_advance(k, 1000);
+        ck_assert_uint_eq(k->submits, 0);
+        assert_content(k, "1", "");
+        end(k);
+}
+END_TEST
+
+START_TEST(the_table_is_bounded) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        char name[32];
+
+        for (unsigned i = 0; i <= LIMIT_TEMP_FILES; i++) {
+                (void)snprintf(name, sizeof(name), "%u.tmp", i);
+                (void)prepare(k, name, name);
+                ck_assert_uint_eq(k->kinds[OP_CREATE], i == LIMIT_TEMP_FILES);
+        }
+        fake_advance(k, 1000);
+        ck_assert_uint_eq(k->kinds[OP_ADOPT], LIMIT_TEMP_FILES);
+        assert_content(k, "77.tmp", "77.tmp");
+        end(k);
+}
+END_TEST
+
+static void *replace_often(void *ctx) {
+        struct fake *k = ctx;
+        static _Atomic unsigned threads;
+        unsigned id = atomic_fetch_add(&threads, 1);
+        char name[32], target[32], text[32];
+
+        (void)snprintf(name, sizeof(name), "%u.tmp", id);
+        (void)snprintf(target, sizeof(target), "%u", id);
+        for (unsigned i = 0; i < 300; i++) {
+                (void)snprintf(text, sizeof(text), "%u of %u", i, id);
+                (void)prepare(k, name, text);
+                if (i % 7 == id % 7)
+                        fs_flush_gathered(k->fs); /* publishes those of the other threads too */
+                if (i % 5 == 0) {
+                        ck_assert_int_eq(do_unlink(k, INO_ROOT, name), 0);
+                        continue;
+                }
+                ck_assert_int_eq(do_rename(k, INO_ROOT, name, INO_ROOT, target, 0), 0);
+                assert_content(k, target, text);
+        }
+        return NULL;
+}
+
+START_TEST(publications_race_with_writers) {
+        struct fake *k = fake_new(FAKE_THREAD);
+        pthread_t threads[4];
+
+        ck_assert_int_eq(set(k, FEATURE_LEVEL_NAME, "2"), 0);
+        ck_assert_int_eq(set(k, "temp_names", "*.tmp"), 0);
+        for (size_t i = 0; i < ARRAY_LEN(threads); i++)
+                ck_assert_int_eq(pthread_create(&threads[i], NULL, replace_often, k), 0);
+        for (size_t i = 0; i < ARRAY_LEN(threads); i++)
+                ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
+        ck_assert_uint_eq(k->kinds[OP_CREATE], 0);
+        end(k);
+}
+END_TEST
+
+static Suite *suite_temp(void) {
+        Suite *s = suite_create("temp");
+        TCase *c = tcase_create("temp");
+
+        tcase_add_test(c, needs_feature_level_2);
+        tcase_add_test(c, published_after_gather_time);
+        tcase_add_loop_test(c, a_rename_waits_for_the_publication, 0, 2);
+        tcase_add_test(c, an_fsync_outlasts_a_refused_rename);
+        tcase_add_test(c, a_failed_publication_is_tried_again);
+        tcase_add_loop_test(c, writes_after_an_unknown_outcome_are_kept, 0, 2);
+        tcase_add_loop_test(c, the_name_of_a_clash_is_given_up_in_the_end, 0, 2);
+        tcase_add_test(c, a_number_of_a_lost_history_never_names_another_file);
+        tcase_add_test(c, the_table_is_bounded);
+        tcase_add_test(c, publications_race_with_writers);
+        suite_add_tcase(s, c);
+        return s;
+}
+UNIT_SUITE(suite_temp)
