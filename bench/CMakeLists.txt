@@ -1,4 +1,4 @@
-# Benchmarks that link the layers: ninja core_bench store_bench hash_bench. The others are scripts: bench/standalone.sh, bench/sync-levels/run.py.
+# Benchmarks that link the layers: ninja core_bench store_bench hash_bench. The others are scripts: bench/standalone.sh, bench/cluster/compare.py, bench/sync-levels/run.py.
 add_executable(core_bench EXCLUDE_FROM_ALL core_bench.c)
 target_link_libraries(core_bench PRIVATE coterie_core)
 add_executable(store_bench EXCLUDE_FROM_ALL store_bench.c)

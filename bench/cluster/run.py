@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """A cluster of three nodes on this machine, measured: sudo bench/cluster/run.py --bin DIR [PART...]
 
-  speed    writes beside what corosync's CPG itself needs (cpgping), in the same run: latency of an atomic replace of 1 KiB, what eight
-           clients reach beside one, the throughput of 1 MiB replaces, bytes written per node beside a standalone mount
   bounds   how long faults keep readers and writers waiting, beyond corosync's own token and consensus time-outs
   catchup  how long a node needs that missed much, and what a writer elsewhere notices of it
 
 Prints one line of JSON per figure: name, value, unit, and the bound where there is one. All three nodes, their corosyncs and the clients share this
-machine's processors: a token needs its turn on each. What counts are ratios."""
+machine's processors: a token needs its turn on each. What counts are ratios. compare.py measures the speed of reads and writes."""
 import argparse
 import json
 import os
@@ -16,7 +14,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -47,22 +44,7 @@ class Bench:
     def __init__(self, c, work):
         self.c, self.work = c, Path(work)
         run = ['cc', '-O2', '-o']
-        subprocess.run(run + [str(self.work / 'cpgping'), str(HERE / 'cpgping.c'), '-lcpg'], check=True)
         subprocess.run(run + [str(self.work / 'fsload'), str(ROOT / 'bench' / 'fsload.c'), '-lpthread'], check=True)
-
-    def ping(self, size, count, window=1):
-        return json.loads(self.c.inside(1, self.work / 'cpgping', size, count, window, timeout=120).stdout)
-
-    def answered_ping(self, size, count):
-        """A message that all others have answered: two rounds."""
-        run = [['nsenter', '-t', str(self.c.init_pid(n)), '-m', '-n', '-u', '-p', '--', str(self.work / 'cpgping'), 'answer'] for n in ALL[1:]]
-        others = [subprocess.Popen(r, stdin=subprocess.DEVNULL) for r in run]
-        try:
-            return json.loads(self.c.inside(1, self.work / 'cpgping', size, count, 1, len(others), timeout=120).stdout)
-        finally:
-            for o in others:
-                o.kill()
-                o.wait()
 
     def load(self, directory, op, count, *options):
         done = subprocess.run([str(self.work / 'fsload'), str(directory), op, '-n', str(count), *map(str, options)], capture_output=True, text=True,
@@ -70,86 +52,6 @@ class Bench:
         if done.returncode != 0:
             raise RuntimeError(done.stderr)
         return json.loads(done.stdout)
-
-    def counters(self, node):
-        return self.c.status(node)['counters']
-
-
-# --- speed
-
-def replaced_large(root, size, count):
-    """Bytes per second, of content that does not compress."""
-    content = os.urandom(size)
-    began = time.monotonic()
-    for i in range(count):
-        (root / 'large.new').write_bytes(i.to_bytes(8, 'little') + content[8:])
-        os.rename(root / 'large.new', root / 'large')
-    return size * count / (time.monotonic() - began)
-
-
-COUNT = int(os.environ.get('COTERIE_COUNT', '2000'))
-
-
-def speed(b):
-    c = b.c
-    before = b.ping(64, COUNT)
-    one = b.load(c.mnt(1), 'replace', COUNT, '-s', 1024, '-t', 1)
-    # In one directory, a kernel lets in one creation or rename at a time and keeps the others out until it is acknowledged.
-    crowded = b.load(c.mnt(1), 'replace', 2 * COUNT, '-s', 1024, '-t', 8)
-    with ThreadPoolExecutor(8) as pool:  # each makes a directory of its own
-        eight = [f.result() for f in [pool.submit(b.load, c.mnt(1), 'replace', COUNT, '-s', 1024, '-f', 100) for _ in range(8)]]
-    eight_per_s = sum(e['per_s'] for e in eight)
-    after = b.ping(64, COUNT)
-    answered = b.answered_ping(64, COUNT)
-    ping = (before['p50_us'] + after['p50_us']) / 2
-    figure('CPG ping, 64 bytes, p50', ping, 'us')
-    # A replace is three operations (create, close, rename), each ordered and acknowledged by all members: three of these, and the rest is ours.
-    figure('a message that all members answer, p50', answered['p50_us'] / ping, 'CPG pings')
-    figure('replace of 1 KiB, p50', one['p50_us'], 'us')
-    figure('replace of 1 KiB, p50', one['p50_us'] / ping, 'CPG pings', 8)
-    figure('replace of 1 KiB, one client', one['per_s'], '1/s')
-    figure('replace of 1 KiB, eight clients in eight directories', eight_per_s, '1/s')
-    figure('eight clients beside one', eight_per_s / one['per_s'], 'times', 4, 'at least')
-    figure('eight clients in one directory beside one', crowded['per_s'] / one['per_s'], 'times')
-    size = 1024 * 1024
-    for parts, name in ((1, 'one message'), (16, '64 KiB messages')):
-        large = b.ping(min(size // parts, 1047552), max(COUNT // 20, 10) * parts, 4 * parts)
-        figure('CPG throughput at 1 MiB, %s' % name, large['bytes_per_second'] / 2**20, 'MiB/s')
-        if parts == 1:
-            single = large
-    rate = replaced_large(c.mnt(1), size, max(COUNT // 20, 10))
-    figure('replace of 1 MiB', rate / 2**20, 'MiB/s')
-    figure('replace of 1 MiB beside CPG', rate / single['bytes_per_second'], 'times', 0.5, 'at least')
-    disk(b)
-
-
-def written(c):
-    return c['log_bytes'] + c['content_bytes'] + c['home_bytes']
-
-
-def disk(b):
-    """The same files, written in the cluster and on a standalone mount of one of the nodes."""
-    c = b.c
-    c.coterie(1, 'sync', '--checkpoint')
-    before = {n: written(b.counters(n)) for n in ALL}
-    b.load(c.mnt(1), 'replace', COUNT, '-s', 16384, '-f', 100)
-    for n in ALL:
-        c.coterie(n, 'sync', '--checkpoint')
-    in_cluster = max(written(b.counters(n)) - before[n] for n in ALL)
-    c.inside(2, 'mkdir', '-p', '/run/alone', '/var/lib/coterie/alone')
-    run = ['--run-dir', '/run/coterie-alone']
-    c.inside(2, c.bin / 'coteried', '--standalone', '--db', '/var/lib/coterie/alone/tree.db', *run, '/run/alone')
-    try:
-        def alone():
-            return json.loads(c.coterie(2, *run, 'status', '--json').stdout)['counters']
-        c.coterie(2, *run, 'sync', '--checkpoint')
-        first = written(alone())
-        b.load(Path('/proc/%d/root/run/alone' % c.init_pid(2)), 'replace', COUNT, '-s', 16384, '-f', 100)
-        c.coterie(2, *run, 'sync', '--checkpoint')
-        standalone = written(alone()) - first
-    finally:
-        c.coterie(2, *run, 'stop', check=False)
-    figure('bytes to disk per node beside standalone', in_cluster / standalone, 'times', 1.1)
 
 
 # --- bounds
@@ -367,7 +269,7 @@ def catchup(b):
     behind(b, 'an empty node, %d files of 1,342 bytes' % FILES, lambda: None, 30, wipe=True)
 
 
-PARTS = {'speed': speed, 'bounds': bounds, 'catchup': catchup}
+PARTS = {'bounds': bounds, 'catchup': catchup}
 
 
 def main():

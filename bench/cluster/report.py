@@ -1,0 +1,181 @@
+"""compare.py's results as Markdown tables, and their places in the documents."""
+import re
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+import rows
+from rows import Phase, Result, Row
+
+COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
+    'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
+FLOOR, TEMP_FLOOR = 'floor', 'temp_floor'
+TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', BASELINE: 'baseline', PMXCFS: 'pmxcfs'}
+HEADLINES = {1: (rows.READ, rows.REPLACE, rows.REPLACE_LARGE),
+             3: (rows.READ, rows.REPLACE, rows.cached(rows.REPLACE), rows.SPREAD, rows.CROWD,
+                 rows.SHARED, rows.REPLACE_LARGE, rows.OVERWRITE, rows.MKDIR)}
+FEW_SAMPLES = 200
+Cells = dict[str, str]  # one line of a table, by column
+
+
+def number(value: float) -> str:
+    return f'{value:,.0f}' if value >= 99.95 else f'{value:#.3g}'
+
+
+def ratio(ours: Result | None, theirs: Result | None) -> str:
+    if not ours or not theirs:
+        return ''
+    value = round(ours.rate / theirs.rate, 2)
+    return f'**{value:.2f}**' if value < 1 else f'{value:.2f}'
+
+
+def rate(result: Result | None) -> str:
+    return number(result.rate) if result else ''
+
+
+def rate_and_range(result: Result | None) -> str:
+    if not result:
+        return ''
+    return f'{rate(result)} ({number(min(result.rates))}–{number(max(result.rates))})'
+
+
+def latency(result: Result | None) -> str:
+    if not result:
+        return ''
+    mark = '†' if result.count < FEW_SAMPLES else ''
+    return f'{number(result.percentile(0.5))} / {number(result.percentile(0.99))}{mark}'
+
+
+def table(lines: Iterable[Cells], labels: int = 1) -> str:
+    """The first `labels` columns are text. Empty columns and lines without figures are left out."""
+    kept = [line for line in lines if any(list(line.values())[labels:])]
+    if not kept:
+        return ''
+    columns = [name for name in kept[0] if any(line[name] for line in kept)]
+    rule = ['---'] * labels + ['---:'] * (len(columns) - labels)
+    body = ['| ' + ' | '.join(line[name] for name in columns) + ' |' for line in kept]
+    return '\n'.join(['| ' + ' | '.join(columns) + ' |', '|' + '|'.join(rule) + '|', *body])
+
+
+def pings(phase: Phase, row: Row, result: Result | None) -> str:
+    ping = phase.results.get((rows.PING, COROSYNC))
+    if not ping or not result or not row.writes:
+        return ''
+    return f'{result.percentile(0.5) / ping.percentile(0.5):.1f}'
+
+
+def speed_table(phase: Phase, name: str) -> str:
+    def line(row: Row) -> Cells:
+        ours, theirs = phase.results[row, name], phase.results.get((row, PMXCFS))
+        return {'operation': row.name,
+                'Coterie ops/s': rate_and_range(ours), 'p50 / p99, µs': latency(ours),
+                'pings': pings(phase, row, ours),
+                'pmxcfs ops/s': rate_and_range(theirs), 'its p50 / p99, µs': latency(theirs),
+                'ratio': ratio(ours, theirs)}
+    return table(line(row) for row in rows.CLUSTER if (row, name) in phase.results)
+
+
+def baseline_table(phases: Sequence[Phase]) -> str:
+    def line(row: Row) -> Cells:
+        cells = {'rate against the baseline': row.name}
+        for phase in phases:
+            cells[f'{phase.nodes} node' + 's' * (phase.nodes > 1)] = ratio(
+                phase.results.get((row, COTERIE)), phase.results.get((row, BASELINE)))
+        return cells
+    return table(map(line, rows.CLUSTER))
+
+
+def cost_lines(phase: Phase) -> Iterable[Cells]:
+    def line(label: str, cells: Cells) -> Cells:
+        return {'nodes': str(phase.nodes), 'per node': label,
+                **{title: cells.get(name, '') for name, title in TITLES.items()}}
+
+    def cpu(result: Result) -> str:
+        parts = [result.daemon_seconds] + [result.corosync_seconds] * (phase.nodes > 1)
+        return ' + '.join(number(part * 1000 / result.count / phase.nodes) for part in parts)
+
+    for row in rows.COSTS:
+        results = {name: r for (measured, name), r in phase.results.items() if measured == row}
+        yield line(f'CPU ms: {row.name}', {name: cpu(r) for name, r in results.items()})
+        yield line(f'KiB to disk: {row.name}',
+                   {name: number(r.disk_bytes / rows.KIB) for name, r in results.items()})
+    for label, pairs in phase.footprint.items():
+        yield line(label, {name: ' / '.join(map(number, pair)) for name, pair in pairs.items()})
+
+
+def corosync_table(phase: Phase) -> str:
+    results = {row: phase.results.get((row, COROSYNC)) for row in rows.CPG}
+    return table({'corosync alone': row.name, 'per second': rate_and_range(result),
+                  'p50 / p99, µs': latency(result), 'pings': pings(phase, row, result)}
+                 for row, result in results.items())
+
+
+def floor_table(phase: Phase) -> str:
+    def line(row: Row, name: str, floor_name: str) -> Cells:
+        ours, floor, theirs = (phase.results.get((row, n)) for n in (name, floor_name, PMXCFS))
+        return {'operation': row.name, 'rounds': '1' if name == TEMP else '3',
+                'floor ops/s': rate_and_range(floor), 'its pings': pings(phase, row, floor),
+                'floor to pmxcfs': ratio(floor, theirs),
+                'Coterie to pmxcfs': ratio(ours, theirs) if floor else '',
+                'Coterie to floor': f'{ours.rate / floor.rate:.2f}' if ours and floor else ''}
+    return table((line(row, *names) for names in ((COTERIE, FLOOR), (TEMP, TEMP_FLOOR))
+                  for row in rows.FLOORS), labels=2)
+
+
+def etcd_table(phase: Phase) -> str:
+    pairs = ((rows.PUT, rows.FSYNC, COTERIE), (rows.PUT, rows.OVERWRITE, COTERIE),
+             (rows.PUT, rows.REPLACE, COTERIE), (rows.PUT, rows.REPLACE, TEMP),
+             (rows.PUTS, rows.SPREAD, COTERIE), (rows.PUTS, rows.SPREAD, TEMP),
+             (rows.GET, rows.READ, COTERIE), (rows.GET_LOCAL, rows.READ, COTERIE))
+    lines = []
+    for their_row, our_row, name in pairs:
+        theirs, ours = phase.results.get((their_row, ETCD)), phase.results.get((our_row, name))
+        if theirs:
+            lines.append({'etcd': their_row.name,
+                          'Coterie': our_row.name + ', `temp_names`' * (name == TEMP),
+                          'etcd ops/s': rate_and_range(theirs), 'p50 / p99, µs': latency(theirs),
+                          'Coterie ops/s': rate(ours), 'ratio': ratio(ours, theirs)})
+    return table(lines, labels=2)
+
+
+def headline_table(phases: Sequence[Phase]) -> str:
+    def line(phase: Phase, row: Row) -> Cells:
+        ours, temp, theirs = (phase.results.get((row, name)) for name in (COTERIE, TEMP, PMXCFS))
+        return {'nodes': str(phase.nodes), 'operations per second': row.name,
+                'pmxcfs': rate(theirs), 'Coterie': rate(ours), 'ratio': ratio(ours, theirs),
+                'with `temp_names`': rate(temp), 'its ratio': ratio(temp, theirs)}
+    return table((line(phase, row) for phase in phases for row in HEADLINES[phase.nodes]), labels=2)
+
+
+def headline_disk_table(phase: Phase) -> str:
+    def kib(row: Row, name: str) -> str:
+        result = phase.results.get((row, name))
+        return number(result.disk_bytes / rows.KIB) if result else ''
+    return table({f'KiB to disk per node, of {phase.nodes}': row.name,
+                  'pmxcfs': kib(row, PMXCFS), 'Coterie': kib(row, COTERIE)} for row in rows.COSTS)
+
+
+def sections(phases: Sequence[Phase]) -> dict[str, str]:
+    """The tables by the names that mark their places in the documents."""
+    tables = {'headline': headline_table(phases), 'headline-disk': headline_disk_table(phases[-1])}
+    for phase in phases:
+        prefix = 'one-node' if phase.nodes == 1 else 'three-nodes'
+        tables[prefix] = speed_table(phase, COTERIE)
+        tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
+    tables['corosync'] = corosync_table(phases[-1])
+    tables['floor'] = floor_table(phases[-1])
+    tables['etcd'] = etcd_table(phases[-1])
+    tables['costs'] = table((line for phase in phases for line in cost_lines(phase)), labels=2)
+    tables['baseline'] = baseline_table(phases)
+    return {name: text for name, text in tables.items() if text}
+
+
+def marked(name: str, text: str) -> str:
+    return f'<!-- compare.py: {name} -->\n\n{text}\n\n<!-- end -->'
+
+
+def update(document: Path, texts: dict[str, str]) -> None:
+    """Replaces each marked section of the document for which there is a new text."""
+    def new(match: re.Match[str]) -> str:
+        return marked(match[1], texts[match[1]]) if match[1] in texts else match[0]
+    document.write_text(re.sub(r'<!-- compare\.py: (\S+) -->.*?<!-- end -->', new,
+                               document.read_text(), flags=re.DOTALL))

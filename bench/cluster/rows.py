@@ -1,0 +1,86 @@
+"""What compare.py measures, and what it keeps of each measurement."""
+import statistics
+from dataclasses import dataclass, field, replace
+
+KIB = 1024
+
+
+@dataclass(frozen=True)
+class Row:
+    """A load: `clients` processes on each of the first `nodes` nodes.
+
+    In `path`, {n} stands for the number of the client."""
+    name: str
+    operation: str
+    path: str = ''
+    size: int = KIB
+    clients: int = 1
+    nodes: int = 1
+    cached: bool = False  # the other nodes read the file before each write
+
+    @property
+    def writes(self) -> bool:
+        return self.operation not in ('stat', 'read', 'list', 'get', 'local')
+
+
+READ = Row('open, read, close 1 KiB', 'read', 'files')
+REPLACE = Row('replace 1 KiB', 'replace', 'small/file')
+REPLACE_MEDIUM = Row('replace 128 KiB', 'replace', 'medium/file', 128 * KIB)
+REPLACE_LARGE = Row('replace 1 MiB', 'replace', 'large/file', 1024 * KIB)
+OVERWRITE = Row('overwrite 1 KiB', 'overwrite', 'overwrite/file')
+MKDIR = Row('mkdir, rmdir', 'mkdir', 'priv/lock/bench')
+CROWD = Row('replace 1 KiB, 8 clients, 1 directory', 'replace', 'crowd/file{n}', clients=8)
+SPREAD = Row('replace 1 KiB, 8 clients, 8 directories', 'replace', 'spread{n}/file', clients=8)
+SHARED = Row('replace 1 KiB, 3 nodes, 1 directory', 'replace', 'shared/file{n}', nodes=3)
+FSYNC = Row('overwrite 1 KiB and fsync', 'fsync', 'fsync/file')
+
+
+def cached(row: Row) -> Row:
+    return replace(row, name=f'{row.name}, cached', path=f'cached-{row.path}', cached=True)
+
+
+ALONE = (READ, Row('stat', 'stat', 'files'), Row('list 1,000 names', 'list', 'names'), REPLACE,
+         REPLACE_MEDIUM, REPLACE_LARGE, OVERWRITE, MKDIR, CROWD, SPREAD)
+CLUSTER = (*ALONE, SHARED,
+           Row('replace 1 KiB, 3 nodes, 3 directories', 'replace', 'apart{n}/file', nodes=3),
+           Row('replace 1 KiB, 3 nodes, 1 file', 'replace', 'same/file', nodes=3),
+           *map(cached, (REPLACE, OVERWRITE, CROWD, SPREAD, SHARED)), FSYNC)
+COSTS = (REPLACE, REPLACE_MEDIUM, REPLACE_LARGE)  # their processor time and disk writes count
+FLOORS = (REPLACE, CROWD, SPREAD, SHARED)
+
+PUT = Row('put 1 KiB', 'put', 'key{n}')
+PUTS = Row('put 1 KiB, 8 clients', 'put', 'key{n}', clients=8)
+GET = Row('get 1 KiB, linearizable', 'get', 'key{n}')
+GET_LOCAL = Row('get 1 KiB, serializable', 'local', 'key{n}')
+ETCD = (PUT, PUTS, GET, GET_LOCAL)
+
+PING = Row('ping of 1 KiB', 'ping')
+CPG = (PING, Row('ping of 128 KiB', 'ping', size=128 * KIB),
+       Row('round: 1 KiB that both other members answer', 'round'),
+       Row('round after 100 µs of work at the sender', 'paced'))
+
+
+@dataclass
+class Result:
+    """All rounds of one row on one contender. Processor time is summed over the nodes."""
+    rates: list[float] = field(default_factory=list)
+    samples_us: list[float] = field(default_factory=list)
+    count: int = 0
+    daemon_seconds: float = 0
+    corosync_seconds: float = 0
+    disk_bytes: float = 0  # per operation and node
+
+    @property
+    def rate(self) -> float:
+        return statistics.median(self.rates)
+
+    def percentile(self, part: float) -> float:
+        return sorted(self.samples_us)[int(len(self.samples_us) * part)]
+
+
+@dataclass
+class Phase:
+    """Everything that was measured on one node, or on three."""
+    nodes: int
+    results: dict[tuple[Row, str], Result] = field(default_factory=dict)
+    footprint: dict[str, dict[str, tuple[float, float]]] = field(default_factory=dict)

@@ -1,0 +1,140 @@
+#!/usr/bin/env python3
+"""Measures what the history costs on one node. Needs root, and takes about two minutes.
+
+Fails if a replace is over 10 % slower than with history=off, if memory grows by over 10 MB, or if
+`coterie history PATH` takes over 50 ms among 1,000,000 versions."""
+import argparse
+import contextlib
+import json
+import os
+import random
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Iterator
+
+VERSIONS = 1_000_000
+DIRECTORIES, FILES = 40, 250
+SLOWDOWN_MAX, MEMORY_MAX, QUERY_MAX_S = 1.10, 10**7, 0.050
+
+
+class Node:
+    def __init__(self, programs: Path, work: Path) -> None:
+        self.programs, self.work, self.mnt = programs, work, work / 'mnt'
+
+    def coterie(self, *words: object) -> str:
+        argv = [self.programs / 'coterie', '--run-dir', self.work / 'run', *words]
+        return subprocess.run(list(map(str, argv)), check=True, stdout=subprocess.PIPE,
+                              text=True).stdout
+
+    def proc(self, name: str) -> str:
+        return Path('/proc', (self.work / 'run/coteried.pid').read_text().strip(), name).read_text()
+
+    def peak_bytes(self) -> int:
+        return 1024 * int(self.proc('status').partition('VmHWM:')[2].split()[0])
+
+    def cpu_seconds(self) -> float:
+        fields = self.proc('stat').rpartition(')')[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+
+
+@contextlib.contextmanager
+def node(programs: Path, setting: str) -> Iterator[Node]:
+    with tempfile.TemporaryDirectory() as work:
+        n = Node(programs, Path(work))
+        n.mnt.mkdir()
+        subprocess.run([programs / 'coteried', '--standalone', '--db', n.work / 'tree.db',
+                        '--run-dir', n.work / 'run', n.mnt], check=True)
+        try:
+            n.coterie('set', 'history=' + setting)
+            yield n
+        finally:
+            n.coterie('stop')
+
+
+def replace_all(n: Node, files: int, times: int) -> float:
+    """Seconds per replace of 1 KiB, with the checkpoint."""
+    data = [random.randbytes(1024) for _ in range(files + 1)]
+    fd = os.open(n.mnt, os.O_RDONLY)
+    began = time.perf_counter()
+    for i in range(files * times):
+        out = os.open('tmp', os.O_WRONLY | os.O_CREAT | os.O_EXCL, dir_fd=fd)
+        os.write(out, data[i % len(data)])
+        os.close(out)
+        os.rename('tmp', f'file{i % files}', src_dir_fd=fd, dst_dir_fd=fd)
+    n.coterie('sync', '--checkpoint')
+    os.close(fd)
+    return (time.perf_counter() - began) / (files * times)
+
+
+def measure_replaces(programs: Path, rounds: int) -> bool:
+    """Every path is at its limit of versions, so each replace also prunes one."""
+    files, times = 200, 20
+    with node(programs, 'off') as off, node(programs, 'on') as on:
+        for n in (off, on):
+            replace_all(n, files, 64)
+        cpu = [-n.cpu_seconds() for n in (off, on)]
+        pairs = []
+        for i in range(rounds):
+            seconds = {n: replace_all(n, files, times) for n in ((off, on), (on, off))[i % 2]}
+            pairs.append((seconds[off], seconds[on]))
+        cpu = [before + n.cpu_seconds() for before, n in zip(cpu, (off, on))]
+        growth = on.peak_bytes() - off.peak_bytes()
+    ratio = statistics.median(b / a for a, b in pairs)
+    without, with_history = (statistics.median(column) * 1e6 for column in zip(*pairs))
+    print(f'replace 1 KiB: {without:.0f} us without history, {with_history:.0f} us with it; '
+          f'median ratio of {rounds} rounds {ratio:.3f}, of CPU time {cpu[1] / cpu[0]:.3f}')
+    print(f'peak memory: {growth / 1e6:.1f} MB more with history')
+    return ratio <= SLOWDOWN_MAX and growth <= MEMORY_MAX
+
+
+def fill(n: Node) -> None:
+    """Renaming a directory makes a version of both paths of each file in it."""
+    for d in range(DIRECTORIES):
+        (n.mnt / f'a{d}').mkdir()
+        for f in range(FILES):
+            (n.mnt / f'a{d}/file{f}').write_text(f'{d} {f}\n')
+    for _ in range(-(-VERSIONS // (4 * DIRECTORIES * FILES))):
+        for old, new in (('a', 'b'), ('b', 'a')):
+            for d in range(DIRECTORIES):
+                (n.mnt / f'{old}{d}').rename(n.mnt / f'{new}{d}')
+    n.coterie('sync', '--checkpoint')
+
+
+def measure_queries(programs: Path) -> bool:
+    with node(programs, 'off') as off:
+        fill(off)
+        baseline = off.peak_bytes()
+    with node(programs, 'on') as n:
+        fill(n)
+        seconds = []
+        for _ in range(100):
+            path = n.mnt / f'a{random.randrange(DIRECTORIES)}/file{random.randrange(FILES)}'
+            began = time.perf_counter()
+            n.coterie('history', path)
+            seconds.append(time.perf_counter() - began)
+        growth = n.peak_bytes() - baseline
+        count = sum(len(json.loads(n.coterie('history', '--json', n.mnt / name))['versions'])
+                    for name in ('a0', 'b0')) * DIRECTORIES
+        size = (n.work / 'tree.db').stat().st_size
+    p99 = sorted(seconds)[98]
+    print(f'{count:,} versions in a database of {size / 1e6:.0f} MB; `coterie history PATH`: '
+          f'median {statistics.median(seconds) * 1e3:.1f} ms, p99 {p99 * 1e3:.1f} ms')
+    print(f'peak memory: {growth / 1e6:.1f} MB more with history')
+    return count >= VERSIONS and p99 <= QUERY_MAX_S and growth <= MEMORY_MAX
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--bin', type=Path, default=Path('build/bin'))
+    parser.add_argument('--rounds', type=int, default=20, help='of 4,000 replaces on each side')
+    options = parser.parse_args()
+    programs = options.bin.resolve()
+    return 0 if all([measure_replaces(programs, options.rounds), measure_queries(programs)]) else 1
+
+
+if __name__ == '__main__':
+    sys.exit(main())
