@@ -8,8 +8,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }}: no metrics of coteried any more"
-          remedy: "systemctl status coterie; coterie doctor; coterie trace --crash says what it died of. It starts again with systemctl start coterie"
+          summary: "{{ $labels.instance }}: coteried has stopped reporting metrics"
+          remedy: "systemctl status coterie; coterie doctor; coterie trace --crash shows the cause. Start it with systemctl start coterie"
       - alert: CoterieRestarts
         expr: resets(coterie_uptime_seconds[1h]) > 2
         labels: {severity: warning}
@@ -28,19 +28,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: operations wait for the disk"
-          remedy: "free space on the filesystem that holds the database; look whether the disk answers"
+          remedy: "free space on the filesystem that holds the database; check that the disk responds"
       - alert: CoterieStoreErrors
         expr: increase(coterie_store_errors_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: input or output of the database failed"
-          remedy: "the log of coteried and the kernel's say what failed; look at the disk"
+          summary: "{{ $labels.instance }}: I/O on the database failed"
+          remedy: "check coteried's log, the kernel log and the disk"
       - alert: CoterieDiskFull
         expr: coterie_database_free_bytes < 256 * 1024 * 1024
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanize1024 }}B are left for the database"
+          summary: "{{ $labels.instance }}: {{ $value | humanize1024 }}B free for the database"
           remedy: "free space there: a checkpoint needs it"
       - alert: CoterieNotWritable
         expr: coterie_writable == 0
@@ -68,14 +68,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: no quorum"
-          remedy: "start the other nodes, look at the network; coterie status has the votes"
+          remedy: "start the other nodes, check the network; coterie status has the votes"
       - alert: CoterieNodesMissing
         expr: coterie_cluster_votes < coterie_cluster_votes_expected
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} votes only"
-          remedy: "coterie members tells who is there; the next one to fail may stop all writes"
+          remedy: "coterie members shows which nodes are online; one more failure may stop all writes"
       - alert: CoterieQuorumWeak
         # Not coterie_cluster_quorum_weak, which is always 1 with two_node or a quorum device.
         expr: coterie_cluster_quorum_lowered == 1
@@ -90,7 +90,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} members that make no progress"
-          remedy: "coterie members tells which; look at its disk and load. It comes back by itself"
+          remedy: "coterie members shows which; check its disk and load. It rejoins automatically"
       - alert: CoterieMemberJoins
         expr: coterie_members_synced < coterie_members - coterie_members_expelled
         for: 15m
@@ -103,15 +103,15 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: catches up, and nothing comes"
-          remedy: "look at the donor that coterie status names, and at the network between them"
+          summary: "{{ $labels.instance }}: catching up has stalled"
+          remedy: "check the source node that coterie status names, and the network between them"
       - alert: CoterieLags
         expr: coterie_stable_sequence < coterie_sequence and changes(coterie_stable_sequence[5m]) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: operations wait for a member that does not confirm them"
-          remedy: "coterie members: whose confirmed position stands still?"
+          remedy: "run coterie members to see whose confirmed position is not advancing"
       - alert: CoterieConflicts
         expr: coterie_conflict_records > 0
         labels: {severity: warning}
@@ -130,13 +130,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} conflict records could not be written"
-          remedy: "make room beside the database or drop records, then stop the daemon properly"
+          remedy: "free space on the database's filesystem or drop records, then stop the daemon properly"
       - alert: CoterieTreeFull
         expr: coterie_tree_bytes > 0.9 * coterie_tree_bytes_limit or coterie_inodes > 0.9 * coterie_inodes_limit
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: more than 90 % of the tree's limit are used"
+          summary: "{{ $labels.instance }}: more than 90 % of the tree's limit is used"
           remedy: "remove files, or coterie set tree_size_max=... or inodes_max=..."
       - alert: CoterieSlowFlush
         expr: histogram_quantile(0.99, sum without (of) (rate(coterie_flush_seconds_bucket[5m]))) > 0.5
@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: a flush of the disk takes {{ $value | humanizeDuration }}"
-          remedy: "every writer of the cluster waits for it at level file, every fsync at others: look at the disk"
+          remedy: "every writer of the cluster waits for it at level file, every fsync at others: check the disk"
       - alert: CoterieSlowWrites
         expr: histogram_quantile(0.99, sum without (kind) (rate(coterie_request_seconds_bucket{kind=~"create|mkdir|unlink|rmdir|rename|link|symlink|setattr|flush"}[5m]))) > 1
         for: 10m
@@ -157,14 +157,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the cluster's membership changed {{ $value }} times within half an hour"
-          remedy: "a flapping network or a starved corosync: its log; coterie doctor checks its time-outs"
+          remedy: "a flapping network or a starved corosync: check its log; coterie doctor checks its timeouts"
       - alert: CoterieClocks
         expr: abs(coterie_member_clock_behind_seconds) > 2
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the clock of node {{ $labels.node }} is {{ $value }} s away"
-          remedy: "run chrony or another NTP client on every node: times of files differ by the node that wrote them"
+          summary: "{{ $labels.instance }}: the clock of node {{ $labels.node }} is off by {{ $value }} s"
+          remedy: "run chrony or another NTP client on every node: file times depend on the node that wrote them"
       - alert: CoterieVersions
         expr: count(count by (version) (coterie_build_info)) > 1
         for: 1h
