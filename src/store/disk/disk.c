@@ -1,5 +1,5 @@
-/* disk.c: disk_system(): the kernel's files behind disk.h. Every call completes short transfers and hides EINTR; nothing is retried
- * after an error, a failed flush least of all. Thread-safe as the kernel's calls are; the objects hold no state but the descriptor. */
+/* disk.c: disk_system(): the kernel's files behind disk.h. Every call completes short transfers and hides EINTR and EAGAIN; nothing
+ * else is retried, a failed flush least of all. Thread-safe as the kernel's calls are; the objects hold no state but the descriptor. */
 #include "disk_private.h"
 
 #include <fcntl.h>
@@ -17,6 +17,8 @@ struct system_file {
 
 /* Most bytes the kernel takes in one call (MAX_RW_COUNT), rounded down so that O_DIRECT stays aligned. */
 #define TRANSFER_MAX ((size_t)1 << 30)
+
+#define WRITE_ATTEMPTS 3u
 
 static int fd_of(struct disk_file *f) {
         return CONTAINER_OF(f, struct system_file, base)->fd;
@@ -115,6 +117,18 @@ static void iov_advance(struct iovec **iov, int *n_iov, size_t n) {
         }
 }
 
+/* A full btrfs can answer EAGAIN to a write that begins inside a block; the next attempt gives the real result. If none does, ENOSPC
+ * makes the store wait and try again, where any other error would turn it read-only. */
+static ssize_t write_some(int fd, const struct iovec *iov, int n_iov, uint64_t offset) {
+        for (unsigned attempt = 0; attempt < WRITE_ATTEMPTS; attempt++) {
+                ssize_t put = pwritev(fd, iov, n_iov, (off_t)offset);
+                if (put >= 0 || errno != EAGAIN)
+                        return put;
+        }
+        errno = ENOSPC;
+        return -1;
+}
+
 static errint_t system_pwritev(struct disk_file *f, const struct iovec *iov, int n_iov, uint64_t offset) {
         int fd = fd_of(f);
         if (n_iov < 0 || offset > INT64_MAX)
@@ -126,7 +140,7 @@ static errint_t system_pwritev(struct disk_file *f, const struct iovec *iov, int
                 memcpy(rest, iov, (size_t)n_iov * sizeof *rest);
         iov_advance(&rest, &n_iov, 0);
         while (n_iov > 0) {
-                ssize_t put = pwritev(fd, rest, MIN_OF(n_iov, IOV_MAX), (off_t)offset);
+                ssize_t put = write_some(fd, rest, MIN_OF(n_iov, IOV_MAX), offset);
                 if (put < 0 && errno == EINTR)
                         continue;
                 if (put < 0)

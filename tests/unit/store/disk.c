@@ -221,6 +221,37 @@ START_TEST(files_are_private) {
 }
 END_TEST
 
+static unsigned refusals;
+ssize_t __real_pwritev64(int fd, const struct iovec *iov, int n, off_t offset);
+ssize_t __wrap_pwritev64(int fd, const struct iovec *iov, int n, off_t offset);
+ssize_t __wrap_pwritev64(int fd, const struct iovec *iov, int n, off_t offset) {
+        if (refusals == 0)
+                return __real_pwritev64(fd, iov, n, offset);
+        refusals--;
+        errno = EAGAIN;
+        return -1;
+}
+
+/* As from a full btrfs. */
+START_TEST(a_write_never_fails_with_eagain) {
+        struct place p;
+        char back[4] = "";
+        size_t n = 0;
+        place_open(&p, false);
+        struct disk_file *f = open_ok(&p, "f", DISK_CREATE);
+        refusals = 1;
+        ck_assert_int_eq(disk_pwrite(f, "abc", 3, 0), 0);
+        refusals = 1000;
+        ck_assert_int_eq(disk_pwrite(f, "xyz", 3, 0), -ENOSPC);
+        refusals = 0;
+        ck_assert_int_eq(f->ops->pread(f, back, 3, 0, &n), 0);
+        ck_assert_str_eq(back, "abc");
+        disk_close(f);
+        ck_assert_int_eq(unlink(in(&p, "f")), 0);
+        place_close(&p);
+}
+END_TEST
+
 static Suite *disk_suite(void) {
         Suite *s = suite_create("disk");
         TCase *t = tcase_create("disk");
@@ -232,6 +263,7 @@ static Suite *disk_suite(void) {
         tcase_add_test(t, the_system_opens_only_files);
         tcase_add_test(t, a_fifo_does_not_hang);
         tcase_add_test(t, files_are_private);
+        tcase_add_test(t, a_write_never_fails_with_eagain);
         suite_add_tcase(s, t);
         return s;
 }
