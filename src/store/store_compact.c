@@ -11,7 +11,7 @@
 #define ROUND_FILES_MIN 8u /* fewer may be just the end of the last round */
 
 struct candidate {
-        uint64_t offset, ino, bytes;
+        uint64_t offset, ino;
 };
 
 static gint by_offset(gconstpointer a, gconstpointer b) {
@@ -31,35 +31,54 @@ static GArray *find_candidates(struct sqlite_store *s) {
         GArray *found = g_array_new(FALSE, FALSE, sizeof(struct candidate));
         GHashTableIter it;
         gpointer value = NULL;
+        HOLD(&s->lock);
         g_hash_table_iter_init(&it, s->files);
         while (g_hash_table_iter_next(&it, NULL, &value)) {
                 const struct file *f = value;
                 if (!worth_moving(s->content, f))
                         continue;
                 const struct candidate c = {.offset = f->pieces[0].extents[0].offset,
-                                            .ino = f->ino,
-                                            .bytes = f->pieces[0].stored_len};
+                                            .ino = f->ino};
                 g_array_append_val(found, c);
         }
         g_array_sort(found, by_offset);
+        s->compaction.futile = found->len < ROUND_FILES_MIN;
+        s->compaction.wanted &= !s->compaction.futile;
         return found;
 }
 
+/* Returns the bytes reserved. A nearly full filesystem may give less than it reports as free. */
+static uint64_t reserve_room(struct content *content, uint64_t gaps) {
+        uint64_t spare = content_spare_bytes(content);
+        uint64_t room = MIN_OF(spare, MIN_OF(gaps, ROUND_BYTES_MAX));
+        for (; room > CONTENT_UNIT; room /= 2)
+                if (content_reserve(content, room) == 0)
+                        return room;
+        return 0;
+}
+
 /* The rows of each file may add a page to SQLite's journal, whose room the ballast keeps. */
-static void mark_round(struct sqlite_store *s, uint64_t budget) {
-        g_autoptr(GArray) found = find_candidates(s);
+static void begin_round(struct sqlite_store *s, const GArray *found, uint64_t room) {
         uint64_t files = MIN_OF((uint64_t)found->len, s->log_size / 4 / HOME_PAGE_SIZE);
-        if (found->len < ROUND_FILES_MIN)
-                return;
+        uint64_t budget = room - CONTENT_UNIT; /* a barrier wastes a rest */
+        HOLD(&s->lock);
         s->tick++; /* the durable home names their extents until the next checkpoint */
         for (guint i = 0; i < files; i++) {
-                const struct candidate *c = &g_array_index(found, struct candidate, i);
-                if (c->bytes > budget)
-                        break;
-                budget -= c->bytes;
-                file_rewrite(s, c->ino);
+                const struct file *f = file_find(s, g_array_index(found, struct candidate, i).ino);
+                if (!f || !worth_moving(s->content, f)) /* it has changed since the search */
+                        continue;
+                if (f->pieces[0].stored_len > budget)
+                        continue;
+                budget -= f->pieces[0].stored_len;
+                file_rewrite(s, f->ino);
                 s->compaction.marked = true;
         }
+        if (!s->compaction.marked) {
+                content_release(s->content, room);
+                return;
+        }
+        s->compaction.reserved = room;
+        s->compaction.wanted = false;
 }
 
 /* Ends the last round, if the checkpoint had it. True: another one may gain something. */
@@ -68,27 +87,41 @@ static bool finish_round(struct sqlite_store *s, uint64_t gaps) {
         struct compaction *c = &s->compaction;
         if (c->marked)
                 return false;
-        bool going_on = c->reserved > 0 && gaps < c->gaps;
+        c->wanted |= c->reserved > 0 && gaps < c->gaps;
+        c->wanted |= !ballast_is_held(s->ballast) && s->pos.seq != c->seq;
         content_release(s->content, c->reserved);
         c->reserved = 0;
-        bool short_of_space = s->tight || !ballast_is_held(s->ballast);
-        return (going_on || (short_of_space && s->pos.seq != c->seq)) && gaps > 0 && !s->stopped &&
-               s->trouble == 0 && s->feature_level >= PACK_FEATURE_LEVEL;
+        if (!c->wanted || store_usable(s) < 0 || s->feature_level < PACK_FEATURE_LEVEL)
+                return false;
+        c->seq = s->pos.seq;
+        c->gaps = gaps;
+        return true;
 }
 
 void store_compact(struct sqlite_store *s) {
         uint64_t gaps = content_gap_bytes(s->content);
         if (!finish_round(s, gaps))
                 return;
-        uint64_t spare = content_spare_bytes(s->content);
-        uint64_t room = MIN_OF(spare, MIN_OF(gaps, ROUND_BYTES_MAX));
-        if (content_reserve(s->content, room) < 0)
-                return; /* tried again after the next checkpoint */
+        g_autoptr(GArray) found = find_candidates(s);
+        uint64_t room = found->len < ROUND_FILES_MIN ? 0 : reserve_room(s->content, gaps);
+        if (room > 0)
+                begin_round(s, found, room);
+}
+
+/* True if no checkpoint will call store_compact, and a search may find something new. */
+static bool needs_a_start(struct sqlite_store *s) {
+        uint64_t gaps = content_gap_bytes(s->content);
         HOLD(&s->lock);
-        s->compaction = (struct compaction){.seq = s->pos.seq, .gaps = gaps};
-        mark_round(s, room - MIN_OF(room, (uint64_t)CONTENT_UNIT)); /* a barrier wastes a rest */
-        if (s->compaction.marked)
-                s->compaction.reserved = room;
-        else
-                content_release(s->content, room);
+        struct compaction *c = &s->compaction;
+        c->wanted = true;
+        bool pending = s->capture.active || s->no_space || c->reserved > 0;
+        return !pending && !(c->futile && gaps == c->gaps);
+}
+
+void store_request_compaction(struct sqlite_store *s) {
+        if (!needs_a_start(s)) /* checked first, so that no writer waits for a checkpoint's lock */
+                return;
+        HOLD(&s->home_lock);
+        if (needs_a_start(s))
+                store_compact(s);
 }

@@ -160,6 +160,8 @@ struct compaction {
         uint64_t seq, gaps; /* when it began */
         uint64_t reserved;  /* in the content file, until a checkpoint has moved its files; 0: it is over */
         bool marked;        /* its files wait for the next capture */
+        bool wanted;        /* space was short, and no round has begun since */
+        bool futile;        /* the search found too few files to move */
 };
 
 struct sqlite_store {
@@ -302,6 +304,7 @@ errint_t store_write_content(struct sqlite_store *s, const struct content_reques
 
 /* store_compact.c */
 void store_compact(struct sqlite_store *s); /* after a checkpoint, under home_lock; may make another one due */
+void store_request_compaction(struct sqlite_store *s); /* after a refused write, without locks; may make a checkpoint due */
 
 /* store_replace.c */
 errint_t store_replace(struct store *base, const struct state *state, uint64_t adopted, void (*captured)(void *ctx), void *ctx);

@@ -64,19 +64,6 @@ static bool prune_history(struct sqlite_store *s) {
         return true;
 }
 
-/* Pruning leaves gaps between packed contents as deleting does, but no checkpoint follows it. */
-static void compact_after_pruning(struct sqlite_store *s) {
-        if (!history_was_shed(s->history))
-                return;
-        HOLD(&s->home_lock);
-        (void)pthread_mutex_lock(&s->lock);
-        bool idle = !s->capture.active; /* else that checkpoint compacts */
-        s->compaction.seq = 0;
-        (void)pthread_mutex_unlock(&s->lock);
-        if (idle)
-                store_compact(s);
-}
-
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
         (void)pthread_mutex_lock(&s->lock);
@@ -94,7 +81,7 @@ errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
                 s->want_dead_freed = true;
                 s->tight = true;
                 (void)pthread_mutex_unlock(&s->lock);
-                compact_after_pruning(s);
+                store_request_compaction(s);
                 return -ENOSPC;
         }
         return r;

@@ -264,10 +264,6 @@ bool history_has_stored(struct history *h) {
         return h && atomic_load(&h->stored) > 0;
 }
 
-bool history_was_shed(struct history *h) {
-        return h && atomic_exchange(&h->was_shed, false);
-}
-
 errint_t history_shed(struct history *h, bool all) {
         CLEANUP(pruning_freep) struct pruning *p = NEW(struct pruning);
         errint_t r = begin(h, p);
@@ -287,10 +283,8 @@ void history_settle(struct history *h, uint64_t tick) {
         g_array_unref(h->freed);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         atomic_store(&h->stored, h->stored_after);
-        if (h->shedding) {
-                atomic_store(&h->was_shed, true);
+        if (h->shedding)
                 return;
-        }
         h->unowned = h->gives_up = false;
         HOLD(&h->lock);
         g_ptr_array_remove_range(h->batches, 0, h->captured->len);

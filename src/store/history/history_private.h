@@ -76,7 +76,6 @@ struct history {
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */
         _Atomic uint64_t stored;
-        _Atomic bool was_shed;
 };
 
 /* history_record.c */

@@ -54,6 +54,5 @@ void history_settle(struct history *h, uint64_t tick);
 
 /* --- a full disk; under the home's lock */
 bool history_has_stored(struct history *h); /* also without the lock */
-bool history_was_shed(struct history *h);   /* since the last call; likewise */
 /* In a transaction of its own: prunes a quarter of the stored versions, or all. */
 errint_t history_shed(struct history *h, bool all);

@@ -246,26 +246,73 @@ static void fragment(void) {
         ck_assert(!bed.r.store->ops->wants_checkpoint(bed.r.store)); /* there is room */
 }
 
-/* After a refused reservation, a checkpoint begins the first round. */
+static void refuse_a_write(void) {
+        ck_assert_int_eq(bed.r.store->ops->reserve(bed.r.store, 16 * MIB, false), -ENOSPC);
+}
+
+/* The refused reservation begins the first round, though nothing else needs a checkpoint. */
 static void run_short_of_space(void) {
         simdisk_set_capacity(bed.disk, simdisk_used(bed.disk) + MIB);
-        OK(rig_create(&bed.r, "refused", S_IFREG | 0644));
-        ck_assert_int_eq(bed.r.store->ops->reserve(bed.r.store, 16 * MIB, false), -ENOSPC);
-        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
+        refuse_a_write();
         ck_assert(bed.r.store->ops->wants_checkpoint(bed.r.store));
 }
 
-START_TEST(a_full_disk_is_compacted) {
-        fragment();
-        run_short_of_space();
+static void assert_compaction_ends(void) {
         for (unsigned round = 0; bed.r.store->ops->wants_checkpoint(bed.r.store); round++) {
-                ck_assert_uint_lt(round, 4);
+                ck_assert_uint_lt(round, 6);
                 OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
         }
         ck_assert_uint_le(content_live_bytes(store()->content), 40 * (uint64_t)CONTENT_UNIT);
         ck_assert_uint_eq(store()->compaction.reserved, 0);
         ck_assert_uint_eq(files_in_extents(), 100);
+        refuse_a_write();
+        ck_assert(!bed.r.store->ops->wants_checkpoint(bed.r.store));
+}
+
+START_TEST(a_full_disk_is_compacted) {
+        fragment();
+        run_short_of_space();
+        assert_compaction_ends();
         bed_reopen(&bed);
+}
+END_TEST
+
+/* Reserves all free units but `left`, on a disk that has no others. Returns the bytes. */
+static uint64_t reserve_all_but(uint64_t left) {
+        simdisk_set_capacity(bed.disk, simdisk_used(bed.disk));
+        uint64_t bytes = content_spare_bytes(store()->content) - (left * CONTENT_UNIT);
+        OK(bed.r.store->ops->reserve(bed.r.store, bytes, false));
+        return bytes;
+}
+
+/* The refused writer holds all free units itself, and a small write follows its failure. */
+START_TEST(compaction_begins_when_there_is_room_for_it) {
+        fragment();
+        const struct store_ops *ops = bed.r.store->ops;
+        uint64_t held = reserve_all_but(0);
+        refuse_a_write();
+        simdisk_set_capacity(bed.disk, simdisk_used(bed.disk) + MIB);
+        ck_assert(!ops->wants_checkpoint(bed.r.store));
+        simdisk_fail(bed.disk,
+                     &(struct simdisk_fault){SIMDISK_ALLOCATE, CONTENT, 1, true, -ENOSPC});
+        OK(rig_create(&bed.r, "a", S_IFREG | 0644));
+        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
+        ops->release(bed.r.store, held);
+        OK(ops->reserve(bed.r.store, 100, false));
+        OK(rig_create(&bed.r, "b", S_IFREG | 0644));
+        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
+        assert_compaction_ends();
+}
+END_TEST
+
+/* The filesystem reports free space that it does not give to the content file. */
+START_TEST(compaction_uses_the_room_that_it_can_get) {
+        fragment();
+        (void)reserve_all_but(12); /* held to the end */
+        simdisk_fail(bed.disk,
+                     &(struct simdisk_fault){SIMDISK_ALLOCATE, CONTENT, 1, true, -ENOSPC});
+        run_short_of_space();
+        assert_compaction_ends();
 }
 END_TEST
 
@@ -390,6 +437,8 @@ static Suite *suite_pack(void) {
         tcase_add_test(t, a_unit_is_free_when_its_last_content_is);
         tcase_add_test(t, small_files_do_not_take_reserved_room);
         tcase_add_test(t, a_full_disk_is_compacted);
+        tcase_add_test(t, compaction_begins_when_there_is_room_for_it);
+        tcase_add_test(t, compaction_uses_the_room_that_it_can_get);
         tcase_add_loop_test(t, compaction_loses_nothing, 0, 2);
         tcase_add_loop_test(t, a_unit_with_synced_content_is_not_written, 1, 4);
         tcase_add_test(t, the_copy_of_a_cut_has_the_shared_unit);
