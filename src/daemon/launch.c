@@ -36,12 +36,15 @@ static int sooner(int a_ms, int b_ms) { /* -1: never */
         return a_ms < 0 || (b_ms >= 0 && b_ms < a_ms) ? b_ms : a_ms;
 }
 
-static void run(struct daemon *d, int signals) {
+static void begin_liveness(struct daemon *d) {
         liveness_begin(&d->liveness, &(struct liveness_config){.engine = d->engine,
                                                                .ctl = d->ctl,
                                                                .guardian = d->guardian,
                                                                .hang_report_ms = d->options->hang_report.number,
                                                                .hang_kill_ms = d->options->hang_kill.number});
+}
+
+static void run(struct daemon *d, int signals) {
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
                 int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm));
@@ -149,6 +152,7 @@ static int run_daemon(const struct launch *l, void (*announce)(void *ctx, int ex
         log_mounted(&d);
         (void)nodekeys_set(d.admin.nodekeys, "version", COTERIE_VERSION,
                            strlen(COTERIE_VERSION)); /* fits; for `coterie doctor` elsewhere */
+        begin_liveness(&d); /* before anybody relies on the mount: the guardian watches from the first heartbeat */
         service_notify("READY=1\nMAINPID=%ld", (long)getpid());
         announce(ctx, 0, "");
         run(&d, signals);

@@ -37,7 +37,7 @@ struct guard {
         bool mounted, cut, told_slow;
         struct place place;
         uint64_t cut_ms;
-        bool beating, killed;
+        bool beating, killed, told_stopped;
         struct watch loops[LOOP_COUNT];
 };
 
@@ -119,6 +119,7 @@ static void take_beat(struct guard *g, uint8_t late) {
                 *w = (struct watch){.alive_ms = now};
         }
         g->beating = true;
+        g->told_stopped = false;
 }
 
 static bool hear_message(struct guard *g) { /* false: there was none */
@@ -171,9 +172,13 @@ static char process_state(pid_t pid) {
 
 static void report(struct guard *g, unsigned loop) {
         char state = process_state(g->daemon);
+        bool stopped = state == 'T' || state == 't', told = stopped ? g->told_stopped : g->loops[loop].reported;
 
         g->loops[loop].reported = true;
-        if (state == 'T' || state == 't')
+        g->told_stopped |= stopped;
+        if (told)
+                return;
+        if (stopped)
                 log_error("coteried (pid %d) is stopped: %s; resume it with kill -CONT %d", (int)g->daemon,
                           state == 'T' ? "it received SIGSTOP" : "a debugger is attached", (int)g->daemon);
         else
@@ -195,10 +200,14 @@ static int watch_loops(struct guard *g, int timeout_ms) {
 
         for (unsigned i = 0; g->beating && i < LOOP_COUNT; i++) {
                 uint64_t still = now - g->loops[i].alive_ms, next = UINT64_MAX;
-                if (still < g->config.hang_report_ms)
+                if (still < g->config.hang_report_ms) {
                         next = g->config.hang_report_ms - still;
-                else if (!g->loops[i].reported && !(i != LOOP_MAIN && g->loops[LOOP_MAIN].reported))
+                } else if (i == LOOP_MAIN) {
                         report(g, i);
+                        next = g->config.hang_report_ms; /* a signal may stop it only later */
+                } else if (!g->loops[i].reported && !g->loops[LOOP_MAIN].reported) {
+                        report(g, i);
+                }
                 if (still < g->config.hang_kill_ms)
                         next = MIN_OF(next, g->config.hang_kill_ms - still);
                 else

@@ -488,6 +488,24 @@ START_TEST(stopped_is_said_to_be_stopped) {
 }
 END_TEST
 
+START_TEST(a_stop_after_a_hang_is_reported_once) {
+        struct rig r;
+
+        if (!can_mount())
+                return;
+        rig_start(&r, &(struct made){.guarded = true, .config = {.hang_report_ms = 100, .hang_kill_ms = UINT64_MAX}});
+        command(&r, 'b');
+        expect(&r, 'd');
+        ck_assert(until_logged("its main loop has made no progress", HANGS_MS));
+        (void)kill(r.daemon, SIGSTOP);
+        ck_assert(until_logged("it received SIGSTOP", HANGS_MS));
+        (void)usleep(500000);
+        ck_assert_uint_eq(logged("\n"), 2);
+        (void)kill(r.daemon, SIGCONT);
+        rig_end(&r);
+}
+END_TEST
+
 START_TEST(hanging_may_be_ended) {
         struct rig r;
 
@@ -518,6 +536,7 @@ static Suite *guardian_suite(void) {
                                       its_own_end_is_told,
                                       hanging_is_reported_once,
                                       stopped_is_said_to_be_stopped,
+                                      a_stop_after_a_hang_is_reported_once,
                                       hanging_may_be_ended};
         return suite_of("guardian", tests, ARRAY_LEN(tests));
 }
