@@ -1,6 +1,12 @@
 /* tree_versions.c: see core/versions.h and tree_versions.h. */
 #include "tree_versions.h"
 
+#include "core/moved_paths.h"
+
+#include <stdio.h> /* RENAME_* */
+
+#define PACK_FROM 1024u /* entries below a renamed directory; fewer get ordinary notes */
+
 /* A path that is built while walking. The root is "". */
 struct walk {
         struct version_list *list;
@@ -104,6 +110,7 @@ void version_list_done(struct version_list *l) {
         for (size_t i = 0; i < l->n; i++)
                 note_done(&l->notes[i]);
         free(l->notes);
+        moved_paths_free(l->moved);
         *l = (struct version_list){0};
 }
 
@@ -181,6 +188,95 @@ static void note_subtree(struct walk *w, const struct inode *in, bool existed) {
                         note_subtree(w, e->child, existed);
 }
 
+/* --- the rename of a large directory */
+
+/* The names of a hard-linked file are left to pair_moves. */
+static bool is_packed(const struct inode *in) {
+        return inode_is_dir(in) || in->nlink == 1;
+}
+
+static void note_unpacked(struct walk *w, const struct inode *dir, bool existed) {
+        size_t len = w->len;
+        uint32_t at = 0;
+
+        for (const struct entry *e; (e = next_entry(dir, &at)); w->len = len) {
+                if (!descend(w, e->name, e->len))
+                        continue;
+                if (!is_packed(e->child))
+                        (void)note(w, existed ? e->child : NULL);
+                note_unpacked(w, e->child, existed);
+        }
+}
+
+static int by_name(const void *a, const void *b) {
+        const struct entry *x = *(const struct entry *const *)a;
+        const struct entry *y = *(const struct entry *const *)b;
+        int order = memcmp(x->name, y->name, MIN_OF(x->len, y->len));
+
+        return order != 0 ? order : x->len - y->len;
+}
+
+/* In the order of names, so that neighbors share a prefix here and a page in the database. */
+static bool pack_below(struct moved_paths *m, const struct inode *dir, char *path, size_t len) {
+        cleanup_free const struct entry **sorted =
+                xcalloc(dir->dir->entries.live + 1u, sizeof(*sorted));
+        size_t n = 0;
+        uint32_t at = 0;
+
+        for (const struct entry *e; (e = next_entry(dir, &at));)
+                sorted[n++] = e;
+        qsort(sorted, n, sizeof(*sorted), by_name);
+        for (size_t i = 0; i < n; i++) {
+                const struct entry *e = sorted[i];
+                const struct path_state was = state_of(e->child);
+                const size_t end = len + 1 + e->len;
+                if (end > moved_paths_below_max(m))
+                        return false;
+                path[len] = '/';
+                memcpy(path + len + 1, e->name, e->len);
+                if (is_packed(e->child) && moved_paths_add(m, path, end, &was) < 0)
+                        return false;
+                if (inode_is_dir(e->child) && !pack_below(m, e->child, path, end))
+                        return false;
+        }
+        return true;
+}
+
+/* A rule has changed something below the directory already, so the tree lacks its old state. */
+static bool has_notes_below(const struct walk *w) {
+        for (size_t i = 0; i < w->list->n; i++) {
+                const char *path = w->list->notes[i].path;
+                if (strncmp(path, w->path, w->len) == 0 && path[w->len] == '/')
+                        return true;
+        }
+        return false;
+}
+
+/* `from` is at the directory that is about to move. NULL: ordinary notes have to do. */
+static struct moved_paths *pack(const struct apply *a, struct walk *from, const struct inode *dir) {
+        CLEANUP(version_list_done) struct version_list too_deep = {0};
+        struct walk to = {.list = &too_deep};
+        const struct op_name *name = &a->op->rename.new_name;
+        char below[LIMIT_PATH];
+
+        if (has_notes_below(from) || !walk_to(&to, inode_find(a->t, a->op->rename.new_parent)) ||
+            !descend(&to, name->text, name->len))
+                return NULL;
+        from->path[from->len] = to.path[to.len] = '\0';
+        CLEANUP(moved_paths_freep) struct moved_paths *m = moved_paths_new(from->path, to.path);
+        if (!pack_below(m, dir, below, 0) || moved_paths_count(m) < PACK_FROM)
+                return NULL;
+        return steal_pointer(&m);
+}
+
+/* A directory that a rename replaces is empty, so one with entries is the one that moves. */
+static bool is_moving(const struct apply *a, const struct inode *in) {
+        return a->op->kind == OP_RENAME && !(a->op->rename.flags & RENAME_EXCHANGE) &&
+               inode_is_dir(in) && in->dir->entries.live > 0;
+}
+
+/* --- what apply calls */
+
 static bool walk_begin(struct walk *w, struct apply *a) {
         if (!a->changes || !versions_enabled(&a->t->settings))
                 return false;
@@ -205,8 +301,16 @@ void versions_note_entry(struct apply *a, const struct inode *parent, const stru
                          const struct inode *child, bool existed) {
         struct walk w;
 
-        if (walk_begin(&w, a) && walk_to(&w, parent) && descend(&w, name->text, name->len))
+        if (!walk_begin(&w, a) || !walk_to(&w, parent) || !descend(&w, name->text, name->len))
+                return;
+        if (existed && is_moving(a, child))
+                w.list->moved = pack(a, &w, child);
+        if (w.list->moved && is_moving(a, child)) {
+                (void)note(&w, existed ? child : NULL);
+                note_unpacked(&w, child, existed);
+        } else {
                 note_subtree(&w, child, existed);
+        }
 }
 
 /* --- finishing */

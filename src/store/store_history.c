@@ -44,14 +44,20 @@ void store_history_keep(struct sqlite_store *s, struct file *f) {
         p->n_extents = 0;
 }
 
+/* The store is the only reader of the list, and empties it. */
+static struct version_list *versions_of(const struct store_record *r) {
+        return (struct version_list *)(uintptr_t)&r->changes->versions;
+}
+
 void store_history_begin(struct sqlite_store *s, const struct store_record *r) {
-        history_record_begin(s->history, r, s->no_space || s->waits_for_room);
+        history_record_begin(s->history, r, &versions_of(r)->moved,
+                             s->no_space || s->waits_for_room);
 }
 
 void store_history_end(struct sqlite_store *s, const struct store_record *r) {
         history_record_end(s->history, r);
         /* The change set lives until the next operation, and must not pin old contents. */
-        version_list_done((struct version_list *)(uintptr_t)&r->changes->versions);
+        version_list_done(versions_of(r));
 }
 
 static errint_t shed_once(struct sqlite_store *s, bool all) {

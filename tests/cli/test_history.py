@@ -72,6 +72,103 @@ def every_kind_of_change_is_a_version(t):
             d.coterie('restart')
 
 
+def fill(top, fillers):
+    """One entry of each kind below `kinds`, and so many other files."""
+    kinds = top / 'kinds'
+    (kinds / 'sub/empty').mkdir(parents=True)
+    for name in ('conf', 'conf.old', 'sub/conf', 'sub.d', 'a.lock', 'linked'):
+        (kinds / name).write_text(name)
+    os.chown(kinds / 'conf', 5, 6)
+    os.setxattr(kinds / 'conf.old', 'user.a', b'1')
+    (kinds / 'sub').chmod(0o700)
+    (kinds / 'link').symlink_to('conf')
+    os.mkfifo(kinds / 'fifo')
+    os.link(kinds / 'linked', top.with_name('outside'))
+    for i in range(fillers):
+        (top / ('filler-%d-%s' % (i, 'x' * (i % 50)))).touch()
+
+
+def comparable(done, top):
+    """The versions, without what differs between two runs of the same operations."""
+    found = listing(done)['versions']
+    return [{key: str(value).replace('/' + top.name + '/', '/') for key, value in v.items()
+             if key not in ('position', 'before', 'time')}
+            for v in found if 'filler' not in v['path']]
+
+
+@test
+def a_large_directory_is_renamed_like_a_small_one(t):
+    """From 1,024 entries on, its versions wait in another form."""
+    d = t.daemon()
+    d.coterie('set', 'history_exclude=*.lock')
+    small, large = d.mnt / 'small', d.mnt / 'large'
+    for top, fillers in ((small, 0), (large, 1100)):
+        fill(top / 'old', fillers)
+        (top / 'new').mkdir()
+    d.sync(checkpoint=True)
+    before, wanted = now(d), state(large)
+    for top in (small, large):
+        (top / 'old').rename(top / 'new')
+        (top / 'new/kinds/conf').write_text('edited')
+        (top / 'new').rename(top / 'last')
+    moved = now(d)
+    d.coterie('set', 'history_exclude=*.lock,*.d')  # too late for those versions
+    for where in ('memory', 'the log', 'the database'):
+        listed = {top: history(d, top, '--since', before) for top in (small, large)}
+        eq(comparable(listed[large], large), comparable(listed[small], small), where)
+        found = changes(listed[large])
+        eq(sum('filler' in path for path, _ in found), 4 * 1100, where)
+        eq([change for path, change in found if path == '/large/new/kinds/sub.d'],
+           ['renamed from', 'renamed to'], where)
+        eq([path for path, _ in found if path.endswith('.lock')], [], where)
+        eq(shown(d, large / 'old/kinds/conf', before), b'conf', where)
+        eq(shown(d, large / 'last/kinds/conf', moved), b'edited', where)
+        if where == 'memory':
+            d.kill()
+            d.start()
+        else:
+            d.sync(checkpoint=True)
+    d.coterie('revert', large, '--to', before, '--partial', check=False)
+    for name in ('a.lock', 'sub.d'):
+        del wanted['old/kinds/' + name]
+    eq({path: entry for path, entry in state(large).items() if not path.startswith('last')}, wanted)
+
+
+@test
+def renames_of_a_large_directory_obey_rules_and_limits(t):
+    d = t.daemon()
+    fill(d.mnt / 'old', 1100)
+    (d.mnt / 'outside').unlink()  # a rule refuses to change a hard-linked file
+    (d.mnt / 'private').mkdir()
+    d.coterie('rule', 'add', 'private', 'mode', '/private', 'owner=daemon', '--fix')
+    before, wanted = now(d), state(d.mnt)
+    (d.mnt / 'old').rename(d.mnt / 'private/new')
+    eq((d.mnt / 'private/new/kinds/conf').owner(), 'daemon')
+    eq(changes(history(d, d.mnt / 'old/kinds/conf', '--since', before)),
+       [('/old/kinds/conf', 'renamed to')])
+    d.coterie('revert', d.mnt / 'old', '--to', before)
+    eq(state(d.mnt)['old/kinds/conf'], wanted['old/kinds/conf'])
+
+    d.coterie('set', 'history_versions_max=1')
+    (d.mnt / 'old').rename(d.mnt / 'new')
+    (d.mnt / 'new/kinds/conf').chmod(0o600)
+    (d.mnt / 'new').rename(d.mnt / 'old')
+    for where in ('memory', 'the database'):
+        for path, change in (('new/kinds/conf', 'renamed to'), ('old/kinds/conf', 'renamed from')):
+            eq(changes(history(d, d.mnt / path)), [('/' + path, change)], where)
+        d.sync(checkpoint=True)
+
+    fd = os.open(d.mnt / 'old', os.O_RDONLY)
+    for _ in range(16):  # a path of 4,020 bytes
+        os.mkdir('x' * 250, dir_fd=fd)
+        fd, parent = os.open('x' * 250, os.O_RDONLY, dir_fd=fd), fd
+        os.close(parent)
+    os.close(fd)
+    longer = d.mnt / ('y' * 200)
+    (d.mnt / 'old').rename(longer)
+    eq(sum('long paths' in v['changed'] for v in listing(history(d, longer))['versions']), 1)
+
+
 @test
 def a_version_names_its_author(t):
     d = t.daemon()

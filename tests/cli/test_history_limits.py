@@ -337,6 +337,49 @@ def versions_do_not_stay_in_memory(t):
     at_most((peaks['on'] - peaks['off']) * KIB, 10**7, 'bytes of memory for the history')
 
 
+def memory(d, field):
+    lines = Path('/proc/%d/status' % d.pid).read_text().splitlines()
+    return next(int(line.split()[1]) * KIB for line in lines if line.startswith(field + ':'))
+
+
+def growth(d, action):
+    """Of a new daemon's memory at its peak, up to the end of the next checkpoint."""
+    d.stop()
+    d.start()
+    Path('/proc/%d/clear_refs' % d.pid).write_text('5')  # resets VmHWM
+    before = memory(d, 'VmRSS')
+    action()
+    d.sync(checkpoint=True)
+    return memory(d, 'VmHWM') - before
+
+
+def many_files(t, d, top):
+    """10 times 10 directories of 1,000 files, without versions."""
+    source = t.dir / 'source'
+    for i in range(10):
+        (source / str(i)).mkdir(parents=True)
+        for j in range(1000):
+            (source / str(i) / ('guest-%d.conf' % j)).touch()
+    d.coterie('set', 'history=off')
+    top.mkdir()
+    for i in range(10):
+        d.coterie('apply', source, '--to', top / str(i))
+    d.coterie('set', 'history=on')
+
+
+@test(timeout=400)
+def renaming_a_large_directory_takes_little_memory(t):
+    """The bound is on all that the rename takes, with or without a history."""
+    d = t.daemon()
+    need_plain_build(d, 'memory is measured')
+    many_files(t, d, d.mnt / 'old')
+    grown = growth(d, lambda: (d.mnt / 'old').rename(d.mnt / 'new'))
+    t.note('bytes of memory: %d' % grown)
+    at_most(grown, 10**7, 'bytes of memory for a rename of 100,000 files')
+    for top, change in (('old', 'renamed to'), ('new', 'renamed from')):
+        eq([c for _, c in changes(history(d, d.mnt / top / '9/9'))], [change] * 1001)
+
+
 @test
 def a_removed_pattern_concerns_only_what_it_could_match(t):
     d = t.daemon()

@@ -1,9 +1,8 @@
 /* history_commit.c: the history's part of a checkpoint. */
 #include "history_private.h"
 
-/* Versions, whose paths may change more pages than should stay in memory. */
-#define SPILL_FROM 4096u
-#define INLINE_MAX 511u /* larger contents go to the content file */
+#define FLUSH_EVERY 16384u /* versions of a move; bounds the list of those that they push out */
+#define INLINE_MAX  511u   /* larger contents go to the content file */
 
 void history_span_begin_at(struct history_span *span, struct history_mark begin) {
         size_t kept = 0;
@@ -127,6 +126,8 @@ errint_t history_write_contents(struct history *h) {
 
         for (guint i = h ? first_valid(h) : 0; h && r == 0 && i < h->captured->len; i++) {
                 struct batch *b = h->captured->pdata[i];
+                if (b->move) /* its rows would take more memory than it does */
+                        history_db_spill(h->config.home);
                 choose(sorted_by_path(b), h->captured_settings.history_versions_max);
                 for (guint k = 0; r == 0 && k < b->versions->len; k++) {
                         const struct pending *v = b->versions->pdata[k];
@@ -157,10 +158,32 @@ static errint_t put_version(struct pruning *p, struct pending *v) {
         return history_rows_add(&p->rows, &row, &v->ref.bytes);
 }
 
+struct move_writer {
+        struct pruning *pruning;
+        uint64_t versions_max, count;
+};
+
+static errint_t put_moved(void *ctx, struct pending *v) {
+        struct move_writer *w = ctx;
+        struct pruning *p = w->pruning;
+        errint_t r = put_version(p, v);
+
+        if (r == 0)
+                r = prune_add(p, v->path, &v, 1, NULL, w->versions_max);
+        return r == 0 && ++w->count % FLUSH_EVERY == 0 ? history_rows_flush(&p->rows, p->freed) : r;
+}
+
+/* The batch's other versions must be flushed, as these may push them out. */
+static errint_t put_move(struct pruning *p, const struct pending_move *m, uint64_t versions_max) {
+        errint_t r = pending_move_each(m, put_moved, &(struct move_writer){p, versions_max, 0});
+
+        return r < 0 ? r : history_rows_flush(&p->rows, p->freed);
+}
+
 static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_max) {
         const GPtrArray *sorted = sorted_by_path(b);
         struct pending *const *all = (struct pending *const *)sorted->pdata;
-        errint_t r = sorted->len >= SPILL_FROM ? history_db_spill(p->home) : 0;
+        errint_t r = 0;
 
         for (guint i = 0; r == 0 && i < b->versions->len; i++) {
                 struct pending *v = b->versions->pdata[i];
@@ -176,6 +199,8 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
                               first > from ? &all[first - 1]->at : NULL, versions_max);
         }
         r = r < 0 ? r : history_rows_flush(&p->rows, p->freed);
+        if (r == 0 && b->move)
+                r = put_move(p, b->move, versions_max);
         history_span_add(&p->meta.span, b);
         return r == 0 && b->forget[0] ? prune_forget(p, b->forget) : r;
 }

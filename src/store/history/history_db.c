@@ -127,8 +127,9 @@ errint_t history_db_drop(struct home *h) {
                             "DROP TABLE IF EXISTS history_extents");
 }
 
-errint_t history_db_spill(struct home *h) {
-        return home_exec(h, "PRAGMA cache_spill = ON");
+void history_db_spill(struct home *h) {
+        if (h->db)
+                (void)home_exec(h, "PRAGMA cache_spill = ON"); /* a failure costs only memory */
 }
 
 errint_t history_db_erase(struct home *h) {

@@ -6,6 +6,8 @@
 #include "history_store.h"
 #include "hold.h"
 
+#include "core/moved_paths.h"
+
 #include <stdatomic.h>
 
 /* An old content that waits. Once its operation has ended, the home's lock protects it. */
@@ -38,6 +40,13 @@ static inline struct history_version pending_version(const struct pending *p) {
         return history_version_decode(&d);
 }
 
+/* The versions below a large renamed directory. They stay packed, and are made one at a time. */
+struct pending_move {
+        struct moved_paths *paths;
+        struct history_version common;  /* the position and the author */
+        char exclude[SETTING_TEXT_MAX]; /* the patterns at that position */
+};
+
 /* Versions in the order of their positions, and what happened before and after them. */
 struct batch {
         uint64_t serial;
@@ -45,6 +54,7 @@ struct batch {
         struct history_mark begin; /* of a restart */
         GPtrArray *versions;       /* struct pending */
         GHashTable *contents;      /* ino -> the last struct pending with a content */
+        struct pending_move *move; /* of its last operation; NULL: none */
         uint64_t memory, kept;
         /* Once it is closed: */
         struct history_mark end;
@@ -80,6 +90,10 @@ struct history {
 
 /* history_record.c */
 struct timestamp history_now(void);
+/* Calls `fn` for each version, and returns its first error. The version is freed after the call.
+ * No other version of the same operation has its path. */
+typedef errint_t (*pending_fn)(void *ctx, struct pending *p);
+errint_t pending_move_each(const struct pending_move *m, pending_fn fn, void *ctx);
 /* history_commit.c. Adds what a batch says of the span, and drops gaps that are before it. */
 void history_span_add(struct history_span *span, const struct batch *b);
 void history_span_begin_at(struct history_span *span, struct history_mark begin);

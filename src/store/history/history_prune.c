@@ -82,7 +82,7 @@ static size_t count_to_remove(const struct pruning *p, const char *path, struct 
 static errint_t sweep(struct pruning *p, struct rule *rule) {
         struct history_entry *x = &p->entry;
         char path[LIMIT_PATH + 1] = "";
-        errint_t r = history_db_spill(p->home);
+        errint_t r = 0;
 
         rule->largest = 0;
         while (r == 0 && (r = history_db_next_entry(p->home, path, path, x)) == 0) {

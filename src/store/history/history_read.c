@@ -67,20 +67,39 @@ static errint_t read_meta(struct history *h, struct history_meta *meta) {
 
 /* --- views */
 
+static errint_t copy_version(void *view, struct pending *p) {
+        struct history_view *v = view;
+
+        if (!history_path_within(p->path, v->top))
+                return 0;
+        struct pending *copy = xmalloc(sizeof(*p) + p->path_len + 1 + p->len);
+        *copy = (struct pending){.at = p->at, .len = p->len, .path_len = p->path_len};
+        memcpy(copy->path, p->path, p->path_len + 1u + p->len);
+        g_ptr_array_add(v->waiting, copy);
+        return 0;
+}
+
+static errint_t copy_moved(void *view, struct pending *p) {
+        GArray *marks = ((struct history_view *)view)->marks;
+
+        if (marks->len == 0 ||
+            position_cmp(g_array_index(marks, struct history_mark, marks->len - 1).pos,
+                         p->at.pos) != 0)
+                g_array_append_val(marks, p->at);
+        return copy_version(view, p);
+}
+
 static void copy_batch(struct history_view *v, const struct batch *b) {
         history_span_add(&v->span, b);
         for (guint i = 0; i < b->versions->len; i++) {
-                const struct pending *p = b->versions->pdata[i];
+                struct pending *p = b->versions->pdata[i];
                 if (position_cmp(p->at.pos, v->history->end.pos) > 0)
                         break; /* its operation is being recorded */
                 g_array_append_val(v->marks, p->at);
-                if (!history_path_within(p->path, v->top))
-                        continue;
-                struct pending *copy = xmalloc(sizeof(*p) + p->path_len + 1 + p->len);
-                *copy = (struct pending){.at = p->at, .len = p->len, .path_len = p->path_len};
-                memcpy(copy->path, p->path, p->path_len + 1u + p->len);
-                g_ptr_array_add(v->waiting, copy);
+                (void)copy_version(v, p); /* cannot fail */
         }
+        if (b->move && position_cmp(b->move->common.at.pos, v->history->end.pos) <= 0)
+                (void)pending_move_each(b->move, copy_moved, v); /* cannot fail */
         if (b->forget[0]) {
                 struct forget f = {.pos = b->end.pos};
                 memcpy(f.request, b->forget, sizeof(f.request));

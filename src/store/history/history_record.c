@@ -43,6 +43,9 @@ static uint64_t pending_memory(const struct pending *p) {
 static void batch_free(void *batch) {
         struct batch *b = batch;
 
+        if (b->move)
+                moved_paths_free(b->move->paths);
+        free(b->move);
         g_hash_table_destroy(b->contents);
         g_clear_pointer(&b->by_path, g_ptr_array_unref);
         g_ptr_array_unref(b->versions);
@@ -291,6 +294,54 @@ static void add_all(struct history *h, const struct version_list *l, struct hist
                         add(h, &l->notes[i], v);
 }
 
+struct expansion {
+        const struct pending_move *move;
+        pending_fn fn;
+        void *ctx;
+        struct enc buffer;
+};
+
+static errint_t expand(void *ctx, const struct version_note *n) {
+        struct expansion *x = ctx;
+        struct history_version v = x->move->common;
+
+        if (history_excludes(x->move->exclude, n->path))
+                return 0;
+        v.what = n->what;
+        v.was = n->was;
+        v.other = n->other;
+        v.other_len = strlen(n->other);
+        cleanup_free struct pending *p = pending_new(n->path, &v, &x->buffer);
+        return x->fn(x->ctx, p);
+}
+
+errint_t pending_move_each(const struct pending_move *m, pending_fn fn, void *ctx) {
+        struct expansion x = {.move = m, .fn = fn, .ctx = ctx};
+
+        enc_init(&x.buffer, HISTORY_VALUE_MAX);
+        errint_t r = moved_paths_each(m->paths, expand, &x);
+        enc_done(&x.buffer);
+        return r;
+}
+
+static errint_t count_memory(void *batch, struct pending *p) {
+        ((struct batch *)batch)->memory += pending_memory(p);
+        return 0;
+}
+
+/* Takes `paths`. The backlog counts them unpacked too, as a view copies them in that form. */
+static void add_move(struct history *h, struct moved_paths *paths, struct history_version v) {
+        struct batch *b = open_batch(h);
+
+        PRE(!b->move);
+        b->move = NEW(struct pending_move);
+        b->move->paths = paths;
+        b->move->common = v;
+        memcpy(b->move->exclude, h->settings.history_exclude, SETTING_TEXT_MAX);
+        b->memory += moved_paths_memory(paths);
+        (void)pending_move_each(b->move, count_memory, b); /* which cannot fail */
+}
+
 /* Reduces an old content to a patch if its inode lives on. False: it needs none. */
 static bool make_patch(struct pending_content *c, const struct blob *next) {
         CLEANUP(enc_done) struct enc e;
@@ -371,7 +422,8 @@ static void take_settings(struct history *h, const struct settings *next) {
 
 /* --- operations */
 
-void history_record_begin(struct history *h, const struct store_record *r, bool stuck) {
+void history_record_begin(struct history *h, const struct store_record *r,
+                          struct moved_paths **moved, bool stuck) {
         if (!h)
                 return;
         HOLD(&h->lock);
@@ -390,6 +442,8 @@ void history_record_begin(struct history *h, const struct store_record *r, bool 
         h->fresh = false;
         if (!add_replace(h, &r->changes->versions, v))
                 add_all(h, &r->changes->versions, v);
+        if (*moved)
+                add_move(h, steal_pointer(moved), v);
 }
 
 void history_record_end(struct history *h, const struct store_record *r) {
@@ -400,6 +454,8 @@ void history_record_end(struct history *h, const struct store_record *r) {
         h->end.pos = r->pos;
         if (r->changes->n > 0)
                 h->end.time = r->op->time;
+        if (open_batch(h)->move)
+                (void)close_batch(h);
         if (r->op->kind == OP_SETTING && r->changes->n > 0) {
                 struct settings next = h->settings;
                 (void)settings_set(&next, r->op->setting.name.text, r->op->setting.name.len,

@@ -28,8 +28,10 @@ void history_close(struct history *h);
 
 /* --- an operation: begin, any number of offers, end. One thread at a time. */
 
-/* `stuck`: checkpoints fail. The history then starts anew rather than outgrow its memory. */
-void history_record_begin(struct history *h, const struct store_record *r, bool stuck);
+/* `moved` points to that field of the record's version list; the history may take it over.
+ * `stuck`: checkpoints fail. The history then starts anew rather than outgrow its memory. */
+void history_record_begin(struct history *h, const struct store_record *r,
+                          struct moved_paths **moved, bool stuck);
 /* The inode's old content is superseded. True: the history has taken place->extents. */
 bool history_offer(struct history *h, uint64_t ino, const struct history_place *place);
 void history_record_end(struct history *h, const struct store_record *r);
@@ -44,7 +46,7 @@ struct history_backlog history_backlog(struct history *h);
 
 /* --- a checkpoint: capture, then under the home's lock write_contents, put and settle */
 void history_capture(struct history *h, struct position pos);
-errint_t history_write_contents(struct history *h); /* before the content file is flushed */
+errint_t history_write_contents(struct history *h); /* before the flushes and the transaction */
 errint_t history_prepare(struct history *h);        /* first in the transaction */
 errint_t history_put(struct history *h);            /* in the transaction; may be repeated */
 /* From now on `put` drops all versions. False: that would gain nothing. */

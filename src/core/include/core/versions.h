@@ -8,6 +8,7 @@
 #include "core/blob.h"
 #include "core/timestamp.h"
 
+struct moved_paths;
 struct settings;
 struct tree;
 
@@ -54,6 +55,8 @@ struct version_note {
 struct version_list {
         struct version_note *notes;
         size_t n, cap;
+        struct moved_paths
+                *moved; /* more notes, of other paths, if a large directory was renamed */
 };
 void version_list_done(struct version_list *l);
 
