@@ -67,6 +67,7 @@ def versions_per_path(t):
     eq(now(d), positions[-1])
     done = d.coterie('revert', d.mnt, '--to', good, '--partial', check=False)
     eq((done.returncode, 'INCOMPLETE' in done.stderr), (1, True), done.stderr)
+    eq(done.stderr.count(str(hot)), 1, done.stderr)
     eq((calm.read_text(), hot.read_text()), ('good', '149'))
     d.coterie('set', 'history_versions_max=2')
     d.sync(checkpoint=True)

@@ -139,8 +139,9 @@ static int want_ancestors(struct revert *r, const char *when) {
         return 0;
 }
 
-/* Why the result will not be the state of that time; NULL if it will. */
-static char *shortfall(const struct revert *r) {
+/* Why the result will not be the state of that time; NULL if it will. `listed`: the missing paths
+ * were printed before. */
+static char *shortfall(const struct revert *r, bool listed) {
         const struct session *s = r->session;
         const struct history_gap *away = session_away_at(s, s->from);
         const struct history_gap *excluded = session_excluded_since(s, NULL);
@@ -155,6 +156,10 @@ static char *shortfall(const struct revert *r) {
                 return NULL;
         GString *text = g_string_new(
                 "the version from that time was pruned, forgotten or not recorded for");
+        if (listed) {
+                g_string_append_printf(text, " the path%s above", r->missing->len == 1 ? "" : "s");
+                return g_string_free(text, FALSE);
+        }
         for (guint i = 0; i < MIN_OF(r->missing->len, MISSING_SHOWN); i++) {
                 cleanup_free char *shown = session_shown(s, r->missing->pdata[i]);
                 g_string_append_printf(text, "%s %s", i > 0 ? "," : "", shown);
@@ -243,7 +248,7 @@ int cli_revert(struct cli *cli, int argc, char **argv) {
         if (r.exit != 0)
                 return r.exit;
 
-        g_autofree char *incomplete = shortfall(&r);
+        g_autofree char *incomplete = shortfall(&r, partial);
         if (incomplete && !partial)
                 return refuse_incomplete(&s, incomplete, dry_run);
         if (!dry_run && (exit = plan_submit(plan)) != 0)
