@@ -2,6 +2,8 @@
  * epoch, which state it begins with, and its number. Looks at nothing but the STATEs, which all members of the round have alike. */
 #include "machine.h"
 
+#include "core/cluster_id.h"
+
 /* The version that most votes speak; the higher one of two that are equal. */
 static uint8_t choose_version(const struct member *members, size_t n) {
         uint64_t most = 0;
@@ -19,16 +21,11 @@ static uint8_t choose_version(const struct member *members, size_t n) {
         return (uint8_t)found;
 }
 
-static bool id_is_none(const uint8_t id[16]) {
-        static const uint8_t none[16];
-        return memcmp(id, none, sizeof(none)) == 0;
-}
-
 /* The cluster that most votes belong to; the lower id of two that are equal. False: nobody belongs to any. */
 static bool choose_cluster(const struct member *members, size_t n, const struct choice *c, uint8_t ret[16]) {
         uint64_t most = 0;
         for (size_t i = 0; i < n; i++) {
-                if (!members[i].in_round || c->aside[i] || id_is_none(members[i].state.cluster_id))
+                if (!members[i].in_round || c->aside[i] || cluster_id_is_none(members[i].state.cluster_id))
                         continue;
                 uint64_t votes = 0;
                 for (size_t j = 0; j < n; j++)
@@ -44,12 +41,12 @@ static bool choose_cluster(const struct member *members, size_t n, const struct 
 }
 
 static bool has_data(const struct member *m) {
-        return m->in_round && !id_is_none(m->state.cluster_id) && (m->claim ? !m->claim->empty : m->state.seq > 0);
+        return m->in_round && !cluster_id_is_none(m->state.cluster_id) && (m->claim ? !m->claim->empty : m->state.seq > 0);
 }
 
 bool choose_yields(const struct member *members, size_t n, size_t i) {
         bool yields = false;
-        if (!members[i].in_round || !members[i].claim || id_is_none(members[i].state.cluster_id))
+        if (!members[i].in_round || !members[i].claim || cluster_id_is_none(members[i].state.cluster_id))
                 return false;
         for (size_t j = 0; j < n; j++) {
                 if (has_data(&members[j]) && memcmp(members[i].state.cluster_id, members[j].state.cluster_id, 16) == 0)
@@ -61,7 +58,7 @@ bool choose_yields(const struct member *members, size_t n, size_t i) {
 
 /* Whatever a node without a cluster holds is not this cluster's. */
 static bool is_candidate(const struct member *members, size_t i, const struct choice *c) {
-        return members[i].in_round && !c->aside[i] && !id_is_none(members[i].state.cluster_id);
+        return members[i].in_round && !c->aside[i] && !cluster_id_is_none(members[i].state.cluster_id);
 }
 
 /* All members must come to the same choice, so claims count only if all of them can read claims. */
@@ -114,7 +111,8 @@ static bool minority(struct choice *c, const char *why) {
 static bool is_beginning(const struct member *members, size_t n, const struct choice *c) {
         for (size_t i = 0; i < n; i++) {
                 const struct wire_state *s = &members[i].state;
-                if (members[i].in_round && !c->aside[i] && !id_is_none(s->cluster_id) && (s->promised > 0 || (s->flags & STATE_FORGETFUL)))
+                if (members[i].in_round && !c->aside[i] && !cluster_id_is_none(s->cluster_id) &&
+                    (s->promised > 0 || (s->flags & STATE_FORGETFUL)))
                         return false;
         }
         return true;
@@ -130,7 +128,8 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
                 if (!(s->flags & STATE_QUORATE))
                         return minority(c, "no quorum");
                 votes += s->votes;
-                bool forgetful = (s->flags & STATE_FORGETFUL) || id_is_none(s->cluster_id); /* an empty node remembers nothing either */
+                /* an empty node remembers nothing either */
+                bool forgetful = (s->flags & STATE_FORGETFUL) || cluster_id_is_none(s->cluster_id);
                 if (!forgetful || repl_variant(VARIANT_FORGETFUL_VOTES))
                         remember += s->votes;
                 expected = MAX_OF(expected, (uint64_t)s->expected);
@@ -211,7 +210,7 @@ void choose(const struct member *members, size_t n, bool forgive, struct choice 
         bool founded = choose_cluster(members, n, &c, c.cluster_id);
         for (size_t i = 0; i < n; i++) {
                 const uint8_t *id = members[i].state.cluster_id;
-                if (members[i].in_round && !c.aside[i] && !id_is_none(id) && memcmp(id, c.cluster_id, 16) != 0)
+                if (members[i].in_round && !c.aside[i] && !cluster_id_is_none(id) && memcmp(id, c.cluster_id, 16) != 0)
                         c.aside[i] = ASIDE_FOREIGN;
         }
         if (!founded)

@@ -5,13 +5,6 @@
 
 #include <string.h>
 
-bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_SIZE]) {
-        for (size_t i = 0; i < CLUSTER_ID_SIZE; i++)
-                if (id[i])
-                        return false;
-        return true;
-}
-
 void cluster_id_make(uint8_t ret[CLUSTER_ID_SIZE]) {
         for (size_t i = 0; i < CLUSTER_ID_SIZE; i += sizeof(uint64_t)) {
                 uint64_t r = env_random64(env_system());
