@@ -8,9 +8,9 @@
  * A round is the least that an operation costs if all members acknowledge it. A sender that
  * takes as long between rounds as a few FUSE requests do may miss the token: `paced` shows that.
  * The run begins when the group has MEMBERS members. timed.h describes the output. */
+#include "group.h"
 #include "timed.h"
 
-#include <corosync/cpg.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -23,24 +23,15 @@
 
 enum { PING = 'p', QUESTION = 'q', ANSWER = 'a' }; /* a message's first byte */
 
-static cpg_handle_t cpg;
 static int cpg_fd;
 static char message[MESSAGE_MAX];
-static size_t size, members, delivered, questions;
+static size_t size, delivered, questions;
 
 static void on_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node,
                        uint32_t pid, void *data, size_t len) {
         (void)handle, (void)group, (void)node, (void)pid;
         delivered++;
         questions += len > 0 && *(const char *)data == QUESTION;
-}
-
-static void on_confchg(cpg_handle_t handle, const struct cpg_name *group,
-                       const struct cpg_address *now, size_t n_now, const struct cpg_address *left,
-                       size_t n_left, const struct cpg_address *joined, size_t n_joined) {
-        (void)handle, (void)group, (void)now, (void)left, (void)n_left, (void)joined,
-                (void)n_joined;
-        members = n_now;
 }
 
 /* False: corosync is gone, or standard input is closed. */
@@ -53,13 +44,10 @@ static bool dispatch(void) {
 }
 
 static bool multicast(void) {
-        struct iovec iov = {.iov_base = message, .iov_len = size};
-        cs_error_t code;
+        const bool sent = group_send(message, size);
 
-        while ((code = cpg_mcast_joined(cpg, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN)
-                (void)usleep(200); /* corosync does not say when it takes messages again */
         errno = ENOTCONN;
-        return code == CS_OK;
+        return sent;
 }
 
 static bool step(void) {
@@ -90,18 +78,6 @@ static int answer(void) {
         return 0;
 }
 
-static bool join(void) {
-        cpg_callbacks_t callbacks = {.cpg_deliver_fn = on_deliver, .cpg_confchg_fn = on_confchg};
-        struct cpg_name name = {.length = 9, .value = "cpgclient"};
-        cs_error_t code;
-
-        if (cpg_initialize(&cpg, &callbacks) != CS_OK || cpg_fd_get(cpg, &cpg_fd) != CS_OK)
-                return false;
-        while ((code = cpg_join(cpg, &name)) == CS_ERR_TRY_AGAIN)
-                (void)usleep(10000); /* a ring is forming */
-        return code == CS_OK;
-}
-
 int main(int argc, char **argv) {
         bool member = argc == 2 && strcmp(argv[1], "member") == 0;
         bool ping = argc == 5 && strcmp(argv[2], "ping") == 0;
@@ -116,7 +92,7 @@ int main(int argc, char **argv) {
                             stderr);
                 return 2;
         }
-        if (!join()) {
+        if (!group_join("cpgclient", on_deliver) || cpg_fd_get(cpg, &cpg_fd) != CS_OK) {
                 (void)fputs("cpgclient: cannot join a process group; is corosync running?\n",
                             stderr);
                 return 1;

@@ -11,7 +11,8 @@
  * Names that begin with "file" are files, and all others are directories. */
 #define FUSE_USE_VERSION 35
 
-#include <corosync/cpg.h>
+#include "group.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -42,7 +43,6 @@ struct waiting {
         struct fuse_file_info file;
 };
 
-static cpg_handle_t cpg;
 static unsigned self;
 static int log_fd;
 static off_t log_end;
@@ -51,7 +51,7 @@ static struct {
         struct header header;
         char payload[PAYLOAD_MAX];
 } out;
-static size_t members, payload, file_size;
+static size_t payload, file_size;
 static struct waiting waiting[WAITING_MAX];
 static uint32_t submitted, answered, acknowledged[NODES + 1];
 static size_t together;         /* requests that were waiting at the last answer */
@@ -162,14 +162,6 @@ static void on_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32
         acknowledged[node] = h.seen[self];
 }
 
-static void on_confchg(cpg_handle_t handle, const struct cpg_name *group,
-                       const struct cpg_address *now, size_t n_now, const struct cpg_address *left,
-                       size_t n_left, const struct cpg_address *joined, size_t n_joined) {
-        (void)handle, (void)group, (void)now, (void)left, (void)n_left, (void)joined,
-                (void)n_joined;
-        members = n_now;
-}
-
 static void answer_acknowledged(void) {
         uint32_t stable = out.header.seen[self];
 
@@ -183,30 +175,20 @@ static void answer_acknowledged(void) {
 }
 
 static bool multicast(void) {
-        struct iovec iov = {.iov_base = &out, .iov_len = sizeof(out.header) + payload};
-        cs_error_t code;
+        const size_t len = sizeof(out.header) + payload;
 
         out.header.number = submitted;
-        while ((code = cpg_mcast_joined(cpg, CPG_TYPE_AGREED, &iov, 1)) == CS_ERR_TRY_AGAIN)
-                (void)usleep(200); /* corosync does not say when it takes messages again */
         payload = 0;
         ack_due = false;
-        return code == CS_OK;
+        return group_send(&out, len);
 }
 
 static bool join(const char *group) {
-        cpg_callbacks_t callbacks = {.cpg_deliver_fn = on_deliver, .cpg_confchg_fn = on_confchg};
-        struct cpg_name name = {.length = (uint32_t)strnlen(group, sizeof(name.value))};
-        cs_error_t code;
+        bool good = group_join(group, on_deliver) && cpg_local_get(cpg, &self) == CS_OK;
 
-        memcpy(name.value, group, name.length);
-        if (cpg_initialize(&cpg, &callbacks) != CS_OK || cpg_local_get(cpg, &self) != CS_OK)
-                return false;
-        while ((code = cpg_join(cpg, &name)) == CS_ERR_TRY_AGAIN)
-                (void)usleep(10000); /* a ring is forming */
-        while (code == CS_OK && members < NODES)
-                code = cpg_dispatch(cpg, CS_DISPATCH_ONE);
-        return code == CS_OK && self <= NODES;
+        while (good && members < NODES)
+                good = cpg_dispatch(cpg, CS_DISPATCH_ONE) == CS_OK;
+        return good && self <= NODES;
 }
 
 /* As in Coterie, three or more writers that were answered together send together, unless one of
