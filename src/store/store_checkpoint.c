@@ -328,6 +328,8 @@ errint_t store_fresh_home(struct sqlite_store *s) {
 
 static errint_t commit_once(struct sqlite_store *s, struct capture *c) {
         errint_t r = store_fresh_home(s);
+        if (r == 0 && (c->everything || history_is_bulky(s->history)))
+                home_allow_spill(s->home);
         if (r == 0)
                 r = home_begin(s->home);
         if (r < 0)

@@ -126,8 +126,6 @@ errint_t history_write_contents(struct history *h) {
 
         for (guint i = h ? first_valid(h) : 0; h && r == 0 && i < h->captured->len; i++) {
                 struct batch *b = h->captured->pdata[i];
-                if (b->move) /* its rows would take more memory than it does */
-                        history_db_spill(h->config.home);
                 choose(sorted_by_path(b), h->captured_settings.history_versions_max);
                 for (guint k = 0; r == 0 && k < b->versions->len; k++) {
                         const struct pending *v = b->versions->pdata[k];
@@ -236,6 +234,13 @@ static errint_t begin(struct history *h, struct pruning *p) {
 }
 
 /* Erasing needs more room in the journal, so the last resort on a full disk does without. */
+bool history_is_bulky(const struct history *h) {
+        for (guint i = 0; h && !h->gives_up && i < h->captured->len; i++)
+                if (((const struct batch *)h->captured->pdata[i])->move)
+                        return true;
+        return false;
+}
+
 errint_t history_prepare(struct history *h) {
         for (guint i = 0; h && !h->gives_up && i < h->captured->len; i++)
                 if (((const struct batch *)h->captured->pdata[i])->forget[0])

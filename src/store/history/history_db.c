@@ -127,11 +127,6 @@ errint_t history_db_drop(struct home *h) {
                             "DROP TABLE IF EXISTS history_extents");
 }
 
-void history_db_spill(struct home *h) {
-        if (h->db)
-                (void)home_exec(h, "PRAGMA cache_spill = ON"); /* a failure costs only memory */
-}
-
 errint_t history_db_erase(struct home *h) {
         return home_exec(h, "PRAGMA secure_delete = ON");
 }

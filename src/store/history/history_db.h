@@ -6,10 +6,7 @@
 #include "home/home.h"
 
 errint_t history_db_create(struct home *h);
-errint_t history_db_drop(struct home *h); /* needs almost no room in the journal */
-/* In the next transaction, SQLite may write changed pages early instead of keeping them. Call it
- * before the transaction begins: within one, SQLite ignores the pragma. */
-void history_db_spill(struct home *h);
+errint_t history_db_drop(struct home *h);  /* needs almost no room in the journal */
 errint_t history_db_erase(struct home *h); /* until the transaction ends, zero what it frees */
 
 errint_t history_db_get_meta(struct home *h, struct history_meta *ret); /* -ENOENT: no tables */

@@ -143,6 +143,11 @@ static errint_t run_plain(struct home *h, enum home_statement which) {
 
 /* --- the transaction --- */
 
+void home_allow_spill(struct home *h) {
+        PRE(!h->in_transaction); /* SQLite would ignore it */
+        (void)home_exec(h, "PRAGMA cache_spill = ON"); /* a failure costs only memory */
+}
+
 errint_t home_begin(struct home *h) {
         PRE(!h->in_transaction);
         (void)vfs_take_error(h->vfs); /* an older one is not this transaction's */
@@ -329,10 +334,9 @@ errint_t home_put_log(struct home *h, const void *p, size_t n, uint64_t have) {
         return r;
 }
 
-/* Cache spill is allowed here: the whole tree is written in key order, and must not stand in the cache as a whole. */
 errint_t home_clear(struct home *h) {
         return home_exec(h, "DELETE FROM inodes; DELETE FROM xattrs; DELETE FROM entries; DELETE FROM contents; DELETE FROM edits;"
-                            "DELETE FROM extents; DELETE FROM settings; DELETE FROM sessions; DELETE FROM log; PRAGMA cache_spill = ON");
+                            "DELETE FROM extents; DELETE FROM settings; DELETE FROM sessions; DELETE FROM log");
 }
 
 static void bind_hash(struct bind *b, struct hash128 v, uint8_t buf[16]) {

@@ -77,6 +77,8 @@ errint_t home_integrity(struct home *h, void (*fault)(void *ctx, const char *lin
  * transaction is rolled back and the home is as before, or, after a failed commit, as before or as after: home_reopen tells.
  * All puts and deletes may be repeated, also over a home that has them already. */
 errint_t home_begin(struct home *h);
+/* Before home_begin: in that transaction, SQLite may write changed pages early instead of keeping all of them in memory. */
+void home_allow_spill(struct home *h);
 uint64_t home_content_check(const struct blob *content); /* what the inode's row says of its content: 0 for none */
 errint_t home_put_inode(struct home *h, const struct tree_inode_state *inode, uint64_t content_check);
 errint_t home_put_xattrs(struct home *h, uint64_t ino, const uint8_t *xattrs, size_t len); /* len 0: none */

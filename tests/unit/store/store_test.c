@@ -1,4 +1,5 @@
 /* store_test.c: what goes where: the log, the content file, the home; and what comes free again. */
+#include "home/home_private.h"
 #include "store_helper.h"
 #include "store_private.h"
 #include "unit.h"
@@ -333,6 +334,39 @@ START_TEST(no_half_database) {
 }
 END_TEST
 
+static int spilled_pages(const struct rig *r) {
+        int pages = 0, unused = 0;
+        OK(sqlite3_db_status(STORE_OF(r->store)->home->db, SQLITE_DBSTATUS_CACHE_SPILL, &pages, &unused, 0));
+        return pages;
+}
+
+/* A takeover writes all rows in one transaction: here some 8 MB. */
+START_TEST(a_takeover_does_not_cache_the_whole_database) {
+        struct bed b;
+        struct rig other;
+        uint8_t data[900];
+        char name[16];
+        bed_begin(&b, 0);
+        rig_init(&other, &(struct store_config){.path = "other/db", .log_size = 32 * MIB, .disk = simdisk_disk(b.disk)});
+        OK(rig_open(&other));
+        for (unsigned i = 0; i < 8000; i++) {
+                (void)snprintf(name, sizeof(name), "f%u", i); /* fits */
+                rig_bytes(&other, data, sizeof(data));
+                OK(rig_create(&other, name, S_IFREG | 0644));
+                OK(rig_replace(&other, name, data, sizeof(data)));
+        }
+        OK(rig_checkpoint(&other, CHECKPOINT_NORMAL));
+        ck_assert_int_eq(spilled_pages(&other), 0);
+        OK(b.r.store->ops->replace(b.r.store, &other.state, 1, NULL, NULL));
+        ck_assert_int_gt(spilled_pages(&b.r), 4 * MIB / HOME_PAGE_SIZE);
+        bed_kill(&b);
+        OK(rig_open(&b.r));
+        ck_assert(hash128_equal(state_digest(&b.r.state), state_digest(&other.state)));
+        rig_done(&other);
+        bed_end(&b);
+}
+END_TEST
+
 static Suite *suite_store(void) {
         Suite *s = suite_create("store");
         TCase *t = tcase_create("all");
@@ -349,6 +383,7 @@ static Suite *suite_store(void) {
         tcase_add_test(t, check_writes_nothing);
         tcase_add_test(t, check_of_a_running_one);
         tcase_add_test(t, no_half_database);
+        tcase_add_test(t, a_takeover_does_not_cache_the_whole_database);
         suite_add_tcase(s, t);
         return s;
 }
