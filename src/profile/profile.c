@@ -137,6 +137,7 @@ static const struct fs_root_file files[] = {
 static void on_applied(void *profile, const struct engine_operation *o) {
         struct profile *p = profile;
 
+        setup_tree_changed(p->setup, o->tree);
         if (!o->changes || o->changes->n == 0)
                 return;
         counters_update(p->service.counters, o->tree);
@@ -148,6 +149,7 @@ static void on_applied(void *profile, const struct engine_operation *o) {
 static void on_replaced(void *profile, const struct tree *tree) {
         struct profile *p = profile;
 
+        setup_tree_changed(p->setup, tree);
         counters_replaced(p->service.counters, tree);
         guests_replaced(p->service.guests, tree);
         if (p->host_config)

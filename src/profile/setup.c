@@ -26,7 +26,8 @@ struct setup {
         size_t step;
         bool submitted, founding;
         _Atomic int result;
-        _Atomic bool done, blocked;
+        _Atomic bool done; /* every step has had its turn; only the rule is looked after since */
+        _Atomic bool has_rule, lost_rule, blocked;
         /* While the rule is refused: */
         int64_t retry_at_ms;
         struct position violated_at; /* the tree need not be searched again until it changes */
@@ -101,12 +102,12 @@ static const struct {
 /* Returns the first needed step from s->step on. */
 static size_t next_step(struct setup *s, struct op *op) {
         const struct tree *t = shared_state_read(s->host->state)->tree;
-        size_t i = s->step;
+        size_t i = s->step, end = atomic_load(&s->done) ? RULE_STEP + 1 : ARRAY_LEN(steps);
 
-        while (i < ARRAY_LEN(steps) && !steps[i].plan(s, t, op))
+        while (i < end && !steps[i].plan(s, t, op))
                 i++;
         shared_state_done_read(s->host->state);
-        return i;
+        return i < end ? i : ARRAY_LEN(steps);
 }
 
 struct setup *setup_new(const struct extension_host *host) {
@@ -116,8 +117,20 @@ struct setup *setup_new(const struct extension_host *host) {
         s->host = host;
         if (!host->cluster->standalone) /* it may be absent */
                 (void)g_file_get_contents(SITE_COROSYNC, &s->corosync, &s->corosync_len, NULL);
-        s->done = next_step(s, &op) == ARRAY_LEN(steps);
+        size_t first = next_step(s, &op);
+        s->has_rule = first != RULE_STEP;
+        s->done = first == ARRAY_LEN(steps);
         return s;
+}
+
+void setup_tree_changed(struct setup *s, const struct tree *t) {
+        bool has_rule = rule_exists(t, PMXCFS_RULE_NAME);
+
+        if (atomic_exchange(&s->has_rule, has_rule) == has_rule)
+                return;
+        if (!has_rule)
+                atomic_store(&s->lost_rule, true);
+        waker_wake(s->host->wake);
 }
 
 void setup_free(struct setup *s) {
@@ -154,6 +167,12 @@ static bool block(struct setup *s, const char *cause) {
         g_free(s->logged);
         s->logged = g_strdup(cause);
         return true;
+}
+
+static void unblock(struct setup *s) {
+        if (atomic_exchange(&s->blocked, false))
+                log_notice("the rule pmxcfs is in place; writes are allowed again");
+        g_free(steal_pointer(&s->logged));
 }
 
 static void block_for_error(struct setup *s, errint_t error) {
@@ -258,10 +277,15 @@ int setup_advance(struct setup *s) {
         int result = atomic_load(&s->result);
         struct op op;
 
+        if (atomic_exchange(&s->lost_rule, false))
+                log_warning("the rule pmxcfs is missing; writes are refused until the profile has "
+                            "added it again");
         if (setup_is_done(s) || result == UNDER_WAY)
                 return -1;
         if (s->submitted)
                 take_result(s, result);
+        if (!atomic_load(&s->has_rule))
+                s->step = RULE_STEP;
         if (engine_primary_epoch(engine) == 0) {
                 found_if_alone(s);
                 return -1;
@@ -272,8 +296,8 @@ int setup_advance(struct setup *s) {
         s->step = next_step(s, &op);
         if (s->step == RULE_STEP && !rule_fits(s, &op))
                 return RETRY_MS;
-        if (s->step != RULE_STEP && atomic_exchange(&s->blocked, false))
-                log_notice("the rule pmxcfs is in place; writes are allowed again");
+        if (s->step != RULE_STEP)
+                unblock(s);
         if (s->step == ARRAY_LEN(steps)) {
                 atomic_store(&s->done, true);
                 return -1;
@@ -287,7 +311,7 @@ int setup_advance(struct setup *s) {
 }
 
 bool setup_is_done(const struct setup *s) {
-        return atomic_load(&s->done);
+        return atomic_load(&s->done) && atomic_load(&s->has_rule) && !setup_is_blocked(s);
 }
 
 bool setup_is_blocked(const struct setup *s) {

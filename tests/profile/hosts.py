@@ -96,8 +96,8 @@ class Host:
     def pid(self):
         return int(self.path('/run/pve-cluster.pid').read_text())
 
-    def stop(self, how=signal.SIGTERM):
-        pid = self.pid()
+    def stop(self, how=signal.SIGTERM, pid=None):
+        pid = pid or self.pid()
         os.kill(pid, how)
         wait_until(lambda: process_state(pid) is None, PATIENCE, 'the daemon ends')
 

@@ -362,15 +362,64 @@ def the_launcher_takes_the_flags_of_pmxcfs(t):
     host.stop()
 
 
+def check_rule_holds(host):
+    host.write('priv/new', 's')
+    eq(shown(host.tree / 'priv/new'), (0o600, 0, WWW_DATA))
+    fails(errno.EEXIST, host.write, 'nodes/birch/lxc/100.conf', 'name: b\n')
+
+
+@test
+def removing_the_rule_is_refused(t):
+    host = started(t, sample=True)
+    before = host.status()['sequence']
+    for flags in ((), ('--fix',)):
+        done = host.coterie('rule', 'remove', 'pmxcfs', *flags, check=False)
+        eq((done.returncode, 'rule add pmxcfs --replace' in done.stderr), (1, True), done.stderr)
+    eq(host.status()['sequence'], before)
+    check_rule_holds(host)
+    host.coterie('rule', 'add', 'other', 'plain', '/other')
+    host.coterie('rule', 'remove', 'other')
+    host.stop()
+
+
+@test
+def a_lost_rule_is_added_again(t):
+    host = started(t, sample=True)
+    control = daemon.Daemon(t.dir / 'control')  # an older coterie does not refuse the removal
+    control.run_dir = host.path('/run/coterie')
+    rules = control.ask('rule', 'list')
+    control.ask('rule', 'remove', 'pmxcfs')
+    wait_until(lambda: control.ask('rule', 'list') == rules, PATIENCE, 'the rule is back')
+    wait_until(lambda: host.status()['writable'], PATIENCE, 'writes are allowed')
+    check_rule_holds(host)
+    eq(host.log().count('the rule pmxcfs is missing'), 1, host.log())
+
+    # A symlink keeps the rule away, which shows what holds in the meantime.
+    host.coterie('rule', 'add', 'pmxcfs', '--replace', 'plain', '/priv')
+    os.symlink('x', host.tree / 'l')
+    control.ask('rule', 'remove', 'pmxcfs')
+    fails(errno.EACCES, host.write, 'priv/newer', 's')
+    wait_until(lambda: 'only removals' in host.status()['reason'], PATIENCE, 'the rule is refused')
+    host.wait_quorate(False)
+    os.unlink(host.tree / 'l')
+    host.wait_quorate()
+    eq(control.ask('rule', 'list'), rules)
+    check_rule_holds(host)
+    host.stop()
+
+
 @test
 def only_removals_work_until_the_rule_fits(t):
-    host = started(t, sample=True)
+    host = Host(t.dir)
     tree, secret = host.tree, host.tree / 'priv/new'
+    host.import_sample()
+    tree.mkdir()
+    host.run(daemon.BIN / 'coteried', '--standalone', '--db', DATABASE, '/etc/pve')
     host.coterie('rule', 'remove', 'pmxcfs')
     os.symlink('x', tree / 'l')
     os.setxattr(tree, 'user.a', b'1')
     (tree / 'nodes/birch/lxc/100.conf').touch()
-    host.stop()
+    host.stop(pid=host.status()['pid'])
     host.start('-l')
     for text in ('"/etc/pve/l" ', '"/etc/pve/" ', '"/etc/pve/nodes/birch/lxc/100.conf" ',
                  'in 4 places; remove the paths above with rm PATH'):

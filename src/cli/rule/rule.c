@@ -1,5 +1,6 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
 #include "cli.h"
+#include "pmxcfs_rules.h"
 #include "progress.h"
 
 #include "base/units.h"
@@ -162,6 +163,26 @@ static int check_patterns(const struct cli *cli, const char *text) {
         return 0;
 }
 
+/* The pmxcfs profile would add its rule again, and refuse writes meanwhile. It is recognized as
+ * Proxmox VE does it, by the symlink `local`: the rule allows no stored one. */
+static int check_removal(const struct cli *cli, const char *name) {
+        json_t *status = NULL;
+
+        if (strcmp(name, PMXCFS_RULE_NAME) != 0)
+                return 0;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        if (exit != 0)
+                return exit;
+        g_autofree char *link = g_build_filename(cli_text(status, "mountpoint"), "local", NULL);
+        json_decref(status);
+        if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
+                return 0;
+        return cli_fail(
+                cli, CTL_FAILED,
+                "the pmxcfs profile needs this rule to keep priv private and guest ids "
+                "unique; to change it, use `coterie rule add pmxcfs --replace --file FILE`");
+}
+
 /* --- changes */
 
 /* Unlike other refusals, this one has a body: the paths. */
@@ -190,7 +211,7 @@ static int change(const struct cli *cli, const struct arguments *a, bool adds) {
 
         if (!rule_name_valid(name, strlen(name)))
                 return cli_bad_value(cli, "NAME", name, "up to 64 letters, digits, '.', '_', '-'");
-        int exit = adds ? make_text(cli, a, text) : 0;
+        int exit = adds ? make_text(cli, a, text) : check_removal(cli, name);
         if (exit == 0 && adds)
                 exit = check_patterns(cli, text->str);
         if (exit != 0)
