@@ -214,7 +214,7 @@ bool pattern_match(struct op_name pattern, struct op_name name) {
         struct reach r = {.at = {true}};
 
         PRE(name.len <= LIMIT_NAME);
-        while (s.p < s.end && memchr(r.at, true, name.len + 1)) {
+        while (s.p < s.end && memchr(r.at, 1, name.len + 1)) {
                 if (scan_text(&s, "{")) {
                         advance_alternatives(&s, name, &r);
                 } else {

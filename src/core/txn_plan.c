@@ -219,8 +219,9 @@ static errint_t take_entry(const struct op *op, const struct txn_entry *e, struc
 
 static bool is_target(const struct blob *content) {
         char target[LIMIT_PATH];
+        size_t len = blob_read(content, 0, target, sizeof(target));
 
-        return !memchr(target, '\0', blob_read(content, 0, target, sizeof(target)));
+        return !memchr(target, '\0', len);
 }
 
 static errint_t plan_put(const struct apply *a, const struct txn_entry *e, struct txn_path *x) {
@@ -234,7 +235,7 @@ static errint_t plan_put(const struct apply *a, const struct txn_entry *e, struc
                 return r;
         if (old && !same_type && e->condition != TXN_IF_STATE)
                 return inode_is_dir(old) ? -EISDIR : -EEXIST;
-        uint64_t old_size = same_type ? blob_size(content_of(old)) : 0;
+        uint64_t old_size = old && same_type ? blob_size(content_of(old)) : 0;
         if (S_ISREG(e->node.mode) && e->stored.raw_len > MAX_OF(s->file_size_max, old_size))
                 return apply_limit(a, "file_size_max", -EFBIG);
         r = take_entry(a->op, e, x);

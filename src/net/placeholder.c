@@ -81,10 +81,11 @@ static void keep_place(struct placeholder *p) {
 
 static void *placeholder_main(void *arg) {
         struct placeholder *p = arg;
-        cpg_model_v1_data_t model = {.model = CPG_MODEL_V1, .cpg_confchg_fn = on_confchg};
+        cpg_model_v1_data_t callbacks = {.model = CPG_MODEL_V1, .cpg_confchg_fn = on_confchg};
 
         if ((p->network < 0 || setns(p->network, CLONE_NEWNET) == 0) &&
-            cpg_model_initialize(&p->cpg, CPG_MODEL_V1, (cpg_model_data_t *)&model, p) == CS_OK) {
+            cpg_model_initialize(&p->cpg, CPG_MODEL_V1, (cpg_model_data_t *)&callbacks, p) ==
+                    CS_OK) {
                 keep_place(p);
                 (void)cpg_finalize(p->cpg); /* leaves; fails only if corosync is gone */
         }

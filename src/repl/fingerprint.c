@@ -21,7 +21,7 @@ static void add_number(struct sha256 *h, uint64_t number) {
 }
 
 struct fingerprint fingerprint_bytes(enum fingerprint_kind kind, const void *p, size_t n) {
-        struct fingerprint f;
+        struct fingerprint f = {0};
         struct sha256 h;
 
         if (kind == FINGERPRINT_XXH3)

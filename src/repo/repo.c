@@ -32,7 +32,7 @@ struct repo {
 };
 
 struct repo_id repo_id_of(const void *p, size_t n) {
-        struct repo_id id;
+        struct repo_id id = {0};
         struct sha256 h;
         sha256_begin(&h);
         sha256_add(&h, p, n);

@@ -175,9 +175,13 @@ int cli_members(struct cli *cli, int argc, char **argv) {
                 return exit;
         const json_t *c = json_object_get(s, "cluster");
         bool blind = c && !flag(c, "connected");
-        json_array_foreach(json_object_get(s, "members"), i, m) insert_by_node(list, m, true);
+        json_array_foreach(json_object_get(s, "members"), i, m) {
+                insert_by_node(list, m, true);
+        }
         if (all || !cli->json) { /* scripts count the entries of plain --json */
-                json_array_foreach(json_object_get(s, "offline"), i, m) insert_by_node(list, m, false);
+                json_array_foreach(json_object_get(s, "offline"), i, m) {
+                        insert_by_node(list, m, false);
+                }
                 if (blind && json_array_size(list) == 0)
                         add_configured(list);
         }
@@ -187,7 +191,9 @@ int cli_members(struct cli *cli, int argc, char **argv) {
         }
         struct table *t = table_new(5);
         table_row(t, (const char *const[]){"NODE", "NAME", "PID", "STATE", "CONFIRMED"});
-        json_array_foreach(list, i, m) member_row(t, m, blind ? "unknown" : member_state(m, !c || flag(c, "quorate")));
+        json_array_foreach(list, i, m) {
+                member_row(t, m, blind ? "unknown" : member_state(m, !c || flag(c, "quorate")));
+        }
         table_print(t, stdout);
         table_free(t);
         return blind ? cli_done(cli, "this node is not connected to its corosync, so it cannot see the others: %s", cli_text(c, "problem")) : 0;

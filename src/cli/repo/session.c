@@ -51,7 +51,7 @@ json_t *backup_json(const struct backup *b) {
 }
 
 struct counted counted_bytes(uint64_t n) {
-        struct counted c;
+        struct counted c = {0};
         cli_bytes(n, c.text, sizeof(c.text));
         return c;
 }
