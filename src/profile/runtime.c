@@ -67,9 +67,10 @@ errint_t runtime_announce_start(void) {
 }
 
 void runtime_announce_stop(bool restarting) {
-        cleanup_fd int fd = open(SITE_RESTART_FLAG, O_WRONLY | O_CREAT | O_CLOEXEC, 0444);
+        int fd = open(SITE_RESTART_FLAG, O_WRONLY | O_CREAT | O_CLOEXEC, 0444);
 
-        /* Without the flag, clients only fail sooner. */
+        if (fd >= 0) /* without the flag, clients only fail sooner */
+                (void)close(fd);
         if (!restarting)
                 (void)unlink(SITE_PID_FILE);
 }

@@ -374,7 +374,7 @@ int cli_top(struct cli *cli, int argc, char **argv) {
                 const char *value;
                 if ((value = cli_value("--interval", argc, argv, &i))) {
                         uint64_t ms = 0;
-                        if (parse_duration_within(value, 100, INTERVAL_MAX * 1000, &ms) < 0)
+                        if (parse_duration_within(value, 100, (uint64_t)INTERVAL_MAX * 1000, &ms) < 0)
                                 return cli_bad_value(cli, "--interval", value, "100ms to 1h");
                         t.interval_s = (double)ms / 1000;
                 } else if ((value = cli_value("--count", argc, argv, &i))) {
