@@ -33,8 +33,10 @@ errint_t home_shrink(struct home *h, uint64_t wanted_free) {
         uint64_t room = info.fs_free + journal_size;
         uint64_t unused = home_unused_bytes(h);
         uint64_t total = pragma_bytes(h, "PRAGMA page_count");
-        /* VACUUM copies every used page to the journal. */
-        bool vacuum = unused > total / 4 && total < room + unused;
+        /* VACUUM copies every used page to the journal. On btrfs, overwriting them takes as much
+         * again, and so would a rollback: without room for that, the database could not be used. */
+        uint64_t copies = info.extent_max > 0 ? 3 : 1;
+        bool vacuum = unused > total / 4 && copies * (total - unused) < room;
         if (vacuum)
                 r = home_exec(h, "VACUUM");
         if (r == 0 && (vacuum || room >= wanted_free))
