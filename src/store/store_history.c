@@ -2,12 +2,13 @@
 #include "hold.h"
 #include "store_private.h"
 
-/* An old version takes no units that are reserved for others. */
+/* An old version takes no units that are reserved for others, and none of the ballast's room: on a
+ * filesystem that copies on write, deletions and pruning need that room themselves. */
 static errint_t write_version(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,
                               size_t *ret_n) {
         struct sqlite_store *s = ctx;
         const struct content_request q = {CONTENT_STREAM_CHECKPOINT, p, n, false};
-        errint_t r = content_reserve(s->content, n);
+        errint_t r = ballast_is_held(s->ballast) ? content_reserve(s->content, n) : -ENOSPC;
 
         if (r < 0)
                 return r;

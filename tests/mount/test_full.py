@@ -4,7 +4,7 @@ import os
 
 from daemon import wait_until
 from filler import leave_free, release
-from harness import at_least, eq, test
+from harness import at_least, at_most, eq, test
 from machine import syncfs
 from workload import difference, snapshot
 
@@ -148,7 +148,7 @@ def btrfs_filled_by_the_database(t):
     t.on_coterie()
     image = t.image(size=128 * MIB, fs='btrfs')
     d = t.daemon(db=image.directory + '/tree.db')
-    for size in (1000000, 300000) + ((20000, 3000, 5000000, 70000) if LONG else ()):
+    for size in (3000, 1000000, 300000, 20000, 3000, 5000000, 70000) if LONG else (1000000, 300000):
         count = 0
         while fits(d.mnt / ('f%d' % count), os.urandom(size)):
             count += 1
@@ -162,6 +162,27 @@ def btrfs_filled_by_the_database(t):
             os.unlink(d.mnt / name)
         d.sync(checkpoint=True)
         wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space for a write')
+    survives_a_kill(d)
+
+
+@test(timeout=100)
+def history_leaves_the_room_of_the_ballast(t):
+    """On btrfs, nothing could be deleted or pruned any more once old contents had taken it."""
+    t.on_coterie()
+    image = t.image(size=24 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '4M'])
+    for i in range(1000):
+        (d.mnt / ('f%d' % i)).write_bytes(os.urandom(900))
+    d.stop()
+    d.db.with_name('tree.db-ballast').unlink()
+    leave_free(image.directory, MIB)
+    d.start()
+    content = d.db.with_name('tree.db-content')
+    before = content.stat().st_blocks
+    for i in range(500):
+        os.unlink(d.mnt / ('f%d' % i))
+    d.sync(checkpoint=True)
+    at_most(content.stat().st_blocks, before, 'sectors of content')
     survives_a_kill(d)
 
 
