@@ -225,6 +225,8 @@ static int live(uint64_t seed) {
 static const uint64_t failed_once[] = {
         6899,  /* a content file shorter than its header's unit */
         13988, /* a half made database that came back without its journal */
+        15852, /* a content file that ends within a unit */
+        16592, /* likewise */
 };
 
 /* store_lives short|full|nightly [SEED] */

@@ -108,7 +108,9 @@ static errint_t open_file(struct content *c, const uint8_t id[OPLOG_ID_SIZE], bo
         c->sector = info.logical_sector;
         c->extent_max = info.extent_max;
         c->direct_refused = c->sector > CONTENT_UNIT;
-        map_grow(&c->map, MAX_OF(size / CONTENT_UNIT, UINT64_C(1)));
+        /* A partial last unit counts: if a failed flush lost the file's growth, the file ends with
+         * the last write that was flushed afterwards, and not every write is padded. */
+        map_grow(&c->map, MAX_OF(content_units(size), UINT64_C(1)));
         map_take(&c->map, 0, 1); /* the header */
         return 0;
 }

@@ -425,6 +425,63 @@ START_TEST(a_start_that_finds_the_disk_full) {
 }
 END_TEST
 
+/* A failed flush loses the growth of the content file. The next start writes the last content again
+ * without padding, so on the medium the file ends where that content ends. Bit 0 of _i is the
+ * feature level; with bit 1 the database names the content, without it the log. */
+START_TEST(a_content_file_that_ends_within_a_unit) {
+        unsigned unaligned = 0;
+        for (uint64_t seed = 0; seed < 10; seed++) {
+                struct bed b = {.disk = simdisk_new(&(struct simdisk_config){
+                                        .seed = seed, .capacity = RIG_SMALL_DISK})};
+                rig_init(&b.r, &(struct store_config){.path = DB,
+                                                      .level = LEVEL_FILESYSTEM,
+                                                      .feature_level = 1 + (_i & 1),
+                                                      .log_size = 64 * KIB,
+                                                      .boot_id = "1",
+                                                      .disk = simdisk_disk(b.disk)});
+                OK(rig_open(&b.r));
+                bed_file(&b, "first", 5000);
+                bed_file(&b, "last", 5000);
+                simdisk_fail(b.disk, &(struct simdisk_fault){
+                                             .kinds = SIMDISK_SYNC, .nth = 1, .error = -EIO});
+                ck_assert_int_eq(rig_barrier(&b.r), -EIO);
+                uint64_t end = b.r.state.pos.seq, size = 0;
+                bed_kill(&b);
+                OK(rig_open(&b.r));
+                OK(_i & 2 ? rig_checkpoint(&b.r, CHECKPOINT_NORMAL) : rig_barrier(&b.r));
+                rig_close(&b.r);
+                simdisk_crash(b.disk, &(struct simdisk_crash){.at = SIMDISK_NOW});
+                OK(simdisk_file_size(b.disk, DB "-content", &size));
+                unaligned += size % CONTENT_UNIT != 0;
+
+                OK(rig_open(&b.r));
+                ck_assert_msg(!b.r.loaded.read_only, "%s", b.r.loaded.reason);
+                OK(rig_verify(&b.r, end, end));
+                bed_file(&b, "next", 5000); /* the file grows behind that unit */
+                bed_reopen(&b);
+                bed_end(&b);
+        }
+        ck_assert_uint_gt(unaligned, 0);
+}
+END_TEST
+
+/* The last unit counts, but its missing bytes are still missed. */
+START_TEST(a_content_file_that_ends_within_a_content) {
+        struct bed b;
+        struct disk_file *f = NULL;
+        bed_begin(&b, 0);
+        bed_file(&b, "cut", 5000);
+        OK(rig_stop(&b.r));
+        OK(disk_open(simdisk_disk(b.disk), DB "-content", 0, &f));
+        OK(f->ops->truncate(f, CONTENT_UNIT + 4999));
+        disk_close(f);
+        OK(rig_open(&b.r));
+        ck_assert(b.r.loaded.read_only);
+        ck_assert_uint_eq(b.r.loaded.n_damaged, 1);
+        bed_end(&b);
+}
+END_TEST
+
 static Suite *suite_trouble(void) {
         Suite *s = suite_create("trouble");
         TCase *t = tcase_create("all");
@@ -443,6 +500,8 @@ static Suite *suite_trouble(void) {
         tcase_add_test(t, a_journal_that_looks_finished);
         tcase_add_test(t, a_start_that_looks_finished);
         tcase_add_test(t, a_content_file_of_half_a_unit);
+        tcase_add_loop_test(t, a_content_file_that_ends_within_a_unit, 0, 4);
+        tcase_add_test(t, a_content_file_that_ends_within_a_content);
         tcase_add_test(t, a_flush_fails_behind_a_rescue);
         tcase_add_loop_test(t, a_start_that_finds_the_disk_full, 0, 2);
         suite_add_tcase(s, t);
