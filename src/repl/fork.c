@@ -202,6 +202,12 @@ bool fork_tracks(const struct fork *f, const struct attr *attr) {
                 (S_ISDIR(attr->mode) && attr->ino < f->shared_ino));
 }
 
+bool fork_may_share(const struct fork *f, uint64_t ino) {
+        bool has_all_marks = f->ours.state->lineage.base_seq <= last_shared_seq(f);
+
+        return ino < f->shared_ino || (has_all_marks && ino < f->ours.first_ino);
+}
+
 struct reuse {
         const struct fork *fork;
         uint64_t first;

@@ -48,5 +48,8 @@ const struct fork_span *fork_changed(const struct fork_side *side, const struct 
 bool fork_touched(const struct fork *f, uint64_t key);
 /* Whether fork_touched knows all that we did to this inode and its names. */
 bool fork_tracks(const struct fork *f, const struct attr *attr);
+/* Whether an inode of theirs may be older than the fork. Unlike shared_ino, this needs no shared
+ * mark, but it includes numbers that we reserved between the fork and our first change. */
+bool fork_may_share(const struct fork *f, uint64_t ino);
 /* The lowest of our inode numbers that may mean another file on their side. */
 uint64_t fork_first_reused_ino(const struct fork *f);

@@ -216,12 +216,12 @@ static const struct fork_span *removed_by(const struct walk *w, const struct pla
                 return span;
         if (dir->moved && name_touched(w, &dir->theirs, p))
                 return span; /* before we removed or moved the directory */
-        if (dir->moved && p->theirs.ino < w->fork->shared_ino &&
+        if (dir->moved && fork_may_share(w->fork, p->theirs.ino) &&
             child_of(w->ours, &dir->theirs, p->name, p->name_len).ino != 0)
                 return span; /* it moved with the directory */
         if (fork_tracks(w->fork, &p->theirs))
                 return NULL;
-        if (p->theirs.ino >= w->fork->shared_ino && is_contested(w, p))
+        if (!fork_may_share(w->fork, p->theirs.ino) && is_contested(w, p))
                 return NULL;
         if (dir->moved)
                 return dir->moved;

@@ -108,6 +108,7 @@ static GHashTable *recovered(const struct side *ours, const struct side *theirs,
 }
 
 enum { WILD = 1, WE_HAVE_NO_LINEAGE = 2, THEY_HAVE_NO_LINEAGE = 4, MODES = 8 };
+enum { LINEAGES_BEGIN_AT_FORK = MODES };
 
 static void try_fork(uint64_t seed, int mode, unsigned our_ops, unsigned their_ops) {
         CLEANUP(side_done) struct side ours, theirs;
@@ -118,6 +119,10 @@ static void try_fork(uint64_t seed, int mode, unsigned our_ops, unsigned their_o
 
         side_begin(&ours, seed, wild);
         side_begin(&theirs, seed, wild);
+        if (mode & LINEAGES_BEGIN_AT_FORK) {
+                state_restore_lineage(&ours.state, NULL, 0);
+                state_restore_lineage(&theirs.state, NULL, 0);
+        }
         g_autoptr(GHashTable) base = paths_of(&ours);
         theirs.gen.state += 12345;
         work(&ours, 2, our_ops, wild);
@@ -144,6 +149,13 @@ static void try_fork(uint64_t seed, int mode, unsigned our_ops, unsigned their_o
 START_TEST(every_change_is_recoverable) {
         for (unsigned seed = 0; seed < SEEDS; seed++)
                 try_fork(seed + SEEDS * (unsigned)_i, _i, seed % 5 * 15, seed % 3 * 30);
+}
+END_TEST
+
+/* As after an upgrade from version 0.1.0: no shared mark tells which inodes both sides have. */
+START_TEST(a_fork_without_shared_marks_is_recoverable) {
+        for (unsigned seed = 0; seed < SEEDS; seed++)
+                try_fork(seed, LINEAGES_BEGIN_AT_FORK, 60, seed % 3 == 0 ? 30 : 0);
 }
 END_TEST
 
@@ -243,6 +255,7 @@ Suite *suite_losses(void) {
         TCase *t = tcase_create("losses");
         tcase_set_timeout(t, 120);
         tcase_add_loop_test(t, every_change_is_recoverable, 0, MODES);
+        tcase_add_test(t, a_fork_without_shared_marks_is_recoverable);
         tcase_add_test(t, hard_links_name_another_path);
         tcase_add_loop_test(t, lineages_and_claims_survive_encoding, 0, 6);
         suite_add_tcase(s, t);
