@@ -1,6 +1,6 @@
 # The reference tree, and random operations against it.
 add_library(coterie_reftree STATIC reftree.c reftree_adopt.c reftree_ops.c reftree_rules.c reftree_equal.c reftree_txn.c opgen.c txngen.c
-  mirror.c)
+  mirror.c reftree_level.c)
 target_include_directories(coterie_reftree PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(coterie_reftree PUBLIC coterie_core)
 

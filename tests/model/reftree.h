@@ -44,6 +44,8 @@ void reftree_free(struct reftree *r);
 struct reftree *reftree_copy(const struct reftree *r);
 /* The answer that tree_apply must give, and the change it must make. The operation must have no compressed payload that is damaged. */
 void reftree_apply(struct reftree *r, const struct op *op, struct op_result *ret);
+/* False: the operation is above the tree's feature level, and never reaches tree_apply. */
+bool reftree_level_allows(const struct reftree *r, const struct op *op);
 
 struct ref_file *reftree_file(const struct reftree *r, uint64_t ino);     /* NULL: not there */
 struct ref_name *reftree_name(const struct reftree *r, const char *path); /* NULL: not there */

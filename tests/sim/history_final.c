@@ -40,7 +40,9 @@ static void check_reference(struct sim *s, const struct node *x) {
                         sim_violation(s, VERDICT_SAFETY, "reference", "an applied operation does not decode");
                         break;
                 }
-                if (op_is_lock(op.kind))
+                if (!reftree_level_allows(ref, &op))
+                        result.error = -EOPNOTSUPP;
+                else if (op_is_lock(op.kind))
                         reflocks_apply(locks, &op, r->epoch, r->seq, &result);
                 else
                         reftree_apply(ref, &op, &result);
