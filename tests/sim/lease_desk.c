@@ -244,6 +244,7 @@ void lease_desk_events(struct node *x, const struct change_set *changes, uint64_
 
 /* Its time began where it was granted, and nobody here knows how long ago that was: it is taken once more, and counted from before that. */
 static void make_sure(struct client *c) {
+        c->number = 0; /* the wait is over: a takeover must not end it again */
         c->event = 0;
         c->kept_at = node_now_ms(c->x);
         take(c, false, taken);
