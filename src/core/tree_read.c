@@ -142,6 +142,15 @@ errint_t tree_path(const struct tree *t, uint64_t ino, char *buf, size_t size) {
         return 0;
 }
 
+errint_t tree_name(const struct tree *t, uint64_t ino, uint64_t *ret_parent, char ret_name[LIMIT_NAME + 1]) {
+        const struct inode *in = inode_find(t, ino);
+        if (!in)
+                return -ENOENT;
+        *ret_parent = in->names ? in->names->parent->ino : INO_ROOT;
+        *(char *)(in->names ? mempcpy(ret_name, in->names->name, in->names->len) : ret_name) = '\0';
+        return 0;
+}
+
 static void inode_state(const struct inode *in, struct tree_inode_state *ret) {
         *ret = (struct tree_inode_state){0};
         inode_attr(in, &ret->attr);

@@ -212,16 +212,29 @@ static bool unchanged(const struct dentries *d, const struct key *key, uint64_t 
         return MAX_OF(d->changed[key->hash % CHANGE_SLOTS], d->all_changed) <= since;
 }
 
+static bool is_established(const struct dentries *d, uint64_t dir, uint64_t ino) {
+        const struct contention *c = contention_of(d, dir);
+        return !c || ino <= c->established;
+}
+
 static bool may_cache(const struct dentries *d, const struct key *key, struct dentry_value value,
                       uint64_t since) {
         if (!unchanged(d, key, since))
                 return false;
         if (renamed_to(d, key) && !find(d, key))
                 return false;
-        const struct contention *c = contention_of(d, key->name.dir);
         if (value.is_dir)
-                return !c || value.ino <= c->established;
-        return !c && d->bytes < d->bytes_max + d->bytes_max / 4;
+                return is_established(d, key->name.dir, value.ino);
+        return !contention_of(d, key->name.dir) && d->bytes < d->bytes_max + d->bytes_max / 4;
+}
+
+static void withhold(struct dentries *d, const struct key *key, struct dentry_value value) {
+        const struct entry *old = find(d, key);
+        if (!value.is_dir || !is_established(d, key->name.dir, value.ino) ||
+            (old && old->value.ino == value.ino))
+                return;
+        value.unsure = true;
+        put(d, key, value);
 }
 
 /* `replaces`: the kernel holds the directory's lock, and overwrites what it had. */
@@ -241,6 +254,8 @@ static bool grant(struct dentries *d, const struct key *key, struct dentry_value
                 put(d, key, value);
                 old->value.stamp = stamp;
         }
+        if (!cached)
+                withhold(d, key, value);
         return cached;
 }
 
@@ -251,6 +266,14 @@ bool dentries_grant(struct dentries *d, struct dentry_name name, struct dentry_v
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
         return d->shared ? grant(d, &key, value, since, false) : unchanged(d, &key, since);
+}
+
+void dentries_withhold(struct dentries *d, struct dentry_name name, struct dentry_value value) {
+        if (!d->shared || !value.is_dir)
+                return;
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        withhold(d, &key, value);
 }
 
 bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret) {
@@ -273,6 +296,14 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
         struct entry *e = find(d, &key);
         if (e && e->value.stamp == stamp)
                 erase(d, e);
+}
+
+void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t stamp) {
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        struct entry *e = find(d, &key);
+        if (e && e->value.stamp == stamp)
+                e->value.unsure = true;
 }
 
 /* --- changes --- */
@@ -392,6 +423,10 @@ struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind
                 rename_begin(d, op);
         }
         return op;
+}
+
+struct dentry_name dentries_op_name(const struct dentry_op *op) {
+        return op->from.name;
 }
 
 /* Gives `key` the value of an entry, or none. Lookups under way are about the old entry. */

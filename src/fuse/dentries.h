@@ -58,10 +58,16 @@ uint64_t dentries_clock(const struct dentries *d);
 /* A reply is about to be written. Returns whether the kernel may cache the name. */
 bool dentries_grant(struct dentries *d, struct dentry_name name, struct dentry_value value,
                     uint64_t since);
+/* The same for a reply that gets no lifetime. A directory is recorded nevertheless: the kernel
+ * moves its one entry to the name, and may have mounts on it. */
+void dentries_withhold(struct dentries *d, struct dentry_name name, struct dentry_value value);
 bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret);
 uint64_t dentries_last_stamp(struct dentries *d);
 /* The name was invalidated, as it was at `stamp`. */
 void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp);
+
+/* The name was expired, and the kernel may or may not have kept it. */
+void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t stamp);
 
 /* Callbacks run under the table's lock. */
 typedef void (*dentries_fn)(void *ctx, struct dentry_name name, struct dentry_value value);
@@ -87,6 +93,7 @@ struct dentry_op;
 /* `to` is used by the last two kinds. The names are copied. */
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
                                     struct dentry_name name, struct dentry_name to, int32_t pid);
+struct dentry_name dentries_op_name(const struct dentry_op *op);
 /* Both end the request, before its reply is written, and free `op`. */
 void dentries_op_end(struct dentry_op *op, errint_t error);
 bool dentries_op_grant(struct dentry_op *op, struct dentry_value value);

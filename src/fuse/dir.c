@@ -27,8 +27,7 @@ static bool fill(void *ctx, const char *name, size_t len, uint64_t cookie, uint3
                 struct fuse_entry_out out = {0}; /* node 0: a name without attributes, which the kernel does not count as looked up */
                 if (entry && entry->ino != 0) {
                         struct dentry_name dentry = {.dir = l->dir, .text = name, .len = len};
-                        bool cache = entry->cacheable && !replay_holds(l->edge, l->dir, name, len) &&
-                                     dentries_grant(l->edge->dentries, dentry, edge_dentry_value(entry), l->since);
+                        bool cache = edge_grant(l->edge, dentry, entry, l->since, replay_holds(l->edge, l->dir, name, len));
                         notify_known(l->edge->notify, entry->ino);
                         edge_entry_out(l->edge, entry, cache, &out);
                 }

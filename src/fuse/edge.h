@@ -88,6 +88,7 @@ struct replay_held {
         char name[LIMIT_NAME + 1];
         size_t len;
         enum replay_face face;
+        uint64_t seq;
         bool asked; /* by others, since it was known not to be cached */
 };
 struct replay {
@@ -100,6 +101,7 @@ struct replay {
         size_t n;
         uint64_t decoys; /* numbers given out */
         uint64_t made;   /* the decoy that was created; 0: none */
+        bool granted;    /* the inode that moves has got a lifetime */
         bool patient, answered, again, stopping;
         unsigned telling; /* threads that talk to the kernel for a replay */
 };
@@ -194,5 +196,8 @@ bool edge_req_needs(struct fuse_edge *e, uint64_t seq, uint64_t dir, uint64_t si
 bool edge_req_holds(struct fuse_edge *e, uint64_t dir); /* a waiting request holds this directory's lock; 0: any lock */
 void edge_req_orphan_all(struct fuse_edge *e);            /* answers EIO to all that wait, and waits for answers under way */
 /* `cache_name`: the name was granted by the table of names. The caller counts the inode with notify_known. */
+bool edge_entry_of(const struct fuse_edge *e, uint64_t ino, struct fs_entry *ret); /* false: there is no such inode */
+/* Whether the kernel may cache a name that it is about to be told. `since`: see dentries_grant. */
+bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_entry *entry, uint64_t since, bool fleeting);
 void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, bool cache_name, struct fuse_entry_out *out);
 struct dentry_value edge_dentry_value(const struct fs_entry *entry);

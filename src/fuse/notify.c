@@ -213,9 +213,9 @@ static void batch_add(struct notify *n, struct batch *b) {
  * what a path rule forces. */
 void notify_changes(struct notify *n, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq),
                     void *ctx) {
-        atomic_store(&n->seq, seq);
         struct batch *b = batch_new(n, seq, done, ctx);
         (void)pthread_mutex_lock(&n->lock);
+        atomic_store(&n->seq, seq);
         if (!n->stopping)
                 want_changes(n, b, changes, local);
         batch_add(n, b);

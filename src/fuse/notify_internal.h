@@ -1,4 +1,4 @@
-/* notify_internal.h: what the parts of the notification pool share. Private to notify*.c. */
+/* notify_internal.h: what the parts of the notification pool share. Private to notify*.c and moved.c. */
 #pragma once
 
 #include "notify.h"

@@ -11,6 +11,7 @@
 #define MONITOR_NS     UINT64_C(2000000)
 #define MONITOR_MAX_NS UINT64_C(50000000)   /* a longer gap between two looks counts as this much */
 #define SUSPECT_NS     UINT64_C(10000000)   /* a paused request may be what blocks the directory */
+#define FIRST_NS       UINT64_C(100000000)  /* the same, where nodes have not collided */
 #define APPLIED_NS     UINT64_C(1000000000) /* a reply is taken as applied by then */
 #define PAUSED_MAX_NS  UINT64_C(5000000000) /* any paused request is restarted after this */
 
@@ -20,6 +21,7 @@ struct view {
         const struct slot *slot;
         uint64_t running_ns;     /* for how long the slot has been at its task */
         uint64_t seq, waited_ns; /* of the oldest change set that waits for the lane */
+        uint64_t paused_ns;      /* the age of its oldest task, if it is paused */
         bool awaited, paused, wants_pause;
 };
 
@@ -30,6 +32,8 @@ static struct view view_of(const struct lane *lane, uint64_t now) {
                          .awaited = lane->awaited > 0,
                          .paused = lane->paused > 0,
                          .wants_pause = lane->wants_pause};
+        if (v.paused && now > lane->tasks.head->queued_ns)
+                v.paused_ns = now - lane->tasks.head->queued_ns;
         const struct task *t = v.awaited ? lane->tasks.head : NULL;
         while (t && !t->batch)
                 t = t->next;
@@ -156,10 +160,14 @@ static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool anonymous) 
 }
 
 /* A suspect may hold the lock that the invalidation waits for. */
-static void unblock(struct notify *n, uint64_t dir, struct pause_suspects suspects, uint64_t now) {
-        errint_t r = revalidate_lane(n, dir, suspects.anonymous);
-        if (r < 0 && r != -EINPROGRESS)
-                pause_restart(n->edge->pauses, dir, now - SUSPECT_NS,
+static void unblock(struct notify *n, const struct view *v, struct pause_suspects suspects,
+                    uint64_t now) {
+        errint_t r = revalidate_lane(n, v->dir, suspects.anonymous);
+        /* A restarted call revalidates every name, which is a risk beside a move. Where nodes have
+         * not collided, the lock's holder is more likely a slow reader or the herald. */
+        bool due = v->paused_ns >= FIRST_NS || dentries_contended(n->edge->dentries, v->dir);
+        if (r < 0 && r != -EINPROGRESS && due)
+                pause_restart(n->edge->pauses, v->dir, now - SUSPECT_NS,
                               r == -ETIME ? PAUSE_KNOWN_SUSPECTS : PAUSE_SUSPECTS);
 }
 
@@ -184,7 +192,7 @@ static void check_paused(struct notify *n, const struct view *v) {
         if (suspect && !v->slot)
                 probe_lane(n, v->dir);
         else if (suspect && v->running_ns >= SUSPECT_NS && is_blocked(v->slot))
-                unblock(n, v->dir, suspects, now);
+                unblock(n, v, suspects, now);
         if (now - n->request_seen_ns >= PAUSED_MAX_NS)
                 pause_restart(n->edge->pauses, v->dir, now - PAUSED_MAX_NS, PAUSE_ALL);
 }

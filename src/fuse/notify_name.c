@@ -106,16 +106,17 @@ bool name_is_current(struct fs *fs, struct dentry_name name, struct dentry_value
                !fs_is_gone(fs, cached.ino) && !fs_is_gone(fs, name.dir);
 }
 
-/* A moved directory keeps its name in the kernel until the last queued move from there is done. */
-static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t moved) {
+/* A directory keeps its name in the kernel until the last queued change that takes the name from it
+ * is done. One that was `moved` is expired by that change alone, even if it is not queued yet. */
+static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t dir, bool moved) {
         bool later = false;
         if (t->job != NAME_CHANGED)
                 return false;
         (void)pthread_mutex_lock(&n->lock);
         for (const struct task *u = t->next; u && !later; u = u->next)
-                later = u->removed == moved && dentry_name_equal(task_name(u), task_name(t));
+                later = u->removed == dir && dentry_name_equal(task_name(u), task_name(t));
         (void)pthread_mutex_unlock(&n->lock);
-        return later || t->removed != moved;
+        return later || (moved && t->removed != dir);
 }
 
 /* A lookup that revalidates a name takes no lock, so its reply can renew an expired name. Hence a
@@ -131,13 +132,15 @@ static void invalidate(struct notify *n, struct slot *slot, const struct task *t
         bool gone = fs_is_gone(fs, cached.ino);
         bool differs = cached.ino != 0 && (gone || cached.ino != current_ino(fs, name));
         bool moved = differs && cached.is_dir && !gone && fs_is_linked(fs, cached.ino);
-        if (moved && is_left_to_another(n, t, cached.ino))
+        if (differs && cached.is_dir && !gone && is_left_to_another(n, t, cached.ino, moved))
                 return;
         bool drop = (differs && !moved) || !n->edge->expire;
         errint_t r = send_name(n, slot, name, drop);
         if (drop || r < 0 || (cached.ino == 0 && !cached.unsure) ||
             dentry_name_equal(name, dentry_listing(name.dir)))
                 dentries_remove(n->edge->dentries, name, cached.stamp);
+        else if (moved)
+                dentries_doubt(n->edge->dentries, name, cached.stamp);
 }
 
 /* Without FUSE_EXPIRE_ONLY, the name of a known inode stays: it may be a mount point. */

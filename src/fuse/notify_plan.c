@@ -55,6 +55,17 @@ static bool awaits_replay(const struct notify *n, const struct change_set *s,
         return false;
 }
 
+/* Dropping a removed directory detaches all mounts below it, so it waits for the replays that take
+ * directories out of it. Returns the last of those; 0: there is none. */
+static uint64_t last_replay_in(const struct notify *n, const struct change *c) {
+        const struct lane *lane = c->kind == CHANGE_ENTRY_DEL ? lane_find(n, c->ino) : NULL;
+        uint64_t seq = 0;
+        for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
+                if (!name_is_ready(n, t))
+                        seq = MAX_OF(seq, t->replay_seq);
+        return seq;
+}
+
 /* An expired name keeps its inode in the kernel, and with it the content in the daemon. */
 static void release_removed(struct notify *n, const struct change_set *s, const struct change *c) {
         if (c->kind != CHANGE_ENTRY_DEL || !has_change(s, CHANGE_INODE_GONE, c->ino) ||
@@ -68,7 +79,8 @@ static void release_removed(struct notify *n, const struct change_set *s, const 
 bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
                 const struct change *c) {
         struct dentries *d = n->edge->dentries;
-        bool replay = awaits_replay(n, s, c);
+        uint64_t replay_seq = awaits_replay(n, s, c) ? b->seq : last_replay_in(n, c);
+        bool replay = replay_seq != 0;
         struct plan p = {.n = n, .batch = b, .change = c, .replayed = replay};
         struct dentry_value listing;
 
@@ -82,7 +94,7 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
         dentries_changed(d, name_of(c), queue_stale, &p);
         if (replay) {
                 struct task *t = change_task(b, c);
-                t->replay_seq = b->seq;
+                t->replay_seq = replay_seq;
                 n->replayed_seq = MIN_OF(n->replayed_seq, b->seq - 1); /* after a takeover */
                 t->pauses = true;
                 name_queue(n, t);

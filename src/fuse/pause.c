@@ -33,7 +33,8 @@ struct pauses {
         GHashTable *dirs;
         bool stopped;
         struct restarted restarted[RESTARTED_MAX];
-        unsigned next_restarted;
+        int32_t passed[RESTARTED_MAX]; /* see pause_was_passed */
+        unsigned next_restarted, next_passed;
         uint64_t anonymous_ns; /* when threads without a number were last restarted */
 };
 
@@ -122,6 +123,20 @@ static struct restarted *restarted_of(struct pauses *p, int32_t pid, uint64_t no
         return NULL;
 }
 
+static int32_t *passed_of(struct pauses *p, int32_t pid) {
+        for (unsigned i = 0; i < RESTARTED_MAX && pid != 0; i++)
+                if (p->passed[i] == pid)
+                        return &p->passed[i];
+        return NULL;
+}
+
+bool pause_was_passed(struct pauses *p, int32_t pid) {
+        (void)pthread_mutex_lock(&p->lock);
+        bool passed = passed_of(p, pid) != NULL;
+        (void)pthread_mutex_unlock(&p->lock);
+        return passed;
+}
+
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) {
         (void)pthread_mutex_lock(&p->lock);
         struct paused *d = p->stopped ? NULL : g_hash_table_lookup(p->dirs, &q->ino);
@@ -134,6 +149,9 @@ bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) 
                 h->second_try = r != NULL;
                 if (r)
                         r->returned = true;
+                int32_t *passed = passed_of(p, pid);
+                if (passed)
+                        *passed = 0;
                 g_queue_push_tail(&d->held, h);
         }
         (void)pthread_mutex_unlock(&p->lock);
@@ -193,7 +211,9 @@ static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pa
                 h->error = second ? 0 : -ESTALE;
                 if (h->pid == 0)
                         p->anonymous_ns = now;
-                else if (!second)
+                else if (second)
+                        p->passed[p->next_passed++ % RESTARTED_MAX] = h->pid;
+                else
                         p->restarted[p->next_restarted++ % RESTARTED_MAX] =
                                 (struct restarted){.pid = h->pid, .at_ns = now};
                 g_queue_unlink(&d->held, l);

@@ -29,6 +29,8 @@ bool pause_active(struct pauses *p, uint64_t dir);
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
 
 bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid);
+/* The thread was let through a pause that had not ended, and has not been held since. */
+bool pause_was_passed(struct pauses *p, int32_t pid);
 
 /* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
  * invalidation that it waits for. Requests that may be of this kind are called suspects. */

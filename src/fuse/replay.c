@@ -1,6 +1,8 @@
 /* replay.c: see fuse/replay.h. The caller's requests are answered from the kernel's own messages, past libfuse and the request layer. */
 #include "replay.h"
 
+#include "base/env.h"
+#include "moved.h"
 #include "notify.h"
 #include "pause.h"
 
@@ -152,28 +154,28 @@ static bool answer_decoy(struct fuse_edge *e, const struct fuse_in_header *in, u
         return answer(e, in, 0, &out, sizeof(out));
 }
 
-static void keep_entry_err(struct fs_reply *r, int error) {
-        (void)r, (void)error; /* it keeps number 0 */
-}
-static void keep_entry(struct fs_reply *r, const struct fs_entry *entry) {
-        *(struct fs_entry *)r->ctx = *entry;
+static struct dentry_name name_of(const struct replay_held *h) {
+        return (struct dentry_name){.dir = h->dir, .text = h->name, .len = h->len};
 }
 
-/* As it is now, for once: attributes are asked for again by whoever wants them next. */
-static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, uint64_t ino) {
-        static const struct fs_reply_ops ops = {.err = keep_entry_err, .attr = keep_entry};
-        struct fs_entry entry = {0};
-        struct fs_reply reply = {.ops = &ops, .ctx = &entry};
+/* As it is now, for once: attributes are asked for again by whoever wants them next. A directory that moves keeps a lifetime, so that no
+ * revalidation races with its next move. */
+static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, const struct replay_held *h) {
+        const uint64_t ino = h->ino;
+        struct fs_entry entry;
         struct fuse_entry_out out;
 
         atomic_store(&worker_self->active, notify_generation(e->notify));
-        fs_getattr(e->config.fs, &(struct fs_caller){0}, ino, &reply);
-        if (entry.ino == 0) {
+        if (!edge_entry_of(e, ino, &entry)) {
                 (void)answer(e, in, -ENOENT, NULL, 0);
                 return;
         }
         notify_known(e->notify, ino);
-        edge_entry_out(e, &entry, false, &out);
+        bool cached = h->seq != 0 && S_ISDIR(entry.attr.mode) && moved_grant(e, name_of(h), edge_dentry_value(&entry), h->seq);
+        (void)pthread_mutex_lock(&e->replay.lock);
+        e->replay.granted |= cached;
+        (void)pthread_mutex_unlock(&e->replay.lock);
+        edge_entry_out(e, &entry, cached, &out);
         out.attr_valid = 0;
         if (answer(e, in, 0, &out, sizeof(out)))
                 return;
@@ -188,6 +190,22 @@ static bool may_be_cached(struct fuse_edge *e, const struct replay_held *h, bool
         if (!h->asked || fs_name_now(e->config.fs, h->dir, h->name, h->len, &is_dir, &is_open) == 0)
                 return false;
         return !patient || is_dir || is_open;
+}
+
+/* Whether the replay shows `ino` itself, under one of its names. */
+static bool shows(const struct replay_held *names, size_t n, uint64_t ino) {
+        for (size_t i = 0; i < n; i++)
+                if (names[i].face == REPLAY_INODE && names[i].ino == ino)
+                        return true;
+        return false;
+}
+
+/* Whether the kernel has another directory under the name, which waits for a later replay. */
+static bool is_taken(struct fuse_edge *e, const struct replay_held *names, size_t n, size_t i) {
+        bool is_open = false, is_dir = false;
+        uint64_t now = fs_name_now(e->config.fs, names[i].dir, names[i].name, names[i].len, &is_dir, &is_open);
+        uint64_t moved = moved_from(e, name_of(&names[i]), now);
+        return moved != 0 && !shows(names, n, moved) && fs_is_linked(e->config.fs, moved);
 }
 
 /* False: not a name of this replay. */
@@ -208,7 +226,7 @@ static bool lookup(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (!found)
                 return false;
         for (size_t i = 0; i < n; i++)
-                cached |= may_be_cached(e, &all[i], patient);
+                cached |= may_be_cached(e, &all[i], patient) || is_taken(e, all, n, i);
         if (cached) {
                 (void)pthread_mutex_lock(&r->lock);
                 r->again = true;
@@ -222,10 +240,22 @@ static bool lookup(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (h.face == REPLAY_MISSING)
                 (void)answer(e, in, -ENOENT, NULL, 0);
         else if (h.face == REPLAY_INODE)
-                answer_inode(e, in, h.ino);
+                answer_inode(e, in, &h);
         else
                 (void)answer_decoy(e, in, h.ino, h.face == REPLAY_DIR);
         return true;
+}
+
+/* The caller holds the locks of both directories, so no paused request does. A lifetime goes along to the new name: false if nothing would
+ * end it there any more. */
+static bool note_rename(struct fuse_edge *e, const struct words *w, bool exchange, bool granted, uint64_t seq) {
+        struct dentry_name from = dentry_name(w->dir[0], w->name[0]), to = dentry_name(w->dir[1], w->name[1]);
+        struct dentry_op *op = dentries_op_begin(e->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to, 0);
+        bool safe = !granted || (moved_is_awaited(e, to, seq) && (!exchange || moved_is_awaited(e, from, seq)));
+        dentries_op_end(op, safe ? 0 : -ECANCELED);
+        for (size_t i = 0; i < w->n; i++)
+                pause_clear_suspects(e->pauses, w->dir[i], env_monotonic_ns(env_system()));
+        return safe;
 }
 
 /* Nothing is done, and the kernel believes that it was. */
@@ -238,14 +268,16 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         bool ours = is_active(r) && w.n > 0;
         for (size_t i = 0; i < w.n && ours; i++)
                 ours = held(r, w.dir[i], w.name[i], w.len[i]) != NULL;
+        ours = ours && w.n == r->n;
         r->answered |= ours;
         if (ours && (in->opcode == FUSE_MKNOD || in->opcode == FUSE_MKDIR))
                 decoy = r->made = DECOYS + ++r->decoys;
+        bool granted = r->granted;
+        uint64_t seq = r->names[0].seq;
         (void)pthread_mutex_unlock(&r->lock);
         if (ours && w.n == 2) {
-                struct dentry_name from = dentry_name(w.dir[0], w.name[0]), to = dentry_name(w.dir[1], w.name[1]);
                 bool exchange = in->opcode == FUSE_RENAME2 && (((const struct fuse_rename2_in *)(in + 1))->flags & RENAME_EXCHANGE);
-                dentries_op_end(dentries_op_begin(e->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to, 0), 0);
+                ours = note_rename(e, &w, exchange, granted, seq);
         }
         if (!ours)
                 (void)answer(e, in, -ECANCELED, NULL, 0);
@@ -361,12 +393,12 @@ uint32_t fuse_edge_device(const struct fuse_edge *e) {
 static void hold(struct replay *r, const struct replay_name *names, size_t n, bool patient) {
         r->n = n;
         r->patient = patient;
-        r->answered = r->again = false;
+        r->answered = r->again = r->granted = false;
         r->made = 0;
         for (size_t i = 0; i < n; i++) {
                 struct replay_held *h = &r->names[i];
                 PRE(names[i].len <= LIMIT_NAME);
-                *h = (struct replay_held){.dir = names[i].dir, .ino = names[i].ino, .len = names[i].len, .face = names[i].face};
+                *h = (struct replay_held){.dir = names[i].dir, .ino = names[i].ino, .len = names[i].len, .face = names[i].face, .seq = names[i].seq};
                 memcpy(h->name, names[i].name, names[i].len);
                 if (h->face == REPLAY_FILE || h->face == REPLAY_DIR)
                         h->ino = DECOYS + ++r->decoys;
@@ -424,12 +456,29 @@ static bool has_moved_on(struct fuse_edge *e, const struct replay_name *name, ui
                ret->ino != now && fs_is_linked(e->config.fs, ret->ino);
 }
 
+/* Whether the kernel has nothing under the name, or a directory that this replay moves. A listing may take that there at any time, so the
+ * name is neither dropped nor expired. */
+static bool is_ready_for_move(struct fuse_edge *e, size_t i, uint64_t now) {
+        const struct replay *r = &e->replay; /* only this thread changes the names */
+        struct dentry_value cached = {0};
+        if (!moved_is_awaited(e, name_of(&r->names[i]), r->names[i].seq))
+                return false;
+        (void)dentries_get(e->dentries, name_of(&r->names[i]), &cached);
+        if (cached.ino != 0)
+                return cached.is_dir && shows(r->names, r->n, cached.ino);
+        return !cached.unsure && (now == 0 || now == r->names[0].ino);
+}
+
 /* True: the caller can use the name without taking it from anybody, and whoever caches it later is noticed. `moving`: the inode that is renamed
  * by this replay, or 0. */
 static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
         bool is_dir = false, is_open = false;
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         struct dentry_value cached;
+        if (is_ready_for_move(e, i, ino))
+                return true;
+        if (is_taken(e, e->replay.names, e->replay.n, i))
+                return false;
         if (has_moved_on(e, name, ino, &cached)) {
                 bool is_shown = cached.ino == moving || (name->face == REPLAY_INODE && cached.ino == name->ino);
                 if (is_shown || cached.is_dir) /* expiring a directory would let the next lookup detach its mounts */
@@ -437,6 +486,10 @@ static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i,
         }
         (void)expire(e, name); /* takes the directory's lock: whoever asked before has his answer */
         ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
+        if (is_ready_for_move(e, i, ino))
+                return true;
+        if (is_taken(e, e->replay.names, e->replay.n, i))
+                return false;
         if (ino == 0 && !e->expire && !(i == 0 && moving != 0))
                 drop(e, name, i);
         if (ino == 0 || (name->face == REPLAY_INODE && ino == name->ino) || (is_dir && ino == moving))

@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "credentials.h"
+#include "moved.h"
 #include "notify.h"
 #include "pause.h"
 
@@ -276,13 +277,49 @@ struct dentry_value edge_dentry_value(const struct fs_entry *entry) {
         return (struct dentry_value){.ino = entry->ino, .is_dir = entry->ino != 0 && S_ISDIR(entry->attr.mode)};
 }
 
+static void keep_entry(struct fs_reply *r, const struct fs_entry *entry) {
+        *(struct fs_entry *)r->ctx = *entry;
+}
+
+bool edge_entry_of(const struct fuse_edge *e, uint64_t ino, struct fs_entry *ret) {
+        static const struct fs_reply_ops ops = {.err = nothing_err, .attr = keep_entry};
+        *ret = (struct fs_entry){0};
+        fs_getattr(e->config.fs, &(struct fs_caller){0}, ino, &(struct fs_reply){.ops = &ops, .ctx = ret});
+        return ret->ino != 0;
+}
+
+bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_entry *entry, uint64_t since, bool fleeting) {
+        if (!entry->cacheable)
+                return false;
+        if (fleeting)
+                dentries_withhold(e->dentries, name, edge_dentry_value(entry));
+        return !fleeting && dentries_grant(e->dentries, name, edge_dentry_value(entry), since);
+}
+
 /* Whether the kernel may cache the name that the request is about. Ends its dentry_op. */
 static bool grant_name(struct edge_req *q, const struct fs_entry *entry) {
         if (q->op && entry->cacheable)
                 return dentries_op_grant(steal_pointer(&q->op), edge_dentry_value(entry));
         dentries_op_end(steal_pointer(&q->op), 0);
-        return q->name && !q->fleeting && entry->cacheable &&
-               dentries_grant(q->edge->dentries, dentry_name(q->ino, q->name), edge_dentry_value(entry), q->since);
+        return q->name && edge_grant(q->edge, dentry_name(q->ino, q->name), entry, q->since, q->fleeting);
+}
+
+/* A LOOKUP finds a moved directory where the kernel still has it (moved.h). True: *ret takes the place of what was found. */
+static bool finds_moved(struct edge_req *q, const struct fs_entry *found, struct fs_entry *ret) {
+        if (!q->name)
+                return false;
+        struct dentry_name name = dentry_name(q->ino, q->name);
+        uint64_t ino = moved_from(q->edge, name, found->ino);
+        *ret = (struct fs_entry){0};
+        if (ino != 0 ? !edge_entry_of(q->edge, ino, ret) : !edge_dentry_value(found).is_dir || !moved_is_early(q->edge, name, found->ino))
+                return false;
+        if (pause_was_passed(q->edge->pauses, fuse_req_ctx(q->req)->pid))
+                return false;
+        if (q->counted)
+                undo_entry(q, found->ino);
+        q->counted = false;
+        q->fleeting = true;
+        return true;
 }
 
 void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, bool cache_name, struct fuse_entry_out *out) {
@@ -320,6 +357,9 @@ static void recheck(struct fuse_edge *e, uint64_t ino, uint64_t seq) {
 
 static void reply_err(struct fs_reply *r, int error) {
         CLEANUP(answered) struct edge_req q = take(r);
+        /* For ENOENT the kernel would drop a moved directory's old name, with its mounts. For ESTALE it tries again, behind the pause. */
+        if (error == -ENOENT && q.op && moved_from(q.edge, dentries_op_name(q.op), 0) != 0)
+                error = -ESTALE;
         dentries_op_end(q.op, error);
         if (q.edge)
                 metric_error(q.edge->config.metrics, error);
@@ -330,6 +370,9 @@ static void reply_err(struct fs_reply *r, int error) {
 static void reply_entry(struct fs_reply *r, const struct fs_entry *entry) {
         CLEANUP(answered) struct edge_req q = take(r);
         struct fuse_entry_out out = {0};
+        struct fs_entry moved;
+        if (finds_moved(&q, entry, &moved))
+                entry = &moved;
         if (q.req && entry->ino != 0 && !q.counted)
                 notify_known(q.edge->notify, entry->ino);
         if (q.req)

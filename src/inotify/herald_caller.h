@@ -13,10 +13,12 @@ enum herald_call {
         CALL_CLOSE, /* a file that a TOUCH kept open; -EBADF: none */
         CALL_EXCHANGE = 16
 };
+/* Of RENAME and EXCHANGE: which of the names are those of real directories. */
+enum { CALL_FROM_DIRECTORY = 1, CALL_TO_DIRECTORY = 2 };
 /* Both sides are the same program. Paths are those of the tree, "/" its root. */
 struct herald_command {
         enum herald_call call;
-        unsigned bits;   /* of TOUCH: HERALD_MODIFY, HERALD_ATTRIB */
+        unsigned bits;   /* of TOUCH: HERALD_MODIFY, HERALD_ATTRIB; of a rename: see above */
         uint32_t device; /* of the mount */
         uint64_t dir;
         union {

@@ -243,6 +243,12 @@ static errint_t touch(struct caller *c, int dir, const char *name, unsigned bits
         return attrib && removexattr(path, NO_XATTR) < 0 ? -errno : 0;
 }
 
+/* Another process's lookup may have taken a directory to a later name, and rename(2) cannot fetch it from another parent. mkdir(2) can: it
+ * looks the name up afresh, with only its parent locked. */
+static errint_t fetch_directory(int dir, const char *name) {
+        return mkdirat(dir, name, 0777) < 0 && errno != EEXIST ? -errno : 0;
+}
+
 static errint_t call_in(struct caller *c, const struct herald_command *m, int dir) {
         cleanup_fd int to = -1;
         int r;
@@ -263,6 +269,10 @@ static errint_t call_in(struct caller *c, const struct herald_command *m, int di
         case CALL_RENAME:
         case CALL_EXCHANGE: {
                 errint_t error = open_dir(c, m->to_path, m->to_dir, &to);
+                if (error == 0 && (m->bits & CALL_FROM_DIRECTORY))
+                        error = fetch_directory(dir, m->name);
+                if (error == 0 && (m->bits & CALL_TO_DIRECTORY))
+                        error = fetch_directory(to, m->to_name);
                 if (error < 0)
                         return error;
                 r = renameat2(dir, m->name, to, m->to_name, m->call == CALL_EXCHANGE ? RENAME_EXCHANGE : 0);

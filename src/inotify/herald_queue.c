@@ -106,7 +106,7 @@ static void name_touched(struct herald_queue *q, uint64_t ino, const struct hera
 
 static void add_named(struct herald_queue *q, const struct herald_entry *new) {
         struct herald_entry *old = g_hash_table_lookup(q->names, new);
-        if (old) { /* the same once more: those who watch hear of the last time */
+        if (old && !(new->kind == HERALD_MOVE && new->is_dir)) { /* the same once more: those who watch hear of the last time */
                 herald_queue_take(q, old);
                 free(old);
                 q->coalesced++;

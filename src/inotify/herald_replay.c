@@ -17,42 +17,38 @@
 
 struct place {
         uint64_t dir;
-        char path[LIMIT_PATH]; /* of dir */
         char name[LIMIT_NAME + 1];
 };
-
-static errint_t path_of(struct herald *h, uint64_t dir, char path[LIMIT_PATH]) {
-        const struct state *s = shared_state_read(h->config.state);
-        errint_t error = tree_path(s->tree, dir, path, LIMIT_PATH);
-        shared_state_done_read(h->config.state);
-        return error;
-}
-
-static uint64_t walk(const struct tree *t, const char *path) {
-        uint64_t ino = INO_ROOT;
-        for (const char *at = path; *at;) {
-                at += strspn(at, "/");
-                size_t len = strcspn(at, "/");
-                if (len > 0 && tree_lookup(t, ino, at, len, &ino) < 0)
-                        return 0;
-                at += len;
-        }
-        return ino;
-}
 
 /* Where an inode is now; one of its names. The root is its own directory, without a name. */
 static errint_t place_of(struct herald *h, uint64_t ino, struct place *ret) {
         const struct state *s = shared_state_read(h->config.state);
-        errint_t error = tree_path(s->tree, ino, ret->path, sizeof(ret->path));
-        ret->name[0] = '\0';
-        if (error == 0 && ino != INO_ROOT) {
-                char *last = strrchr(ret->path, '/');
-                (void)snprintf(ret->name, sizeof(ret->name), "%.*s", (int)LIMIT_NAME, last + 1);
-                last[last == ret->path] = '\0';
-        }
-        ret->dir = error == 0 ? walk(s->tree, ret->path) : 0;
+        errint_t error = tree_name(s->tree, ino, &ret->dir, ret->name);
         shared_state_done_read(h->config.state);
-        return error < 0 ? error : ret->dir ? 0 : -ENOENT;
+        return error;
+}
+
+/* The path by which the kernel finds a directory. It leads through the old names of directories whose moves are still to be replayed. */
+static errint_t path_of(struct herald *h, uint64_t dir, char path[LIMIT_PATH]) {
+        size_t at = LIMIT_PATH - 1;
+        struct place place;
+
+        path[at] = '\0';
+        for (uint64_t ino = dir; ino != INO_ROOT; ino = place.dir) {
+                errint_t error = fuse_replay_old_name(h->config.edge, ino, &place.dir, place.name) ? 0 : place_of(h, ino, &place);
+                if (error < 0)
+                        return error;
+                size_t len = strlen(place.name);
+                if (len + 1 > at)
+                        return -ENAMETOOLONG;
+                at -= len + 1;
+                path[at] = '/';
+                memcpy(path + at + 1, place.name, len);
+        }
+        if (dir == INO_ROOT)
+                path[--at] = '/';
+        memmove(path, path + at, LIMIT_PATH - at);
+        return 0;
 }
 
 static bool is_there(struct herald *h, const struct herald_name *name) {
@@ -135,7 +131,8 @@ static errint_t insist(struct herald *h, const struct replay_name *names, size_t
                 if (error == -EBUSY && i + 1 >= BUSY_TRIES)
                         break;
                 /* EEXIST, ENOENT: the kernel knew better; what it knew has been expired meanwhile, or will be. */
-                if (error != -EAGAIN && error != -EBUSY && error != -EEXIST && !(error == -ENOENT && n > 0))
+                if (error != -EAGAIN && error != -EBUSY && error != -EEXIST && !(error == -ENOENT && n > 0) &&
+                    !(error == -ESTALE && n > 0 && names[0].seq != 0)) /* a lock that moving a directory takes was not free */
                         break;
         }
         if (error == -EAGAIN) {
@@ -191,9 +188,10 @@ static errint_t touch(struct herald *h, const struct herald_entry *e) {
         m->call = CALL_TOUCH;
         m->bits = e->bits;
         m->dir = place.dir;
-        memcpy(m->path, place.path, sizeof(m->path));
         memcpy(m->name, place.name, sizeof(m->name));
-        error = try_once(h, NULL, 0, false, &busy);
+        error = path_of(h, place.dir, m->path);
+        if (error == 0)
+                error = try_once(h, NULL, 0, false, &busy);
         if (error != -ENOENT || place.name[0] == '\0')
                 return error;
         struct herald_name was = {.dir = place.dir, .len = (uint16_t)strlen(place.name)}; /* it has just been moved away from there */
@@ -228,14 +226,18 @@ static errint_t move(struct herald *h, const struct herald_entry *e) {
         /* A directory that the kernel knows is where it was before, or nowhere. A replaced file that is watched hears that it has gone. */
         bool itself = e->is_dir ? is_known(h, e->ino) : herald_is_watched(h, e->ino) && !is_orphan(h, e->ino);
         bool replaced = herald_is_watched(h, e->replaced) && is_orphan(h, e->replaced);
-        const struct replay_name names[2] = {shown(&e->from,
-                                                   itself      ? REPLAY_INODE
-                                                   : e->is_dir ? REPLAY_DIR
-                                                               : REPLAY_FILE,
-                                                   e->ino),
-                                             shown(&e->to, replaced ? REPLAY_INODE : REPLAY_MISSING, e->replaced)};
+        struct replay_name names[2] = {shown(&e->from,
+                                             itself      ? REPLAY_INODE
+                                             : e->is_dir ? REPLAY_DIR
+                                                         : REPLAY_FILE,
+                                             e->ino),
+                                       shown(&e->to, replaced ? REPLAY_INODE : REPLAY_MISSING, e->replaced)};
         size_t busy = 0;
         errint_t error = prepare(h, CALL_RENAME, &e->from, &e->to);
+        if (itself && e->is_dir) {
+                names[0].seq = names[1].seq = e->seq;
+                h->command.bits = CALL_FROM_DIRECTORY;
+        }
         if (error == 0)
                 error = insist(h, names, 2, &busy);
         if (error == 0 || error == -EPIPE || error == -ESHUTDOWN)
@@ -251,15 +253,17 @@ static errint_t move(struct herald *h, const struct herald_entry *e) {
 
 /* The kernel swaps both with their mounts. If it cannot, watchers hear of two moves. */
 static errint_t exchange(struct herald *h, const struct herald_entry *e) {
-        const struct replay_name names[2] = {shown(&e->from, REPLAY_INODE, e->ino), shown(&e->to, REPLAY_INODE, e->replaced)};
+        struct replay_name names[2] = {shown(&e->from, REPLAY_INODE, e->ino), shown(&e->to, REPLAY_INODE, e->replaced)};
         size_t busy = 0;
         errint_t error = prepare(h, CALL_EXCHANGE, &e->from, &e->to);
+        names[0].seq = names[1].seq = e->seq;
+        h->command.bits = CALL_FROM_DIRECTORY | (e->replaced_is_dir ? CALL_TO_DIRECTORY : 0);
         if (error == 0)
                 error = insist(h, names, 2, &busy);
         if (error == 0 || error == -EPIPE || error == -ESHUTDOWN)
                 return error;
-        const struct herald_entry there = {.ino = e->ino, .is_dir = true, .from = e->from, .to = e->to};
-        const struct herald_entry back = {.ino = e->replaced, .is_dir = e->replaced_is_dir, .from = e->to, .to = e->from};
+        const struct herald_entry there = {.ino = e->ino, .is_dir = true, .seq = e->seq, .from = e->from, .to = e->to};
+        const struct herald_entry back = {.ino = e->replaced, .is_dir = e->replaced_is_dir, .seq = e->seq, .from = e->to, .to = e->from};
         error = move(h, &there);
         errint_t second = move(h, &back);
         return error < 0 ? error : second;

@@ -55,7 +55,23 @@ def confine(top, *probes):
             except OSError as e:
                 if probe is os.getcwd or e.errno != errno.ENOENT:
                     errors[errno.errorcode[e.errno]] += 1
-    return {'mounts': mounts_in_tree(), 'cwd': os.getcwd(), 'errors': errors}
+    return {'mounts': mounts_in_tree(), 'cwd': os.readlink('/proc/self/cwd'), 'errors': errors}
+
+
+def look(*paths):
+    """Keeps listing the paths' parents, and making the directory app, which exists, in each."""
+    ready()
+    errors = collections.Counter()
+    while not told_to_end(0.001):
+        for path in paths:
+            try:
+                os.listdir(os.path.dirname(path))
+                os.mkdir(os.path.join(path, 'app'))
+            except (FileExistsError, FileNotFoundError):
+                pass
+            except OSError as e:
+                errors[errno.errorcode[e.errno]] += 1
+    return errors
 
 
 def replace(path, i):
@@ -92,6 +108,14 @@ def lock_file(path, i):
         os.close(fd)
 
 
+def move_there_and_back(path, _):
+    for old, new in ('ab', 'ba'):
+        try:
+            os.rename(os.path.join(path, old), os.path.join(path, new))
+        except FileNotFoundError:
+            pass
+
+
 def repeat(step, path, rounds):
     """Starts at the line on its input, so that several run at the same time."""
     ready()
@@ -119,8 +143,9 @@ def watch(path):
     return None
 
 
-STEPS = {f.__name__: f for f in (replace, replace_and_read, lock_directory, lock_file)}
+STEPS = {f.__name__: f for f in (replace, replace_and_read, lock_directory, lock_file,
+                                 move_there_and_back)}
 
 if __name__ == '__main__':
-    ROLES = {f.__name__: f for f in (confine, repeat, watch)}
+    ROLES = {f.__name__: f for f in (confine, look, repeat, watch)}
     print(json.dumps(ROLES[sys.argv[1]](*sys.argv[2:])))

@@ -5,6 +5,7 @@ early 6.1, which cannot expire names."""
 import contextlib
 import json
 import os
+import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -12,6 +13,7 @@ from pathlib import Path
 
 from harness import at_most, eq
 from syscalls import RENAME_EXCHANGE, renameat2
+from test_inotify import herald_of
 
 ALL = (1, 2, 3)
 HANGS = 60
@@ -118,6 +120,8 @@ def mounts_move_with_their_directory(c):
     names = ['moves/a', 'moves/b', 'moves/other/c', 'moves/other/d']
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, names[0], *names)
+        lookers = [Part(stack, c, n, 'look', *('/mnt/' + name for name in names))
+                   for n in ALL for _ in range(2)]
         moves = 1000 if LONG else ROUNDS // 2
         for i in range(moves):
             old, new = names[i % 4], names[(i + 1) % 4]
@@ -127,6 +131,9 @@ def mounts_move_with_their_directory(c):
                 eq([(os.path.exists(c.mnt(n) / old), os.path.exists(c.mnt(n) / new)) for n in ALL],
                    [(False, True)] * 3, 'after move %d' % i)
         eq([os.path.exists(c.mnt(n) / new) for n in ALL], [True] * 3)
+        for looker in lookers:
+            looker.signal()
+        eq([looker.result() for looker in lookers], [{}] * len(lookers), 'errors')
         are_intact(parts, new)
 
 
@@ -153,6 +160,89 @@ def mounts_survive_a_swap_and_a_return(c):
         c.wait_primary(ALL, HANGS, synced=3)
         eq(c.read(3, 'swap/file'), 'new')
         are_intact(parts, 'swap/old')
+
+
+@contextlib.contextmanager
+def late_heralds(c, nodes):
+    """The heralds stand still, so that the moves in the block pile up."""
+    pids = [herald_of(c, n)[1] for n in nodes]
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def move_and_list(here, listings):
+    """A listing through an open descriptor takes the directory to its new name early."""
+    os.rename(here / 'p/a', here / 'q/b')
+    for listing in listings:
+        eq([entry.name for entry in listing], ['b'])
+    os.rename(here / 'q/b', here / 'q/c')
+    os.rename(here / 'q/c', here / 'r/d')
+    return 'r/d'
+
+
+def move_with_parents(here, _):
+    os.rename(here / 'p/a', here / 'q/b')
+    os.rename(here / 'p', here / 'old')
+    os.rename(here / 'q', here / 'p')
+    os.rename(here / 'r', here / 'q')
+    return 'p/b'
+
+
+def move_and_remove_parent(here, _):
+    os.rename(here / 'p', here / 'r/p')
+    os.rename(here / 'r/p/a', here / 'a')
+    os.rmdir(here / 'r/p')
+    os.rmdir(here / 'r')
+    return 'a'
+
+
+def exchange_back_and_forth(here, _):
+    for _ in range(3):
+        renameat2(here / 'p', here / 'r', RENAME_EXCHANGE)
+    return 'r/a'
+
+
+def mounts_follow_moves_that_pile_up(c):
+    prepare(c, 'pile')
+    for i, steps in enumerate((move_and_list, move_with_parents, move_and_remove_parent,
+                               exchange_back_and_forth) * (12 if LONG else 1)):
+        top, mover = 'pile/%d' % i, ALL[i // 4 % 3]
+        others = [n for n in ALL if n != mover]
+        here = c.mnt(mover) / top
+        for name in ('p/first', 'q', 'r'):
+            os.makedirs(here / name)
+        with contextlib.ExitStack() as stack:
+            parts = services(stack, c, top + '/p/first')
+            for n, old, new in ((1, 'first', 'second'), (2, 'second', 'a')):  # starts the heralds
+                os.rename(c.mnt(n) / top / 'p' / old, c.mnt(n) / top / 'p' / new)
+            listings = [stack.enter_context(os.scandir(c.mnt(n) / top / 'q')) for n in others]
+            for n in others:
+                eq([os.path.exists(c.mnt(n) / top / name) for name in ('p/a', 'old', 'q', 'r')],
+                   [True, False, True, True])
+            with late_heralds(c, others):
+                end = steps(here, listings)
+            eq([os.path.exists(c.mnt(n) / top / end) for n in ALL], [True] * 3, steps.__name__)
+            are_intact(parts, '%s/%s' % (top, end))
+
+
+def mounts_survive_racing_moves(c):
+    """All nodes try to rename the directory at once. A call that loses twice gets ESTALE."""
+    prepare(c, 'race')
+    with contextlib.ExitStack() as stack:
+        parts = services(stack, c, 'race/a', 'race/a', 'race/b')
+        movers = [Part(stack, c, n, 'repeat', 'move_there_and_back', '/mnt/race',
+                       1000 if LONG else ROUNDS // 2) for n in ALL]
+        for mover in movers:
+            mover.signal()
+        eq([set(m.result()) - {'ESTALE'} for m in movers], [set()] * 3, 'errors')
+        name, = os.listdir(c.mnt(1) / 'race')
+        eq([os.listdir(c.mnt(n) / 'race') for n in ALL], [[name]] * 3)
+        are_intact(parts, 'race/' + name)
 
 
 def quiet_paths_are_cached(c):
@@ -223,4 +313,5 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     quiet_paths_are_cached, replaces_in_one_directory, replaces_of_one_file, lock_directories,
     racing_creates_give_no_error, mounts_move_with_their_directory, renames_raise_events,
     callers_outside_the_pid_namespace_get_no_error, doctor_says_what_the_kernel_lacks,
+    mounts_follow_moves_that_pile_up, mounts_survive_racing_moves,
     mounts_survive_a_swap_and_a_return)]

@@ -148,6 +148,26 @@ START_TEST(a_saved_table_loads_whole_or_fails) {
 }
 END_TEST
 
+START_TEST(a_directory_without_a_lifetime_is_recorded_as_unsure) {
+        const struct dentry_value directory = {.ino = 7, .is_dir = true};
+        struct dentry_value value;
+        uint64_t since = dentries_clock(table);
+        ck_assert_uint_eq(change("late"), 0);
+        ck_assert(!dentries_grant(table, dentry_name(DIR, "late"), directory, since));
+        ck_assert(dentries_get(table, dentry_name(DIR, "late"), &value));
+        ck_assert(value.ino == 7 && value.unsure);
+
+        dentries_withhold(table, dentry_name(DIR, "file"), (struct dentry_value){.ino = 8});
+        ck_assert(!has("file"));
+
+        ck_assert(dentries_grant(table, dentry_name(DIR, "d"), directory, dentries_clock(table)));
+        dentries_withhold(table, dentry_name(DIR, "d"), directory);
+        ck_assert(dentries_get(table, dentry_name(DIR, "d"), &value) && !value.unsure);
+        dentries_doubt(table, dentry_name(DIR, "d"), value.stamp);
+        ck_assert(dentries_get(table, dentry_name(DIR, "d"), &value) && value.unsure);
+}
+END_TEST
+
 Suite *suite_dentries(void) {
         Suite *s = suite_create("dentries");
         TCase *c = tcase_create("dentries");
@@ -155,6 +175,7 @@ Suite *suite_dentries(void) {
         tcase_add_test(c, a_change_finds_the_name_or_the_reply_gets_no_lifetime);
         tcase_add_test(c, a_name_granted_during_its_invalidation_stays);
         tcase_add_test(c, a_rename_moves_the_entry);
+        tcase_add_test(c, a_directory_without_a_lifetime_is_recorded_as_unsure);
         tcase_add_test(c, a_standalone_node_records_only_unknown_outcomes);
         tcase_add_test(c, the_table_is_bounded);
         tcase_add_loop_test(c, a_saved_table_loads_whole_or_fails, 1, 6);

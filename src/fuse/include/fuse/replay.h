@@ -18,6 +18,7 @@
  * Threads: one replays at a time; begin may wait for a directory's lock, which a local operation holds until it is answered. */
 #pragma once
 
+#include "core/limits.h"
 #include "fuse/fuse.h"
 
 #include <sys/types.h>
@@ -31,6 +32,7 @@ struct replay_name {
         size_t len;
         enum replay_face face;
         uint64_t ino; /* REPLAY_INODE */
+        uint64_t seq; /* of the change, if it moves a directory */
 };
 
 /* Who replays: a process with one thread, by its number. 0: nobody. Either it is our child, and this is cleared before it is waited for, so that the number
@@ -47,4 +49,6 @@ errint_t fuse_replay_end(struct fuse_edge *e);
  * fuse_replay_reached says that the moves up to its `seq` were replayed or given up. So the kernel moves it with its mounts. */
 void fuse_replay_enable(struct fuse_edge *e, bool enabled);
 void fuse_replay_reached(struct fuse_edge *e, uint64_t seq);
+/* Where the kernel has a directory whose move waits for its replay. False: none of its moves does. */
+bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]);
 uint32_t fuse_edge_device(const struct fuse_edge *e); /* as fdinfo's sdev: major << 20 | minor */

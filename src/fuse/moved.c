@@ -1,0 +1,110 @@
+/* moved.c: see moved.h. */
+#include "moved.h"
+
+#include "notify_internal.h"
+
+#include "fuse/replay.h"
+
+/* With the lock held. A `seq` or `removed` of 0 matches any. */
+static bool is_awaited(const struct notify *n, struct dentry_name name, uint64_t seq,
+                       uint64_t removed) {
+        const struct lane *lane = lane_find(n, name.dir);
+        for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
+                if ((seq == 0 || t->replay_seq == seq) && (removed == 0 || t->removed == removed) &&
+                    dentry_name_equal(task_name(t), name) && !name_is_ready(n, t))
+                        return true;
+        return false;
+}
+
+/* The tree changes a moment before the notifier hears of it. Nothing is acknowledged meanwhile. */
+uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now) {
+        struct notify *n = e->notify;
+        struct dentry_value cached;
+        struct fs_entry entry;
+        if (!dentries_get(e->dentries, name, &cached) || !cached.is_dir || cached.ino == now ||
+            fs_is_gone(e->config.fs, cached.ino) || !edge_entry_of(e, cached.ino, &entry))
+                return 0;
+        bool surely_moved = !cached.unsure && fs_is_linked(e->config.fs, cached.ino);
+        (void)pthread_mutex_lock(&n->lock);
+        bool stays = is_awaited(n, name, 0, cached.ino) ||
+                     (surely_moved && entry.attr.change_seq > notify_seq(n));
+        (void)pthread_mutex_unlock(&n->lock);
+        return stays ? cached.ino : 0;
+}
+
+bool moved_is_awaited(struct fuse_edge *e, struct dentry_name name, uint64_t seq) {
+        struct notify *n = e->notify;
+        (void)pthread_mutex_lock(&n->lock);
+        bool awaited = seq != 0 && is_awaited(n, name, seq, 0);
+        (void)pthread_mutex_unlock(&n->lock);
+        return awaited;
+}
+
+/* Under the lock, so that the name's task finds the name in the table. */
+bool moved_grant(struct fuse_edge *e, struct dentry_name name, struct dentry_value value,
+                 uint64_t seq) {
+        struct notify *n = e->notify;
+        bool cached = false;
+        (void)pthread_mutex_lock(&n->lock);
+        if (seq != 0 && is_awaited(n, name, seq, 0))
+                cached = dentries_op_grant(dentries_op_begin(e->dentries, DENTRY_ADD, name,
+                                                             (struct dentry_name){0}, 0),
+                                           value);
+        (void)pthread_mutex_unlock(&n->lock);
+        if (!cached)
+                dentries_withhold(e->dentries, name, value);
+        return cached;
+}
+
+static const struct task *first_move(const struct notify *n, uint64_t ino) {
+        const struct task *first = NULL;
+        for (const GList *l = n->lane_order.head; l; l = l->next)
+                for (const struct task *t = ((const struct lane *)l->data)->tasks.head; t;
+                     t = t->next)
+                        if (t->removed == ino && !name_is_ready(n, t) &&
+                            (!first || t->replay_seq < first->replay_seq))
+                                first = t;
+        return first;
+}
+
+static bool is_removed_at(const struct task *first, struct dentry_name name) {
+        for (const struct task *t = first; t; t = t->next)
+                if (t->replay_seq == first->replay_seq && t->removed != 0 &&
+                    dentry_name_equal(task_name(t), name))
+                        return true;
+        return false;
+}
+
+/* Whether the name did not exist before the first change of it that is awaited. */
+static bool was_missing(const struct notify *n, struct dentry_name name) {
+        const struct lane *lane = lane_find(n, name.dir);
+        for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
+                if (dentry_name_equal(task_name(t), name) && !name_is_ready(n, t))
+                        return !is_removed_at(t, name);
+        return false;
+}
+
+bool moved_is_early(struct fuse_edge *e, struct dentry_name name, uint64_t ino) {
+        struct notify *n = e->notify;
+        struct dentry_value cached;
+        if (dentries_get(e->dentries, name, &cached) && cached.ino != 0)
+                return false;
+        (void)pthread_mutex_lock(&n->lock);
+        bool early = was_missing(n, name) && first_move(n, ino) != NULL;
+        (void)pthread_mutex_unlock(&n->lock);
+        return early;
+}
+
+bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
+                          char ret_name[LIMIT_NAME + 1]) {
+        struct notify *n = e->notify;
+        (void)pthread_mutex_lock(&n->lock);
+        const struct task *t = first_move(n, ino);
+        if (t) {
+                *ret_dir = t->ino;
+                memcpy(ret_name, t->name, t->name_len);
+                ret_name[t->name_len] = '\0';
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        return t != NULL;
+}

@@ -1,0 +1,26 @@
+/* moved.h: directories that another node has moved, until the herald has moved them in this kernel.
+ *
+ * The kernel has one entry for a directory. A lookup that finds the directory under another name
+ * moves that entry there, mounts included. A revalidation that finds anything else under the
+ * entry's name detaches the mounts. So while a move is awaited, lookups find the directory under
+ * its old name, and not under the new one. No stale read comes of that: the parents are paused
+ * (pause.h), so such a lookup belongs to a call that began before the move was acknowledged.
+ *
+ * The state is the notifier's: a move is awaited while its name tasks are not ready.
+ * Private to src/fuse. Any thread. */
+#pragma once
+
+#include "edge.h"
+
+/* The directory that the kernel may still have under `name`, where the tree has `now`; 0: none. */
+uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now);
+/* Whether the tree has the directory `ino` under `name` by an awaited move, and the kernel has
+ * nothing there yet. */
+bool moved_is_early(struct fuse_edge *e, struct dentry_name name, uint64_t ino);
+/* Whether `name` waits for the replay of the move at `seq`. If so, it will be compared with the
+ * tree afterwards. */
+bool moved_is_awaited(struct fuse_edge *e, struct dentry_name name, uint64_t seq);
+/* The herald is shown `value` under `name`, with the parent locked. Returns whether the kernel may
+ * cache that. */
+bool moved_grant(struct fuse_edge *e, struct dentry_name name, struct dentry_value value,
+                 uint64_t seq);
