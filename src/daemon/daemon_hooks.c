@@ -6,6 +6,7 @@
 #include "admin/caller.h"
 #include "admin/shell.h"
 #include "base/waker.h"
+#include "fuse/replay.h"
 #include "service.h"
 #include "store/history.h"
 #include <string.h>
@@ -57,12 +58,17 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         feed_replaced(d->feed, engine_position(d->engine));
         herald_lost(atomic_load(&d->herald));
 }
+/* Whether the kernel has, and keeps, all effects of a change without being told. */
+static bool kernel_has(struct daemon *d, const struct change_set *changes, bool local) {
+        struct fuse_edge *edge = atomic_load(&d->edge);
+        return local && !(edge && fuse_replay_is_overtaken(edge, changes));
+}
 static void hook_changed(void *ctx, const struct change_set *changes, uint64_t seq, bool local) {
         struct daemon *d = ctx;
         fs_changed(d->fs, changes, seq, local);
         if (changes->n_locks > 0)
                 lease_server_moved(d->admin.leases);
-        if (!local)
+        if (!kernel_has(d, changes, local))
                 herald_changed(atomic_load(&d->herald), changes, seq);
 }
 static void invalidated(void *ctx, uint64_t seq) {
@@ -75,7 +81,7 @@ static void hook_invalidate(void *ctx, const struct change_set *changes, uint64_
         struct fuse_edge *edge = atomic_load(&d->edge);
 
         if (edge)
-                fuse_edge_invalidate(edge, changes, seq, local, invalidated, d);
+                fuse_edge_invalidate(edge, changes, seq, kernel_has(d, changes, local), invalidated, d);
         else
                 engine_invalidated(d->engine, seq);
 }

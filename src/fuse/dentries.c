@@ -298,11 +298,12 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
                 erase(d, e);
 }
 
-void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t stamp) {
+void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t ino) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
         struct entry *e = find(d, &key);
-        if (e && e->value.stamp == stamp)
+        note_change(d, &key);
+        if (e && e->value.ino == ino)
                 e->value.unsure = true;
 }
 
@@ -423,6 +424,12 @@ struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind
                 rename_begin(d, op);
         }
         return op;
+}
+
+bool dentries_is_renamed(struct dentries *d, struct dentry_name name) {
+        struct key key = key_of(d, name);
+        LOCK_SCOPE(d);
+        return renamed_to(d, &key) != NULL;
 }
 
 struct dentry_name dentries_op_name(const struct dentry_op *op) {

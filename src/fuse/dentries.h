@@ -66,8 +66,9 @@ uint64_t dentries_last_stamp(struct dentries *d);
 /* The name was invalidated, as it was at `stamp`. */
 void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp);
 
-/* The name was expired, and the kernel may or may not have kept it. */
-void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t stamp);
+/* The old name of the moved directory `ino` was invalidated. The kernel may have kept it, and
+ * replies under way must not renew it. */
+void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t ino);
 
 /* Callbacks run under the table's lock. */
 typedef void (*dentries_fn)(void *ctx, struct dentry_name name, struct dentry_value value);
@@ -93,6 +94,7 @@ struct dentry_op;
 /* `to` is used by the last two kinds. The names are copied. */
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
                                     struct dentry_name name, struct dentry_name to, int32_t pid);
+bool dentries_is_renamed(struct dentries *d, struct dentry_name name); /* by such a request */
 struct dentry_name dentries_op_name(const struct dentry_op *op);
 /* Both end the request, before its reply is written, and free `op`. */
 void dentries_op_end(struct dentry_op *op, errint_t error);

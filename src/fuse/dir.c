@@ -2,7 +2,6 @@
 #include "edge.h"
 
 #include "notify.h"
-#include "replay.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -27,7 +26,7 @@ static bool fill(void *ctx, const char *name, size_t len, uint64_t cookie, uint3
                 struct fuse_entry_out out = {0}; /* node 0: a name without attributes, which the kernel does not count as looked up */
                 if (entry && entry->ino != 0) {
                         struct dentry_name dentry = {.dir = l->dir, .text = name, .len = len};
-                        bool cache = edge_grant(l->edge, dentry, entry, l->since, replay_holds(l->edge, l->dir, name, len));
+                        bool cache = edge_grant(l->edge, dentry, entry, l->since);
                         notify_known(l->edge->notify, entry->ino);
                         edge_entry_out(l->edge, entry, cache, &out);
                 }

@@ -46,7 +46,7 @@ struct edge_req {
         uint64_t ino;           /* of the request */
         bool is_dir;            /* an OPENDIR: what to undo when nobody waits for the answer any more */
         bool loses_setuid;      /* a WRITE that changes the mode */
-        bool fleeting;          /* a LOOKUP or GETATTR whose answer the kernel must not keep */
+        bool fleeting;          /* a GETATTR whose answer the kernel must not keep */
         const char *name;       /* of a LOOKUP */
         bool counted;           /* a LOOKUP whose inode is known already (known.h) */
         uint64_t since;         /* of a LOOKUP: dentries_clock before it began */
@@ -198,6 +198,6 @@ void edge_req_orphan_all(struct fuse_edge *e);            /* answers EIO to all 
 /* `cache_name`: the name was granted by the table of names. The caller counts the inode with notify_known. */
 bool edge_entry_of(const struct fuse_edge *e, uint64_t ino, struct fs_entry *ret); /* false: there is no such inode */
 /* Whether the kernel may cache a name that it is about to be told. `since`: see dentries_grant. */
-bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_entry *entry, uint64_t since, bool fleeting);
+bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_entry *entry, uint64_t since);
 void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, bool cache_name, struct fuse_entry_out *out);
 struct dentry_value edge_dentry_value(const struct fs_entry *entry);

@@ -16,7 +16,25 @@ static bool is_awaited(const struct notify *n, struct dentry_name name, uint64_t
         return false;
 }
 
-/* The tree changes a moment before the notifier hears of it. Nothing is acknowledged meanwhile. */
+static bool is_being_invalidated(const struct notify *n, struct dentry_name name, uint64_t ino) {
+        const struct lane *lane = lane_find(n, name.dir);
+        for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
+                if ((t->removed == ino || t->job != NAME_CHANGED) &&
+                    dentry_name_equal(task_name(t), name))
+                        return true;
+        return false;
+}
+
+/* With the lock held. The tree changes a moment before the notifier hears of it, and before the
+ * kernel gets the reply to its own rename. Nothing is acknowledged meanwhile. */
+static bool has_just_moved(const struct notify *n, struct dentry_name name, const struct attr *a) {
+        struct dentries *d = n->edge->dentries;
+        struct dentry_value cached;
+        return (a->change_seq > notify_seq(n) || dentries_is_renamed(d, name)) &&
+               dentries_get(d, name, &cached) && cached.ino == a->ino && !cached.unsure &&
+               !is_being_invalidated(n, name, a->ino);
+}
+
 uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now) {
         struct notify *n = e->notify;
         struct dentry_value cached;
@@ -24,12 +42,23 @@ uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now) 
         if (!dentries_get(e->dentries, name, &cached) || !cached.is_dir || cached.ino == now ||
             fs_is_gone(e->config.fs, cached.ino) || !edge_entry_of(e, cached.ino, &entry))
                 return 0;
-        bool surely_moved = !cached.unsure && fs_is_linked(e->config.fs, cached.ino);
+        bool linked = fs_is_linked(e->config.fs, cached.ino);
         (void)pthread_mutex_lock(&n->lock);
         bool stays = is_awaited(n, name, 0, cached.ino) ||
-                     (surely_moved && entry.attr.change_seq > notify_seq(n));
+                     (linked && has_just_moved(n, name, &entry.attr));
         (void)pthread_mutex_unlock(&n->lock);
         return stays ? cached.ino : 0;
+}
+
+/* The reply only renews what the table has, and the awaited task will find that. */
+bool moved_keeps_lifetime(struct fuse_edge *e, struct dentry_name name, uint64_t ino) {
+        struct notify *n = e->notify;
+        struct dentry_value cached;
+        (void)pthread_mutex_lock(&n->lock);
+        bool keeps = is_awaited(n, name, 0, ino) && dentries_get(e->dentries, name, &cached) &&
+                     cached.ino == ino;
+        (void)pthread_mutex_unlock(&n->lock);
+        return keeps;
 }
 
 bool moved_is_awaited(struct fuse_edge *e, struct dentry_name name, uint64_t seq) {
@@ -38,6 +67,16 @@ bool moved_is_awaited(struct fuse_edge *e, struct dentry_name name, uint64_t seq
         bool awaited = seq != 0 && is_awaited(n, name, seq, 0);
         (void)pthread_mutex_unlock(&n->lock);
         return awaited;
+}
+
+bool moved_must_wait(struct fuse_edge *e, struct dentry_name name, uint64_t seq) {
+        struct notify *n = e->notify;
+        (void)pthread_mutex_lock(&n->lock);
+        bool awaited = seq != 0 && !n->stopping && is_awaited(n, name, seq, 0);
+        const struct lane *lane = lane_find(n, name.dir);
+        bool preceded = awaited && (lane->slot || name_is_ready(n, lane->tasks.head));
+        (void)pthread_mutex_unlock(&n->lock);
+        return preceded || (awaited && pause_retry_walks(e->pauses, name.dir));
 }
 
 /* Under the lock, so that the name's task finds the name in the table. */
@@ -93,6 +132,20 @@ bool moved_is_early(struct fuse_edge *e, struct dentry_name name, uint64_t ino) 
         bool early = was_missing(n, name) && first_move(n, ino) != NULL;
         (void)pthread_mutex_unlock(&n->lock);
         return early;
+}
+
+bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *changes) {
+        struct notify *n = e->notify;
+        bool overtaken = false;
+        for (size_t i = 0; i < changes->n && !overtaken; i++) {
+                const struct change *c = &changes->items[i];
+                if (c->kind != CHANGE_ENTRY_ADD || !c->is_dir)
+                        continue;
+                (void)pthread_mutex_lock(&n->lock);
+                overtaken = first_move(n, c->ino) != NULL;
+                (void)pthread_mutex_unlock(&n->lock);
+        }
+        return overtaken;
 }
 
 bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,

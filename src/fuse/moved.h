@@ -14,12 +14,18 @@
 
 /* The directory that the kernel may still have under `name`, where the tree has `now`; 0: none. */
 uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now);
+/* Whether a reply with the directory `ino` under `name` may have a lifetime although it has moved.
+ * Without one, a revalidation could race with the replay. */
+bool moved_keeps_lifetime(struct fuse_edge *e, struct dentry_name name, uint64_t ino);
 /* Whether the tree has the directory `ino` under `name` by an awaited move, and the kernel has
  * nothing there yet. */
 bool moved_is_early(struct fuse_edge *e, struct dentry_name name, uint64_t ino);
 /* Whether `name` waits for the replay of the move at `seq`. If so, it will be compared with the
  * tree afterwards. */
 bool moved_is_awaited(struct fuse_edge *e, struct dentry_name name, uint64_t seq);
+/* Whether that replay has to wait: for earlier invalidations in the parent, which could hit the
+ * directory, or for a repeated call that may be revalidating it. */
+bool moved_must_wait(struct fuse_edge *e, struct dentry_name name, uint64_t seq);
 /* The herald is shown `value` under `name`, with the parent locked. Returns whether the kernel may
  * cache that. */
 bool moved_grant(struct fuse_edge *e, struct dentry_name name, struct dentry_value value,

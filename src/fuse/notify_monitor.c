@@ -116,7 +116,7 @@ static bool is_applied(struct notify *n, const struct lane *lane, struct dentry_
 /* Returns as revalidation_result does; -EBUSY: the name waits for a replay; -ETIME: a reply about
  * it may still be on its way into the kernel, and would outlast a revalidation. */
 static errint_t revalidate_task(struct notify *n, const struct lane *lane, struct task *t,
-                                bool anonymous) {
+                                bool last_try) {
         struct dentry_name name = task_name(t);
         struct dentry_value cached;
         if (t->revalidation) {
@@ -130,7 +130,7 @@ static errint_t revalidate_task(struct notify *n, const struct lane *lane, struc
         if (!dentries_get(n->edge->dentries, name, &cached))
                 return 0;
         if (!is_applied(n, lane, cached) &&
-            !(anonymous && notify_watched_ns(n) - t->queued_ns >= APPLIED_NS))
+            !(last_try && notify_watched_ns(n) - t->queued_ns >= APPLIED_NS))
                 return -ETIME;
         if (dentry_name_equal(name, dentry_listing(lane->dir)))
                 return 0;
@@ -140,13 +140,13 @@ static errint_t revalidate_task(struct notify *n, const struct lane *lane, struc
 }
 
 /* Ends the pauses of names that the kernel has revalidated. Returns the state of the next one. */
-static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool anonymous) {
+static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool last_try) {
         errint_t r = 0;
         size_t done = 0;
         (void)pthread_mutex_lock(&n->lock);
         struct lane *lane = lane_find(n, dir);
         for (struct task *t = lane ? lane->tasks.head : NULL; t && r == 0; t = t->next) {
-                r = t->paused ? revalidate_task(n, lane, t, anonymous) : 0;
+                r = t->paused ? revalidate_task(n, lane, t, last_try) : 0;
                 if (t->paused && r == 0) {
                         t->paused = false;
                         lane->paused--;
@@ -162,13 +162,13 @@ static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool anonymous) 
 /* A suspect may hold the lock that the invalidation waits for. */
 static void unblock(struct notify *n, const struct view *v, struct pause_suspects suspects,
                     uint64_t now) {
-        errint_t r = revalidate_lane(n, v->dir, suspects.anonymous);
+        errint_t r = revalidate_lane(n, v->dir, suspects.last_try);
         /* A restarted call revalidates every name, which is a risk beside a move. Where nodes have
          * not collided, the lock's holder is more likely a slow reader or the herald. */
         bool due = v->paused_ns >= FIRST_NS || dentries_contended(n->edge->dentries, v->dir);
         if (r < 0 && r != -EINPROGRESS && due)
                 pause_restart(n->edge->pauses, v->dir, now - SUSPECT_NS,
-                              r == -ETIME ? PAUSE_KNOWN_SUSPECTS : PAUSE_SUSPECTS);
+                              r == -ETIME ? PAUSE_FIRST_TRIES : PAUSE_SUSPECTS);
 }
 
 /* Whoever holds the lock now got it after the kernel had applied all earlier replies. */

@@ -4,6 +4,11 @@
 #include "base/altstack.h"
 #include "thread_state.h"
 
+#include <time.h>
+
+#define PLAN_TRIES    100u
+#define PLAN_PAUSE_NS 1000000L
+
 /* --- lanes; the lock is held --- */
 
 struct lane *lane_find(const struct notify *n, uint64_t dir) {
@@ -106,17 +111,28 @@ bool name_is_current(struct fs *fs, struct dentry_name name, struct dentry_value
                !fs_is_gone(fs, cached.ino) && !fs_is_gone(fs, name.dir);
 }
 
+/* The tree changes a moment before the change's tasks are queued. */
+static void wait_for_plan(const struct notify *n, uint64_t ino) {
+        struct fs_entry entry;
+        if (!edge_entry_of(n->edge, ino, &entry))
+                return;
+        for (unsigned i = 0; i < PLAN_TRIES && entry.attr.change_seq > notify_seq(n); i++)
+                (void)nanosleep(&(struct timespec){.tv_nsec = PLAN_PAUSE_NS}, NULL);
+}
+
 /* A directory keeps its name in the kernel until the last queued change that takes the name from it
  * is done. One that was `moved` is expired by that change alone, even if it is not queued yet. */
 static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t dir, bool moved) {
         bool later = false;
-        if (t->job != NAME_CHANGED)
+        if (t->job == NAME_EXPIRE)
                 return false;
+        if (t->removed != dir && !(moved && t->job == NAME_CHANGED))
+                wait_for_plan(n, dir);
         (void)pthread_mutex_lock(&n->lock);
         for (const struct task *u = t->next; u && !later; u = u->next)
                 later = u->removed == dir && dentry_name_equal(task_name(u), task_name(t));
         (void)pthread_mutex_unlock(&n->lock);
-        return later || (moved && t->removed != dir);
+        return later || (moved && t->job == NAME_CHANGED && t->removed != dir);
 }
 
 /* A lookup that revalidates a name takes no lock, so its reply can renew an expired name. Hence a
@@ -139,8 +155,8 @@ static void invalidate(struct notify *n, struct slot *slot, const struct task *t
         if (drop || r < 0 || (cached.ino == 0 && !cached.unsure) ||
             dentry_name_equal(name, dentry_listing(name.dir)))
                 dentries_remove(n->edge->dentries, name, cached.stamp);
-        else if (moved)
-                dentries_doubt(n->edge->dentries, name, cached.stamp);
+        if (moved)
+                dentries_doubt(n->edge->dentries, name, cached.ino);
 }
 
 /* Without FUSE_EXPIRE_ONLY, the name of a known inode stays: it may be a mount point. */

@@ -29,21 +29,25 @@ bool pause_active(struct pauses *p, uint64_t dir);
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
 
 bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid);
-/* The thread was let through a pause that had not ended, and has not been held since. */
-bool pause_was_passed(struct pauses *p, int32_t pid);
+/* The thread has sent the request that its call is about, so its next call is a first try. */
+void pause_call_ends(struct pauses *p, int32_t pid, uint64_t now_ns);
+/* A second try revalidates every name without a lock, so a directory must not be moved under it.
+ * It counts as walking through `dir` until its lookup there is answered, for a limited time. */
+bool pause_retry_walks(struct pauses *p, uint64_t dir);
+void pause_looked_up(struct pauses *p, uint64_t dir, int32_t pid, uint64_t now_ns);
 
 /* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
  * invalidation that it waits for. Requests that may be of this kind are called suspects. */
 struct pause_suspects {
         uint64_t since_ns; /* of the oldest; 0: there is none */
-        bool anonymous;    /* one is from outside the daemon's PID namespace */
+        bool last_try;     /* one may be in its second try, and would fail if it was restarted */
 };
 struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir);
 /* A waiting request holds the directory's lock, so none of those held before `ns` does. */
 void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns);
 
 /* Each includes the one before. */
-enum pause_whom { PAUSE_KNOWN_SUSPECTS, PAUSE_SUSPECTS, PAUSE_ALL };
+enum pause_whom { PAUSE_FIRST_TRIES, PAUSE_SUSPECTS, PAUSE_ALL };
 /* Answers requests that have waited since `before_ns` with ESTALE. The kernel then releases its
- * locks and repeats the call. */
+ * locks and repeats the call, but only once. */
 void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_whom whom);

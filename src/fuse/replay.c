@@ -34,12 +34,20 @@ static bool is_active(const struct replay *r) {
         return atomic_load_explicit(&r->active, memory_order_acquire);
 }
 
-bool replay_holds(struct fuse_edge *e, uint64_t dir, const char *name, size_t len) {
+/* Whether the replay shows `ino` itself, under one of its names. */
+static bool shows(const struct replay_held *names, size_t n, uint64_t ino) {
+        for (size_t i = 0; i < n; i++)
+                if (names[i].face == REPLAY_INODE && names[i].ino == ino)
+                        return true;
+        return false;
+}
+
+bool replay_holds(struct fuse_edge *e, struct dentry_name name, uint64_t ino) {
         struct replay *r = &e->replay;
         if (!is_active(r))
                 return false;
         (void)pthread_mutex_lock(&r->lock);
-        bool holds = held(r, dir, name, len) != NULL;
+        bool holds = held(r, name.dir, name.text, name.len) != NULL && !(r->granted && shows(r->names, r->n, ino));
         (void)pthread_mutex_unlock(&r->lock);
         return holds;
 }
@@ -190,14 +198,6 @@ static bool may_be_cached(struct fuse_edge *e, const struct replay_held *h, bool
         if (!h->asked || fs_name_now(e->config.fs, h->dir, h->name, h->len, &is_dir, &is_open) == 0)
                 return false;
         return !patient || is_dir || is_open;
-}
-
-/* Whether the replay shows `ino` itself, under one of its names. */
-static bool shows(const struct replay_held *names, size_t n, uint64_t ino) {
-        for (size_t i = 0; i < n; i++)
-                if (names[i].face == REPLAY_INODE && names[i].ino == ino)
-                        return true;
-        return false;
 }
 
 /* Whether the kernel has another directory under the name, which waits for a later replay. */
@@ -473,6 +473,8 @@ static bool is_ready_for_move(struct fuse_edge *e, size_t i, uint64_t now) {
  * by this replay, or 0. */
 static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
         bool is_dir = false, is_open = false;
+        while (moved_must_wait(e, name_of(&e->replay.names[i]), name->seq))
+                (void)nanosleep(&(struct timespec){.tv_nsec = FORGET_PAUSE_NS}, NULL);
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         struct dentry_value cached;
         if (is_ready_for_move(e, i, ino))

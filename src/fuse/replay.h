@@ -6,8 +6,8 @@
 /* Before a request is handed to libfuse: true: it was the caller's and is answered. Costs others one comparison, and while a replay is under way
  * a look at the names. */
 bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in);
-/* A name that is being replayed: what is answered of it now must not be kept by the kernel. */
-bool replay_holds(struct fuse_edge *e, uint64_t dir, const char *name, size_t len);
+/* A name that is being replayed: what is answered of it now must not be kept by the kernel, unless `ino` is the directory that moves. */
+bool replay_holds(struct fuse_edge *e, struct dentry_name name, uint64_t ino);
 bool replay_is_caller(struct fuse_edge *e, int32_t pid);
 void replay_init(struct replay *r);
 void replay_stop(struct fuse_edge *e); /* waits until no thread tells the kernel something for a replay; none begins any more */

@@ -6,6 +6,7 @@
 #include "moved.h"
 #include "notify.h"
 #include "pause.h"
+#include "replay.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -73,6 +74,8 @@ struct edge_req *edge_req_begin(fuse_req_t req) {
         struct edge_req *q = w->spare ? steal_pointer(&w->spare) : xmalloc(sizeof(*q));
         req_setup(q, req, true);
         note_locks(q, w->raw);
+        if (q->locks[0] != 0)
+                pause_call_ends(q->edge->pauses, (int32_t)w->raw->pid, w->taken_ns);
         w->submitting = q;
         return q;
 }
@@ -288,12 +291,15 @@ bool edge_entry_of(const struct fuse_edge *e, uint64_t ino, struct fs_entry *ret
         return ret->ino != 0;
 }
 
-bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_entry *entry, uint64_t since, bool fleeting) {
+bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_entry *entry, uint64_t since) {
+        const struct dentry_value value = edge_dentry_value(entry);
         if (!entry->cacheable)
                 return false;
-        if (fleeting)
-                dentries_withhold(e->dentries, name, edge_dentry_value(entry));
-        return !fleeting && dentries_grant(e->dentries, name, edge_dentry_value(entry), since);
+        if (replay_holds(e, name, entry->ino)) {
+                dentries_withhold(e->dentries, name, value);
+                return false;
+        }
+        return dentries_grant(e->dentries, name, value, since) || (value.is_dir && moved_keeps_lifetime(e, name, entry->ino));
 }
 
 /* Whether the kernel may cache the name that the request is about. Ends its dentry_op. */
@@ -301,7 +307,7 @@ static bool grant_name(struct edge_req *q, const struct fs_entry *entry) {
         if (q->op && entry->cacheable)
                 return dentries_op_grant(steal_pointer(&q->op), edge_dentry_value(entry));
         dentries_op_end(steal_pointer(&q->op), 0);
-        return q->name && edge_grant(q->edge, dentry_name(q->ino, q->name), entry, q->since, q->fleeting);
+        return q->name && edge_grant(q->edge, dentry_name(q->ino, q->name), entry, q->since);
 }
 
 /* A LOOKUP finds a moved directory where the kernel still has it (moved.h). True: *ret takes the place of what was found. */
@@ -313,12 +319,9 @@ static bool finds_moved(struct edge_req *q, const struct fs_entry *found, struct
         *ret = (struct fs_entry){0};
         if (ino != 0 ? !edge_entry_of(q->edge, ino, ret) : !edge_dentry_value(found).is_dir || !moved_is_early(q->edge, name, found->ino))
                 return false;
-        if (pause_was_passed(q->edge->pauses, fuse_req_ctx(q->req)->pid))
-                return false;
         if (q->counted)
                 undo_entry(q, found->ino);
         q->counted = false;
-        q->fleeting = true;
         return true;
 }
 

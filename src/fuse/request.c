@@ -85,10 +85,10 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
                 fs_getattr(fs_of(req), &c, parent, &q.reply);
                 return;
         }
-        q.fleeting = replay_holds(q.edge, parent, name, strlen(name));
         q.name = strlen(name) <= LIMIT_NAME && strcmp(name, "..") != 0 ? name : NULL;
         q.since = dentries_clock(q.edge->dentries);
         fs_lookup(fs_of(req), &c, parent, name, &q.reply);
+        pause_looked_up(q.edge->pauses, parent, c.pid, q.taken_ns);
         notify_trim(q.edge->notify);
 }
 

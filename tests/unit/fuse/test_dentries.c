@@ -163,7 +163,9 @@ START_TEST(a_directory_without_a_lifetime_is_recorded_as_unsure) {
         ck_assert(dentries_grant(table, dentry_name(DIR, "d"), directory, dentries_clock(table)));
         dentries_withhold(table, dentry_name(DIR, "d"), directory);
         ck_assert(dentries_get(table, dentry_name(DIR, "d"), &value) && !value.unsure);
-        dentries_doubt(table, dentry_name(DIR, "d"), value.stamp);
+        since = dentries_clock(table);
+        dentries_doubt(table, dentry_name(DIR, "d"), 7);
+        ck_assert(!dentries_grant(table, dentry_name(DIR, "d"), directory, since));
         ck_assert(dentries_get(table, dentry_name(DIR, "d"), &value) && value.unsure);
 }
 END_TEST

@@ -51,4 +51,6 @@ void fuse_replay_enable(struct fuse_edge *e, bool enabled);
 void fuse_replay_reached(struct fuse_edge *e, uint64_t seq);
 /* Where the kernel has a directory whose move waits for its replay. False: none of its moves does. */
 bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]);
+/* Whether this kernel's own change moves such a directory. The replays would take it back, so that change must be replayed after them. */
+bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *changes);
 uint32_t fuse_edge_device(const struct fuse_edge *e); /* as fdinfo's sdev: major << 20 | minor */
