@@ -33,6 +33,7 @@ from contenders import (Contender, Coterie, Etcd, Failure, Filesystem, Floor,  #
                         Pmxcfs, cpu_seconds, enter, memory_mib, wait_for, wakeups)
 from rows import Phase, Result, Row  # noqa: E402
 
+DISK_CONTENT_MIN = 2 << 20
 IDLE_SECONDS = 5
 LIBRARIES: dict[str, list[str]] = {
     'fsclient': [], 'cpgclient': ['-lcpg'], 'etcdclient': ['-lnghttp2'],
@@ -141,13 +142,18 @@ class Bench:
             self.measure([client], [], result)
 
     def measure_disk(self, contender: Contender, row: Row) -> float:
-        """Bytes at the block device per operation and node, with the checkpoint that follows."""
+        """Bytes at the block device per operation and node, with the checkpoint that follows.
+
+        Its fixed cost would weigh more on a slow contender, so each writes DISK_CONTENT_MIN."""
         def written() -> int:
             contender.checkpoint()
             return sum(box.disk_bytes() for box in contender.boxes)
         result, before = Result(), written()
-        for _ in range(2):
+        self.measure_row(contender, row, result)
+        while True:
             self.measure_row(contender, row, result)
+            if result.count * row.size >= DISK_CONTENT_MIN:
+                break
         return float((written() - before) / result.count / len(contender.boxes))
 
     def create_targets(self, contender: Contender) -> None:

@@ -1,6 +1,7 @@
 /* dir.c: READDIR and READDIRPLUS: entries are packed straight into the answer. */
 #include "edge.h"
 
+#include "moved.h"
 #include "notify.h"
 
 #include <string.h>
@@ -24,8 +25,8 @@ static bool fill(void *ctx, const char *name, size_t len, uint64_t cookie, uint3
         char *at = l->out + l->used;
         if (l->plus) {
                 struct fuse_entry_out out = {0}; /* node 0: a name without attributes, which the kernel does not count as looked up */
-                if (entry && entry->ino != 0) {
-                        struct dentry_name dentry = {.dir = l->dir, .text = name, .len = len};
+                struct dentry_name dentry = {.dir = l->dir, .text = name, .len = len};
+                if (entry && entry->ino != 0 && !moved_is_unsettled(l->edge, dentry, edge_dentry_value(entry))) {
                         bool cache = edge_grant(l->edge, dentry, entry, l->since);
                         notify_known(l->edge->notify, entry->ino);
                         edge_entry_out(l->edge, entry, cache, &out);

@@ -94,6 +94,7 @@ struct replay_held {
 struct replay {
         _Atomic int32_t caller;
         _Atomic bool active;
+        _Atomic uint64_t asked_ns; /* when the caller sent its last request */
         pthread_mutex_t lock; /* all that follows. A leaf */
         pthread_cond_t idle;
         int caller_pidfd;

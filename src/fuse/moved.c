@@ -5,6 +5,19 @@
 
 #include "fuse/replay.h"
 
+#include <time.h>
+
+#define TASKS_TRIES    1000u
+#define TASKS_PAUSE_NS 100000L
+
+void moved_wait_for_tasks(struct fuse_edge *e, uint64_t ino) {
+        struct fs_entry entry;
+        if (!edge_entry_of(e, ino, &entry))
+                return;
+        for (unsigned i = 0; i < TASKS_TRIES && entry.attr.change_seq > notify_seq(e->notify); i++)
+                (void)nanosleep(&(struct timespec){.tv_nsec = TASKS_PAUSE_NS}, NULL);
+}
+
 /* With the lock held. A `seq` or `removed` of 0 matches any. */
 static bool is_awaited(const struct notify *n, struct dentry_name name, uint64_t seq,
                        uint64_t removed) {
@@ -134,6 +147,19 @@ bool moved_is_early(struct fuse_edge *e, struct dentry_name name, uint64_t ino) 
         return early;
 }
 
+bool moved_is_unsettled(struct fuse_edge *e, struct dentry_name name, struct dentry_value now) {
+        struct notify *n = e->notify;
+        struct dentry_value cached;
+        if (dentries_get(e->dentries, name, &cached) && cached.is_dir)
+                return cached.ino != now.ino;
+        if (!now.is_dir)
+                return false;
+        (void)pthread_mutex_lock(&n->lock);
+        bool awaited = is_awaited(n, name, 0, 0);
+        (void)pthread_mutex_unlock(&n->lock);
+        return awaited;
+}
+
 bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *changes) {
         struct notify *n = e->notify;
         bool overtaken = false;
@@ -151,6 +177,7 @@ bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *chan
 bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
                           char ret_name[LIMIT_NAME + 1]) {
         struct notify *n = e->notify;
+        moved_wait_for_tasks(e, ino);
         (void)pthread_mutex_lock(&n->lock);
         const struct task *t = first_move(n, ino);
         if (t) {

@@ -12,6 +12,12 @@
 
 #include "edge.h"
 
+/* The tree changes a moment before the change's tasks are queued. Waits, briefly, for those of the
+ * last change of `ino`. */
+void moved_wait_for_tasks(struct fuse_edge *e, uint64_t ino);
+/* Whether a listing must leave the kernel's entry for a name alone, where the tree has `now`. It
+ * takes no lock of the tree. */
+bool moved_is_unsettled(struct fuse_edge *e, struct dentry_name name, struct dentry_value now);
 /* The directory that the kernel may still have under `name`, where the tree has `now`; 0: none. */
 uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now);
 /* Whether a reply with the directory `ino` under `name` may have a lifetime although it has moved.

@@ -15,7 +15,7 @@
 #define NOTIFY_ROUNDABOUT_NS UINT64_C(100000000) /* one that takes longer may be held up by way of several locks */
 #define NOTIFY_PATIENCE_NS UINT64_C(500000000) /* nothing waits longer for a process that does not run, whatever notify_set_patience says */
 #define NOTIFY_VEXED_NS UINT64_C(5000000000) /* when that was in vain, nothing waits for one for so long */
-#define NOTIFY_REPLAY_NS UINT64_C(2000000000) /* how long a moved directory waits for its replay */
+#define NOTIFY_REPLAY_NS UINT64_C(2000000000) /* how long a moved directory waits for an idle herald */
 
 enum name_job {
         NAME_CHANGED, /* another node changed the name: invalidate it if it differs from the tree */
@@ -50,6 +50,7 @@ struct task {
         enum name_job job;
         uint64_t removed;    /* the inode that has lost the name; 0: none */
         uint64_t replay_seq; /* the name is left alone until replays have got this far */
+        uint64_t replay_ns;  /* or until replay_clock_ns has got this far */
         bool pauses;         /* pause its directory at once */
         struct revalidation *revalidation; /* NULL: not tried */
         uint64_t stamp;                    /* of the name when that began */
@@ -89,6 +90,7 @@ struct notify {
         size_t evicting; /* tasks of NAME_EVICT */
         bool replays;    /* see fuse_replay_enable */
         uint64_t replayed_seq;
+        uint64_t replay_clock_ns; /* runs slowly while the herald is at work, or held up by a lock */
         struct slot slots[NAME_THREADS];
         unsigned next_slot;
         struct batch *first, **last; /* in order of seq */

@@ -8,12 +8,14 @@
 
 #include <signal.h>
 
-#define MONITOR_NS     UINT64_C(2000000)
-#define MONITOR_MAX_NS UINT64_C(50000000)   /* a longer gap between two looks counts as this much */
-#define SUSPECT_NS     UINT64_C(10000000)   /* a paused request may be what blocks the directory */
-#define FIRST_NS       UINT64_C(100000000)  /* the same, where nodes have not collided */
-#define APPLIED_NS     UINT64_C(1000000000) /* a reply is taken as applied by then */
-#define PAUSED_MAX_NS  UINT64_C(5000000000) /* any paused request is restarted after this */
+#define MONITOR_NS      UINT64_C(2000000)
+#define MONITOR_MAX_NS  UINT64_C(50000000)  /* a longer gap between two looks counts as this much */
+#define SUSPECT_NS      UINT64_C(10000000)  /* a paused request may be what blocks the directory */
+#define FIRST_NS        UINT64_C(100000000) /* the same, where nodes have not collided */
+#define APPLIED_NS      UINT64_C(1000000000) /* a reply is taken as applied by then */
+#define WORKING_NS      UINT64_C(500000000)  /* after a request, the herald counts as at work */
+#define REPLAY_SLOWDOWN 10u
+#define PAUSED_MAX_NS   UINT64_C(5000000000) /* any paused request is restarted after this */
 
 /* What the monitor knows of a lane while it does not hold the lock. */
 struct view {
@@ -22,16 +24,17 @@ struct view {
         uint64_t running_ns;     /* for how long the slot has been at its task */
         uint64_t seq, waited_ns; /* of the oldest change set that waits for the lane */
         uint64_t paused_ns;      /* the age of its oldest task, if it is paused */
-        bool awaited, paused, wants_pause;
+        bool awaited, paused, wants_pause, replays;
 };
 
-static struct view view_of(const struct lane *lane, uint64_t now) {
+static struct view view_of(const struct notify *n, const struct lane *lane, uint64_t now) {
         struct view v = {.dir = lane->dir,
                          .slot = lane->slot,
                          .running_ns = lane->slot ? now - lane->slot->started_ns : 0,
                          .awaited = lane->awaited > 0,
                          .paused = lane->paused > 0,
-                         .wants_pause = lane->wants_pause};
+                         .wants_pause = lane->wants_pause,
+                         .replays = lane->tasks.head && !name_is_ready(n, lane->tasks.head)};
         if (v.paused && now > lane->tasks.head->queued_ns)
                 v.paused_ns = now - lane->tasks.head->queued_ns;
         const struct task *t = v.awaited ? lane->tasks.head : NULL;
@@ -49,6 +52,9 @@ static bool is_blocked(const struct slot *s) {
 }
 
 static bool needs_pause(struct notify *n, const struct view *v) {
+        if (v->wants_pause && v->waited_ns < atomic_load(&n->patience_ns) &&
+            pause_retry_runs(n->edge->pauses, v->dir) && !edge_req_holds(n->edge, v->dir))
+                return false;
         if (!v->awaited || v->wants_pause || v->waited_ns < NOTIFY_NAME_WAIT_NS)
                 return v->awaited && v->wants_pause;
         if (v->waited_ns >= notify_patience_ns(n, NOTIFY_NAME_WAIT_NS)) {
@@ -185,6 +191,10 @@ static bool note_holder(struct notify *n, uint64_t dir) {
         return true;
 }
 
+static bool herald_works(const struct notify *n) {
+        return atomic_load(&n->edge->replay.asked_ns) + WORKING_NS > notify_now_ns();
+}
+
 static void check_paused(struct notify *n, const struct view *v) {
         struct pause_suspects suspects = pause_suspects(n->edge->pauses, v->dir);
         uint64_t now = notify_now_ns();
@@ -193,17 +203,19 @@ static void check_paused(struct notify *n, const struct view *v) {
                 probe_lane(n, v->dir);
         else if (suspect && v->running_ns >= SUSPECT_NS && is_blocked(v->slot))
                 unblock(n, v, suspects, now);
-        if (now - n->request_seen_ns >= PAUSED_MAX_NS)
+        if (now - n->request_seen_ns >= PAUSED_MAX_NS && !(v->replays && herald_works(n)))
                 pause_restart(n->edge->pauses, v->dir, now - PAUSED_MAX_NS, PAUSE_ALL);
 }
 
-/* The lock is held, and released while the kernel and the requests are looked at. */
-static void check_lanes(struct notify *n) {
+/* The lock is held, and released while the kernel and the requests are looked at. Returns whether
+ * a directory is locked that a replay needs. */
+static bool check_lanes(struct notify *n) {
+        bool blocked = false;
         g_autoptr(GArray) views = g_array_new(FALSE, FALSE, sizeof(struct view));
         uint64_t now = notify_watched_ns(n);
         for (const GList *l = n->lane_order.head; l; l = l->next) {
                 const struct lane *lane = l->data;
-                struct view v = view_of(lane, now);
+                struct view v = view_of(n, lane, now);
                 if (v.awaited || v.paused)
                         g_array_append_val(views, v);
                 if (!lane->slot && name_is_ready(n, lane->tasks.head))
@@ -219,8 +231,10 @@ static void check_lanes(struct notify *n) {
                         pause_lane(n, v->dir);
                 if (v->paused && !held)
                         check_paused(n, v);
+                blocked |= v->replays && (held || is_blocked(v->slot));
         }
         (void)pthread_mutex_lock(&n->lock);
+        return blocked;
 }
 
 /* Nothing counts as late because the whole machine did not run. */
@@ -229,6 +243,11 @@ static uint64_t look(struct notify *n, uint64_t last) {
         if (last != 0 && now - last > MONITOR_MAX_NS)
                 (void)atomic_fetch_add(&n->lost_ns, now - last - MONITOR_MAX_NS);
         return now;
+}
+
+/* Giving a replay up can detach mounts, so one that will come is waited for much longer. */
+static void advance_replay_clock(struct notify *n, uint64_t passed_ns, bool blocked) {
+        n->replay_clock_ns += blocked || herald_works(n) ? passed_ns / REPLAY_SLOWDOWN : passed_ns;
 }
 
 void *notify_monitor_main(void *arg) {
@@ -245,9 +264,12 @@ void *notify_monitor_main(void *arg) {
                         last = n->woken_ns;
                         continue;
                 }
+                uint64_t before = last;
                 last = look(n, last);
                 n->monitor_hurries = false;
-                check_lanes(n);
+                bool blocked = check_lanes(n);
+                if (before != 0 && before < last)
+                        advance_replay_clock(n, MIN_OF(last - before, MONITOR_MAX_NS), blocked);
                 notify_doubts(n);
                 struct timespec until = env_until(notify_now_ns() + MONITOR_NS);
                 if (!n->monitor_hurries && !n->stopping)

@@ -2,12 +2,8 @@
 #include "notify_internal.h"
 
 #include "base/altstack.h"
+#include "moved.h"
 #include "thread_state.h"
-
-#include <time.h>
-
-#define PLAN_TRIES    100u
-#define PLAN_PAUSE_NS 1000000L
 
 /* --- lanes; the lock is held --- */
 
@@ -54,8 +50,7 @@ struct task *name_task(struct dentry_name name, struct batch *b, enum name_job j
 }
 
 bool name_is_ready(const struct notify *n, const struct task *t) {
-        return t->replay_seq <= n->replayed_seq ||
-               notify_watched_ns(n) - t->queued_ns >= NOTIFY_REPLAY_NS;
+        return t->replay_seq <= n->replayed_seq || t->replay_ns <= n->replay_clock_ns;
 }
 
 /* The task stays at the head of its lane while it runs. */
@@ -111,15 +106,6 @@ bool name_is_current(struct fs *fs, struct dentry_name name, struct dentry_value
                !fs_is_gone(fs, cached.ino) && !fs_is_gone(fs, name.dir);
 }
 
-/* The tree changes a moment before the change's tasks are queued. */
-static void wait_for_plan(const struct notify *n, uint64_t ino) {
-        struct fs_entry entry;
-        if (!edge_entry_of(n->edge, ino, &entry))
-                return;
-        for (unsigned i = 0; i < PLAN_TRIES && entry.attr.change_seq > notify_seq(n); i++)
-                (void)nanosleep(&(struct timespec){.tv_nsec = PLAN_PAUSE_NS}, NULL);
-}
-
 /* A directory keeps its name in the kernel until the last queued change that takes the name from it
  * is done. One that was `moved` is expired by that change alone, even if it is not queued yet. */
 static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t dir, bool moved) {
@@ -127,7 +113,7 @@ static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t 
         if (t->job == NAME_EXPIRE)
                 return false;
         if (t->removed != dir && !(moved && t->job == NAME_CHANGED))
-                wait_for_plan(n, dir);
+                moved_wait_for_tasks(n->edge, dir);
         (void)pthread_mutex_lock(&n->lock);
         for (const struct task *u = t->next; u && !later; u = u->next)
                 later = u->removed == dir && dentry_name_equal(task_name(u), task_name(t));

@@ -95,6 +95,7 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
         if (replay) {
                 struct task *t = change_task(b, c);
                 t->replay_seq = replay_seq;
+                t->replay_ns = n->replay_clock_ns + NOTIFY_REPLAY_NS;
                 n->replayed_seq = MIN_OF(n->replayed_seq, b->seq - 1); /* after a takeover */
                 t->pauses = true;
                 name_queue(n, t);

@@ -31,16 +31,21 @@ bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
 bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid);
 /* The thread has sent the request that its call is about, so its next call is a first try. */
 void pause_call_ends(struct pauses *p, int32_t pid, uint64_t now_ns);
+/* Thread `pid` has opened `dir`. The kernel cannot repeat a call on that descriptor. */
+void pause_opendir(struct pauses *p, uint64_t dir, int32_t pid, uint64_t fh);
+void pause_releasedir(struct pauses *p, uint64_t fh);
 /* A second try revalidates every name without a lock, so a directory must not be moved under it.
  * It counts as walking through `dir` until its lookup there is answered, for a limited time. */
 bool pause_retry_walks(struct pauses *p, uint64_t dir);
+/* Whether a second try in `dir` may not have ended yet. A new pause could make it fail. */
+bool pause_retry_runs(struct pauses *p, uint64_t dir);
 void pause_looked_up(struct pauses *p, uint64_t dir, int32_t pid, uint64_t now_ns);
 
 /* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
  * invalidation that it waits for. Requests that may be of this kind are called suspects. */
 struct pause_suspects {
         uint64_t since_ns; /* of the oldest; 0: there is none */
-        bool last_try;     /* one may be in its second try, and would fail if it was restarted */
+        bool last_try;     /* the call of one may fail if it is restarted */
 };
 struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir);
 /* A waiting request holds the directory's lock, so none of those held before `ns` does. */

@@ -356,8 +356,10 @@ bool replay_is_caller(struct fuse_edge *e, int32_t pid) {
 bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in) {
         struct replay *r = &e->replay;
 
-        if (replay_is_caller(e, (int32_t)in->pid))
+        if (replay_is_caller(e, (int32_t)in->pid)) {
+                atomic_store(&r->asked_ns, worker_self->taken_ns);
                 return caller_asks(e, in);
+        }
         if (in->opcode == FUSE_RELEASE && ((const struct fuse_release_in *)(const void *)(in + 1))->fh == HANDLE) {
                 (void)answer(e, in, 0, NULL, 0);
                 return true;

@@ -338,6 +338,8 @@ void edge_entry_out(const struct fuse_edge *e, const struct fs_entry *entry, boo
 static struct fuse_open_out open_out(const struct edge_req *q, const struct fs_open_out *o) {
         const struct fuse_edge *e = q->edge;
         bool cache_dir = o->cache_readdir && e->entry_valid_s != 0 && dentries_opendir(e->dentries, q->ino, o->fh);
+        if (q->is_dir)
+                pause_opendir(e->pauses, q->ino, fuse_req_ctx(q->req)->pid, o->fh);
         if (o->keep_cache || cache_dir)
                 metric_add(e->config.metrics, METRIC_OPENS_KEPT, 1);
         return (struct fuse_open_out){

@@ -445,6 +445,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 static void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi) {
         struct edge_req *q = edge_req_begin(req);
         dentries_releasedir(q->edge->dentries, fi->fh);
+        pause_releasedir(q->edge->pauses, fi->fh);
         fs_releasedir(fs_of(req), ino, fi->fh, &q->reply);
         edge_req_end(q);
 }

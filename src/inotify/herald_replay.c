@@ -20,12 +20,22 @@ struct place {
         char name[LIMIT_NAME + 1];
 };
 
+static bool is_known(const struct herald *h, uint64_t ino) {
+        return ino == INO_ROOT || (ino != 0 && fuse_edge_knows(h->config.edge, ino));
+}
+
 /* Where an inode is now; one of its names. The root is its own directory, without a name. */
 static errint_t place_of(struct herald *h, uint64_t ino, struct place *ret) {
         const struct state *s = shared_state_read(h->config.state);
         errint_t error = tree_name(s->tree, ino, &ret->dir, ret->name);
         shared_state_done_read(h->config.state);
         return error;
+}
+
+static struct herald_name name_at(const struct place *place) {
+        struct herald_name name = {.dir = place->dir, .len = (uint16_t)strlen(place->name)};
+        memcpy(name.text, place->name, name.len + 1u);
+        return name;
 }
 
 /* The path by which the kernel finds a directory. It leads through the old names of directories whose moves are still to be replayed. */
@@ -35,8 +45,9 @@ static errint_t path_of(struct herald *h, uint64_t dir, char path[LIMIT_PATH]) {
 
         path[at] = '\0';
         for (uint64_t ino = dir; ino != INO_ROOT; ino = place.dir) {
-                errint_t error = fuse_replay_old_name(h->config.edge, ino, &place.dir, place.name) ? 0 : place_of(h, ino, &place);
-                if (error < 0)
+                errint_t error = place_of(h, ino, &place);
+                bool waits = is_known(h, ino) && fuse_replay_old_name(h->config.edge, ino, &place.dir, place.name);
+                if (!waits && error < 0)
                         return error;
                 size_t len = strlen(place.name);
                 if (len + 1 > at)
@@ -68,10 +79,6 @@ static bool is_orphan(struct herald *h, uint64_t ino) {
 }
 
 /* --- interest --- */
-
-static bool is_known(const struct herald *h, uint64_t ino) {
-        return ino == INO_ROOT || (ino != 0 && fuse_edge_knows(h->config.edge, ino));
-}
 
 enum herald_interest herald_interest(struct herald *h, const struct herald_entry *e) {
         uint64_t inos[4] = {e->ino, e->from.dir, e->to.dir, e->replaced};
@@ -132,7 +139,7 @@ static errint_t insist(struct herald *h, const struct replay_name *names, size_t
                         break;
                 /* EEXIST, ENOENT: the kernel knew better; what it knew has been expired meanwhile, or will be. */
                 if (error != -EAGAIN && error != -EBUSY && error != -EEXIST && !(error == -ENOENT && n > 0) &&
-                    !(error == -ESTALE && n > 0 && names[0].seq != 0)) /* a lock that moving a directory takes was not free */
+                    !(error == -ESTALE && n == 2 && (h->command.bits & CALL_FROM_DIRECTORY))) /* a lock that moving a directory takes was not free */
                         break;
         }
         if (error == -EAGAIN) {
@@ -194,8 +201,7 @@ static errint_t touch(struct herald *h, const struct herald_entry *e) {
                 error = try_once(h, NULL, 0, false, &busy);
         if (error != -ENOENT || place.name[0] == '\0')
                 return error;
-        struct herald_name was = {.dir = place.dir, .len = (uint16_t)strlen(place.name)}; /* it has just been moved away from there */
-        memcpy(was.text, place.name, sizeof(was.text));
+        const struct herald_name was = name_at(&place); /* it has just been moved away from there */
         return touch_name(h, &was, e->bits);
 }
 
@@ -222,6 +228,20 @@ static errint_t delete (struct herald *h, const struct herald_entry *e) {
         return error < 0 ? error : insist(h, &gone, 1, &busy);
 }
 
+/* For a directory whose new parent has gone since, and which has moved on. */
+static errint_t move_to_its_place(struct herald *h, const struct herald_entry *e) {
+        struct place place;
+        size_t busy;
+        errint_t error = place_of(h, e->ino, &place);
+        if (error < 0 || place.dir == e->to.dir)
+                return -ENOENT;
+        const struct herald_name to = name_at(&place);
+        const struct replay_name names[2] = {shown(&e->from, REPLAY_INODE, e->ino), shown(&to, REPLAY_MISSING, 0)};
+        error = prepare(h, CALL_RENAME, &e->from, &to);
+        h->command.bits = CALL_FROM_DIRECTORY;
+        return error < 0 ? error : insist(h, names, 2, &busy);
+}
+
 static errint_t move(struct herald *h, const struct herald_entry *e) {
         /* A directory that the kernel knows is where it was before, or nowhere. A replaced file that is watched hears that it has gone. */
         bool itself = e->is_dir ? is_known(h, e->ino) : herald_is_watched(h, e->ino) && !is_orphan(h, e->ino);
@@ -240,6 +260,8 @@ static errint_t move(struct herald *h, const struct herald_entry *e) {
         }
         if (error == 0)
                 error = insist(h, names, 2, &busy);
+        if ((error == -ENOENT || error == -ESTALE) && names[0].seq != 0 && move_to_its_place(h, e) == 0)
+                return 0;
         if (error == 0 || error == -EPIPE || error == -ESHUTDOWN)
                 return error;
         if (error == -EBUSY && busy == 0) /* the old name is another's by now */

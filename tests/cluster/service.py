@@ -81,6 +81,17 @@ def replace(path, i):
     os.rename(temporary, path)
 
 
+def keep_replacing(path):
+    ready()
+    errors = collections.Counter()
+    while not told_to_end(0.001):
+        try:
+            replace(path, 0)
+        except OSError as e:
+            errors[errno.errorcode[e.errno]] += 1
+    return errors
+
+
 def replace_and_read(path, i):
     replace(path, i)
     with open(path) as f:
@@ -147,5 +158,5 @@ STEPS = {f.__name__: f for f in (replace, replace_and_read, lock_directory, lock
                                  move_there_and_back)}
 
 if __name__ == '__main__':
-    ROLES = {f.__name__: f for f in (confine, look, repeat, watch)}
+    ROLES = {f.__name__: f for f in (confine, look, keep_replacing, repeat, watch)}
     print(json.dumps(ROLES[sys.argv[1]](*sys.argv[2:])))

@@ -201,6 +201,16 @@ def move_and_remove_parent(here, _):
     return 'a'
 
 
+def move_through_a_new_directory(here, _):
+    os.mkdir(here / 'new')
+    os.rename(here / 'q', here / 'old')  # keeps the herald until the end
+    os.rename(here / 'p/a', here / 'new/a')
+    os.rmdir(here / 'p')
+    os.rename(here / 'new/a', here / 'old/a')
+    os.rename(here / 'r', here / 'new')
+    return 'old/a'
+
+
 def exchange_back_and_forth(here, _):
     for _ in range(3):
         renameat2(here / 'p', here / 'r', RENAME_EXCHANGE)
@@ -210,8 +220,9 @@ def exchange_back_and_forth(here, _):
 def mounts_follow_moves_that_pile_up(c):
     prepare(c, 'pile')
     for i, steps in enumerate((move_and_list, move_with_parents, move_and_remove_parent,
-                               exchange_back_and_forth) * (12 if LONG else 1)):
-        top, mover = 'pile/%d' % i, ALL[i // 4 % 3]
+                               move_through_a_new_directory, exchange_back_and_forth)
+                              * (12 if LONG else 1)):
+        top, mover = 'pile/%d' % i, ALL[i // 5 % 3]
         others = [n for n in ALL if n != mover]
         here = c.mnt(mover) / top
         for name in ('p/first', 'q', 'r'):
@@ -243,6 +254,43 @@ def mounts_survive_racing_moves(c):
         name, = os.listdir(c.mnt(1) / 'race')
         eq([os.listdir(c.mnt(n) / 'race') for n in ALL], [[name]] * 3)
         are_intact(parts, 'race/' + name)
+
+
+def mounts_survive_exchanges_beside_writers(c):
+    """Node 2 exchanges two directories while the others replace files beside them. A call that is
+    restarted twice gets ESTALE."""
+    prepare(c, 'busy')
+    here = c.mnt(2) / 'busy'
+    os.makedirs(here / 'b/app')
+    with contextlib.ExitStack() as stack:
+        parts = services(stack, c, 'busy/a', 'busy/a', 'busy/b')
+        others = [Part(stack, c, n, *role) for n in (1, 3) for role in (
+            ('look', '/mnt/busy/a', '/mnt/busy/b'), ('keep_replacing', '/mnt/busy/file%d' % n))]
+        for i in range(1000 if LONG else ROUNDS):
+            renameat2(here / 'a', here / 'b', RENAME_EXCHANGE)
+            eq([os.path.exists(c.mnt(n) / 'busy' / 'ba'[i % 2] / 'private') for n in ALL],
+               [True] * 3, 'after exchange %d' % i)
+        for other in others:
+            other.signal()
+        eq([set(other.result()) - {'ESTALE'} for other in others], [set()] * len(others), 'errors')
+        are_intact(parts, 'busy/a')
+
+
+def mounts_move_into_new_directories(c):
+    """The new parent is unknown to the other kernels, and the old one is removed at once."""
+    prepare(c, 'fresh')
+    rounds = 1000 if LONG else ROUNDS
+    with contextlib.ExitStack() as stack:
+        parts = services(stack, c, 'fresh/0/d')
+        for i in range(rounds):
+            old, new = (c.mnt(ALL[i // 20 % 3]) / 'fresh' / str(j) for j in (i, i + 1))
+            os.mkdir(new)
+            os.rename(old / 'd', new / 'd')
+            os.rmdir(old)
+            if i % 4 == 3:
+                eq([os.listdir(c.mnt(n) / 'fresh') for n in ALL], [[new.name]] * 3)
+        eq([os.path.exists(c.mnt(n) / 'fresh' / new.name / 'd') for n in ALL], [True] * 3)
+        are_intact(parts, 'fresh/%d/d' % rounds)
 
 
 def quiet_paths_are_cached(c):
@@ -314,4 +362,5 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     racing_creates_give_no_error, mounts_move_with_their_directory, renames_raise_events,
     callers_outside_the_pid_namespace_get_no_error, doctor_says_what_the_kernel_lacks,
     mounts_follow_moves_that_pile_up, mounts_survive_racing_moves,
+    mounts_survive_exchanges_beside_writers, mounts_move_into_new_directories,
     mounts_survive_a_swap_and_a_return)]
