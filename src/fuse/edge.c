@@ -198,7 +198,8 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_condattr_destroy(&attr);
         (void)pthread_mutex_init(&e->lock, NULL);
         e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX);
-        e->pauses = pauses_new();
+        e->retries = retries_new();
+        e->pauses = pauses_new(e->retries);
         e->revalidator = revalidator_new(e);
         replay_init(&e->replay);
         crew_init(&e->crew);
@@ -227,6 +228,7 @@ void fuse_edge_free(struct fuse_edge *e) {
                 notify_free(e->notify);
         revalidator_free(e->revalidator);
         pauses_free(e->pauses);
+        retries_free(e->retries);
         dentries_free(e->dentries);
         crew_done(&e->crew);
         hold_free(e->hold);

@@ -31,6 +31,7 @@
 struct notify;
 struct hold;
 struct pauses;
+struct retries;
 struct revalidator;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
@@ -128,6 +129,7 @@ struct fuse_edge {
         struct notify *notify;
         struct dentries *dentries;
         struct pauses *pauses;
+        struct retries *retries;
         struct revalidator *revalidator;
         struct replay replay;
         struct hold *hold;

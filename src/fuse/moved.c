@@ -89,7 +89,7 @@ bool moved_must_wait(struct fuse_edge *e, struct dentry_name name, uint64_t seq)
         const struct lane *lane = lane_find(n, name.dir);
         bool preceded = awaited && (lane->slot || name_is_ready(n, lane->tasks.head));
         (void)pthread_mutex_unlock(&n->lock);
-        return preceded || (awaited && pause_retry_walks(e->pauses, name.dir));
+        return preceded || (awaited && retries_walking(e->retries, name.dir, notify_now_ns()));
 }
 
 /* Under the lock, so that the name's task finds the name in the table. */

@@ -53,7 +53,8 @@ static bool is_blocked(const struct slot *s) {
 
 static bool needs_pause(struct notify *n, const struct view *v) {
         if (v->wants_pause && v->waited_ns < atomic_load(&n->patience_ns) &&
-            pause_retry_runs(n->edge->pauses, v->dir) && !edge_req_holds(n->edge, v->dir))
+            retries_running(n->edge->retries, v->dir, notify_now_ns()) &&
+            !edge_req_holds(n->edge, v->dir))
                 return false;
         if (!v->awaited || v->wants_pause || v->waited_ns < NOTIFY_NAME_WAIT_NS)
                 return v->awaited && v->wants_pause;

@@ -6,13 +6,14 @@
  * directory waits here, and the change can be acknowledged although the names are still cached.
  * docs/decisions/0015-name-cache.md has the argument.
  *
- * Private to src/fuse. Any thread. The lock is a leaf, and is not held while replying. */
+ * Private to src/fuse. Any thread. The lock is not held while replying. */
 #pragma once
 
 #include "edge.h"
+#include "retries.h"
 
 struct pauses;
-struct pauses *pauses_new(void);
+struct pauses *pauses_new(struct retries *retries);
 void pauses_free(struct pauses *p); /* after every pause has ended */
 /* The mount is ending: answers all held requests and holds no more. Unmounting opens the root. */
 void pauses_stop(struct pauses *p);
@@ -29,17 +30,6 @@ bool pause_active(struct pauses *p, uint64_t dir);
 bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked);
 
 bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid);
-/* The thread has sent the request that its call is about, so its next call is a first try. */
-void pause_call_ends(struct pauses *p, int32_t pid, uint64_t now_ns);
-/* Thread `pid` has opened `dir`. The kernel cannot repeat a call on that descriptor. */
-void pause_opendir(struct pauses *p, uint64_t dir, int32_t pid, uint64_t fh);
-void pause_releasedir(struct pauses *p, uint64_t fh);
-/* A second try revalidates every name without a lock, so a directory must not be moved under it.
- * It counts as walking through `dir` until its lookup there is answered, for a limited time. */
-bool pause_retry_walks(struct pauses *p, uint64_t dir);
-/* Whether a second try in `dir` may not have ended yet. A new pause could make it fail. */
-bool pause_retry_runs(struct pauses *p, uint64_t dir);
-void pause_looked_up(struct pauses *p, uint64_t dir, int32_t pid, uint64_t now_ns);
 
 /* The kernel also checks permissions with the directory's lock held. Such a thread blocks the
  * invalidation that it waits for. Requests that may be of this kind are called suspects. */

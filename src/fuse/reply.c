@@ -75,7 +75,7 @@ struct edge_req *edge_req_begin(fuse_req_t req) {
         req_setup(q, req, true);
         note_locks(q, w->raw);
         if (q->locks[0] != 0)
-                pause_call_ends(q->edge->pauses, (int32_t)w->raw->pid, w->taken_ns);
+                retries_changes(q->edge->retries, (int32_t)w->raw->pid, w->taken_ns);
         w->submitting = q;
         return q;
 }
@@ -339,7 +339,7 @@ static struct fuse_open_out open_out(const struct edge_req *q, const struct fs_o
         const struct fuse_edge *e = q->edge;
         bool cache_dir = o->cache_readdir && e->entry_valid_s != 0 && dentries_opendir(e->dentries, q->ino, o->fh);
         if (q->is_dir)
-                pause_opendir(e->pauses, q->ino, fuse_req_ctx(q->req)->pid, o->fh);
+                retries_opendir(e->retries, q->ino, fuse_req_ctx(q->req)->pid, o->fh);
         if (o->keep_cache || cache_dir)
                 metric_add(e->config.metrics, METRIC_OPENS_KEPT, 1);
         return (struct fuse_open_out){

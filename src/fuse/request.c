@@ -88,7 +88,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
         q.name = strlen(name) <= LIMIT_NAME && strcmp(name, "..") != 0 ? name : NULL;
         q.since = dentries_clock(q.edge->dentries);
         fs_lookup(fs_of(req), &c, parent, name, &q.reply);
-        pause_looked_up(q.edge->pauses, parent, c.pid, q.taken_ns);
+        retries_looked_up(q.edge->retries, parent, c.pid, q.taken_ns);
         notify_trim(q.edge->notify);
 }
 
@@ -445,7 +445,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 static void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi) {
         struct edge_req *q = edge_req_begin(req);
         dentries_releasedir(q->edge->dentries, fi->fh);
-        pause_releasedir(q->edge->pauses, fi->fh);
+        retries_releasedir(q->edge->retries, fi->fh);
         fs_releasedir(fs_of(req), ino, fi->fh, &q->reply);
         edge_req_end(q);
 }

@@ -104,6 +104,7 @@ Suite *suite_mount(void);
 Suite *suite_requests(void);
 Suite *suite_notify(void);
 Suite *suite_dentries(void);
+Suite *suite_retries(void);
 Suite *suite_pause(void);
 Suite *suite_create_race(void);
 Suite *suite_late(void);
