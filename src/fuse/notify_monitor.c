@@ -23,20 +23,21 @@ struct view {
         const struct slot *slot;
         uint64_t running_ns;     /* for how long the slot has been at its task */
         uint64_t seq, waited_ns; /* of the oldest change set that waits for the lane */
-        uint64_t paused_ns;      /* the age of its oldest task, if it is paused */
+        uint64_t age_ns;         /* of its oldest task */
         bool awaited, paused, wants_pause, replays;
 };
 
 static struct view view_of(const struct notify *n, const struct lane *lane, uint64_t now) {
+        const struct task *first = lane->tasks.head;
         struct view v = {.dir = lane->dir,
                          .slot = lane->slot,
                          .running_ns = lane->slot ? now - lane->slot->started_ns : 0,
                          .awaited = lane->awaited > 0,
                          .paused = lane->paused > 0,
                          .wants_pause = lane->wants_pause,
-                         .replays = lane->tasks.head && !name_is_ready(n, lane->tasks.head)};
-        if (v.paused && now > lane->tasks.head->queued_ns)
-                v.paused_ns = now - lane->tasks.head->queued_ns;
+                         .replays = first && !name_is_ready(n, first)};
+        if (first && now > first->queued_ns)
+                v.age_ns = now - first->queued_ns;
         const struct task *t = v.awaited ? lane->tasks.head : NULL;
         while (t && !t->batch)
                 t = t->next;
@@ -172,7 +173,7 @@ static void unblock(struct notify *n, const struct view *v, struct pause_suspect
         errint_t r = revalidate_lane(n, v->dir, suspects.last_try);
         /* A restarted call revalidates every name, which is a risk beside a move. Where nodes have
          * not collided, the lock's holder is more likely a slow reader or the herald. */
-        bool due = v->paused_ns >= FIRST_NS || dentries_contended(n->edge->dentries, v->dir);
+        bool due = v->age_ns >= FIRST_NS || dentries_contended(n->edge->dentries, v->dir);
         if (r < 0 && r != -EINPROGRESS && due)
                 pause_restart(n->edge->pauses, v->dir, now - SUSPECT_NS,
                               r == -ETIME ? PAUSE_FIRST_TRIES : PAUSE_SUSPECTS);
