@@ -57,6 +57,7 @@ struct dentries {
         GQueue oldest, renames;
         GHashTable *uncached_handles;
         uint64_t stamps, highest_ino;
+        uint64_t established; /* see dentries_establish */
         /* The clock at the last change of any name with this hash, and of all names. */
         uint64_t changed[CHANGE_SLOTS], all_changed;
         struct contention contention[CONTENTION_SLOTS];
@@ -197,6 +198,11 @@ bool dentries_contended(struct dentries *d, uint64_t dir) {
         return contention_of(d, dir) != NULL;
 }
 
+void dentries_establish(struct dentries *d) {
+        LOCK_SCOPE(d);
+        d->established = d->highest_ino;
+}
+
 void dentries_inode_created(struct dentries *d, uint64_t ino) {
         LOCK_SCOPE(d);
         d->highest_ino = MAX_OF(d->highest_ino, ino);
@@ -214,7 +220,7 @@ static bool unchanged(const struct dentries *d, const struct key *key, uint64_t 
 
 static bool is_established(const struct dentries *d, uint64_t dir, uint64_t ino) {
         const struct contention *c = contention_of(d, dir);
-        return !c || ino <= c->established;
+        return !c || ino <= MAX_OF(c->established, d->established);
 }
 
 static bool may_cache(const struct dentries *d, const struct key *key, struct dentry_value value,

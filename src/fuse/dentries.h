@@ -109,6 +109,8 @@ void dentries_readdir(struct dentries *d, uint64_t dir, uint64_t fh);
 /* A local request and another node's change have met in this directory. */
 void dentries_collided(struct dentries *d, uint64_t dir);
 bool dentries_contended(struct dentries *d, uint64_t dir);
+/* A directory was moved. Its parents may be new, so all that exist now count as established. */
+void dentries_establish(struct dentries *d);
 void dentries_inode_created(struct dentries *d, uint64_t ino);
 
 /* For the next daemon on the same connection: a varint count, then per name a varint directory,

@@ -94,6 +94,7 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
         dentries_changed(d, name_of(c), queue_stale, &p);
         if (replay) {
                 struct task *t = change_task(b, c);
+                dentries_establish(d);
                 t->replay_seq = replay_seq;
                 t->replay_ns = n->replay_clock_ns + NOTIFY_REPLAY_NS;
                 n->replayed_seq = MIN_OF(n->replayed_seq, b->seq - 1); /* after a takeover */

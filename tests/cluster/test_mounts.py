@@ -277,18 +277,24 @@ def mounts_survive_exchanges_beside_writers(c):
 
 
 def mounts_move_into_new_directories(c):
-    """The new parent is unknown to the other kernels, and the old one is removed at once."""
+    """The new parent is unknown to the other kernels, and the old one is removed at once.
+    Nodes collide in the directory above, so new directories there are not cached by default."""
     prepare(c, 'fresh')
     rounds = 1000 if LONG else ROUNDS
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'fresh/0/d')
+        writer = Part(stack, c, 1, 'keep_replacing', '/mnt/fresh/file')
         for i in range(rounds):
-            old, new = (c.mnt(ALL[i // 20 % 3]) / 'fresh' / str(j) for j in (i, i + 1))
+            old, new = (c.mnt(2) / 'fresh' / str(j) for j in (i, i + 1))
+            c.write(2, 'fresh/file', 'collides')
             os.mkdir(new)
             os.rename(old / 'd', new / 'd')
             os.rmdir(old)
             if i % 4 == 3:
-                eq([os.listdir(c.mnt(n) / 'fresh') for n in ALL], [[new.name]] * 3)
+                eq([list(filter(str.isdigit, os.listdir(c.mnt(n) / 'fresh'))) for n in ALL],
+                   [[new.name]] * 3)
+        writer.signal()
+        eq(set(writer.result()) - {'ESTALE'}, set(), 'errors')
         eq([os.path.exists(c.mnt(n) / 'fresh' / new.name / 'd') for n in ALL], [True] * 3)
         are_intact(parts, 'fresh/%d/d' % rounds)
 
