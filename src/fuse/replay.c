@@ -200,12 +200,12 @@ static bool may_be_cached(struct fuse_edge *e, const struct replay_held *h, bool
         return !patient || is_dir || is_open;
 }
 
-/* Whether the kernel has another directory under the name, which waits for a later replay. */
+/* Whether the kernel has another directory under the name, which waits for a later replay. A move may replace one that was removed. */
 static bool is_taken(struct fuse_edge *e, const struct replay_held *names, size_t n, size_t i) {
         bool is_open = false, is_dir = false;
         uint64_t now = fs_name_now(e->config.fs, names[i].dir, names[i].name, names[i].len, &is_dir, &is_open);
         uint64_t moved = moved_from(e, name_of(&names[i]), now);
-        return moved != 0 && !shows(names, n, moved) && fs_is_linked(e->config.fs, moved);
+        return moved != 0 && !shows(names, n, moved) && (names[i].seq == 0 || fs_is_linked(e->config.fs, moved));
 }
 
 /* False: not a name of this replay. */
@@ -490,6 +490,8 @@ static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i,
         }
         (void)expire(e, name); /* takes the directory's lock: whoever asked before has his answer */
         ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
+        if (dentries_get(e->dentries, name_of(&e->replay.names[i]), &cached) && cached.is_dir && cached.ino != ino)
+                moved_wait_for_tasks(e, cached.ino);
         if (is_ready_for_move(e, i, ino))
                 return true;
         if (is_taken(e, e->replay.names, e->replay.n, i))

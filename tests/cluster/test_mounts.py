@@ -283,6 +283,7 @@ def mounts_move_into_new_directories(c):
     rounds = 1000 if LONG else ROUNDS
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'fresh/0/d')
+        Part(stack, c, 3, 'watch', '/mnt/fresh')  # the herald replays mkdir and rmdir as well
         writer = Part(stack, c, 1, 'keep_replacing', '/mnt/fresh/file')
         for i in range(rounds):
             old, new = (c.mnt(2) / 'fresh' / str(j) for j in (i, i + 1))
