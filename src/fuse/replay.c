@@ -458,7 +458,7 @@ static bool has_moved_on(struct fuse_edge *e, const struct replay_name *name, ui
                ret->ino != now && fs_is_linked(e->config.fs, ret->ino);
 }
 
-/* Whether the kernel has nothing under the name, or a directory that this replay moves. A listing may take that there at any time, so the
+/* Whether the kernel has nothing under the name, or a directory that this replay moves. A lookup may have taken that there, so the
  * name is neither dropped nor expired. */
 static bool is_ready_for_move(struct fuse_edge *e, size_t i, uint64_t now) {
         const struct replay *r = &e->replay; /* only this thread changes the names */

@@ -15,7 +15,7 @@ enum herald_call {
 };
 /* Of RENAME and EXCHANGE: which of the names are those of real directories. */
 enum { CALL_FROM_DIRECTORY = 1, CALL_TO_DIRECTORY = 2 };
-/* Both sides are the same program. Paths are those of the tree, "/" its root. */
+/* Both sides are the same program. Paths are those that the kernel has, "/" the root. */
 struct herald_command {
         enum herald_call call;
         unsigned bits;   /* of TOUCH: HERALD_MODIFY, HERALD_ATTRIB; of a rename: see above */

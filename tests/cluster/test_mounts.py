@@ -176,7 +176,7 @@ def late_heralds(c, nodes):
 
 
 def move_and_list(here, listings):
-    """A listing through an open descriptor takes the directory to its new name early."""
+    """A listing through an open descriptor passes the pause, and shows the new name."""
     os.rename(here / 'p/a', here / 'q/b')
     for listing in listings:
         eq([entry.name for entry in listing], ['b'])
