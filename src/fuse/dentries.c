@@ -55,6 +55,8 @@ struct dentries {
         pthread_mutex_t lock;     /* guards all that follows */
         GHashTable *entries;
         GQueue oldest, renames;
+        struct dentry_send *sends;
+        uint64_t directory_renamed; /* the clock when the last local rename of one ended */
         GHashTable *uncached_handles;
         uint64_t stamps, highest_ino;
         uint64_t established; /* see dentries_establish */
@@ -451,7 +453,20 @@ static void assign(struct dentries *d, const struct key *key, const struct dentr
                 erase(d, find(d, key));
 }
 
+static bool may_be_directory(const struct dentries *d, const struct key *key) {
+        const struct entry *e = find(d, key);
+        return !d->shared || (e && e->value.is_dir);
+}
+
+static bool moves_directory_to(const struct dentry_op *op, struct dentry_name name) {
+        return (dentry_name_equal(op->to.name, name) && may_be_directory(op->table, &op->from)) ||
+               (op->kind == DENTRY_EXCHANGE && dentry_name_equal(op->from.name, name) &&
+                may_be_directory(op->table, &op->to));
+}
+
 static void rename_done(struct dentries *d, const struct dentry_op *op) {
+        if (moves_directory_to(op, op->to.name) || moves_directory_to(op, op->from.name))
+                d->directory_renamed = ++d->clock;
         unmark(d, &op->from, &op->marks[0]);
         unmark(d, &op->to, &op->marks[1]);
         const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
@@ -489,6 +504,36 @@ bool dentries_op_grant(struct dentry_op *op, struct dentry_value value) {
                                 : d->assumed <= op->since || unchanged(d, &op->from, op->since);
         free(op);
         return cached;
+}
+
+/* --- invalidations under way --- */
+
+bool dentries_send_begin(struct dentries *d, struct dentry_send *send, uint64_t since) {
+        LOCK_SCOPE(d);
+        if (d->directory_renamed > since)
+                return false;
+        for (const GList *l = d->renames.head; l; l = l->next)
+                if (moves_directory_to(l->data, send->name))
+                        return false;
+        send->next = d->sends;
+        d->sends = send;
+        return true;
+}
+
+void dentries_send_end(struct dentries *d, struct dentry_send *send) {
+        LOCK_SCOPE(d);
+        struct dentry_send **link = &d->sends;
+        while (*link != send)
+                link = &(*link)->next;
+        *link = send->next;
+}
+
+bool dentries_op_would_be_hit(const struct dentry_op *op) {
+        LOCK_SCOPE(op->table);
+        for (const struct dentry_send *send = op->table->sends; send; send = send->next)
+                if (moves_directory_to(op, send->name))
+                        return true;
+        return false;
 }
 
 /* --- listings --- */

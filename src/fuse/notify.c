@@ -252,6 +252,18 @@ void notify_renaming(struct notify *n, struct dentry_name from, struct dentry_na
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+void notify_pause(struct notify *n, uint64_t dir, void (*done)(void *ctx, uint64_t seq), void *ctx) {
+        (void)pthread_mutex_lock(&n->lock);
+        struct batch *b = batch_new(n, notify_seq(n), done, ctx);
+        if (!n->stopping) {
+                struct task *t = name_task(dentry_listing(dir), b, NAME_BARRIER);
+                t->pauses = true;
+                name_queue(n, t);
+        }
+        batch_add(n, b);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
 void notify_replays(struct notify *n, bool enabled) {
         (void)pthread_mutex_lock(&n->lock);
         n->replays = enabled;

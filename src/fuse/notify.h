@@ -41,6 +41,8 @@ void notify_inode(struct notify *n, uint64_t ino, int64_t offset); /* offset: as
 void notify_all(struct notify *n, void (*done)(void *ctx, uint64_t seq), void *ctx);
 /* The kernel renames a name whose invalidation may be pending. After dentries_op_begin, before the operation is submitted. */
 void notify_renaming(struct notify *n, struct dentry_name from, struct dentry_name to);
+/* Pauses the directory until the invalidations that wait for its lock are done. Calls `done` when path walks are paused. */
+void notify_pause(struct notify *n, uint64_t dir, void (*done)(void *ctx, uint64_t seq), void *ctx);
 void notify_trim(struct notify *n); /* evicts names if their table is too large */
 void notify_replays(struct notify *n, bool enabled);
 void notify_replayed(struct notify *n, uint64_t seq);
@@ -49,6 +51,9 @@ void notify_forgotten(struct notify *n, uint64_t ino, uint64_t count); /* a FORG
 bool notify_knows(const struct notify *n, uint64_t ino);
 /* The messages of the kernel's interface; offset -1: attributes alone; length 0: to the end. */
 errint_t notify_send_inode(struct fuse_edge *e, uint64_t ino, int64_t offset, int64_t length);
-errint_t notify_send_name(struct fuse_edge *e, uint64_t parent, const char *name, size_t len, bool drop);
+/* `since`: dentries_clock before the decision. -EAGAIN: a local rename came first; nothing was sent, and the caller decides again. */
+errint_t notify_send_name(struct fuse_edge *e, struct dentry_name name, bool drop, uint64_t since);
+/* Only waits for the directory's lock. Returns 0 unless the connection has ended. */
+errint_t notify_await_lock(struct fuse_edge *e, uint64_t dir);
 #define NOTIFY_PRUNE_MAX 4u
 errint_t notify_send_prune(struct fuse_edge *e, const uint64_t *inos, size_t n); /* what of them nobody uses is forgotten */

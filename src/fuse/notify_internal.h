@@ -23,6 +23,7 @@ enum name_job {
         NAME_EXPIRE,  /* make the kernel ask again even if the name is right */
         NAME_RELEASE, /* the name is expired, but keeps a removed inode in the kernel */
         NAME_EVICT,   /* make room in the table of names */
+        NAME_BARRIER, /* only wait for the directory's lock */
 };
 struct task;
 struct queue {
@@ -61,6 +62,7 @@ struct task {
 };
 struct slot { /* a thread that expires names, and what it is at */
         uint64_t started_ns;  /* by notify_watched_ns */
+        uint64_t since;       /* dentries_clock before it looked at its name */
         _Atomic bool sending; /* it is in the kernel, or about to be */
         int stat_fd;          /* tells whether it runs; -1: nothing tells */
 };

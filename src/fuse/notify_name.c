@@ -91,9 +91,15 @@ void names_clear(struct notify *n) {
 
 static errint_t send_name(struct notify *n, struct slot *slot, struct dentry_name name, bool drop) {
         atomic_store(&slot->sending, true);
-        errint_t r = notify_send_name(n->edge, name.dir, name.text, name.len, drop);
+        errint_t r = notify_send_name(n->edge, name, drop, slot->since);
         atomic_store(&slot->sending, false);
         return r;
+}
+
+static void await_lock(struct notify *n, struct slot *slot, uint64_t dir) {
+        atomic_store(&slot->sending, true);
+        (void)notify_await_lock(n->edge, dir);
+        atomic_store(&slot->sending, false);
 }
 
 static uint64_t current_ino(struct fs *fs, struct dentry_name name) {
@@ -124,54 +130,73 @@ static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t 
 /* A lookup that revalidates a name takes no lock, so its reply can renew an expired name. Hence a
  * name whose inode has gone is dropped. Dropping detaches mounts, so all others are only expired,
  * and stay in the table if the kernel has them. */
-static void invalidate(struct notify *n, struct slot *slot, const struct task *t) {
+static bool invalidate(struct notify *n, struct slot *slot, const struct task *t) {
         struct fs *fs = n->edge->config.fs;
         struct dentry_name name = task_name(t);
         struct dentry_value cached;
         if (!dentries_get(n->edge->dentries, name, &cached) ||
             (t->job != NAME_EXPIRE && name_is_current(fs, name, cached)))
-                return;
+                return true;
         bool gone = fs_is_gone(fs, cached.ino);
         bool differs = cached.ino != 0 && (gone || cached.ino != current_ino(fs, name));
         bool moved = differs && cached.is_dir && !gone && fs_is_linked(fs, cached.ino);
         if (differs && cached.is_dir && !gone && is_left_to_another(n, t, cached.ino, moved))
-                return;
+                return true;
         bool drop = (differs && !moved) || !n->edge->expire;
         errint_t r = send_name(n, slot, name, drop);
+        if (r == -EAGAIN)
+                return false;
         if (drop || r < 0 || (cached.ino == 0 && !cached.unsure) ||
             dentry_name_equal(name, dentry_listing(name.dir)))
                 dentries_remove(n->edge->dentries, name, cached.stamp);
         if (moved)
                 dentries_doubt(n->edge->dentries, name, cached.ino);
+        return true;
 }
 
 /* Without FUSE_EXPIRE_ONLY, the name of a known inode stays: it may be a mount point. */
-static void evict(struct notify *n, struct slot *slot, struct dentry_name name) {
+static bool evict(struct notify *n, struct slot *slot, struct dentry_name name) {
         struct dentry_value cached;
         if (!dentries_get(n->edge->dentries, name, &cached) || cached.is_dir ||
             (!n->edge->expire && known_has(n->known, cached.ino)))
-                return;
-        (void)send_name(n, slot, name, !n->edge->expire); /* ENOENT: not cached */
+                return true;
+        if (send_name(n, slot, name, !n->edge->expire) == -EAGAIN)
+                return false;
         dentries_remove(n->edge->dentries, name, cached.stamp);
+        return true;
 }
 
-static void run(struct notify *n, struct slot *slot, const struct task *t) {
+/* A directory that has had the name since may still have it in the kernel. */
+static bool release(struct notify *n, struct slot *slot, const struct task *t) {
         struct dentry_name name = task_name(t);
+        struct dentry_value cached;
+        if (!known_has(n->known, t->removed) || current_ino(n->edge->config.fs, name) != 0 ||
+            (dentries_get(n->edge->dentries, name, &cached) && cached.is_dir &&
+             cached.ino != t->removed))
+                return true;
+        return send_name(n, slot, name, true) != -EAGAIN;
+}
+
+/* False, here and above: a local rename came first, and the task has to run again. */
+static bool run(struct notify *n, struct slot *slot, const struct task *t) {
+        slot->since = dentries_clock(n->edge->dentries);
         switch (t->job) {
         case NAME_EVICT:
-                evict(n, slot, name);
-                return;
+                return evict(n, slot, task_name(t));
         case NAME_RELEASE:
-                if (known_has(n->known, t->removed) && current_ino(n->edge->config.fs, name) == 0)
-                        (void)send_name(n, slot, name, true); /* ENOENT: not cached */
-                return;
+                return release(n, slot, t);
+        case NAME_BARRIER:
+                await_lock(n, slot, t->ino);
+                break;
         case NAME_CHANGED:
         case NAME_COMPARE:
         case NAME_EXPIRE:
-                invalidate(n, slot, t);
+                if (!invalidate(n, slot, t))
+                        return false;
                 notify_inode_surely(n, NULL, t->ino, 0, 0);
-                return;
+                break;
         }
+        return true;
 }
 
 static void serve(struct notify *n, struct slot *slot, struct lane *lane) {
@@ -180,12 +205,11 @@ static void serve(struct notify *n, struct slot *slot, struct lane *lane) {
         lane->probe = false;
         slot->started_ns = notify_watched_ns(n);
         (void)pthread_mutex_unlock(&n->lock);
-        if (t)
-                run(n, slot, t);
-        else
-                (void)send_name(n, slot, dentry_listing(lane->dir), true); /* always ENOENT */
+        bool done = t && run(n, slot, t);
+        if (!t)
+                await_lock(n, slot, lane->dir);
         (void)pthread_mutex_lock(&n->lock);
-        if (t)
+        if (done)
                 task_finish(n, lane);
         lane->slot = NULL;
         lane_release(n, lane);

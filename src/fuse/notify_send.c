@@ -23,13 +23,27 @@ errint_t notify_send_inode(struct fuse_edge *e, uint64_t ino, int64_t offset, in
         return send(e, FUSE_NOTIFY_INVAL_INODE, iov, 2);
 }
 
-errint_t notify_send_name(struct fuse_edge *e, uint64_t parent, const char *name, size_t len, bool drop) {
-        struct fuse_notify_inval_entry_out out = {.parent = parent, .namelen = (uint32_t)len, .flags = drop ? 0 : FUSE_EXPIRE_ONLY};
+static errint_t send_entry(struct fuse_edge *e, struct dentry_name name, bool drop) {
+        struct fuse_notify_inval_entry_out out = {.parent = name.dir, .namelen = (uint32_t)name.len, .flags = drop ? 0 : FUSE_EXPIRE_ONLY};
         char text[LIMIT_NAME + 1];
-        memcpy(text, name, len);
-        text[len] = '\0'; /* the kernel wants it, and counts it in the message alone */
-        struct iovec iov[3] = {{0}, {&out, sizeof(out)}, {text, len + 1}};
+        memcpy(text, name.text, name.len);
+        text[name.len] = '\0'; /* the kernel wants it, and counts it in the message alone */
+        struct iovec iov[3] = {{0}, {&out, sizeof(out)}, {text, name.len + 1}};
         return send(e, FUSE_NOTIFY_INVAL_ENTRY, iov, 3);
+}
+
+errint_t notify_await_lock(struct fuse_edge *e, uint64_t dir) {
+        errint_t r = send_entry(e, dentry_listing(dir), true);
+        return r == -ENOENT ? 0 : r;
+}
+
+errint_t notify_send_name(struct fuse_edge *e, struct dentry_name name, bool drop, uint64_t since) {
+        struct dentry_send under_way = {.name = name};
+        if (!dentries_send_begin(e->dentries, &under_way, since))
+                return notify_await_lock(e, name.dir) ?: -EAGAIN;
+        errint_t r = send_entry(e, name, drop);
+        dentries_send_end(e->dentries, &under_way);
+        return r;
 }
 
 errint_t notify_send_prune(struct fuse_edge *e, const uint64_t *inos, size_t n) {

@@ -418,12 +418,10 @@ static bool is_news(struct fuse_edge *e, size_t i, uint64_t ino) {
 }
 
 /* Without FUSE_EXPIRE_ONLY this only waits for the directory's lock. */
-static errint_t expire(struct fuse_edge *e, const struct replay_name *name) {
+static errint_t expire(struct fuse_edge *e, const struct replay_name *name, uint64_t since) {
         if (e->expire)
-                return notify_send_name(e, name->dir, name->name, name->len, false);
-        struct dentry_name none = dentry_listing(name->dir);
-        (void)notify_send_name(e, none.dir, none.text, none.len, true); /* always ENOENT */
-        return -ENOSYS;
+                return notify_send_name(e, (struct dentry_name){name->dir, name->name, name->len}, false, since);
+        return notify_await_lock(e, name->dir) ?: -ENOSYS;
 }
 
 static void forget_asked(struct replay *r, size_t i) {
@@ -432,17 +430,18 @@ static void forget_asked(struct replay *r, size_t i) {
         (void)pthread_mutex_unlock(&r->lock);
 }
 
-static void drop(struct fuse_edge *e, const struct replay_name *name, size_t i) {
+/* Returns 0 or -EAGAIN, as notify_send_name does. */
+static errint_t drop(struct fuse_edge *e, size_t i, uint64_t since) {
         forget_asked(&e->replay, i);
-        (void)notify_send_name(e, name->dir, name->name, name->len, true); /* ENOENT: not cached */
+        return notify_send_name(e, name_of(&e->replay.names[i]), true, since) == -EAGAIN ? -EAGAIN : 0;
 }
 
 /* Drops what nobody uses: true: nothing of it is cached any more under this name. */
-static bool prune(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t ino) {
+static bool prune(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t ino, uint64_t since) {
         if (e->prune)
                 (void)notify_send_prune(e, &ino, 1);
         forget_asked(&e->replay, i);
-        if (expire(e, name) == -ENOENT)
+        if (expire(e, name, since) == -ENOENT)
                 return true;
         for (int tries = 0; e->prune && tries < FORGET_TRIES; tries++) { /* what is cached may be that there was no such name: then a FORGET comes */
                 if (is_news(e, i, ino))
@@ -471,41 +470,50 @@ static bool is_ready_for_move(struct fuse_edge *e, size_t i, uint64_t now) {
         return !cached.unsure && (now == 0 || now == r->names[0].ino);
 }
 
-/* True: the caller can use the name without taking it from anybody, and whoever caches it later is noticed. `moving`: the inode that is renamed
- * by this replay, or 0. */
-static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
+/* 0: the caller can use the name without taking it from anybody, and whoever caches it later is noticed. -EBUSY: it cannot. -EAGAIN: a
+ * local rename came first. `moving`: the inode that is renamed by this replay, or 0. */
+static errint_t try_to_clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
         bool is_dir = false, is_open = false;
         while (moved_must_wait(e, name_of(&e->replay.names[i]), name->seq))
                 (void)nanosleep(&(struct timespec){.tv_nsec = FORGET_PAUSE_NS}, NULL);
+        uint64_t since = dentries_clock(e->dentries);
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         struct dentry_value cached;
         if (is_ready_for_move(e, i, ino))
-                return true;
+                return 0;
         if (is_taken(e, e->replay.names, e->replay.n, i))
-                return false;
+                return -EBUSY;
         if (has_moved_on(e, name, ino, &cached)) {
                 bool is_shown = cached.ino == moving || (name->face == REPLAY_INODE && cached.ino == name->ino);
                 if (is_shown || cached.is_dir) /* expiring a directory would let the next lookup detach its mounts */
-                        return is_shown;
+                        return is_shown ? 0 : -EBUSY;
         }
-        (void)expire(e, name); /* takes the directory's lock: whoever asked before has his answer */
+        if (expire(e, name, since) == -EAGAIN) /* takes the directory's lock: whoever asked before has his answer */
+                return -EAGAIN;
+        since = dentries_clock(e->dentries);
         ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         if (dentries_get(e->dentries, name_of(&e->replay.names[i]), &cached) && cached.is_dir && cached.ino != ino)
                 moved_wait_for_tasks(e, cached.ino);
         if (is_ready_for_move(e, i, ino))
-                return true;
+                return 0;
         if (is_taken(e, e->replay.names, e->replay.n, i))
-                return false;
+                return -EBUSY;
         if (ino == 0 && !e->expire && !(i == 0 && moving != 0))
-                drop(e, name, i);
+                return drop(e, i, since);
         if (ino == 0 || (name->face == REPLAY_INODE && ino == name->ino) || (is_dir && ino == moving))
-                return true;
-        if (is_news(e, i, ino) || prune(e, name, i, ino))
-                return true;
+                return 0;
+        if (is_news(e, i, ino) || prune(e, name, i, ino, since))
+                return 0;
         if (e->prune || is_dir || is_open)
-                return false;
-        drop(e, name, i); /* this kernel cannot tell whether the name is in use; the file is not open, at least */
-        return true;
+                return -EBUSY;
+        return drop(e, i, since); /* this kernel cannot tell whether the name is in use; the file is not open, at least */
+}
+
+static bool clear(struct fuse_edge *e, const struct replay_name *name, size_t i, uint64_t moving) {
+        errint_t r = -EAGAIN;
+        while (r == -EAGAIN)
+                r = try_to_clear(e, name, i, moving);
+        return r == 0;
 }
 
 static void stop_telling(struct replay *r) {

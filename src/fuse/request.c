@@ -168,6 +168,21 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name) {
         edge_req_end(q);
 }
 
+static bool is_directory(struct fs *fs, struct dentry_name name) {
+        bool is_dir = false, is_open = false;
+        return fs_name_now(fs, name.dir, name.text, name.len, &is_dir, &is_open) != 0 && is_dir;
+}
+
+/* Whether an invalidation that waits for this rename's lock would detach the mounts of a directory that it moves. */
+static bool would_be_hit(const struct edge_req *q, struct dentry_name from, struct dentry_name to) {
+        return dentries_op_would_be_hit(q->op) && (!q->edge->config.standalone || is_directory(q->fs, from) || is_directory(q->fs, to));
+}
+
+static void restart_call(void *reply, uint64_t seq) {
+        (void)seq;
+        edge_reply_ops.err(reply, -ESTALE);
+}
+
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent, const char *new_name, unsigned flags) {
         struct edge_req *q = edge_req_begin(req);
         struct fs_caller c = caller_of(req);
@@ -179,7 +194,12 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
                 if (exchange)
                         notify_renaming(q->edge->notify, to, from);
         }
-        fs_rename(fs_of(req), &c, parent, name, new_parent, new_name, flags, &q->reply);
+        if (q->op && would_be_hit(q, from, to)) { /* the kernel unlocks, and its second try waits in the pause */
+                retries_restarted(q->edge->retries, new_parent, c.pid, q->taken_ns);
+                notify_pause(q->edge->notify, new_parent, restart_call, &q->reply);
+        } else {
+                fs_rename(fs_of(req), &c, parent, name, new_parent, new_name, flags, &q->reply);
+        }
         edge_req_end(q);
 }
 

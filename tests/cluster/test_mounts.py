@@ -3,11 +3,13 @@
 Node 1 uses all that the kernel has. Node 2 imitates Debian's Linux 6.1 and 6.12, and node 3 an
 early 6.1, which cannot expire names."""
 import contextlib
+import errno
 import json
 import os
 import signal
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -256,6 +258,25 @@ def mounts_survive_racing_moves(c):
         are_intact(parts, 'race/' + name)
 
 
+def mounts_survive_moves_onto_a_name_being_removed(c):
+    """The invalidation of the removed name must not hit the directory that takes its place."""
+    prepare(c, 'onto')
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        parts = services(stack, c, 'onto/d')
+        for i in range(1000 if LONG else ROUNDS):
+            here, there = (c.mnt(ALL[j % 3]) / 'onto' for j in (i, i + 1))
+            os.mkdir(there / 'x')
+            os.stat(here / 'x')
+            removal = pool.submit(os.rmdir, there / 'x')
+            time.sleep(i % 10 / 10000)
+            os.rename(here / 'd', here / 'x')
+            error = removal.exception()
+            eq(not error or error.errno in (errno.ENOTEMPTY, errno.EBUSY), True, repr(error))
+            os.rename(here / 'x', here / 'd')
+        eq([os.listdir(c.mnt(n) / 'onto') for n in ALL], [['d']] * 3)
+        are_intact(parts, 'onto/d')
+
+
 def mounts_survive_exchanges_beside_writers(c):
     """Node 2 exchanges two directories while the others replace files beside them. A call that is
     restarted twice gets ESTALE."""
@@ -370,4 +391,4 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     callers_outside_the_pid_namespace_get_no_error, doctor_says_what_the_kernel_lacks,
     mounts_follow_moves_that_pile_up, mounts_survive_racing_moves,
     mounts_survive_exchanges_beside_writers, mounts_move_into_new_directories,
-    mounts_survive_a_swap_and_a_return)]
+    mounts_survive_a_swap_and_a_return, mounts_survive_moves_onto_a_name_being_removed)]

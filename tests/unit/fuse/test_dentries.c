@@ -170,6 +170,40 @@ START_TEST(a_directory_without_a_lifetime_is_recorded_as_unsure) {
 }
 END_TEST
 
+START_TEST(an_invalidation_and_the_rename_of_a_directory_exclude_each_other) {
+        struct dentry_send send = {.name = dentry_name(DIR, "x")};
+        ck_assert(dentries_grant(table, dentry_name(DIR, "d"),
+                                 (struct dentry_value){.ino = 9, .is_dir = true}, 0));
+        ck_assert(grant("file", 10));
+
+        ck_assert(dentries_send_begin(table, &send, dentries_clock(table)));
+        static const struct {
+                const char *from, *to;
+                enum dentry_op_kind kind;
+                bool hit;
+        } cases[] = {{"d", "x", DENTRY_RENAME, true},
+                     {"d", "y", DENTRY_RENAME, false},
+                     {"file", "x", DENTRY_RENAME, false},
+                     {"x", "d", DENTRY_RENAME, false},
+                     {"x", "d", DENTRY_EXCHANGE, true}};
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+                struct dentry_op *op = begin(cases[i].kind, cases[i].from, cases[i].to);
+                ck_assert_msg(dentries_op_would_be_hit(op) == cases[i].hit, "case %zu", i);
+                dentries_op_end(op, -ESTALE);
+        }
+        dentries_send_end(table, &send);
+
+        uint64_t since = dentries_clock(table);
+        struct dentry_op *op = begin(DENTRY_RENAME, "d", "x");
+        ck_assert(!dentries_op_would_be_hit(op));
+        ck_assert(!dentries_send_begin(table, &send, since));
+        dentries_op_end(op, 0);
+        ck_assert(!dentries_send_begin(table, &send, since));
+        ck_assert(dentries_send_begin(table, &send, dentries_clock(table)));
+        dentries_send_end(table, &send);
+}
+END_TEST
+
 Suite *suite_dentries(void) {
         Suite *s = suite_create("dentries");
         TCase *c = tcase_create("dentries");
@@ -179,6 +213,7 @@ Suite *suite_dentries(void) {
         tcase_add_test(c, a_rename_moves_the_entry);
         tcase_add_test(c, a_directory_without_a_lifetime_is_recorded_as_unsure);
         tcase_add_test(c, a_standalone_node_records_only_unknown_outcomes);
+        tcase_add_test(c, an_invalidation_and_the_rename_of_a_directory_exclude_each_other);
         tcase_add_test(c, the_table_is_bounded);
         tcase_add_loop_test(c, a_saved_table_loads_whole_or_fails, 1, 6);
         suite_add_tcase(s, c);
