@@ -107,9 +107,14 @@ static uint64_t current_ino(struct fs *fs, struct dentry_name name) {
         return fs_name_now(fs, name.dir, name.text, name.len, &is_dir, &is_open);
 }
 
+static bool agrees(struct fs *fs, struct dentry_name name, struct dentry_value cached,
+                   uint64_t now) {
+        return !cached.unsure && cached.ino == now && !fs_is_gone(fs, cached.ino) &&
+               !fs_is_gone(fs, name.dir);
+}
+
 bool name_is_current(struct fs *fs, struct dentry_name name, struct dentry_value cached) {
-        return !cached.unsure && cached.ino == current_ino(fs, name) &&
-               !fs_is_gone(fs, cached.ino) && !fs_is_gone(fs, name.dir);
+        return agrees(fs, name, cached, current_ino(fs, name));
 }
 
 /* A directory keeps its name in the kernel until the last queued change that takes the name from it
@@ -134,11 +139,13 @@ static bool invalidate(struct notify *n, struct slot *slot, const struct task *t
         struct fs *fs = n->edge->config.fs;
         struct dentry_name name = task_name(t);
         struct dentry_value cached;
-        if (!dentries_get(n->edge->dentries, name, &cached) ||
-            (t->job != NAME_EXPIRE && name_is_current(fs, name, cached)))
+        if (!dentries_get(n->edge->dentries, name, &cached))
+                return true;
+        uint64_t now = current_ino(fs, name); /* read once: a directory can leave and return */
+        if (t->job != NAME_EXPIRE && agrees(fs, name, cached, now))
                 return true;
         bool gone = fs_is_gone(fs, cached.ino);
-        bool differs = cached.ino != 0 && (gone || cached.ino != current_ino(fs, name));
+        bool differs = cached.ino != 0 && (gone || cached.ino != now);
         bool moved = differs && cached.is_dir && !gone && fs_is_linked(fs, cached.ino);
         if (differs && cached.is_dir && !gone && is_left_to_another(n, t, cached.ino, moved))
                 return true;
