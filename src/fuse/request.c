@@ -34,14 +34,6 @@ static const void *raw_body(void) {
 
 /* --- setuid and setgid --- */
 
-/* What fs_getattr answers, for the edge's own use. */
-static void no_attr(struct fs_reply *r, int error) {
-        (void)r, (void)error; /* the mode stays 0 */
-}
-static void take_attr(struct fs_reply *r, const struct fs_entry *entry) {
-        *(struct attr *)r->ctx = entry->attr;
-}
-
 static bool is_among(const gid_t *groups, int n, gid_t gid) {
         for (int i = 0; i < n; i++)
                 if (groups[i] == gid)
@@ -64,10 +56,9 @@ static bool is_of_group(fuse_req_t req, gid_t gid) {
 /* Whether a change of the content by this caller, who has no right to keep them, takes setuid or setgid away. Like Linux elsewhere: setgid
  * without the group's right to execute goes if he is not of the group. */
 static bool takes_setuid(fuse_req_t req, uint64_t ino, struct fs_caller *c) {
-        static const struct fs_reply_ops ops = {.err = no_attr, .attr = take_attr};
-        struct attr a = {0};
-        struct fs_reply r = {.ops = &ops, .ctx = &a};
-        fs_getattr(fs_of(req), c, ino, &r);
+        struct fs_entry entry;
+        (void)edge_entry_of(fuse_req_userdata(req), ino, &entry); /* the mode stays 0 if it fails */
+        const struct attr a = entry.attr;
         if ((a.mode & (S_ISGID | S_IXGRP)) == S_ISGID)
                 c->kill_sgid = !is_of_group(req, a.gid);
         return (a.mode & S_ISUID) || c->kill_sgid || (a.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);

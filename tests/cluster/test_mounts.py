@@ -15,7 +15,7 @@ from pathlib import Path
 
 from harness import at_most, eq
 from syscalls import RENAME_EXCHANGE, renameat2
-from test_inotify import herald_of
+from test_inotify import stop_herald
 
 ALL = (1, 2, 3)
 HANGS = 60
@@ -167,9 +167,7 @@ def mounts_survive_a_swap_and_a_return(c):
 @contextlib.contextmanager
 def late_heralds(c, nodes):
     """The heralds stand still, so that the moves in the block pile up."""
-    pids = [herald_of(c, n)[1] for n in nodes]
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
+    pids = [stop_herald(c, n)[1] for n in nodes]
     try:
         yield
     finally:
