@@ -19,6 +19,8 @@ unsigned feature_level_needed(const struct op *op) {
             (op->kind == OP_SETXATTR &&
              xattr_is_reserved(op->setxattr.name.text, op->setxattr.name.len)))
                 return FEATURE_LEVEL_RULES;
+        if (op_has_victim(op))
+                return FEATURE_LEVEL_VICTIM;
         return info ? info->level : MAX_OF(op_traits(op->kind)->level, FEATURE_LEVEL_FIRST);
 }
 

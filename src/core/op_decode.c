@@ -45,6 +45,14 @@ static void decode_create(struct dec *d, unsigned bits, struct op *op) {
                 op->create.acl_default.data = dec_some(d, LIMIT_XATTR_VALUE, &op->create.acl_default.len);
 }
 
+static void decode_victim(struct dec *d, unsigned bits, struct op *op) {
+        if (!(bits & HEAD_VICTIM))
+                return;
+        op->victim = dec_varint(d);
+        if (op->victim == 0)
+                dec_fail(d);
+}
+
 static void decode_rename(struct dec *d, struct op *op) {
         op->rename.parent = dec_varint(d);
         op->rename.name = dec_name(d);
@@ -248,9 +256,11 @@ static errint_t decode_body(struct dec *d, unsigned bits, struct op *op, void **
                         if (op->rmdir.lock == 0)
                                 dec_fail(d);
                 }
+                decode_victim(d, bits, op);
                 return 0;
         case OP_RENAME:
                 decode_rename(d, op);
+                decode_victim(d, bits, op);
                 return 0;
         case OP_SETATTR:
                 decode_setattr(d, op);

@@ -124,16 +124,23 @@ static void encode_setxattr(const struct op *op, struct enc *e) {
                 enc_varint(e, op->setxattr.mode);
 }
 
+static void encode_victim(const struct op *op, struct enc *e) {
+        if (op_has_victim(op))
+                enc_varint(e, op->victim);
+}
+
 static void encode_rename(const struct op *op, struct enc *e) {
         enc_varint(e, op->rename.parent);
         enc_name(e, &op->rename.name);
         enc_svarint(e, (int64_t)(op->rename.new_parent - op->rename.parent));
         enc_name(e, &op->rename.new_name);
         enc_varint(e, op->rename.flags);
+        encode_victim(op, e);
 }
 
 static uint8_t head_bits(const struct op *op) {
         unsigned bits = op->payload.form == FORM_ZSTD ? HEAD_ZSTD : 0;
+        bits |= op_has_victim(op) ? HEAD_VICTIM : 0;
         switch (op->kind) {
         case OP_CREATE:
                 bits |= op->create.or_open ? HEAD_CREATE_OR_OPEN : 0;
@@ -248,6 +255,7 @@ static void encode_body(const struct op *op, struct enc *e) {
                         enc_varint(e, op->rmdir.lock);
                         enc_varint(e, op->rmdir.renewed);
                 }
+                encode_victim(op, e);
                 break;
         case OP_RENAME:
                 encode_rename(op, e);

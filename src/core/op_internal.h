@@ -17,6 +17,7 @@ enum {
         HEAD_ADOPT_TEMP = 2,
         HEAD_RESERVE_EXTRA = 2,
         HEAD_RMDIR_LOCK = 2,
+        HEAD_VICTIM = 4, /* RMDIR and RENAME */
         HEAD_XATTR_SET_MODE = 2,
         HEAD_XATTR_KILL_SGID = 4,
         HEAD_LOCK_EXCLUSIVE = 2,

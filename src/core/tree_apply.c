@@ -237,6 +237,11 @@ static errint_t apply_link(struct apply *a) {
 
 /* --- names that go --- */
 
+errint_t apply_check_victim(const struct apply *a, const struct entry *removed) {
+        const struct inode *victim = op_has_victim(a->op) ? inode_find(a->t, a->op->victim) : NULL;
+        return victim && inode_is_dir(victim) && !(removed && removed->child == victim) ? -ESTALE : 0;
+}
+
 static errint_t apply_unlink(struct apply *a) {
         const struct op_name *name = &a->op->unlink.name;
         bool rmdir = a->op->kind == OP_RMDIR;
@@ -252,7 +257,9 @@ static errint_t apply_unlink(struct apply *a) {
                 return rmdir ? -ENOTDIR : -EISDIR;
         if (rmdir && child->dir->entries.live > 0)
                 return -ENOTEMPTY;
-        r = lock_on_rmdir(a, child);
+        r = apply_check_victim(a, e);
+        if (r == 0)
+                r = lock_on_rmdir(a, child);
         if (r < 0)
                 return r;
         struct touched was = apply_touch(parent);

@@ -185,6 +185,7 @@ errint_t apply_room(const struct apply *a, uint32_t owner, uint64_t bytes_more, 
 errint_t apply_quota(const struct apply *a, uint32_t owner, uint64_t bytes_more, uint64_t inodes_more); /* his limit alone: -EDQUOT */
 void apply_xattrs(struct apply *a, struct inode *in, struct xattrs *x); /* takes x */
 errint_t apply_fatal(struct apply *a, errint_t error);
+errint_t apply_check_victim(const struct apply *a, const struct entry *removed); /* see op.victim; `removed` may be NULL */
 errint_t apply_dir(const struct apply *a, uint64_t ino, struct inode **ret); /* -ENOENT, -ENOTDIR */
 void apply_drop_name(struct apply *a, struct inode *child);                  /* a name of it is gone: one link less, or the end of it */
 errint_t apply_payload(struct apply *a, const uint8_t **ret, void **ret_scratch);

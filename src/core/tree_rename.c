@@ -162,6 +162,8 @@ errint_t apply_rename(struct apply *a) {
         if (r == 0)
                 r = rename_check_room(a, &m);
         if (r == 0)
+                r = apply_check_victim(a, m.target);
+        if (r == 0)
                 r = rule_on_rename(a, m.source, m.to, m.target);
         if (r < 0)
                 return r;

@@ -468,6 +468,14 @@ static struct node *node_named(struct fs *fs, uint64_t parent, const char *name,
         return r == 0 ? node_find(fs, ino) : NULL;
 }
 
+static uint64_t victim_of(struct fs *fs, const struct fs_caller *c) {
+        if (c->victim == 0)
+                return 0;
+        bool known = state_feature_level(shared_state_read(fs->config.state)) >= FEATURE_LEVEL_VICTIM;
+        shared_state_done_read(fs->config.state);
+        return known ? c->victim : 0;
+}
+
 /* What is gathered for a file that loses its last name need not be sent: nobody else would see it. With other names it is flushed,
  * so that the ctime that the unlink gives it comes last. */
 static void go_away(struct fs *fs, const struct fs_caller *c, enum op_kind kind, uint64_t parent, const char *name, struct fs_reply *r) {
@@ -485,6 +493,7 @@ static void go_away(struct fs *fs, const struct fs_caller *c, enum op_kind kind,
         struct flight *f = flight_new(fs, n, c, kind, r);
         f->op.unlink.parent = parent;
         f->op.unlink.name = flight_own_name(f, name);
+        f->op.victim = victim_of(fs, c);
         f->finish = finish_plain;
         flight_go(f);
 }
@@ -528,6 +537,7 @@ void fs_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         f->op.rename.new_parent = new_parent;
         f->op.rename.new_name = flight_own_name(f, new_name);
         f->op.rename.flags = flags;
+        f->op.victim = victim_of(fs, c);
         f->finish = finish_plain;
         flight_go(f);
 }

@@ -50,6 +50,7 @@ struct edge_req {
         bool fleeting;          /* a GETATTR whose answer the kernel must not keep */
         const char *name;       /* of a LOOKUP */
         bool counted;           /* a LOOKUP whose inode is known already (known.h) */
+        bool names_directory;   /* a RENAME: the kernel has a directory under one of its names */
         uint64_t since;         /* of a LOOKUP: dentries_clock before it began */
         struct dentry_op *op;   /* the change of a name that it asks for; NULL: none */
         bool waits;             /* may be answered later: on the heap */

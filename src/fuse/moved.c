@@ -63,6 +63,19 @@ uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now) 
         return stays ? cached.ino : 0;
 }
 
+static bool is_live_directory(const struct fuse_edge *e, struct dentry_value v) {
+        return v.is_dir && !fs_is_gone(e->config.fs, v.ino) && fs_is_linked(e->config.fs, v.ino);
+}
+
+uint64_t moved_directory_at(struct fuse_edge *e, struct dentry_name name) {
+        struct dentry_value v = {0};
+        bool is_open = false;
+        if (!e->config.standalone && !dentries_get(e->dentries, name, &v))
+                v.ino = fs_name_now(e->config.fs, name.dir, name.text, name.len, &v.is_dir,
+                                    &is_open);
+        return is_live_directory(e, v) ? v.ino : 0;
+}
+
 /* The reply only renews what the table has, and the awaited task will find that. */
 bool moved_keeps_lifetime(struct fuse_edge *e, struct dentry_name name, uint64_t ino) {
         struct notify *n = e->notify;

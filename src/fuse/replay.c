@@ -476,6 +476,8 @@ static errint_t try_to_clear(struct fuse_edge *e, const struct replay_name *name
         bool is_dir = false, is_open = false;
         while (moved_must_wait(e, name_of(&e->replay.names[i]), name->seq))
                 (void)nanosleep(&(struct timespec){.tv_nsec = FORGET_PAUSE_NS}, NULL);
+        if (name->seq != 0 && dentries_is_renamed(e->dentries, name_of(&e->replay.names[i])) && notify_await_lock(e, name->dir) == 0)
+                return -EAGAIN;
         uint64_t since = dentries_clock(e->dentries);
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         struct dentry_value cached;

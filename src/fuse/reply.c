@@ -362,8 +362,8 @@ static void recheck(struct fuse_edge *e, uint64_t ino, uint64_t seq) {
 
 static void reply_err(struct fs_reply *r, int error) {
         CLEANUP(answered) struct edge_req q = take(r);
-        /* For ENOENT the kernel would drop a moved directory's old name, with its mounts. For ESTALE it tries again, behind the pause. */
-        if (error == -ENOENT && q.op && moved_from(q.edge, dentries_op_name(q.op), 0) != 0)
+        /* For ENOENT the kernel would drop the request's names, with their mounts. For ESTALE it tries again, behind the pause. */
+        if (error == -ENOENT && q.op && (q.names_directory || moved_from(q.edge, dentries_op_name(q.op), 0) != 0))
                 error = -ESTALE;
         dentries_op_end(q.op, error);
         if (q.edge)

@@ -1,6 +1,7 @@
 /* request.c: each request of the kernel becomes one call of the request layer. */
 #include "edge.h"
 
+#include "moved.h"
 #include "notify.h"
 #include "pause.h"
 #include "replay.h"
@@ -155,6 +156,8 @@ static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name) {
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name) {
         struct edge_req *q = name_req_begin(req, DENTRY_REMOVE, parent, name);
         struct fs_caller c = caller_of(req);
+        if (q->op)
+                c.victim = moved_directory_at(q->edge, dentry_name(parent, name));
         fs_rmdir(fs_of(req), &c, parent, name, &q->reply);
         edge_req_end(q);
 }
@@ -180,6 +183,9 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
         struct dentry_name from = dentry_name(parent, name), to = dentry_name(new_parent, new_name);
         if (from.len <= LIMIT_NAME && to.len <= LIMIT_NAME) {
                 bool exchange = flags & RENAME_EXCHANGE;
+                uint64_t target = moved_directory_at(q->edge, to);
+                q->names_directory = target != 0 || moved_directory_at(q->edge, from) != 0;
+                c.victim = exchange ? 0 : target;
                 q->op = dentries_op_begin(q->edge->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to, c.pid);
                 notify_renaming(q->edge->notify, from, to);
                 if (exchange)

@@ -8,12 +8,14 @@ import errno
 import fcntl
 import json
 import os
+import random
 import select
 import struct
 import sys
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNS, MS_RDONLY, MS_REMOUNT, MS_BIND = 0x20000, 1, 32, 4096
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
 EVENTS = {0x40: 'MOVED_FROM', 0x80: 'MOVED_TO'}
 
 
@@ -127,6 +129,23 @@ def move_there_and_back(path, _):
             pass
 
 
+def exchange(a, b):
+    call(LIBC.renameat2, AT_FDCWD, a.encode(), AT_FDCWD, b.encode(), RENAME_EXCHANGE)
+
+
+def random_step(path, i):
+    chance = random.Random('%s %d' % (os.uname().nodename, i))
+    a, b = (os.path.join(path, name) for name in chance.sample(('p/a', 'p/b', 'p/c', 'q/a', 'q/b'), 2))
+    function, *names = chance.choice([(os.rename, a, b)] * 6 + [
+        (exchange, a, b), (os.mkdir, a), (os.rmdir, a), (os.rmdir, a), (os.mknod, a),
+        (os.unlink, a), (os.unlink, a), (os.listdir, a)])
+    try:
+        function(*names)
+    except OSError as e:
+        if e.errno not in (errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.ENOTDIR, errno.EISDIR):
+            raise
+
+
 def repeat(step, path, rounds):
     """Starts at the line on its input, so that several run at the same time."""
     ready()
@@ -155,7 +174,7 @@ def watch(path):
 
 
 STEPS = {f.__name__: f for f in (replace, replace_and_read, lock_directory, lock_file,
-                                 move_there_and_back)}
+                                 move_there_and_back, random_step)}
 
 if __name__ == '__main__':
     ROLES = {f.__name__: f for f in (confine, look, keep_replacing, repeat, watch)}

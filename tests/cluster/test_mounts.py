@@ -275,6 +275,53 @@ def mounts_survive_moves_onto_a_name_being_removed(c):
         are_intact(parts, 'onto/d')
 
 
+def mounts_survive_a_switch_split_over_two_nodes(c):
+    """One node moves `current` away while another moves `new` there. The second kernel still has
+    the old directory under that name, and must not take it for replaced."""
+    prepare(c, 'switch')
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        parts = [services(stack, c, 'switch/' + name) for name in ('current', 'new')]
+        for i in range(1000 if LONG else ROUNDS // 2):
+            here, there = (c.mnt(ALL[j % 3]) / 'switch' for j in (i, i + 1))
+            away = pool.submit(os.rename, there / 'current', there / 'old')
+            time.sleep(i % 10 / 10000)
+            try:
+                os.rename(here / 'new', here / 'current')
+            except OSError as e:
+                eq(e.errno, errno.ENOTEMPTY)
+                away.result()
+                os.rename(here / 'new', here / 'current')
+            away.result()
+            eq([sorted(os.listdir(c.mnt(n) / 'switch/old')) for n in ALL], [['app', 'private']] * 3)
+            os.rename(here / 'current', here / 'new')
+            os.rename(here / 'old', here / 'current')
+        eq([sorted(os.listdir(c.mnt(n) / 'switch')) for n in ALL], [['current', 'new']] * 3)
+        are_intact(parts[0], 'switch/current')
+        are_intact(parts[1], 'switch/new')
+
+
+def mounts_survive_random_work(c):
+    """All nodes rename, exchange, make and remove a few names in two parents. Two of these are the
+    services' directories, which are never empty and so cannot be removed or replaced."""
+    prepare(c, 'random')
+    tops = ('p/a', 'q/b')
+    with contextlib.ExitStack() as stack:
+        parts = [services(stack, c, 'random/' + top) for top in tops]
+        inodes = [os.stat(c.mnt(1) / 'random' / top).st_ino for top in tops]
+        workers = [Part(stack, c, n, 'repeat', 'random_step', '/mnt/random',
+                        4000 if LONG else 5 * ROUNDS) for n in ALL]
+        for worker in workers:
+            worker.signal()
+        errors = [worker.result() for worker in workers]
+        c.notes.append('errors: %s' % errors)
+        eq([set(e) - {'ESTALE'} for e in errors], [set()] * 3, 'errors')
+        places = [{path.stat().st_ino: str(path.relative_to(c.mnt(n)))
+                   for path in c.mnt(n).glob('random/*/*')} for n in ALL]
+        eq(places, [places[0]] * 3)
+        for ino, service in zip(inodes, parts):
+            are_intact(service, places[0][ino])
+
+
 def mounts_survive_exchanges_beside_writers(c):
     """Node 2 exchanges two directories while the others replace files beside them. A call that is
     restarted twice gets ESTALE."""
@@ -389,4 +436,5 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     callers_outside_the_pid_namespace_get_no_error, doctor_says_what_the_kernel_lacks,
     mounts_follow_moves_that_pile_up, mounts_survive_racing_moves,
     mounts_survive_exchanges_beside_writers, mounts_move_into_new_directories,
-    mounts_survive_a_swap_and_a_return, mounts_survive_moves_onto_a_name_being_removed)]
+    mounts_survive_a_swap_and_a_return, mounts_survive_moves_onto_a_name_being_removed,
+    mounts_survive_a_switch_split_over_two_nodes)]

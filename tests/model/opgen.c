@@ -281,6 +281,11 @@ static void gen_remove(struct opgen *g, const struct reftree *r) {
                 op->kind = one_in(g, 2) ? OP_RMDIR : OP_UNLINK;
 }
 
+static void gen_victim(struct opgen *g, const struct reftree *r) {
+        if (g->temp_names && g->op.kind != OP_UNLINK && one_in(g, 4))
+                g->op.victim = opgen_ino(g, r, S_IFDIR);
+}
+
 static void gen_adopt_names(struct opgen *g, const struct reftree *r) {
         struct op *op = &g->op;
         op->adopt.how = (enum adopt_how)opgen_random(g, ADOPT_LINK + 1);
@@ -404,9 +409,11 @@ const struct op *opgen_next(struct opgen *g, const struct reftree *r) {
         case OP_UNLINK:
         case OP_RMDIR:
                 gen_remove(g, r);
+                gen_victim(g, r);
                 break;
         case OP_RENAME:
                 gen_rename(g, r);
+                gen_victim(g, r);
                 break;
         case OP_SETATTR:
                 gen_setattr(g, r);

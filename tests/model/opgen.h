@@ -6,7 +6,7 @@
 
 struct opgen {
         uint64_t state;
-        bool temp_names; /* also what temporary names need; off at first, so that golden digests stay */
+        bool temp_names; /* also what temporary names need, and victims; off at first, so that golden digests stay */
         struct timestamp now;
         struct op op;
         char names[2][LIMIT_NAME + 2];

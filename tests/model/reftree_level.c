@@ -13,6 +13,7 @@ static bool needs_level_2(const struct op *op) {
         return op->kind == OP_TXN || (op->kind == OP_RESERVE_INO && op->reserve_ino.extra > 0) ||
                (op->kind == OP_ADOPT && op->adopt.how != ADOPT_TMPFILE) ||
                (op->kind == OP_RMDIR && op->rmdir.lock != 0) ||
+               ((op->kind == OP_RMDIR || op->kind == OP_RENAME) && op->victim != 0) ||
                (op->kind == OP_SETXATTR && is_reserved(op->setxattr.name));
 }
 

@@ -166,6 +166,13 @@ static int ref_link(struct reftree *r, const struct op *op, struct op_result *re
         return 0;
 }
 
+static bool victim_has_moved(const struct reftree *r, const struct op *op, const struct ref_name *removed) {
+        for (const struct ref_name *n = r->names; n; n = n->next)
+                if (n->file->ino == op->victim && S_ISDIR(n->file->mode))
+                        return n != removed;
+        return false;
+}
+
 static int ref_remove(struct reftree *r, const struct op *op, struct op_result *res) {
         bool rmdir = op->kind == OP_RMDIR;
         const struct op_name *name = rmdir ? &op->rmdir.name : &op->unlink.name;
@@ -184,6 +191,8 @@ static int ref_remove(struct reftree *r, const struct op *op, struct op_result *
                 return -EISDIR;
         if (rmdir && ref_children(r, full, false) > 0)
                 return -ENOTEMPTY;
+        if (rmdir && victim_has_moved(r, op, n))
+                return -ESTALE;
         struct ref_file *f = n->file;
         res->ino = f->ino;
         ref_name_remove(r, n);
@@ -284,6 +293,8 @@ static int ref_rename(struct reftree *r, const struct op *op, struct op_result *
         res->ino = s->file->ino;
         if (t && t->file == s->file)
                 return 0;
+        if (op->rename.flags != RENAME_EXCHANGE && victim_has_moved(r, op, t))
+                return -ESTALE;
         s->file->ctime = op->time;
         stamp(from, op->time);
         stamp(to, op->time);

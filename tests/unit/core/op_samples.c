@@ -135,6 +135,11 @@ static struct op sample_reserve_many(void) {
         return op;
 }
 
+static struct op with_victim(struct op op) {
+        op.victim = 301;
+        return op;
+}
+
 static struct op sample_break_lock(void) {
         struct op op = base(OP_RMDIR);
         op.rmdir.parent = 17;
@@ -292,6 +297,10 @@ struct op_sample op_sample(size_t i) {
                 return (struct op_sample){"txn", sample_txn()};
         case 31:
                 return (struct op_sample){"rmdir-lock", sample_break_lock()};
+        case 32:
+                return (struct op_sample){"rmdir-victim", with_victim(sample_break_lock())};
+        case 33:
+                return (struct op_sample){"rename-victim", with_victim(sample_rename())};
         default:
                 return sample_of_locks(i);
         }

@@ -13,6 +13,7 @@
 #define FEATURE_LEVEL_HISTORY 2u
 #define FEATURE_LEVEL_RULES   2u /* path rules */
 #define FEATURE_LEVEL_TXN     2u /* transactions */
+#define FEATURE_LEVEL_VICTIM  2u /* op.victim */
 #define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;

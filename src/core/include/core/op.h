@@ -132,9 +132,13 @@ struct op {
                 struct { uint8_t severity; const char *tag, *text; size_t tag_len, text_len; } log; /* as clusterlog_check_text likes them */
                 struct { const uint8_t *table; size_t table_len; } txn; /* a long table is the end of the payload */
         };
+        /* RMDIR and RENAME; 0: none. The directory that the caller's kernel has under the name, and will treat as removed. -ESTALE if it
+         * has moved to another name. Needs feature level 2. */
+        uint64_t victim;
         struct op_payload payload;
 };
 
+static inline bool op_has_victim(const struct op *op) { return (op->kind == OP_RMDIR || op->kind == OP_RENAME) && op->victim != 0; }
 static inline bool op_breaks_lock(const struct op *op) { return op->kind == OP_RMDIR && op->rmdir.lock != 0; }
 
 /* Appends the head. Refuses (-EINVAL, -ENAMETOOLONG, -E2BIG) what apply would have to abort on; a decoded op always encodes to the

@@ -37,6 +37,7 @@ struct fs_caller {
         int32_t pid;
         uint32_t umask; /* where the request carries one */
         bool kill_sgid; /* what it writes takes setgid away also where the group may not execute: it is not of the group */
+        uint64_t victim; /* rmdir and rename: see op.victim */
 };
 
 /* Who a caller is, for a permission check that the kernel leaves out. */
