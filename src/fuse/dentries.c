@@ -21,7 +21,7 @@ struct key {
 struct entry {
         struct key key;
         struct dentry_value value;
-        GList link; /* in `oldest`, unless it is a directory */
+        GList link; /* in `directories` or `oldest` */
         char text[];
 };
 struct contention {
@@ -29,7 +29,7 @@ struct contention {
         uint64_t established; /* directories up to this number are cached */
         uint64_t next_established, next_ms;
 };
-/* A name that an exchange has marked as unsure, and what it was before. */
+/* A name that a rename has marked as unsure, and what it was before. */
 struct mark {
         bool existed;
         struct dentry_value before;
@@ -41,7 +41,7 @@ struct dentry_op {
         struct key from, to;
         uint64_t since;
         int32_t pid;
-        struct mark marks[2]; /* of an exchange: `from` and `to` */
+        struct mark marks[2]; /* of `from` and `to` */
         GList link;           /* in `renames` */
         char text[];
 };
@@ -54,7 +54,7 @@ struct dentries {
         _Atomic size_t bytes;     /* of the entries in `oldest` */
         pthread_mutex_t lock;     /* guards all that follows */
         GHashTable *entries;
-        GQueue oldest, renames;
+        GQueue directories, oldest, renames;
         struct dentry_send *sends;
         uint64_t directory_renamed; /* the clock when the last local rename of one ended */
         GHashTable *uncached_handles;
@@ -119,10 +119,9 @@ static size_t size_of(const struct entry *e) {
 }
 
 static void unlist(struct dentries *d, struct entry *e) {
-        if (e->value.is_dir)
-                return;
-        g_queue_unlink(&d->oldest, &e->link);
-        d->bytes -= size_of(e);
+        g_queue_unlink(e->value.is_dir ? &d->directories : &d->oldest, &e->link);
+        if (!e->value.is_dir)
+                d->bytes -= size_of(e);
 }
 
 static void put(struct dentries *d, const struct key *key, struct dentry_value value) {
@@ -137,10 +136,9 @@ static void put(struct dentries *d, const struct key *key, struct dentry_value v
         }
         e->value = value;
         e->value.stamp = ++d->stamps;
-        if (!value.is_dir) {
-                g_queue_push_tail_link(&d->oldest, &e->link);
+        g_queue_push_tail_link(value.is_dir ? &d->directories : &d->oldest, &e->link);
+        if (!value.is_dir)
                 d->bytes += size_of(e);
-        }
 }
 
 static void put_unsure(struct dentries *d, const struct key *key) {
@@ -315,6 +313,20 @@ void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t ino) {
                 e->value.unsure = true;
 }
 
+void dentries_placed(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp) {
+        LOCK_SCOPE(d);
+        for (GList *l = d->directories.head, *next; l; l = next) {
+                struct entry *e = l->data;
+                next = l->next;
+                if (e->value.ino != ino)
+                        continue;
+                if (dentry_name_equal(e->key.name, name))
+                        e->value.unsure = false;
+                else if (e->value.stamp <= stamp)
+                        put(d, &e->key, (struct dentry_value){.unsure = true});
+        }
+}
+
 /* --- changes --- */
 
 static void report(const struct entry *e, dentries_fn fn, void *ctx) {
@@ -415,7 +427,7 @@ static void rename_begin(struct dentries *d, struct dentry_op *op) {
                 op->marks[0] = mark_unsure(d, &op->from);
                 op->marks[1] = mark_unsure(d, &op->to);
         } else if (find(d, &op->from)) {
-                put_unsure(d, &op->to);
+                op->marks[1] = mark_unsure(d, &op->to);
         }
 }
 
@@ -464,11 +476,19 @@ static bool moves_directory_to(const struct dentry_op *op, struct dentry_name na
                 may_be_directory(op->table, &op->to));
 }
 
-static void rename_done(struct dentries *d, const struct dentry_op *op) {
-        if (moves_directory_to(op, op->to.name) || moves_directory_to(op, op->from.name))
+static bool names_directory(const struct dentry_op *op) {
+        return may_be_directory(op->table, &op->from) || may_be_directory(op->table, &op->to);
+}
+
+static void rename_end(struct dentries *d, struct dentry_op *op) {
+        g_queue_unlink(&d->renames, &op->link);
+        if (names_directory(op))
                 d->directory_renamed = ++d->clock;
         unmark(d, &op->from, &op->marks[0]);
         unmark(d, &op->to, &op->marks[1]);
+}
+
+static void rename_done(struct dentries *d, const struct dentry_op *op) {
         const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
         struct dentry_value moved = from ? from->value : (struct dentry_value){0};
         struct dentry_value other = to ? to->value : (struct dentry_value){0};
@@ -483,7 +503,7 @@ void dentries_op_end(struct dentry_op *op, errint_t error) {
         struct dentries *d = op->table;
         LOCK_SCOPE(d);
         if (is_rename(op))
-                g_queue_unlink(&d->renames, &op->link);
+                rename_end(d, op);
         if (error == -EIO) { /* the outcome is unknown, and the kernel assumes failure */
                 put_unsure(d, &op->from);
                 if (is_rename(op))
@@ -512,9 +532,12 @@ bool dentries_send_begin(struct dentries *d, struct dentry_send *send, uint64_t 
         LOCK_SCOPE(d);
         if (d->directory_renamed > since)
                 return false;
-        for (const GList *l = d->renames.head; l; l = l->next)
-                if (moves_directory_to(l->data, send->name))
+        for (const GList *l = d->renames.head; l; l = l->next) {
+                const struct dentry_op *op = l->data;
+                if (names_directory(op) && (dentry_name_equal(op->from.name, send->name) ||
+                                            dentry_name_equal(op->to.name, send->name)))
                         return false;
+        }
         send->next = d->sends;
         d->sends = send;
         return true;

@@ -70,6 +70,10 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
  * replies under way must not renew it. */
 void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t ino);
 
+/* A call that began at `stamp` has found the directory `ino` under `name`. So the kernel has it
+ * under no other name that is older; those become unsure. */
+void dentries_placed(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp);
+
 /* Callbacks run under the table's lock. */
 typedef void (*dentries_fn)(void *ctx, struct dentry_name name, struct dentry_value value);
 /* Before dentries_changed. A table that is not shared has no record of what is cached, so it

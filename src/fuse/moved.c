@@ -29,6 +29,31 @@ static bool is_awaited(const struct notify *n, struct dentry_name name, uint64_t
         return false;
 }
 
+static const struct task *first_move(const struct notify *n, uint64_t ino) {
+        const struct task *first = NULL;
+        for (const GList *l = n->lane_order.head; l; l = l->next)
+                for (const struct task *t = ((const struct lane *)l->data)->tasks.head; t;
+                     t = t->next)
+                        if (t->removed == ino && !name_is_ready(n, t) &&
+                            (!first || t->replay_seq < first->replay_seq))
+                                first = t;
+        return first;
+}
+
+uint64_t moved_next_replay(const struct notify *n, uint64_t ino) {
+        const struct task *t = first_move(n, ino);
+        return t ? t->replay_seq : 0;
+}
+
+/* Such a task delays the acknowledgement or holds a pause. */
+static bool is_compared(const struct notify *n, struct dentry_name name) {
+        const struct lane *lane = lane_find(n, name.dir);
+        for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
+                if ((t->batch || t->paused) && dentry_name_equal(task_name(t), name))
+                        return true;
+        return false;
+}
+
 static bool is_being_invalidated(const struct notify *n, struct dentry_name name, uint64_t ino) {
         const struct lane *lane = lane_find(n, name.dir);
         for (const struct task *t = lane ? lane->tasks.head : NULL; t; t = t->next)
@@ -58,6 +83,7 @@ uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now) 
         bool linked = fs_is_linked(e->config.fs, cached.ino);
         (void)pthread_mutex_lock(&n->lock);
         bool stays = is_awaited(n, name, 0, cached.ino) ||
+                     (is_compared(n, name) && first_move(n, cached.ino)) ||
                      (linked && has_just_moved(n, name, &entry.attr));
         (void)pthread_mutex_unlock(&n->lock);
         return stays ? cached.ino : 0;
@@ -65,6 +91,11 @@ uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now) 
 
 static bool is_live_directory(const struct fuse_edge *e, struct dentry_value v) {
         return v.is_dir && !fs_is_gone(e->config.fs, v.ino) && fs_is_linked(e->config.fs, v.ino);
+}
+
+uint64_t moved_cached_directory(struct fuse_edge *e, struct dentry_name name) {
+        struct dentry_value v;
+        return dentries_get(e->dentries, name, &v) && is_live_directory(e, v) ? v.ino : 0;
 }
 
 uint64_t moved_directory_at(struct fuse_edge *e, struct dentry_name name) {
@@ -119,17 +150,6 @@ bool moved_grant(struct fuse_edge *e, struct dentry_name name, struct dentry_val
         if (!cached)
                 dentries_withhold(e->dentries, name, value);
         return cached;
-}
-
-static const struct task *first_move(const struct notify *n, uint64_t ino) {
-        const struct task *first = NULL;
-        for (const GList *l = n->lane_order.head; l; l = l->next)
-                for (const struct task *t = ((const struct lane *)l->data)->tasks.head; t;
-                     t = t->next)
-                        if (t->removed == ino && !name_is_ready(n, t) &&
-                            (!first || t->replay_seq < first->replay_seq))
-                                first = t;
-        return first;
 }
 
 static bool is_removed_at(const struct task *first, struct dentry_name name) {

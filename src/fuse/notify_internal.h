@@ -145,6 +145,9 @@ bool name_is_ready(const struct notify *n, const struct task *t);
 struct lane *lane_find(const struct notify *n, uint64_t dir);
 void names_clear(struct notify *n); /* after the threads have ended */
 
+/* moved.c. With the lock held: the first replay that the directory waits for; 0: none. */
+uint64_t moved_next_replay(const struct notify *n, uint64_t ino);
+
 /* notify_plan.c. With the lock held: */
 /* Returns whether a queued task will also invalidate the directory's attributes and listing. */
 bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s, const struct change *c);

@@ -137,6 +137,8 @@ static errint_t revalidate_task(struct notify *n, const struct lane *lane, struc
                 return -EBUSY;
         if (!dentries_get(n->edge->dentries, name, &cached))
                 return 0;
+        if (cached.is_dir && moved_next_replay(n, cached.ino) != 0)
+                return -EBUSY;
         if (!is_applied(n, lane, cached) &&
             !(last_try && notify_watched_ns(n) - t->queued_ns >= APPLIED_NS))
                 return -ETIME;

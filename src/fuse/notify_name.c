@@ -118,24 +118,37 @@ bool name_is_current(struct fs *fs, struct dentry_name name, struct dentry_value
 }
 
 /* A directory keeps its name in the kernel until the last queued change that takes the name from it
- * is done. One that was `moved` is expired by that change alone, even if it is not queued yet. */
-static bool is_left_to_another(struct notify *n, const struct task *t, uint64_t dir, bool moved) {
+ * is done. */
+static bool is_removed_later(struct notify *n, const struct task *t, uint64_t dir) {
         bool later = false;
-        if (t->job == NAME_EXPIRE)
-                return false;
-        if (t->removed != dir && !(moved && t->job == NAME_CHANGED))
-                moved_wait_for_tasks(n->edge, dir);
         (void)pthread_mutex_lock(&n->lock);
         for (const struct task *u = t->next; u && !later; u = u->next)
                 later = u->removed == dir && dentry_name_equal(task_name(u), task_name(t));
         (void)pthread_mutex_unlock(&n->lock);
-        return later || (moved && t->job == NAME_CHANGED && t->removed != dir);
+        return later;
+}
+
+/* A local rename or a lookup can take a directory to a name that its replays know nothing of. The
+ * task for that name then waits, in a pause, until the next replay has fetched the directory. */
+static bool waits_for_replay(struct notify *n, struct task *t, uint64_t dir) {
+        (void)pthread_mutex_lock(&n->lock);
+        uint64_t seq = moved_next_replay(n, dir);
+        if (seq != 0) {
+                t->job = NAME_COMPARE;
+                t->removed = 0;
+                t->replay_seq = seq;
+                t->replay_ns = n->replay_clock_ns + NOTIFY_REPLAY_NS;
+                lane_find(n, t->ino)->wants_pause = true;
+                monitor_wake(n, true);
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        return seq != 0;
 }
 
 /* A lookup that revalidates a name takes no lock, so its reply can renew an expired name. Hence a
  * name whose inode has gone is dropped. Dropping detaches mounts, so all others are only expired,
  * and stay in the table if the kernel has them. */
-static bool invalidate(struct notify *n, struct slot *slot, const struct task *t) {
+static bool invalidate(struct notify *n, struct slot *slot, struct task *t) {
         struct fs *fs = n->edge->config.fs;
         struct dentry_name name = task_name(t);
         struct dentry_value cached;
@@ -147,8 +160,15 @@ static bool invalidate(struct notify *n, struct slot *slot, const struct task *t
         bool gone = fs_is_gone(fs, cached.ino);
         bool differs = cached.ino != 0 && (gone || cached.ino != now);
         bool moved = differs && cached.is_dir && !gone && fs_is_linked(fs, cached.ino);
-        if (differs && cached.is_dir && !gone && is_left_to_another(n, t, cached.ino, moved))
-                return true;
+        if (cached.is_dir && !gone && t->job != NAME_EXPIRE) {
+                moved_wait_for_tasks(n->edge, cached.ino);
+                if (is_removed_later(n, t, cached.ino))
+                        return true;
+                if (waits_for_replay(n, t, cached.ino))
+                        return false;
+                if (moved && t->job == NAME_CHANGED && t->removed != cached.ino)
+                        return true; /* by a local rename, which the kernel is about to apply */
+        }
         bool drop = (differs && !moved) || !n->edge->expire;
         errint_t r = send_name(n, slot, name, drop);
         if (r == -EAGAIN)
@@ -184,8 +204,8 @@ static bool release(struct notify *n, struct slot *slot, const struct task *t) {
         return send_name(n, slot, name, true) != -EAGAIN;
 }
 
-/* False, here and above: a local rename came first, and the task has to run again. */
-static bool run(struct notify *n, struct slot *slot, const struct task *t) {
+/* False, here and above: the task has to run again. */
+static bool run(struct notify *n, struct slot *slot, struct task *t) {
         slot->since = dentries_clock(n->edge->dentries);
         switch (t->job) {
         case NAME_EVICT:
@@ -207,7 +227,7 @@ static bool run(struct notify *n, struct slot *slot, const struct task *t) {
 }
 
 static void serve(struct notify *n, struct slot *slot, struct lane *lane) {
-        const struct task *t = name_is_ready(n, lane->tasks.head) ? lane->tasks.head : NULL;
+        struct task *t = name_is_ready(n, lane->tasks.head) ? lane->tasks.head : NULL;
         lane->slot = slot;
         lane->probe = false;
         slot->started_ns = notify_watched_ns(n);

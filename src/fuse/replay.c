@@ -183,7 +183,7 @@ static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, c
         (void)pthread_mutex_lock(&e->replay.lock);
         e->replay.granted |= cached;
         (void)pthread_mutex_unlock(&e->replay.lock);
-        edge_entry_out(e, &entry, cached, &out);
+        edge_entry_out(e, &entry, cached || h->face == REPLAY_PARKED, &out);
         out.attr_valid = 0;
         if (answer(e, in, 0, &out, sizeof(out)))
                 return;
@@ -200,12 +200,21 @@ static bool may_be_cached(struct fuse_edge *e, const struct replay_held *h, bool
         return !patient || is_dir || is_open;
 }
 
-/* Whether the kernel has another directory under the name, which waits for a later replay. A move may replace one that was removed. */
-static bool is_taken(struct fuse_edge *e, const struct replay_held *names, size_t n, size_t i) {
+/* Whether the kernel may have the directory `ino` under name i when the call begins. The first name is looked up first, which fetches its
+ * directory from the second. */
+static bool may_hold(const struct replay_held *names, size_t i, uint64_t ino) {
+        return shows(names, i + 1, ino);
+}
+
+/* Whether the kernel has another directory under the name, which the call would invalidate. One that has its place there is left to
+ * try_to_clear, unless this is a move. A move may replace one that was removed. */
+static bool is_taken(struct fuse_edge *e, const struct replay_held *names, size_t i) {
         bool is_open = false, is_dir = false;
         uint64_t now = fs_name_now(e->config.fs, names[i].dir, names[i].name, names[i].len, &is_dir, &is_open);
-        uint64_t moved = moved_from(e, name_of(&names[i]), now);
-        return moved != 0 && !shows(names, n, moved) && (names[i].seq == 0 || fs_is_linked(e->config.fs, moved));
+        uint64_t other = moved_cached_directory(e, name_of(&names[i]));
+        if (names[i].seq == 0 && (other == 0 || other == now))
+                other = moved_from(e, name_of(&names[i]), now);
+        return other != 0 && !may_hold(names, i, other);
 }
 
 /* False: not a name of this replay. */
@@ -226,7 +235,7 @@ static bool lookup(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (!found)
                 return false;
         for (size_t i = 0; i < n; i++)
-                cached |= may_be_cached(e, &all[i], patient) || is_taken(e, all, n, i);
+                cached |= may_be_cached(e, &all[i], patient) || is_taken(e, all, i);
         if (cached) {
                 (void)pthread_mutex_lock(&r->lock);
                 r->again = true;
@@ -239,7 +248,7 @@ static bool lookup(struct fuse_edge *e, const struct fuse_in_header *in) {
         (void)pthread_mutex_unlock(&r->lock);
         if (h.face == REPLAY_MISSING)
                 (void)answer(e, in, -ENOENT, NULL, 0);
-        else if (h.face == REPLAY_INODE)
+        else if (h.face == REPLAY_INODE || h.face == REPLAY_PARKED)
                 answer_inode(e, in, &h);
         else
                 (void)answer_decoy(e, in, h.ino, h.face == REPLAY_DIR);
@@ -273,9 +282,14 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (ours && (in->opcode == FUSE_MKNOD || in->opcode == FUSE_MKDIR))
                 decoy = r->made = DECOYS + ++r->decoys;
         bool granted = r->granted;
-        uint64_t seq = r->names[0].seq;
+        uint64_t seq = r->names[0].seq, moving[REPLAY_NAMES] = {0};
+        for (size_t i = 0; i < r->n && seq != 0; i++)
+                moving[i] = r->names[i].face == REPLAY_INODE ? r->names[i].ino : 0;
         (void)pthread_mutex_unlock(&r->lock);
         if (ours && w.n == 2) {
+                for (size_t i = 0; i < w.n; i++)
+                        if (moving[i] != 0)
+                                dentries_placed(e->dentries, dentry_name(w.dir[i], w.name[i]), moving[i], UINT64_MAX);
                 bool exchange = in->opcode == FUSE_RENAME2 && (((const struct fuse_rename2_in *)(in + 1))->flags & RENAME_EXCHANGE);
                 ours = note_rename(e, &w, exchange, granted, seq);
         }
@@ -451,10 +465,12 @@ static bool prune(struct fuse_edge *e, const struct replay_name *name, size_t i,
         return false;
 }
 
-/* Whether the kernel still has an inode under this name that has moved on, and waits for its replay. */
-static bool has_moved_on(struct fuse_edge *e, const struct replay_name *name, uint64_t now, struct dentry_value *ret) {
-        return pause_active(e->pauses, name->dir) && dentries_get(e->dentries, (struct dentry_name){name->dir, name->name, name->len}, ret) &&
-               ret->ino != now && fs_is_linked(e->config.fs, ret->ino);
+/* Whether the kernel has, or may have, an inode that this replay moves under the name. Expiring it would let the next lookup detach its
+ * mounts. */
+static bool has_its_own(struct fuse_edge *e, size_t i) {
+        struct dentry_value cached;
+        return pause_active(e->pauses, e->replay.names[i].dir) && dentries_get(e->dentries, name_of(&e->replay.names[i]), &cached) &&
+               may_hold(e->replay.names, i, cached.ino) && fs_is_linked(e->config.fs, cached.ino);
 }
 
 /* Whether the kernel has nothing under the name, or a directory that this replay moves. A lookup may have taken that there, so the
@@ -466,7 +482,7 @@ static bool is_ready_for_move(struct fuse_edge *e, size_t i, uint64_t now) {
                 return false;
         (void)dentries_get(e->dentries, name_of(&r->names[i]), &cached);
         if (cached.ino != 0)
-                return cached.is_dir && shows(r->names, r->n, cached.ino);
+                return cached.is_dir && may_hold(r->names, i, cached.ino);
         return !cached.unsure && (now == 0 || now == r->names[0].ino);
 }
 
@@ -481,15 +497,14 @@ static errint_t try_to_clear(struct fuse_edge *e, const struct replay_name *name
         uint64_t since = dentries_clock(e->dentries);
         uint64_t ino = fs_name_now(e->config.fs, name->dir, name->name, name->len, &is_dir, &is_open);
         struct dentry_value cached;
+        if (name->face == REPLAY_PARKED) /* the directory may be there already */
+                return ino == 0 ? 0 : -EBUSY;
         if (is_ready_for_move(e, i, ino))
                 return 0;
-        if (is_taken(e, e->replay.names, e->replay.n, i))
+        if (is_taken(e, e->replay.names, i))
                 return -EBUSY;
-        if (has_moved_on(e, name, ino, &cached)) {
-                bool is_shown = cached.ino == moving || (name->face == REPLAY_INODE && cached.ino == name->ino);
-                if (is_shown || cached.is_dir) /* expiring a directory would let the next lookup detach its mounts */
-                        return is_shown ? 0 : -EBUSY;
-        }
+        if (has_its_own(e, i))
+                return 0;
         if (expire(e, name, since) == -EAGAIN) /* takes the directory's lock: whoever asked before has his answer */
                 return -EAGAIN;
         since = dentries_clock(e->dentries);
@@ -498,7 +513,7 @@ static errint_t try_to_clear(struct fuse_edge *e, const struct replay_name *name
                 moved_wait_for_tasks(e, cached.ino);
         if (is_ready_for_move(e, i, ino))
                 return 0;
-        if (is_taken(e, e->replay.names, e->replay.n, i))
+        if (is_taken(e, e->replay.names, i))
                 return -EBUSY;
         if (ino == 0 && !e->expire && !(i == 0 && moving != 0))
                 return drop(e, i, since);
@@ -549,6 +564,21 @@ errint_t fuse_replay_begin(struct fuse_edge *e, const struct replay_name *names,
         if (error < 0)
                 (void)fuse_replay_end(e);
         return error;
+}
+
+uint64_t fuse_replay_stamp(struct fuse_edge *e) {
+        return dentries_last_stamp(e->dentries);
+}
+
+void fuse_replay_placed(struct fuse_edge *e, uint64_t ino, uint64_t dir, const char *name, uint64_t stamp) {
+        dentries_placed(e->dentries, dentry_name(dir, name), ino, stamp);
+}
+
+void fuse_replay_drop(struct fuse_edge *e, uint64_t dir, const char *name) {
+        const struct replay_name missing = {.dir = dir, .name = name, .len = strlen(name), .face = REPLAY_MISSING};
+        size_t busy;
+        if (fuse_replay_begin(e, &missing, 1, true, &busy) == 0)
+                (void)fuse_replay_end(e); /* nothing was asked */
 }
 
 errint_t fuse_replay_end(struct fuse_edge *e) {

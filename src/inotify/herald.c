@@ -322,10 +322,15 @@ static bool is_lost(struct herald *h) {
         return lost;
 }
 
+static uint64_t chores_due_ms(const struct herald *h) {
+        return MIN_OF(herald_writers_due_ms(h->writers), herald_parking_due_ms(h->parking));
+}
+
 static unsigned choose_nap_ms(struct herald *h) {
         (void)pthread_mutex_lock(&h->lock);
         const struct herald_entry *first = herald_queue_head(&h->queue, UINT64_MAX);
-        bool long_nap = h->naps_long = !h->unknown && g_hash_table_size(h->watched) == 0 && !(first && first->seq <= h->directory_seq);
+        bool long_nap = h->naps_long = !h->unknown && g_hash_table_size(h->watched) == 0 && !(first && first->seq <= h->directory_seq) &&
+                                       herald_parking_due_ms(h->parking) == UINT64_MAX;
         (void)pthread_mutex_unlock(&h->lock);
         return long_nap ? LONG_NAP_MS : NAP_MS;
 }
@@ -339,7 +344,7 @@ static void rest(struct herald *h) {
                 until = h->start_at_ms;
         else if (waits)
                 until = MAX_OF(h->scan_at_ms, now + TOLD_SOON_MS);
-        until = MIN_OF(until, MAX_OF(herald_writers_due_ms(h->writers), h->caller.pid == 0 ? h->start_at_ms : 0));
+        until = MIN_OF(until, MAX_OF(chores_due_ms(h), h->caller.pid == 0 ? h->start_at_ms : 0));
         uint64_t nap_ends_ms = h->woken_ms + choose_nap_ms(h);
         bool shut = now < h->door_at_ms, naps = now < nap_ends_ms;
         if (shut)
@@ -370,11 +375,12 @@ static bool work(struct herald *h) {
         struct herald_entry *e;
         bool waits = h->unsure.head || is_lost(h);
 
-        if (!waits && !(atomic_load(&h->queue.n) > 0) && herald_writers_due_ms(h->writers) == UINT64_MAX)
+        if (!waits && !(atomic_load(&h->queue.n) > 0) && chores_due_ms(h) == UINT64_MAX)
                 return false;
         if (!have_caller(h))
                 return false;
         herald_writers_settle(h->writers);
+        herald_parking_settle(h->parking);
         if (waits && env_monotonic_ms(env_system()) >= h->scan_at_ms) {
                 if (is_lost(h) && atomic_load(&h->queue.n) == 0)
                         resync(h);
@@ -429,6 +435,7 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret) {
         (void)pthread_mutex_init(&h->lock, NULL);
         herald_queue_init(&h->queue);
         h->writers = herald_writers_new(h);
+        h->parking = herald_parking_new(h);
         h->door = -1;
         errint_t error = waker_open(&h->wake);
         if (error == 0)
@@ -468,6 +475,7 @@ void herald_free(struct herald *h) {
         herald_door_close(h->config.run_dir, &h->door);
         herald_queue_done(&h->queue);
         herald_writers_free(h->writers);
+        herald_parking_free(h->parking);
         g_hash_table_destroy(h->watched);
         (void)pthread_mutex_destroy(&h->lock);
         cleanup_fdp_(&h->wake);

@@ -11,7 +11,8 @@ enum herald_call {
         CALL_CREATE, CALL_MKDIR, CALL_UNLINK, CALL_RMDIR, CALL_RENAME,
         CALL_TOUCH, /* name "": the directory itself */
         CALL_CLOSE, /* a file that a TOUCH kept open; -EBADF: none */
-        CALL_EXCHANGE = 16
+        CALL_EXCHANGE = 16,
+        CALL_FETCH /* only looks the name up afresh */
 };
 /* Of RENAME and EXCHANGE: which of the names are those of real directories. */
 enum { CALL_FROM_DIRECTORY = 1, CALL_TO_DIRECTORY = 2 };

@@ -3,6 +3,7 @@
 
 #include "inotify/herald.h"
 #include "herald_caller.h"
+#include "herald_parking.h"
 #include "herald_queue.h"
 #include "herald_writers.h"
 
@@ -36,6 +37,7 @@ struct herald {
         GQueue unsure;                                /* changes that wait for a look */
         _Atomic size_t n_unsure;
         struct herald_writers *writers;
+        struct herald_parking *parking;
         struct herald_command command;
         struct herald_answer answer;
 };
@@ -57,3 +59,12 @@ bool herald_pauses(struct herald *h);
 enum herald_interest { INTEREST_NONE, INTEREST_UNSURE, INTEREST_SURE };
 enum herald_interest herald_interest(struct herald *h, const struct herald_entry *e);
 void herald_replay(struct herald *h, const struct herald_entry *e);
+struct herald_place {
+        uint64_t dir;
+        char name[LIMIT_NAME + 1];
+};
+/* Where an inode is now; one of its names. The root is its own directory, without a name. */
+errint_t herald_place_of(struct herald *h, uint64_t ino, struct herald_place *ret);
+/* Lookups that take the kernel's entry for a directory, with its mounts, to a parking place and to its real one. They raise no event. */
+errint_t herald_park(struct herald *h, uint64_t ino, const struct herald_place *place);
+errint_t herald_visit(struct herald *h, uint64_t ino, const struct herald_place *place);

@@ -278,6 +278,8 @@ static errint_t call_in(struct caller *c, const struct herald_command *m, int di
                 r = renameat2(dir, m->name, to, m->to_name, m->call == CALL_EXCHANGE ? RENAME_EXCHANGE : 0);
                 break;
         }
+        case CALL_FETCH:
+                return fetch_directory(dir, m->name);
         case CALL_TOUCH:
                 return touch(c, dir, m->name, m->bits, m->ino);
         default:

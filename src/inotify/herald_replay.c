@@ -10,29 +10,24 @@
 #define ANSWER_MS  5000u
 #define TRIES      8u /* of a name that others look at */
 #define BUSY_TRIES 3u
+#define PARK_TRIES 64u /* while a lock that moving a directory takes is not free; about a second */
 #define PATIENT    4u /* tries from which on a name that is looked at all the time counts as unused */
 #define PAUSE_NS   500000L
 
 /* --- places --- */
 
-struct place {
-        uint64_t dir;
-        char name[LIMIT_NAME + 1];
-};
-
 static bool is_known(const struct herald *h, uint64_t ino) {
         return ino == INO_ROOT || (ino != 0 && fuse_edge_knows(h->config.edge, ino));
 }
 
-/* Where an inode is now; one of its names. The root is its own directory, without a name. */
-static errint_t place_of(struct herald *h, uint64_t ino, struct place *ret) {
+errint_t herald_place_of(struct herald *h, uint64_t ino, struct herald_place *ret) {
         const struct state *s = shared_state_read(h->config.state);
         errint_t error = tree_name(s->tree, ino, &ret->dir, ret->name);
         shared_state_done_read(h->config.state);
         return error;
 }
 
-static struct herald_name name_at(const struct place *place) {
+static struct herald_name name_at(const struct herald_place *place) {
         struct herald_name name = {.dir = place->dir, .len = (uint16_t)strlen(place->name)};
         memcpy(name.text, place->name, name.len + 1u);
         return name;
@@ -41,14 +36,16 @@ static struct herald_name name_at(const struct place *place) {
 /* The path by which the kernel finds a directory. It leads through the old names of directories whose moves are still to be replayed. */
 static errint_t path_of(struct herald *h, uint64_t dir, char path[LIMIT_PATH]) {
         size_t at = LIMIT_PATH - 1;
-        struct place place;
+        struct herald_place place;
 
         path[at] = '\0';
         for (uint64_t ino = dir; ino != INO_ROOT; ino = place.dir) {
-                errint_t error = place_of(h, ino, &place);
+                errint_t error = herald_place_of(h, ino, &place);
                 bool waits = is_known(h, ino) && fuse_replay_old_name(h->config.edge, ino, &place.dir, place.name);
                 if (!waits && error < 0)
                         return error;
+                if (waits)
+                        herald_parking_place(h->parking, ino, &place);
                 size_t len = strlen(place.name);
                 if (len + 1 > at)
                         return -ENAMETOOLONG;
@@ -82,7 +79,7 @@ static bool is_orphan(struct herald *h, uint64_t ino) {
 
 enum herald_interest herald_interest(struct herald *h, const struct herald_entry *e) {
         uint64_t inos[4] = {e->ino, e->from.dir, e->to.dir, e->replaced};
-        struct place place;
+        struct herald_place place;
         bool known = false;
 
         /* Whoever renames it under its new name would be the first to look it up there, and while it renames the kernel cannot take a
@@ -91,7 +88,7 @@ enum herald_interest herald_interest(struct herald *h, const struct herald_entry
                 return INTEREST_SURE;
         if (e->kind == HERALD_CREATE)
                 inos[0] = 0; /* nobody watched it before it was there */
-        if (e->kind == HERALD_TOUCH && e->from.dir == 0 && !(e->bits & HERALD_SELF) && place_of(h, e->ino, &place) == 0)
+        if (e->kind == HERALD_TOUCH && e->from.dir == 0 && !(e->bits & HERALD_SELF) && herald_place_of(h, e->ino, &place) == 0)
                 inos[1] = place.dir;
         for (size_t i = 0; i < ARRAY_LEN(inos); i++) {
                 if (herald_is_watched(h, inos[i]))
@@ -181,14 +178,14 @@ static errint_t touch_name(struct herald *h, const struct herald_name *name, uns
 }
 
 static errint_t touch(struct herald *h, const struct herald_entry *e) {
-        struct place place;
+        struct herald_place place;
         size_t busy;
 
         if ((e->bits & HERALD_SELF) && !herald_is_watched(h, e->ino))
                 return 0;
         if (e->from.dir != 0)
                 return touch_name(h, &e->from, e->bits);
-        errint_t error = place_of(h, e->ino, &place);
+        errint_t error = herald_place_of(h, e->ino, &place);
         if (error < 0)
                 return error;
         struct herald_command *m = &h->command;
@@ -228,18 +225,33 @@ static errint_t delete (struct herald *h, const struct herald_entry *e) {
         return error < 0 ? error : insist(h, &gone, 1, &busy);
 }
 
-/* For a directory whose new parent has gone since, and which has moved on. */
-static errint_t move_to_its_place(struct herald *h, const struct herald_entry *e) {
-        struct place place;
+errint_t herald_park(struct herald *h, uint64_t ino, const struct herald_place *place) {
+        const struct herald_name name = name_at(place);
+        const struct replay_name parked = shown(&name, REPLAY_PARKED, ino);
         size_t busy;
-        errint_t error = place_of(h, e->ino, &place);
-        if (error < 0 || place.dir == e->to.dir)
-                return -ENOENT;
-        const struct herald_name to = name_at(&place);
-        const struct replay_name names[2] = {shown(&e->from, REPLAY_INODE, e->ino), shown(&to, REPLAY_MISSING, 0)};
-        error = prepare(h, CALL_RENAME, &e->from, &to);
-        h->command.bits = CALL_FROM_DIRECTORY;
-        return error < 0 ? error : insist(h, names, 2, &busy);
+        errint_t error = prepare(h, CALL_FETCH, &name, NULL);
+        if (error < 0)
+                return error;
+        for (unsigned i = 0;; i++) {
+                error = try_once(h, &parked, 1, true, &busy);
+                if (error != -ESTALE || i == PARK_TRIES || atomic_load(&h->stop))
+                        return error;
+                pause_briefly(i);
+        }
+}
+
+errint_t herald_visit(struct herald *h, uint64_t ino, const struct herald_place *place) {
+        struct herald_command *m = &h->command;
+        size_t busy;
+        errint_t error = prepare(h, CALL_TOUCH, &(struct herald_name){.dir = place->dir}, NULL);
+        if (error < 0)
+                return error;
+        m->dir = ino;
+        if (place->dir != INO_ROOT)
+                (void)g_strlcat(m->path, "/", sizeof(m->path));
+        if (g_strlcat(m->path, place->name, sizeof(m->path)) >= sizeof(m->path))
+                return -ENAMETOOLONG;
+        return try_once(h, NULL, 0, false, &busy);
 }
 
 static errint_t move(struct herald *h, const struct herald_entry *e) {
@@ -260,10 +272,12 @@ static errint_t move(struct herald *h, const struct herald_entry *e) {
         }
         if (error == 0)
                 error = insist(h, names, 2, &busy);
-        if ((error == -ENOENT || error == -ESTALE) && names[0].seq != 0 && move_to_its_place(h, e) == 0)
-                return 0;
+        if (error == 0)
+                herald_parking_remove(h->parking, e->ino);
         if (error == 0 || error == -EPIPE || error == -ESHUTDOWN)
                 return error;
+        if (names[0].seq != 0)
+                herald_parking_add(h->parking, e);
         if (error == -EBUSY && busy == 0) /* the old name is another's by now */
                 return create(h, &e->to, e->is_dir);
         struct herald_entry gone = {.kind = HERALD_DELETE, .is_dir = e->is_dir, .from = e->from};
@@ -282,6 +296,10 @@ static errint_t exchange(struct herald *h, const struct herald_entry *e) {
         h->command.bits = CALL_FROM_DIRECTORY | (e->replaced_is_dir ? CALL_TO_DIRECTORY : 0);
         if (error == 0)
                 error = insist(h, names, 2, &busy);
+        if (error == 0) {
+                herald_parking_remove(h->parking, e->ino);
+                herald_parking_remove(h->parking, e->replaced);
+        }
         if (error == 0 || error == -EPIPE || error == -ESHUTDOWN)
                 return error;
         const struct herald_entry there = {.ino = e->ino, .is_dir = true, .seq = e->seq, .from = e->from, .to = e->to};
@@ -311,6 +329,7 @@ void herald_replay(struct herald *h, const struct herald_entry *e) {
                 break;
         case HERALD_MOVE:
                 error = e->exchange ? exchange(h, e) : move(h, e);
+                herald_parking_finish(h->parking, e);
                 break;
         case HERALD_TOUCH:
                 error = touch(h, e);

@@ -16,6 +16,7 @@ import sys
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNS, MS_RDONLY, MS_REMOUNT, MS_BIND = 0x20000, 1, 32, 4096
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
+RANDOM_NAMES = ('p/a', 'p/b', 'p/c', 'q/a', 'q/b')
 EVENTS = {0x40: 'MOVED_FROM', 0x80: 'MOVED_TO'}
 
 
@@ -133,16 +134,17 @@ def exchange(a, b):
     call(LIBC.renameat2, AT_FDCWD, a.encode(), AT_FDCWD, b.encode(), RENAME_EXCHANGE)
 
 
-def random_step(path, i):
-    chance = random.Random('%s %d' % (os.uname().nodename, i))
-    a, b = (os.path.join(path, name) for name in chance.sample(('p/a', 'p/b', 'p/c', 'q/a', 'q/b'), 2))
-    function, *names = chance.choice([(os.rename, a, b)] * 6 + [
+def random_step(path, _):
+    a, b = (os.path.join(path, name) for name in random.sample(RANDOM_NAMES, 2))
+    function, *names = random.choice([(os.rename, a, b)] * 6 + [
         (exchange, a, b), (os.mkdir, a), (os.rmdir, a), (os.rmdir, a), (os.mknod, a),
         (os.unlink, a), (os.unlink, a), (os.listdir, a)])
     try:
         function(*names)
+    except (FileNotFoundError, FileExistsError, NotADirectoryError, IsADirectoryError):
+        pass
     except OSError as e:
-        if e.errno not in (errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.ENOTDIR, errno.EISDIR):
+        if e.errno != errno.ENOTEMPTY:
             raise
 
 

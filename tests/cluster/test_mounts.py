@@ -2,6 +2,7 @@
 
 Node 1 uses all that the kernel has. Node 2 imitates Debian's Linux 6.1 and 6.12, and node 3 an
 early 6.1, which cannot expire names."""
+import collections
 import contextlib
 import errno
 import json
@@ -14,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import at_most, eq
+from service import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
 from test_inotify import stop_herald
 
@@ -303,23 +305,27 @@ def mounts_survive_a_switch_split_over_two_nodes(c):
 def mounts_survive_random_work(c):
     """All nodes rename, exchange, make and remove a few names in two parents. Two of these are the
     services' directories, which are never empty and so cannot be removed or replaced."""
+    def inodes_on(node):
+        paths = {name: c.mnt(node) / 'random' / name for name in RANDOM_NAMES}
+        return {path.stat().st_ino: name for name, path in paths.items() if path.exists()}
     prepare(c, 'random')
     tops = ('p/a', 'q/b')
+    errors = collections.Counter()
     with contextlib.ExitStack() as stack:
-        parts = [services(stack, c, 'random/' + top) for top in tops]
-        inodes = [os.stat(c.mnt(1) / 'random' / top).st_ino for top in tops]
-        workers = [Part(stack, c, n, 'repeat', 'random_step', '/mnt/random',
-                        4000 if LONG else 5 * ROUNDS) for n in ALL]
-        for worker in workers:
-            worker.signal()
-        errors = [worker.result() for worker in workers]
-        c.notes.append('errors: %s' % errors)
-        eq([set(e) - {'ESTALE'} for e in errors], [set()] * 3, 'errors')
-        places = [{path.stat().st_ino: str(path.relative_to(c.mnt(n)))
-                   for path in c.mnt(n).glob('random/*/*')} for n in ALL]
-        eq(places, [places[0]] * 3)
-        for ino, service in zip(inodes, parts):
-            are_intact(service, places[0][ino])
+        parts = {top: services(stack, c, 'random/' + top) for top in tops}
+        before = inodes_on(1)
+        for burst in range(80 if LONG else ROUNDS // 20):
+            workers = [Part(stack, c, n, 'repeat', 'random_step', '/mnt/random', 50) for n in ALL]
+            for worker in workers:
+                worker.signal()
+            for worker in workers:
+                errors.update(worker.result())
+            after = [inodes_on(n) for n in ALL]
+            eq(after, [after[0]] * 3, 'after burst %d' % burst)
+        c.notes.append('errors: %s' % dict(errors))
+        eq(set(errors) - {'ESTALE'}, set(), 'errors')
+        for ino, top in before.items():
+            are_intact(parts[top], 'random/' + after[0][ino])
 
 
 def mounts_survive_exchanges_beside_writers(c):
@@ -437,4 +443,4 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     mounts_follow_moves_that_pile_up, mounts_survive_racing_moves,
     mounts_survive_exchanges_beside_writers, mounts_move_into_new_directories,
     mounts_survive_a_swap_and_a_return, mounts_survive_moves_onto_a_name_being_removed,
-    mounts_survive_a_switch_split_over_two_nodes)]
+    mounts_survive_a_switch_split_over_two_nodes, mounts_survive_random_work)]

@@ -25,13 +25,13 @@
 
 #define REPLAY_NAMES 2u
 
-enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE };
+enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE, REPLAY_PARKED /* a directory itself, under a name that it keeps */ };
 struct replay_name {
         uint64_t dir;
         const char *name;
         size_t len;
         enum replay_face face;
-        uint64_t ino; /* REPLAY_INODE */
+        uint64_t ino; /* REPLAY_INODE, REPLAY_PARKED */
         uint64_t seq; /* of the change, if it moves a directory */
 };
 
@@ -51,6 +51,11 @@ void fuse_replay_enable(struct fuse_edge *e, bool enabled);
 void fuse_replay_reached(struct fuse_edge *e, uint64_t seq);
 /* Where the kernel has a directory whose move waits for its replay. False: none of its moves does. */
 bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]);
+/* The caller has found the directory `ino` under this name, so the kernel has it nowhere else. `stamp`: from before the call. */
+uint64_t fuse_replay_stamp(struct fuse_edge *e);
+void fuse_replay_placed(struct fuse_edge *e, uint64_t ino, uint64_t dir, const char *name, uint64_t stamp);
+/* Invalidates the name of a parked directory that was removed. */
+void fuse_replay_drop(struct fuse_edge *e, uint64_t dir, const char *name);
 /* Whether this kernel's own change moves such a directory. The replays would take it back, so that change must be replayed after them. */
 bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *changes);
 uint32_t fuse_edge_device(const struct fuse_edge *e); /* as fdinfo's sdev: major << 20 | minor */
