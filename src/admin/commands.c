@@ -170,7 +170,7 @@ static void no_setting(struct ctl_call *c, const char *name) {
                 nearest_offer(&near, name, m[i].name);
         (void)log_quote(name, strlen(name), quoted, sizeof(quoted));
         if (options_find(name) && !mount_setting_find(options_find(name)->name))
-                ctl_call_fail(c, CTL_USAGE, "%s needs a restart: change it in this node's configuration file", quoted);
+                ctl_call_fail(c, CTL_USAGE, "%s is an option in this node's configuration file; changing it needs a restart", quoted);
         else if (near.name)
                 ctl_call_fail(c, CTL_USAGE, "unknown setting %s; did you mean \"%s\"?", quoted, near.name);
         else

@@ -318,6 +318,7 @@ static errint_t start_edge(struct daemon *d, struct fault *f) {
                 return fault_set(f, 1, error, "%s", reason[0] ? reason : strerror(-error));
         atomic_store(&d->edge, edge);
         daemon_guard_mount(d);
+        fuse_edge_load_root(edge);
         /* What was asked between the first request and this line is not known to hook_invalidate. */
         fuse_edge_invalidate_all(edge, nothing_invalidated, NULL);
         return 0;

@@ -13,6 +13,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define INIT_TIMEOUT_MS 10000
@@ -369,6 +370,11 @@ bool fuse_edge_knows(const struct fuse_edge *e, uint64_t ino) {
 
 void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint64_t seq), void *ctx) {
         notify_all(e->notify, done, ctx);
+}
+
+void fuse_edge_load_root(const struct fuse_edge *e) {
+        struct stat st;
+        (void)stat(e->mountpoint, &st); /* else the first caller asks */
 }
 
 unsigned fuse_edge_max_write(const struct fuse_edge *e) {

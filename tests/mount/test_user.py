@@ -91,6 +91,16 @@ def mount_write_stop_and_mount_again(t):
     wait_until(lambda: process_state(status['pid']) is None, 100, 'the end of the daemon')
 
 
+@test
+def the_kernel_has_the_roots_mode_when_the_daemon_is_ready(t):
+    """It discards attributes that race with an invalidation, and until it has any, denies access."""
+    home = Home(t)
+    home.must('coteried', '--standalone', '--db', 'tree.db', 'mnt')
+    mode = home.must('stat', '--cached=always', '-c', '%a', 'mnt')
+    home.must('coterie', 'stop')
+    eq(mode, '755\n')
+
+
 def survive_kill_and_busy_stop(home):
     status = home.start()
     home.must('sh', '-c', 'echo kept >mnt/f')

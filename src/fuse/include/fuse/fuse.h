@@ -57,4 +57,7 @@ struct fuse_kernel_features {
         bool expire, prune; /* FUSE_EXPIRE_ONLY, FUSE_NOTIFY_PRUNE */
 };
 struct fuse_kernel_features fuse_edge_features(const struct fuse_edge *e);
+/* The kernel starts with a root of mode 0, and discards attributes that race with an invalidation: the first caller would get EACCES. This
+ * makes a request of the mount, so call it once the guardian can abort that. */
+void fuse_edge_load_root(const struct fuse_edge *e);
 unsigned fuse_edge_max_write(const struct fuse_edge *e);
