@@ -54,8 +54,10 @@ enum retry_risk retries_held(struct retries *r, uint64_t dir, int32_t pid, uint6
         if (t) {
                 risk = t->was_held || t->looked_ns != 0 ? RETRY_SECOND : RETRY_NEEDLESS;
                 t->was_held = true;
-                t->walks_ns = 0;
         }
+        for (t = r->all; t < r->all + RETRIES_MAX; t++) /* also one that has expired meanwhile */
+                if (t->pid == pid)
+                        t->walks_ns = 0;
         const struct opened *o = &r->opened[(uint32_t)pid % OPENED_SLOTS];
         if (pid != 0 && o->pid == pid && o->dir == dir)
                 risk = RETRY_NEEDLESS;
@@ -127,9 +129,11 @@ static bool is_walking(const struct retry *t, uint64_t now_ns) {
         return t->walks_ns != 0 && now_ns < t->walks_ns + RETRY_WALK_NS;
 }
 
+/* Before its lookup it is either walking or held in a pause. */
 static bool is_running(const struct retry *t, uint64_t now_ns) {
-        return now_ns < t->restarted_ns + RETRY_WALK_NS &&
-               (t->looked_ns == 0 || now_ns < t->looked_ns + RETRY_REST_NS);
+        if (t->looked_ns != 0)
+                return now_ns < t->looked_ns + RETRY_REST_NS;
+        return now_ns < t->restarted_ns + RETRY_NS && (t->walks_ns == 0 || is_walking(t, now_ns));
 }
 
 static bool any(struct retries *r, uint64_t dir, uint64_t now_ns,

@@ -59,6 +59,25 @@ START_TEST(a_second_try_is_waited_for_until_its_lookup) {
 }
 END_TEST
 
+START_TEST(a_second_try_runs_for_as_long_as_it_is_held) {
+        const uint64_t late = T0 + 2 * RETRY_WALK_NS;
+        retries_restarted(r, DIR, PID, T0);
+        (void)retries_held(r, DIR, PID, T0 + 1);
+        ck_assert(retries_running(r, DIR, late));
+        retries_released(r, PID, T0 + 1, late);
+        ck_assert(retries_running(r, DIR, late + 1));
+        ck_assert(!retries_running(r, DIR, late + RETRY_WALK_NS));
+}
+END_TEST
+
+START_TEST(a_held_thread_is_not_walking_even_after_its_retry_has_expired) {
+        retries_restarted(r, DIR, PID, T0);
+        retries_released(r, PID, T0 + 1, T0 + RETRY_NS);
+        (void)retries_held(r, DIR, PID, T0 + RETRY_NS + 1);
+        ck_assert(!retries_walking(r, DIR, T0 + RETRY_NS + 2));
+}
+END_TEST
+
 Suite *suite_retries(void) {
         Suite *s = suite_create("retries");
         TCase *c = tcase_create("retries");
@@ -66,6 +85,8 @@ Suite *suite_retries(void) {
         tcase_add_test(c, a_second_try_may_hold_the_lock_after_its_path_walk);
         tcase_add_test(c, a_thread_with_the_directory_open_comes_last);
         tcase_add_test(c, a_second_try_is_waited_for_until_its_lookup);
+        tcase_add_test(c, a_second_try_runs_for_as_long_as_it_is_held);
+        tcase_add_test(c, a_held_thread_is_not_walking_even_after_its_retry_has_expired);
         suite_add_tcase(s, c);
         return s;
 }
