@@ -105,7 +105,8 @@ void dentries_op_end(struct dentry_op *op, errint_t error);
 bool dentries_op_grant(struct dentry_op *op, struct dentry_value value);
 
 /* An invalidation waits in the kernel for the directory's lock, and cannot be taken back. It would
- * hit a directory that a local rename moves to the name meanwhile, so the two exclude each other.
+ * hit a directory that a local rename moves to the name meanwhile. So none begins while a rename
+ * involves both the name and a directory.
  * `since`: the clock before the decision to invalidate. False: wait for the lock, and decide again.
  * Otherwise `send` must stay valid until dentries_send_end. */
 struct dentry_send {
@@ -114,8 +115,8 @@ struct dentry_send {
 };
 bool dentries_send_begin(struct dentries *d, struct dentry_send *send, uint64_t since);
 void dentries_send_end(struct dentries *d, struct dentry_send *send);
-/* Whether the rename `op` must not succeed for that reason. A table that is not shared does not
- * know directories, and says so of any rename. */
+/* Whether one under way would hit a directory that the rename `op` moves. A table that is not
+ * shared does not know directories, and says so of any rename. */
 bool dentries_op_would_be_hit(const struct dentry_op *op);
 
 /* Returns whether this handle of a directory may cache the listing. */

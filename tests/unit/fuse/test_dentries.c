@@ -25,6 +25,18 @@ static bool has(const char *name) {
         return dentries_get(table, dentry_name(DIR, name), &value);
 }
 
+static struct dentry_value value_of(const char *name) {
+        struct dentry_value value;
+        ck_assert(dentries_get(table, dentry_name(DIR, name), &value));
+        return value;
+}
+
+static void grant_directory(const char *name, uint64_t ino) {
+        ck_assert(dentries_grant(table, dentry_name(DIR, name),
+                                 (struct dentry_value){.ino = ino, .is_dir = true},
+                                 dentries_clock(table)));
+}
+
 static void count(void *ctx, struct dentry_name name, struct dentry_value value) {
         (void)name, (void)value;
         ++*(unsigned *)ctx;
@@ -172,8 +184,7 @@ END_TEST
 
 START_TEST(an_invalidation_and_the_rename_of_a_directory_exclude_each_other) {
         struct dentry_send send = {.name = dentry_name(DIR, "x")};
-        ck_assert(dentries_grant(table, dentry_name(DIR, "d"),
-                                 (struct dentry_value){.ino = 9, .is_dir = true}, 0));
+        grant_directory("d", 9);
         ck_assert(grant("file", 10));
 
         ck_assert(dentries_send_begin(table, &send, dentries_clock(table)));
@@ -204,6 +215,31 @@ START_TEST(an_invalidation_and_the_rename_of_a_directory_exclude_each_other) {
 }
 END_TEST
 
+START_TEST(a_refused_rename_leaves_its_names_as_they_were) {
+        grant_directory("a", 8);
+        grant_directory("b", 9);
+        dentries_op_end(begin(DENTRY_RENAME, "a", "b"), -ENOTEMPTY);
+        dentries_op_end(begin(DENTRY_EXCHANGE, "a", "b"), -ESTALE);
+        dentries_op_end(begin(DENTRY_RENAME, "a", "c"), -ESTALE);
+        ck_assert(!value_of("a").unsure && !value_of("b").unsure && !has("c"));
+}
+END_TEST
+
+START_TEST(a_placed_directory_has_left_its_older_names) {
+        grant_directory("old", 9);
+        grant_directory("other", 8);
+        ck_assert(grant("here", 0));
+        uint64_t stamp = dentries_last_stamp(table);
+        grant_directory("here", 9);
+        grant_directory("later", 9);
+        ck_assert(value_of("here").unsure);
+        dentries_placed(table, dentry_name(DIR, "here"), 9, stamp);
+        ck_assert(value_of("old").ino == 0 && value_of("old").unsure);
+        ck_assert(value_of("here").ino == 9 && !value_of("here").unsure);
+        ck_assert(value_of("later").ino == 9 && value_of("other").ino == 8);
+}
+END_TEST
+
 Suite *suite_dentries(void) {
         Suite *s = suite_create("dentries");
         TCase *c = tcase_create("dentries");
@@ -214,6 +250,8 @@ Suite *suite_dentries(void) {
         tcase_add_test(c, a_directory_without_a_lifetime_is_recorded_as_unsure);
         tcase_add_test(c, a_standalone_node_records_only_unknown_outcomes);
         tcase_add_test(c, an_invalidation_and_the_rename_of_a_directory_exclude_each_other);
+        tcase_add_test(c, a_refused_rename_leaves_its_names_as_they_were);
+        tcase_add_test(c, a_placed_directory_has_left_its_older_names);
         tcase_add_test(c, the_table_is_bounded);
         tcase_add_loop_test(c, a_saved_table_loads_whole_or_fails, 1, 6);
         suite_add_tcase(s, c);

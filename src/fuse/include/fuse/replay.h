@@ -5,7 +5,8 @@
  * replay is under way the names it is about have a face for the caller alone:
  * - a name that is to appear is shown to be missing, and what is then created is a decoy: an inode that exists for the caller only;
  * - a name that has gone is shown as a decoy, which is then removed or renamed;
- * - the inode itself, where somebody watches it: for one that has gone for good, or moves.
+ * - the inode itself, where somebody watches it: for one that has gone for good, or moves;
+ * - a directory itself under a name that the tree does not have, where it then stays: it is parked.
  * Decoys have no links and no time to live: the kernel forgets them as soon as the caller lets go, and everybody else who comes by the
  * name asks again and is told the truth. No attribute, page or count of a real inode is touched.
  *
@@ -25,7 +26,7 @@
 
 #define REPLAY_NAMES 2u
 
-enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE, REPLAY_PARKED /* a directory itself, under a name that it keeps */ };
+enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE, REPLAY_PARKED };
 struct replay_name {
         uint64_t dir;
         const char *name;
