@@ -123,7 +123,7 @@ static bool is_removed_later(struct notify *n, const struct task *t, uint64_t di
         bool later = false;
         (void)pthread_mutex_lock(&n->lock);
         for (const struct task *u = t->next; u && !later; u = u->next)
-                later = u->removed == dir && dentry_name_equal(task_name(u), task_name(t));
+                later = u->job == NAME_CHANGED && u->removed == dir && dentry_name_equal(task_name(u), task_name(t));
         (void)pthread_mutex_unlock(&n->lock);
         return later;
 }
@@ -166,8 +166,6 @@ static bool invalidate(struct notify *n, struct slot *slot, struct task *t) {
                         return true;
                 if (waits_for_replay(n, t, cached.ino))
                         return false;
-                if (moved && t->job == NAME_CHANGED && t->removed != cached.ino)
-                        return true; /* by a local rename, which the kernel is about to apply */
         }
         bool drop = (differs && !moved) || !n->edge->expire;
         errint_t r = send_name(n, slot, name, drop);

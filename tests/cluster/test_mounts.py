@@ -243,6 +243,22 @@ def mounts_follow_moves_that_pile_up(c):
             are_intact(parts, '%s/%s' % (top, end))
 
 
+def a_late_replay_leaves_no_stale_name(c):
+    """The directory is moved, removed and replaced by a file before its move is replayed."""
+    prepare(c, 'late')
+    here, others = c.mnt(1) / 'late', (2, 3)
+    os.mkdir(here / 'first')
+    for old, new in (('first', 'a'), ('a', 'b')):  # starts the heralds
+        eq([os.path.isdir(c.mnt(n) / 'late' / old) for n in others], [True] * 2)
+        os.rename(here / old, here / new)
+    eq([os.path.isdir(c.mnt(n) / 'late/b') for n in others], [True] * 2)
+    with late_heralds(c, others):
+        os.rename(here / 'b', here / 'c')
+        os.rmdir(here / 'c')
+        c.write(1, 'late/c', 'a file')
+    eq([c.read(n, 'late/c') for n in ALL], ['a file'] * 3)
+
+
 def mounts_survive_racing_moves(c):
     """All nodes try to rename the directory at once. A call that loses twice gets ESTALE."""
     prepare(c, 'race')
@@ -443,4 +459,5 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     mounts_follow_moves_that_pile_up, mounts_survive_racing_moves,
     mounts_survive_exchanges_beside_writers, mounts_move_into_new_directories,
     mounts_survive_a_swap_and_a_return, mounts_survive_moves_onto_a_name_being_removed,
-    mounts_survive_a_switch_split_over_two_nodes, mounts_survive_random_work)]
+    mounts_survive_a_switch_split_over_two_nodes, mounts_survive_random_work,
+    a_late_replay_leaves_no_stale_name)]
