@@ -452,6 +452,23 @@ bool dentries_is_renamed(struct dentries *d, struct dentry_name name) {
         return renamed_to(d, &key) != NULL;
 }
 
+void dentries_old_name(struct dentries *d, uint64_t ino, dentries_fn fn, void *ctx) {
+        LOCK_SCOPE(d);
+        for (const GList *l = d->renames.head; l; l = l->next) {
+                const struct dentry_op *op = l->data;
+                const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
+                if (from && from->value.ino == ino)
+                        report(from, fn, ctx);
+                else if (op->kind == DENTRY_EXCHANGE && to && to->value.ino == ino)
+                        report(to, fn, ctx);
+        }
+}
+
+uint64_t dentries_directory_renamed(struct dentries *d) {
+        LOCK_SCOPE(d);
+        return d->directory_renamed;
+}
+
 struct dentry_name dentries_op_name(const struct dentry_op *op) {
         return op->from.name;
 }

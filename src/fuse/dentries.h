@@ -99,6 +99,10 @@ struct dentry_op;
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
                                     struct dentry_name name, struct dentry_name to, int32_t pid);
 bool dentries_is_renamed(struct dentries *d, struct dentry_name name); /* by such a request */
+/* Calls `fn` with the old name of the directory `ino`, if such a request renames it. */
+void dentries_old_name(struct dentries *d, uint64_t ino, dentries_fn fn, void *ctx);
+/* The clock when the last such request that involved a directory ended. */
+uint64_t dentries_directory_renamed(struct dentries *d);
 struct dentry_name dentries_op_name(const struct dentry_op *op);
 /* Both end the request, before its reply is written, and free `op`. */
 void dentries_op_end(struct dentry_op *op, errint_t error);

@@ -207,17 +207,37 @@ bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *chan
         return overtaken;
 }
 
+struct old_name {
+        uint64_t dir; /* 0: none */
+        char text[LIMIT_NAME + 1];
+};
+
+static void keep_name(void *ctx, struct dentry_name name, struct dentry_value value) {
+        struct old_name *old = ctx;
+        (void)value;
+        old->dir = name.dir;
+        memcpy(old->text, name.text, name.len);
+        old->text[name.len] = '\0';
+}
+
 bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
                           char ret_name[LIMIT_NAME + 1]) {
         struct notify *n = e->notify;
+        struct old_name old = {0};
         moved_wait_for_tasks(e, ino);
+        dentries_old_name(e->dentries, ino, keep_name, &old);
         (void)pthread_mutex_lock(&n->lock);
-        const struct task *t = first_move(n, ino);
-        if (t) {
-                *ret_dir = t->ino;
-                memcpy(ret_name, t->name, t->name_len);
-                ret_name[t->name_len] = '\0';
-        }
+        const struct task *t = old.dir == 0 ? first_move(n, ino) : NULL;
+        if (t)
+                keep_name(&old, task_name(t), (struct dentry_value){0});
         (void)pthread_mutex_unlock(&n->lock);
-        return t != NULL;
+        if (old.dir == 0)
+                return false;
+        *ret_dir = old.dir;
+        memcpy(ret_name, old.text, sizeof(old.text));
+        return true;
+}
+
+uint64_t fuse_replay_path_version(struct fuse_edge *e) {
+        return dentries_directory_renamed(e->dentries);
 }

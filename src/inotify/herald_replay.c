@@ -11,6 +11,7 @@
 #define TRIES      8u /* of a name that others look at */
 #define BUSY_TRIES 3u
 #define PARK_TRIES 64u /* while a lock that moving a directory takes is not free; about a second */
+#define PATH_TRIES 64u /* while local renames change the path */
 #define PATIENT    4u /* tries from which on a name that is looked at all the time counts as unused */
 #define PAUSE_NS   500000L
 
@@ -118,6 +119,22 @@ static errint_t try_once(struct herald *h, const struct replay_name *names, size
         return seen == -EAGAIN ? seen : h->answer.error < 0 ? h->answer.error : seen;
 }
 
+/* The paths are chosen anew for each call: a local rename of a directory above can come between. */
+static errint_t try_by_path(struct herald *h, const struct replay_name *names, size_t n, bool patient, size_t *ret_busy) {
+        struct herald_command *m = &h->command;
+
+        for (unsigned i = 0;; i++) {
+                uint64_t version = fuse_replay_path_version(h->config.edge);
+                errint_t error = path_of(h, m->dir, m->path);
+                if (error == 0 && n == 2)
+                        error = path_of(h, m->to_dir, m->to_path);
+                if (error == 0)
+                        error = try_once(h, names, n, patient, ret_busy);
+                if ((error != -ENOENT && error != -ESTALE) || version == fuse_replay_path_version(h->config.edge) || i == PATH_TRIES)
+                        return error;
+        }
+}
+
 static void pause_briefly(unsigned tries) {
         long ns = PAUSE_NS << MIN_OF(tries, 5u);
         (void)nanosleep(&(struct timespec){.tv_nsec = ns}, NULL);
@@ -131,7 +148,7 @@ static errint_t insist(struct herald *h, const struct replay_name *names, size_t
         for (unsigned i = 0; i < TRIES && !atomic_load(&h->stop); i++) {
                 if (i > 0)
                         pause_briefly(i - 1);
-                error = try_once(h, names, n, i >= PATIENT, ret_busy);
+                error = try_by_path(h, names, n, i >= PATIENT, ret_busy);
                 if (error == -EBUSY && i + 1 >= BUSY_TRIES)
                         break;
                 /* EEXIST, ENOENT: the kernel knew better; what it knew has been expired meanwhile, or will be. */
@@ -233,7 +250,7 @@ errint_t herald_park(struct herald *h, uint64_t ino, const struct herald_place *
         if (error < 0)
                 return error;
         for (unsigned i = 0;; i++) {
-                error = try_once(h, &parked, 1, true, &busy);
+                error = try_by_path(h, &parked, 1, true, &busy);
                 if (error != -ESTALE || i == PARK_TRIES || atomic_load(&h->stop))
                         return error;
                 pause_briefly(i);

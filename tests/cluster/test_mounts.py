@@ -318,6 +318,30 @@ def mounts_survive_a_switch_split_over_two_nodes(c):
         are_intact(parts[1], 'switch/new')
 
 
+def mounts_survive_moves_at_two_levels(c):
+    """Node 3 replays moves inside a directory while its own rename of that waits for node 2: the
+    tree has the new name by then, and its kernel the old one."""
+    prepare(c, 'levels')
+    inside, outside = c.mnt(1) / 'levels/old', c.mnt(3) / 'levels'
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        parts = services(stack, c, 'levels/old/a')
+        os.rename(inside / 'a', inside / 'b')  # starts the heralds
+        eq([os.listdir(c.mnt(n) / 'levels/old') for n in ALL], [['b']] * 3)
+        with contextlib.ExitStack() as stopped:
+            with late_heralds(c, [3]):
+                os.rename(inside / 'b', inside / 'c')
+                os.rename(inside / 'c', inside / 'd')
+                c.script('stop', 2, 'daemon')
+                stopped.callback(c.script, 'cont', 2, 'daemon')
+                outer = pool.submit(os.rename, outside / 'old', outside / 'new')
+                c.wait(lambda: (c.mnt(1) / 'levels/new').exists(), HANGS, 'the rename is applied')
+            time.sleep(1)  # long enough for replays that cannot succeed to give up
+        outer.result()
+        eq([[(c.mnt(n) / 'levels/new' / name).exists() for name in 'bcd'] for n in ALL],
+           [[False, False, True]] * 3)
+        are_intact(parts, 'levels/new/d')
+
+
 def mounts_survive_random_work(c):
     """All nodes rename, exchange, make and remove a few names in two parents. Two of these are the
     services' directories, which are never empty and so cannot be removed or replaced."""
@@ -460,4 +484,4 @@ TESTS = [(test, 1200 if LONG else 200) for test in (
     mounts_survive_exchanges_beside_writers, mounts_move_into_new_directories,
     mounts_survive_a_swap_and_a_return, mounts_survive_moves_onto_a_name_being_removed,
     mounts_survive_a_switch_split_over_two_nodes, mounts_survive_random_work,
-    a_late_replay_leaves_no_stale_name)]
+    a_late_replay_leaves_no_stale_name, mounts_survive_moves_at_two_levels)]

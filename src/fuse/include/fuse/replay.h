@@ -50,8 +50,9 @@ errint_t fuse_replay_end(struct fuse_edge *e);
  * fuse_replay_reached says that the moves up to its `seq` were replayed or given up. So the kernel moves it with its mounts. */
 void fuse_replay_enable(struct fuse_edge *e, bool enabled);
 void fuse_replay_reached(struct fuse_edge *e, uint64_t seq);
-/* Where the kernel has a directory whose move waits for its replay. False: none of its moves does. */
+/* Where the kernel has a directory whose move waits for its replay, or for the reply to a local rename. False: none does. */
 bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]);
+uint64_t fuse_replay_path_version(struct fuse_edge *e); /* changes when a rename in this kernel may have changed a directory's path */
 /* The caller has found the directory `ino` under this name, so the kernel has it nowhere else. `stamp`: from before the call. */
 uint64_t fuse_replay_stamp(struct fuse_edge *e);
 void fuse_replay_placed(struct fuse_edge *e, uint64_t ino, uint64_t dir, const char *name, uint64_t stamp);
