@@ -7,6 +7,7 @@ import contextlib
 import errno
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from pathlib import Path
 from harness import at_most, eq
 from service import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
-from test_inotify import stop_herald
+from test_inotify import herald_of, stop_herald
 
 ALL = (1, 2, 3)
 HANGS = 60
@@ -327,12 +328,15 @@ def mounts_survive_moves_at_two_levels(c):
         parts = services(stack, c, 'levels/old/a')
         os.rename(inside / 'a', inside / 'b')  # starts the heralds
         eq([os.listdir(c.mnt(n) / 'levels/old') for n in ALL], [['b']] * 3)
+        # Signalled directly, because a herald that stands still for 5 s is replaced.
+        status = Path('/proc/%d/status' % herald_of(c, 2)[1]).read_text()
+        daemon = int(re.search(r'^PPid:\s(\d+)', status, re.M)[1])
         with contextlib.ExitStack() as stopped:
             with late_heralds(c, [3]):
                 os.rename(inside / 'b', inside / 'c')
                 os.rename(inside / 'c', inside / 'd')
-                c.script('stop', 2, 'daemon')
-                stopped.callback(c.script, 'cont', 2, 'daemon')
+                os.kill(daemon, signal.SIGSTOP)
+                stopped.callback(os.kill, daemon, signal.SIGCONT)
                 outer = pool.submit(os.rename, outside / 'old', outside / 'new')
                 c.wait(lambda: (c.mnt(1) / 'levels/new').exists(), HANGS, 'the rename is applied')
             time.sleep(1)  # long enough for replays that cannot succeed to give up
