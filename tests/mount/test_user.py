@@ -93,7 +93,7 @@ def mount_write_stop_and_mount_again(t):
 
 @test
 def the_kernel_has_the_roots_mode_when_the_daemon_is_ready(t):
-    """It discards attributes that race with an invalidation, and until it has any, denies access."""
+    """It discards attributes that race with an invalidation, and denies access without any."""
     home = Home(t)
     home.must('coteried', '--standalone', '--db', 'tree.db', 'mnt')
     mode = home.must('stat', '--cached=always', '-c', '%a', 'mnt')
