@@ -3,6 +3,7 @@ project(coterie VERSION 0.2.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(CoterieCompiler)   # language level, warnings, sanitizers
+include(CoterieOptimize)   # coterie_optimize(): link-time optimization of the daemons
 include(CoterieLayers)     # coterie_library(): one folder, one library, one public include directory
 include(CoterieFuzz)       # coterie_fuzz(): one source, a fuzzer and a test that replays its corpus
 include(CoterieLint)       # the targets lint and tidy

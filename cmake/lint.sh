@@ -41,7 +41,7 @@ for entry in json.load(open(sys.argv[2] + '/compile_commands.json')):
         del words[0]  # the compiler and what stands before it
     at = words.index('-o')
     del words[at:at + 2]
-    words = [w for w in words if w not in ('-MD', '-c') and not w.startswith('-fsanitize') and not w.startswith('-fno-sanitize')]
+    words = [w for w in words if w not in ('-MD', '-c', '-ffat-lto-objects') and not w.startswith('-fsanitize') and not w.startswith('-fno-sanitize')]
     for word in ('-MT', '-MF'):
         if word in words:
             at = words.index(word)

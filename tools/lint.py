@@ -18,6 +18,7 @@ LINTERS = ('clang-format', 'clang-tidy', 'flake8', 'mypy', 'shellcheck')
 CLANG_FORMAT, CLANG_TIDY = 'clang-format-19', 'clang-tidy-19'
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
 SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=10000')
+IGNORE_GCC_FLAGS = ('-Wno-ignored-optimization-argument',)  # such as -ffat-lto-objects
 
 
 def language(path: Path) -> str | None:
@@ -91,11 +92,12 @@ def main() -> int:
     chosen = options.only or LINTERS
     if 'clang-tidy' in chosen and not Path(build, 'compile_commands.json').exists():
         sys.exit(f'lint.py: {build} has no compile_commands.json; run cmake -B {build} -G Ninja')
-    bound = [] if options.deep else [f'--extra-arg={word}' for word in SHORT_ANALYSIS]
+    words = IGNORE_GCC_FLAGS + (() if options.deep else SHORT_ANALYSIS)
+    extra = [f'--extra-arg={word}' for word in words]
     linters = {
         'clang-format': ([CLANG_FORMAT, '--dry-run', '-Werror'], files['c']),
         # Headers are checked by themselves, so exempt headers raise nothing where included.
-        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', build, *bound], files['c']),
+        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', build, *extra], files['c']),
         'flake8': (['flake8'], files['python']),
         # Exempt modules have no annotations, but new code may import and call them.
         'mypy': (['mypy', '--strict', '--allow-untyped-calls', '--follow-imports=silent',

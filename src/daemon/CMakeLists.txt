@@ -4,6 +4,7 @@ target_compile_definitions(coterie_daemon PUBLIC COTERIE_VERSION="${PROJECT_VERS
 # main() in a folder of its own, so that tests can link all the rest.
 add_executable(coteried bin/main.c)
 target_link_libraries(coteried PRIVATE coterie_daemon)
+coterie_optimize(coteried)
 add_executable(mount.coterie bin/mount_coterie.c)
 target_link_libraries(mount.coterie PRIVATE coterie_base coterie_config PkgConfig::JANSSON)
 # For the type that findmnt shows.

@@ -6,6 +6,7 @@ coterie_library(profile USES base core store net fs config engine admin daemon p
 
 add_executable(coteried-pmxcfs bin/main.c)
 target_link_libraries(coteried-pmxcfs PRIVATE coterie_profile)
+coterie_optimize(coteried-pmxcfs)
 install(TARGETS coteried-pmxcfs DESTINATION ${CMAKE_INSTALL_SBINDIR} COMPONENT pmxcfs)
 
 set(unit systemd/coterie-pmxcfs.service)

@@ -331,7 +331,7 @@ struct repl_effect *repl_effect(struct repl *r, enum repl_effect_kind kind);
 void *repl_scrap(struct repl *r, size_t n);      /* memory until the next step */
 void repl_hold(struct repl *r, struct opbuf *b); /* takes the reference; dropped in the next step */
 void repl_free_later(struct repl *r, void *p);
-void repl_log(struct repl *r, int level, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void repl_log(struct repl *r, int level, const char *fmt, ...) __attribute__((cold, format(printf, 3, 4)));
 void repl_fail(struct repl *r, const char *why); /* leaves the group for ever */
 uint64_t repl_ack_timeout(const struct repl *r);
 

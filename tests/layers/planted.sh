@@ -21,13 +21,17 @@ complain() {
 
 # --- symbols ----------------------------------------------------------------------------------------------------------------------
 
+# As in the libraries, where the compiler can.
+lto=(-flto -ffat-lto-objects)
+"$cc" --version | grep -q 'Free Software Foundation' || lto=()
+
 # purity_says WANT NAME: NAME.c, from stdin, joins a copy of the archive. WANT: "pass", or a pattern
 # of the symbol that purity.sh must name.
 purity_says() {
   local want=$1 name=$2 out status=0
   checks=$((checks + 1))
   cat >"$work/$name.c"
-  "$cc" -std=gnu17 -O1 -w -fno-builtin -c "$work/$name.c" -o "$work/$name.o"
+  "$cc" -std=gnu17 -O1 -w -fno-builtin "${lto[@]}" -c "$work/$name.c" -o "$work/$name.o"
   cp "$core" "$work/libcopy.a"
   ar q "$work/libcopy.a" "$work/$name.o" 2>/dev/null
   out=$("$here/purity.sh" "$here/purity.allow" "$work/libcopy.a" 2>&1) || status=$?

@@ -7,13 +7,15 @@ set -euo pipefail
 export LC_ALL=C
 allow=$1
 shift
-nm=${NM:-nm}
+# With a target named, nm reads the machine code. It would otherwise list the intermediate code for link-time optimization, without
+# static variables and without calls of built-in functions.
+nm=("${NM:-nm}" --target=default)
 
 for archive in "$@"; do
   [[ -s $archive ]] || { echo "purity: no archive $archive" >&2; exit 2; }
 done
 # "ARCHIVE[OBJECT]: SYMBOL TYPE ..." per symbol; nm says on stderr when an object has none, which is no fault.
-symbols=$("$nm" -A -P "$@" 2>/dev/null)
+symbols=$("${nm[@]}" -A -P "$@" 2>/dev/null)
 [[ -n $symbols ]] || { echo "purity: nm shows no symbols" >&2; exit 2; }
 
 bad=0
@@ -32,7 +34,7 @@ done <<<"$outside"
 
 # The section tells what may be written; nm's letter does not: constant tables of pointers (.data.rel.ro) count as "d". Names that
 # begin with two underscores come from the compiler's instrumentation.
-writable=$("$nm" -A -f sysv "$@" 2>/dev/null | awk -F'|' '
+writable=$("${nm[@]}" -A -f sysv "$@" 2>/dev/null | awk -F'|' '
     { name = $1; sub(/^.*:/, "", name); where = $1; sub(/:[^:]*$/, ":", where); section = $7
       gsub(/[ \t]/, "", name); gsub(/[ \t]/, "", section)
       if ($4 !~ /OBJECT|TLS/ || name ~ /^__/) next

@@ -20,7 +20,7 @@ typedef int errint_t;
 #define MAX_OF(a, b) ((a) > (b) ? (a) : (b))
 
 /* Assertions that stay in release builds. PRE: what the caller owes. POST: what this function owes. Both abort. */
-_Noreturn void base_assert_fail(const char *what, const char *expr, const char *file, int line);
+__attribute__((cold)) _Noreturn void base_assert_fail(const char *what, const char *expr, const char *file, int line);
 #define PRE(cond) ((cond) ? (void)0 : base_assert_fail("precondition", #cond, __FILE__, __LINE__))
 #define POST(cond) ((cond) ? (void)0 : base_assert_fail("postcondition", #cond, __FILE__, __LINE__))
 #define UNREACHABLE() base_assert_fail("unreachable", "", __FILE__, __LINE__)

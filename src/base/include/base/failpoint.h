@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 errint_t failpoint_set(const char *spec); /* -EINVAL: the text is not understood; NULL or "" clears all */
-errint_t failpoint_check_(const char *name);
+errint_t failpoint_check_(const char *name) __attribute__((cold));
 extern _Atomic int failpoint_active_;
 /* 0, or the negative errno that the test wants here. */
 #define failpoint(name) (__builtin_expect(atomic_load_explicit(&failpoint_active_, memory_order_relaxed) != 0, 0) ? failpoint_check_(name) : 0)

@@ -12,7 +12,7 @@ typedef void (*log_sink_fn)(enum log_level level, const char *line, void *ctx);
 void log_set_sink(log_sink_fn sink, void *ctx); /* NULL: stderr, with the level's <N> prefix only when stderr is the journal */
 bool log_stderr_is_journal(void);
 void log_set_level(enum log_level level);
-void log_at(enum log_level level, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void log_at(enum log_level level, const char *fmt, ...) __attribute__((cold, format(printf, 2, 3)));
 #define log_error(...) log_at(LOG_LEVEL_ERROR, __VA_ARGS__)
 #define log_warning(...) log_at(LOG_LEVEL_WARNING, __VA_ARGS__)
 #define log_notice(...) log_at(LOG_LEVEL_NOTICE, __VA_ARGS__)

@@ -1,0 +1,26 @@
+# Link-time optimization of the daemons. A request passes through many small functions of several
+# layers, mostly with cold caches, so inlining across files saves processor time.
+#
+# The libraries hold both machine code and gcc's intermediate code. Only the daemons are linked from
+# the latter: for every test program it would multiply the build time.
+set(supported OFF)
+if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE MATCHES ^Rel AND NOT COTERIE_SANITIZE)
+  set(supported ON)
+endif()
+option(COTERIE_LTO "link-time optimization of the daemons (gcc, release builds)" ON)
+if(NOT supported)
+  set(COTERIE_LTO OFF)
+endif()
+
+add_compile_options(-fno-plt)
+if(COTERIE_LTO)
+  add_link_options($<IF:$<BOOL:$<TARGET_PROPERTY:COTERIE_LTO>>,-flto=auto,-fno-lto>)
+endif()
+
+# coterie_optimize(TARGET): a library of the daemons, or a daemon.
+function(coterie_optimize target)
+  if(COTERIE_LTO)
+    target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
+    set_target_properties(${target} PROPERTIES COTERIE_LTO ON)
+  endif()
+endfunction()
