@@ -11,6 +11,9 @@
 #define SAMPLED_FROM ((size_t)64 * 1024)
 #define SAMPLES      16u
 #define SAMPLE       1024u
+/* Sizes at which setting zstd up costs more than the bytes do. */
+#define COUNTED_FROM 512u
+#define COUNTED_TO   4096u
 
 struct contexts {
         ZSTD_CCtx *c;
@@ -59,6 +62,20 @@ static bool samples_shrink(struct contexts *x, const uint8_t *p, size_t n) {
         return !ZSTD_isError(ZSTD_compressCCtx(x->c, out, sizeof(in) - sizeof(in) / 64, in, sizeof(in), LEVEL));
 }
 
+/* Pearson's chi-squared test of the byte values: for random bytes, it is 255 with a standard deviation of 23. Text and repeated parts
+ * raise it, and counters lower it. Repeats of up to a fifth of otherwise random bytes can pass. */
+static bool looks_random(const uint8_t *p, size_t n) {
+        uint16_t counts[256] = {0};
+        size_t squares = 0;
+
+        for (size_t i = 0; i < n; i++)
+                counts[p[i]]++;
+        for (size_t i = 0; i < ARRAY_LEN(counts); i++)
+                squares += (size_t)counts[i] * counts[i];
+        size_t chi_squared = 256 * squares / n - n;
+        return chi_squared >= 255 - 2 * 23 && chi_squared <= 255 + 2 * 23;
+}
+
 static errint_t compress(struct contexts *x, const void *p, size_t n, uint8_t **ret, size_t *ret_len) {
         size_t most = n - MIN_OF(n, MAX_OF(n / 16, 1)); /* longer than this is not worth it */
         if (most == 0)
@@ -83,6 +100,8 @@ static errint_t compress(struct contexts *x, const void *p, size_t n, uint8_t **
 }
 
 errint_t compress_zstd(const void *p, size_t n, uint8_t **ret, size_t *ret_len) {
+        if (n >= COUNTED_FROM && n <= COUNTED_TO && looks_random(p, n))
+                return -ENODATA;
         CLEANUP(contexts_give) struct contexts x = contexts_take();
         return compress(&x, p, n, ret, ret_len);
 }

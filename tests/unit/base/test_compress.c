@@ -42,6 +42,26 @@ START_TEST(what_does_not_shrink_stays_raw) {
 }
 END_TEST
 
+/* Their byte values are spread about as evenly as those of random bytes, or more so. */
+START_TEST(small_contents_that_resemble_noise_still_shrink) {
+        uint8_t repeated[4096], counter[sizeof(repeated)], base64[sizeof(repeated)];
+        uint64_t seed = 5;
+        for (size_t n = 512; n <= sizeof(repeated); n += 37) {
+                for (size_t i = 0; i < n; i++) {
+                        repeated[i] = i < n - n / 3 ? (uint8_t)next_random(&seed) : repeated[i - n / 3];
+                        counter[i] = (uint8_t)i;
+                        base64[i] = (uint8_t)('0' + next_random(&seed) % 64);
+                }
+                const uint8_t *const contents[] = {repeated, counter, base64};
+                for (size_t i = 0; i < ARRAY_LEN(contents); i++) {
+                        cleanup_free uint8_t *packed = NULL;
+                        size_t len = 0;
+                        ck_assert_msg(compress_zstd(contents[i], n, &packed, &len) == 0, "kind %zu of %zu bytes", i, n);
+                }
+        }
+}
+END_TEST
+
 START_TEST(damage_is_refused) {
         enum { N = 3000 };
         size_t len;
@@ -129,6 +149,7 @@ static Suite *suite_compress(void) {
         const TTest *const tests[] = {
                 round_trip,
                 what_does_not_shrink_stays_raw,
+                small_contents_that_resemble_noise_still_shrink,
                 damage_is_refused,
                 other_kinds_of_frames_are_refused,
                 no_memory_is_an_error,

@@ -7,7 +7,7 @@
 enum content_form { FORM_RAW = 0, FORM_ZSTD = 1 };
 
 /* Compresses n bytes; *ret is malloc'ed. -ENODATA: does not shrink by at least n/16 (store it raw), or, from 64 KiB on, samples of it do
- * not shrink. -ENOMEM. */
+ * not shrink, or, up to 4 KiB, it looks random. -ENOMEM. */
 errint_t compress_zstd(const void *p, size_t n, uint8_t **ret, size_t *ret_len);
 /* Fills exactly raw_len bytes of out. -EBADMSG: not such a frame, or another length; an n or raw_len of 0 is that, too. -ENOMEM.
  * Never reads or writes out of bounds. */
