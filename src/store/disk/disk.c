@@ -12,7 +12,7 @@
 struct system_file {
         struct disk_file base;
         int fd;
-        bool read_only, untimed;
+        bool read_only, untimed, drop_cache;
 };
 
 /* Most bytes the kernel takes in one call (MAX_RW_COUNT), rounded down so that O_DIRECT stays aligned. */
@@ -79,6 +79,8 @@ static void system_close(struct disk_file *f) {
         /* Whatever was written, by a predecessor that was killed too: backups that go by the times shall see a change. */
         if (sf->untimed)
                 (void)futimens(sf->fd, (const struct timespec[2]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}}); /* only a hint */
+        if (sf->drop_cache)
+                (void)posix_fadvise(sf->fd, 0, 0, POSIX_FADV_DONTNEED); /* only a hint */
         (void)close(sf->fd); /* whatever had to be durable was flushed before, and its error seen there */
         free(sf);
 }
@@ -254,7 +256,10 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
         if (!S_ISREG(st.st_mode)) /* O_NONBLOCK above: a fifo here must not hang the daemon */
                 return S_ISDIR(st.st_mode) ? -EISDIR : -EINVAL;
         bool untimed = (flags & DISK_UNTIMED) && make_untimed(path, how, &fd);
+        if (flags & DISK_NO_READAHEAD)
+                (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* only a hint */
         struct system_file *sf = NEW(struct system_file);
+        sf->drop_cache = flags & DISK_DROP_CACHE;
         sf->untimed = untimed;
         sf->base.ops = &system_ops;
         sf->fd = steal_fd(&fd);

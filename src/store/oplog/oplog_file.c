@@ -73,10 +73,10 @@ static errint_t fill(struct disk_file *f, const struct oplog_config *config, uin
 static errint_t create_file(const struct oplog_config *config, uint64_t extent_max) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         bool unused = true, made = true;
-        errint_t r = disk_open(config->disk, config->path, DISK_CREATE | DISK_EXCL, &f);
+        errint_t r = disk_open(config->disk, config->path, DISK_CREATE | DISK_EXCL | DISK_DROP_CACHE, &f);
         if (r == -EEXIST) {
                 made = false;
-                r = disk_open(config->disk, config->path, 0, &f);
+                r = disk_open(config->disk, config->path, DISK_DROP_CACHE, &f);
                 if (r == 0)
                         r = never_used(f, &unused);
                 if (r == 0 && !unused)
@@ -193,7 +193,7 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
         (void)pthread_mutex_init(&l->writing, NULL);
         (void)pthread_mutex_init(&l->lock, NULL);
         enc_init(&l->front, OPLOG_RECORD_MAX);
-        r = disk_open(l->disk, l->path, DISK_READ_ONLY, &l->reader);
+        r = disk_open(l->disk, l->path, DISK_READ_ONLY | DISK_NO_READAHEAD, &l->reader);
         if (r == 0)
                 r = check_header(l, config);
         if (r == 0 && !l->read_only) {
