@@ -149,7 +149,7 @@ static bool try_place(struct content *c, uint64_t bytes, size_t max, struct oplo
 }
 
 errint_t content_allocate(struct content *c, uint64_t bytes, struct oplog_extent **ret, size_t *ret_n) {
-        cleanup_free struct oplog_extent *e = xmalloc(OPLOG_EXTENTS_MAX * sizeof *e);
+        struct oplog_extent e[OPLOG_EXTENTS_MAX];
         uint64_t units = content_units(bytes), tail;
         size_t n;
         bool ok = try_place(c, bytes, 0, e, &n, &tail);
