@@ -230,15 +230,19 @@ static void step_request(struct engine *e, struct request *q) {
         step_operation(e, q, &op);
 }
 
+static void step_event(struct engine *e, struct repl_event *ev, uint64_t came_ns) {
+        ev->now_ms = step_now_ms(e);
+        latency_event(e, ev, came_ns);
+        e->opened = e->opened || ev->kind == REPL_START;
+        engine_step(e, ev);
+        if (ev->kind == REPL_CLOSED) /* the backlog of the old connection is done, so no answer to it reaches a new one */
+                engine_suspend_net(e, false);
+}
+
 static void run_event(struct engine *e, struct event *ev) {
         switch (ev->kind) {
         case EVENT_REPL:
-                ev->repl.now_ms = step_now_ms(e);
-                latency_event(e, &ev->repl, ev->came_ns);
-                e->opened = e->opened || ev->repl.kind == REPL_START;
-                engine_step(e, &ev->repl);
-                if (ev->repl.kind == REPL_CLOSED) /* the backlog of the old connection is done, so no answer to it reaches a new one */
-                        engine_suspend_net(e, false);
+                step_event(e, &ev->repl, ev->came_ns);
                 break;
         case EVENT_REQUEST:
                 step_request(e, ev->request);
@@ -323,6 +327,34 @@ void engine_run(struct engine *e, unsigned budget) {
         }
 }
 
+/* Nothing waits before the caller's event then, so it need not be copied. */
+static bool become_runner_if_idle(struct engine *e) {
+        engine_lock(e);
+        bool mine = !e->running && !e->stalled && !engine_has_work(e);
+        if (mine)
+                e->running = true;
+        engine_unlock(e);
+        return mine;
+}
+
+void engine_deliver(struct engine *e, struct repl_event *ev) {
+        uint64_t came_ns = e->latency ? env_monotonic_ns(e->config.env) : 0;
+
+        if (!become_runner_if_idle(e)) {
+                struct event *copy = event_new(EVENT_REPL, ev->deliver.len);
+                copy->came_ns = came_ns;
+                copy->repl = *ev;
+                copy->repl.deliver.data = memcpy(copy->data, ev->deliver.data, ev->deliver.len);
+                engine_post(e, copy, false);
+                return;
+        }
+        /* The previous runner has checked the store last. Most messages are acknowledgements, which give it nothing new. */
+        uint64_t appended = atomic_load(&e->appended_seq);
+        step_event(e, ev, came_ns);
+        if (atomic_load(&e->appended_seq) != appended || atomic_load(&e->troubled) || !leave(e))
+                engine_run(e, ENGINE_BUDGET);
+}
+
 /* --- requests */
 
 void engine_finish(struct engine *e, struct request *q, const struct op_result *result) {
@@ -364,16 +396,6 @@ static errint_t encode_widest(const struct op *op, struct enc *ret) {
         struct op widest = *op;
         widest.origin = (struct op_origin){UINT32_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX};
         return op_encode_head(&widest, ret);
-}
-
-/* Becomes the runner only if there is nothing before this request: it need not be copied then. */
-static bool become_runner_for_request(struct engine *e) {
-        engine_lock(e);
-        bool mine = !e->running && !e->stalled && !engine_has_work(e);
-        if (mine)
-                e->running = true;
-        engine_unlock(e);
-        return mine;
 }
 
 /* The request must outlive this call: it takes the encoded head and a copy of the payload. */
@@ -423,7 +445,7 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
                 engine_finish(e, q, &(struct op_result){.error = error});
                 return;
         }
-        if (!become_runner_for_request(e)) {
+        if (!become_runner_if_idle(e)) {
                 engine_post(e, request_event(q, &head, op), false);
                 return;
         }

@@ -284,18 +284,12 @@ void effects_run(struct engine *e, const struct repl_effects *effects) {
 
 static void net_deliver(void *ctx, struct net_member sender, const void *data, size_t len) {
         struct engine *e = ctx;
-        struct event *ev = event_new(EVENT_REPL, len);
+        struct repl_event ev = {.kind = REPL_DELIVER,
+                                .deliver = {.sender = {.node = sender.node, .pid = sender.pid}, .data = data, .len = len}};
 
         metric_add(e->config.metrics, METRIC_MESSAGES_DELIVERED, 1);
         USDT2(message_delivered, sender.node, len);
-        if (e->latency)
-                ev->came_ns = env_monotonic_ns(e->config.env);
-        memcpy(ev->data, data, len);
-        ev->repl.kind = REPL_DELIVER;
-        ev->repl.deliver.sender = (struct repl_member){.node = sender.node, .pid = sender.pid};
-        ev->repl.deliver.data = ev->data;
-        ev->repl.deliver.len = len;
-        engine_post(e, ev, false);
+        engine_deliver(e, &ev);
 }
 
 static void net_view(void *ctx, struct net_ring ring, const struct net_member *members, size_t n) {

@@ -205,6 +205,7 @@ void engine_post_call(struct engine *e, void (*call)(struct engine *e, void *ctx
 void engine_kick(struct engine *e, unsigned budget); /* become the runner if there is work and nobody runs; with lock not held */
 void engine_run(struct engine *e, unsigned budget);  /* is the runner; returns when it no longer is */
 void engine_step(struct engine *e, const struct repl_event *ev);
+void engine_deliver(struct engine *e, struct repl_event *ev); /* may become the runner; the message is borrowed for the call */
 void engine_finish(struct engine *e, struct request *q, const struct op_result *result);
 void engine_answer_withdrawn(struct engine *e); /* the runner, while everything waits for the disk */
 bool engine_has_work(const struct engine *e); /* lock held */

@@ -334,6 +334,13 @@ void link_close(struct corosync_link *l) {
         l->cpg_fd = l->quorum_fd = l->cmap_fd = -1;
 }
 
+/* One event, which saves asking in vain for a second: the caller's next wait tells. The notices of a view are taken together. */
+static errint_t dispatch_cpg(struct corosync_link *l) {
+        errint_t e = error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ONE_NONBLOCKING));
+
+        return e == 0 && l->view_pending ? error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ALL)) : e;
+}
+
 errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
         errint_t e;
 
@@ -348,7 +355,7 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
         if (parts & LINK_CPG && l->reloaded_ms != 0 && env_monotonic_ms(env_system()) < l->reloaded_ms + RELOAD_MS && votes_have_moved(&l->votes) &&
             link_recount(l) < 0)
                 return -ENOTCONN;
-        e = parts & LINK_CPG ? error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ALL)) : 0;
+        e = parts & LINK_CPG ? dispatch_cpg(l) : 0;
         if (e < 0 && e != -EAGAIN)
                 return -ENOTCONN;
         if (l->twice)
