@@ -38,5 +38,7 @@ void batch_release(struct batch *b) {
 }
 
 uint64_t batch_deadline(const struct batch *b, uint64_t now_ms) {
-        return b->held_until_ms > now_ms ? b->held_until_ms : 0;
+        if (b->held_until_ms > now_ms)
+                return b->held_until_ms;
+        return now_ms < b->expected_until_ms ? now_ms + BATCH_HOLD_MS : 0;
 }

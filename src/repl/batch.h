@@ -29,5 +29,6 @@ void batch_answering(struct batch *b, size_t outstanding, uint64_t now_ms);
 bool batch_holds(struct batch *b, size_t outstanding, uint64_t now_ms);
 /* A message leaves anyway and takes the operations along. */
 void batch_release(struct batch *b);
-/* When batch_holds() must be asked again. 0: nothing is held. */
+/* When to ask batch_holds() again; 0: no need. While writers are expected, a deadline stays armed,
+ * which saves waking the timer's thread for each new hold. */
 uint64_t batch_deadline(const struct batch *b, uint64_t now_ms);

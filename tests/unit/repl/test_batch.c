@@ -85,6 +85,17 @@ START_TEST(the_wait_for_others_is_bounded) {
 }
 END_TEST
 
+START_TEST(a_deadline_stays_armed_while_writers_are_expected) {
+        struct batch b = {0};
+
+        ck_assert_uint_eq(batch_deadline(&b, 100), 0);
+        batch_answering(&b, WRITERS, 100);
+        ck_assert(!batch_holds(&b, WRITERS, 101));
+        ck_assert_uint_eq(batch_deadline(&b, 101), 101 + BATCH_HOLD_MS);
+        ck_assert_uint_eq(batch_deadline(&b, 100 + BATCH_RETURN_MS), 0);
+}
+END_TEST
+
 START_TEST(a_late_writer_does_not_wait) {
         struct hcluster c;
         uint64_t token;
@@ -192,6 +203,7 @@ Suite *suite_batch(void) {
         tcase_add_test(t, eight_writers_cost_three_messages);
         tcase_add_test(t, two_writers_never_wait);
         tcase_add_test(t, the_wait_for_others_is_bounded);
+        tcase_add_test(t, a_deadline_stays_armed_while_writers_are_expected);
         tcase_add_test(t, a_late_writer_does_not_wait);
         tcase_add_test(t, waiting_in_vain_becomes_rare);
         tcase_add_test(t, an_acknowledgement_takes_held_operations_along);
