@@ -12,7 +12,7 @@
 
 #define PREEMPTED_NS UINT64_C(25000) /* between two looks: somebody else needs this processor */
 #define PAUSES       24              /* between two looks, which take the lock of the kernel's queue: about a microsecond */
-#define LOAD_ASK_NS  UINT64_C(1000000)
+#define LOAD_ASK_NS  UINT64_C(4000000)
 
 static uint64_t now_ns(void) {
         return env_monotonic_ns(env_system());
