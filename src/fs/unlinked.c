@@ -250,7 +250,14 @@ void unlinked_keep(struct fs *fs, struct tree *t, uint64_t ino) {
 void unlinked_removed(struct fs *fs, uint64_t ino) {
         struct tree *t = shared_state_write(fs->config.state)->tree;
         CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
-        if (backend_of(fs)->kernel_knows && tree_is_orphan(t, ino))
+        const struct fs_backend *b = backend_of(fs);
+        bool pinned = b->kernel_knows && tree_is_orphan(t, ino); /* by its removal */
+        if (pinned && !n && !unlinked_is_kept(fs->unlinked, ino) && !b->kernel_knows(b->ctx, ino)) {
+                tree_unpin(t, ino);
+                shared_state_done_write(fs->config.state);
+                return;
+        }
+        if (pinned)
                 kept_add(fs, ino);
         unlinked_review(fs, t, ino);
         if (n)
