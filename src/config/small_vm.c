@@ -27,7 +27,13 @@ static unsigned count_processors(const char *cpuinfo) {
 }
 
 static bool has_hypervisor_flag(const char *cpuinfo) {
-        return g_regex_match_simple("(?m)^flags\\s*:.*\\bhypervisor\\b", cpuinfo, G_REGEX_RAW, 0);
+        const char *line = strstr(cpuinfo, "\nflags");
+        if (!line)
+                return false;
+        g_autofree char *text = g_strndup(line + 1, strcspn(line + 1, "\n"));
+        g_auto(GStrv) flags = g_strsplit(text, " ", -1);
+
+        return g_strv_contains((const char *const *)flags, "hypervisor");
 }
 
 /* For architectures without that flag. */

@@ -16,6 +16,7 @@ static const struct machine {
         {"fpu hypervisor", NULL, NULL, 4, true},
         {"fpu hypervisor", NULL, NULL, 5, false},
         {"fpu vmx", NULL, NULL, 2, false},
+        {"fpu no_hypervisor\nmodel name\t: a hypervisor", NULL, NULL, 2, false},
         {"fpu vmx", "sys/class/dmi/id/product_name", "PowerEdge R650\n", 2, false},
         {"fp asimd", "sys/class/dmi/id/product_name", "QEMU Virtual Machine\n", 2, true},
         {"fp asimd", "proc/device-tree/compatible", "linux,dummy-virt", 2, true},
