@@ -48,6 +48,11 @@ class Bench:
         self.init_pids = [cluster.init_pid(node) for node in (1, 2, 3)]
         self.corosyncs = [int(cluster.script('pid', node, 'corosync').stdout) for node in (1, 2, 3)]
 
+        def sees_all(node: int) -> bool:
+            text = cluster.inside(node, 'corosync-quorumtool', '-s', check=False).stdout
+            return bool(re.search(r'^Nodes: +3$', text, re.MULTILINE))
+        wait_for(lambda: all(map(sees_all, (1, 2, 3))), 'the ring has formed')
+
     def contenders(self, nodes: int) -> list[Contender]:
         o = self.options
         found: list[Contender] = [Coterie(report.COTERIE, o.bin, o.daemon_option)]
