@@ -78,6 +78,7 @@ struct worker {
         struct edge_req *spare;           /* for the next one: most are answered at once */
         enum request_kind kind;           /* of the request that is being handled */
         uint64_t taken_ns;                /* when it was read */
+        uint64_t warm_until_ns;           /* 0: `memory` holds no pages of a large request */
         bool elsewhere;                   /* it is answered, and measured, by another thread */
         /* 0, or the generation of change sets when this thread began a request whose reply the kernel will keep: see notify.h. */
         _Alignas(64) _Atomic uint64_t active;

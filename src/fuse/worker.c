@@ -16,6 +16,7 @@
 
 #define WARM_BUFFERS 3              /* so many workers keep a large request's pages for the next one */
 #define WARM_BYTES   (256u * 1024u) /* and each keeps these */
+#define WARM_NS      UINT64_C(1000000000) /* after its last large request */
 
 _Thread_local struct worker *worker_self;
 
@@ -185,9 +186,13 @@ static void become_ready(struct fuse_edge *e) {
 }
 
 /* Every worker gets its share of large writes in the end: a megabyte for each of many processors would be more than the tree. */
-static void give_back(const struct worker *w, size_t n) {
-        if (n > WARM_BYTES && w - w->edge->workers >= WARM_BUFFERS)
-                (void)madvise(w->memory + WARM_BYTES, w->size - WARM_BYTES, MADV_DONTNEED); /* a hint; memory is aligned to pages */
+static void give_back(struct worker *w, size_t n) {
+        if (n > WARM_BYTES)
+                w->warm_until_ns = w->taken_ns + (w - w->edge->workers < WARM_BUFFERS ? WARM_NS : 0);
+        if (w->warm_until_ns == 0 || w->taken_ns < w->warm_until_ns)
+                return;
+        w->warm_until_ns = 0;
+        (void)madvise(w->memory + WARM_BYTES, w->size - WARM_BYTES, MADV_DONTNEED); /* a hint; memory is aligned to pages */
 }
 
 void *worker_main(void *arg) {

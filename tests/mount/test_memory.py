@@ -1,5 +1,7 @@
 """Memory of a standalone daemon: content, plus 300 bytes per inode, plus 10 MB, whatever was done a moment ago."""
 import os
+import re
+import time
 
 from daemon import wait_until
 from harness import at_most, test
@@ -69,3 +71,29 @@ def files_replaced_by_a_transaction(t):
 @test(timeout=200)
 def large_files(t):
     bounded(t, 1, 200, 1 << 20)
+
+
+@test
+def buffers_of_large_writes_are_released(t):
+    t.on_coterie()
+    d = t.daemon()
+    need_plain_build(d, 'a build with sanitizers needs memory of its own')
+
+    def settled_memory():
+        """Outside the heap, whose size depends on the checkpoints."""
+        for _ in range(100):  # slowly, so that every worker gets a request
+            os.statvfs(d.mnt)
+            time.sleep(0.002)
+        with open('/proc/%d/smaps' % d.pid) as f:
+            heap = re.findall(r'\[heap\].*?Anonymous: +(\d+)', f.read(), re.DOTALL)
+        return memory(d) - 1024 * sum(map(int, heap))
+
+    def write_and_remove(size):
+        for _ in range(20):
+            (d.mnt / 'file').write_bytes(os.urandom(size))
+            (d.mnt / 'file').unlink()
+
+    write_and_remove(250 << 10)  # what each worker keeps
+    bound = settled_memory() + (700 << 10)
+    write_and_remove(1 << 20)
+    wait_until(lambda: settled_memory() <= bound, 10, 'memory of at most %d bytes' % bound)
