@@ -9,8 +9,8 @@ import threading
 import time
 
 from daemon import wait_until
-from harness import at_least, eq, fails, test
-from machine import syncfs
+from harness import at_least, at_most, eq, fails, test
+from machine import run, syncfs
 from workload import difference, snapshot
 
 
@@ -503,3 +503,14 @@ def a_log_on_another_xfs(t):
     d.start()
     eq((d.mnt / 'f').read_bytes(), b'second')
     d.stop()
+
+
+@test
+def the_log_starts_outside_the_page_cache(t):
+    """Filling it, or reading ahead in it, would leave large folios. They slow small writes down."""
+    t.on_coterie()
+    d = t.daemon(db=t.image().directory + '/tree.db')
+    log = '%s-oplog' % d.db
+    at_least(os.path.getsize(log), 4 << 20, 'bytes of the log')
+    cached = int(run('fincore', '--bytes', '--noheadings', '--output=RES', log).stdout)
+    at_most(cached, 64 << 10, 'bytes of the log in the page cache')
