@@ -193,6 +193,20 @@ static int flip_all(const struct sample *x, const char *path, uint64_t stride) {
         return 0;
 }
 
+/* A page that counts too few cells hides rows, and their CRCs with them. */
+static int flip_cell_counts(const struct sample *x) {
+        enum { PAGE = 2048, COUNT_LOW_BYTE = 4 };
+        uint64_t size = 0;
+        struct tally t = {0};
+        if (simdisk_file_size(x->disk, "d/db", &size) < 0)
+                return -1;
+        for (uint64_t page = PAGE; page < size; page += PAGE)
+                for (uint8_t bits = 1; bits <= 3; bits++)
+                        if (flip(x, "d/db", page + COUNT_LOW_BYTE, bits, false, &t) < 0)
+                                return -1;
+        return t.rescued > 0 ? 0 : -1;
+}
+
 int main(int argc, char **argv) {
         bool full = argc > 1 && strcmp(argv[1], "full") == 0;
         log_set_level((enum log_level)0); /* each flip has its lines */
@@ -200,7 +214,7 @@ int main(int argc, char **argv) {
         (void)mallopt(M_TRIM_THRESHOLD, 512 << 20);
         for (int with_log = 0; with_log < 2; with_log++) {
                 struct sample x;
-                if (sample_make(&x, with_log) < 0 || flip_all(&x, "d/db", full ? 1 : 97) < 0 ||
+                if (sample_make(&x, with_log) < 0 || flip_cell_counts(&x) < 0 || flip_all(&x, "d/db", full ? 1 : 97) < 0 ||
                     flip_all(&x, "d/db-oplog", full ? 3 : 401) < 0 || flip_all(&x, "d/db-content", full ? 17 : 1009) < 0)
                         return EXIT_FAILURE;
                 sample_free(&x);

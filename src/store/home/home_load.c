@@ -205,6 +205,16 @@ static errint_t load_sessions(struct home_loader *l, sqlite3_stmt *st, void *ctx
         return 0;
 }
 
+/* No digest covers the row of sessions, and a new database has none. Only SQLite can tell that a damaged page hides it. */
+static errint_t check_no_sessions(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
+        const char *verdict = (const char *)sqlite3_column_text(st, 0);
+        (void)ctx;
+        if (verdict && strcmp(verdict, "ok") == 0)
+                return 0;
+        loader_fault(l, "the results of requests and the locks are damaged");
+        return -EBADMSG;
+}
+
 /* What is damaged is left out: the rest of the log is worth having. */
 static errint_t load_message(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
         (void)ctx;
@@ -289,6 +299,8 @@ static errint_t load_all(struct home_loader *l, struct state *ret_rest) {
                 return r;
         tell_bad(l);
         r = loader_each(l, "sessions", "SELECT data, crc FROM sessions", load_sessions, ret_rest);
+        if (r == 0 && !ret_rest->sessions)
+                r = loader_each(l, "sessions", "PRAGMA quick_check(sessions)", check_no_sessions, NULL);
         if (r < 0 && r != -EBADMSG)
                 return r;
         if (l->counts.faults == 0 && !home_damage(l->h) && !hash128_equal(tree_digest(l->tree), l->meta->digest))
