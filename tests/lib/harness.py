@@ -370,6 +370,8 @@ def main(where):
             known = sorted(p.stem[5:] for p in Path(where).glob('test_*.py'))
             sys.exit('unknown group %s; there are: %s' % (group, ' '.join(known)))
         importlib.import_module('test_' + group)
+        if not any(t[0].removeprefix('test_') == group for t in TESTS):
+            sys.exit('group %s has no tests' % group)
     if options.list:
         print('\n'.join(t[1] for t in TESTS))
         return 0

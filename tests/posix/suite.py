@@ -57,10 +57,10 @@ def compare(t, family, least, settings=()):
     eq((done.returncode, done.stderr), (0, ''), 'coterie check: ' + done.stdout)
 
 
-def add(family, least):
+def add(family, least, module=__name__):
     """Makes a family of checks a test; `least`: the lines that it has at least."""
     def run(t):
         compare(t, family, least)
     run.__name__ = family
-    run.__module__ = __name__
+    run.__module__ = module
     test(run, timeout=280)
