@@ -3,12 +3,8 @@
 #
 # The libraries hold both machine code and gcc's intermediate code. Only the daemons are linked from
 # the latter: for every test program it would multiply the build time.
-set(supported OFF)
-if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_BUILD_TYPE MATCHES ^Rel AND NOT COTERIE_SANITIZE)
-  set(supported ON)
-endif()
 option(COTERIE_LTO "link-time optimization of the daemons (gcc, release builds)" ON)
-if(NOT supported)
+if(NOT CMAKE_C_COMPILER_ID STREQUAL GNU OR NOT CMAKE_BUILD_TYPE MATCHES ^Rel OR COTERIE_SANITIZE)
   set(COTERIE_LTO OFF)
 endif()
 
