@@ -29,5 +29,6 @@ set_tests_properties(store.faults store.flip store.powercut PROPERTIES LABELS ni
 # Slow under ASan, so only the nightly tier runs them there.
 set_tests_properties(store.lives-short store.powercut-short PROPERTIES LABELS quick)
 target_include_directories(store_lives PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # what the content file holds
+target_include_directories(store_flip PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # the database's page size
 add_test(NAME store.lives-long COMMAND store_lives nightly)
 set_tests_properties(store.lives-long PROPERTIES LABELS nightly TIMEOUT 7200)

@@ -6,6 +6,7 @@
 #include "store_rig.h"
 
 #include "base/log.h"
+#include "home/home.h"
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -195,12 +196,12 @@ static int flip_all(const struct sample *x, const char *path, uint64_t stride) {
 
 /* A page that counts too few cells hides rows, and their CRCs with them. */
 static int flip_cell_counts(const struct sample *x) {
-        enum { PAGE = 2048, COUNT_LOW_BYTE = 4 };
+        enum { COUNT_LOW_BYTE = 4 };
         uint64_t size = 0;
         struct tally t = {0};
         if (simdisk_file_size(x->disk, "d/db", &size) < 0)
                 return -1;
-        for (uint64_t page = PAGE; page < size; page += PAGE)
+        for (uint64_t page = HOME_PAGE_SIZE; page < size; page += HOME_PAGE_SIZE)
                 for (uint8_t bits = 1; bits <= 3; bits++)
                         if (flip(x, "d/db", page + COUNT_LOW_BYTE, bits, false, &t) < 0)
                                 return -1;
