@@ -1,7 +1,7 @@
 /* hash_bench.c: the time to capture a tree for a transfer by difference, with XXH3 and with
  * SHA-256. Donor and newcomer each do that once. */
 #include "base/env.h"
-#include "transfer.h"
+#include "catchup/transfer.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

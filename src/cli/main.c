@@ -1,5 +1,5 @@
 /* main.c: coterie: options, the command, exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum. */
-#include "progress.h"
+#include "common/progress.h"
 
 #include "base/units.h"
 #include "base/nearest.h"

@@ -115,7 +115,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
         return 0;
 }
 
-/* Where two clusters have equal votes, the lower id is the cluster (repl/choose.c): so the one that a database leaves goes before its new
+/* Where two clusters have equal votes, the lower id is the cluster (repl/member/choose.c): so the one that a database leaves goes before its new
  * one, and who stayed in it is not set aside by one who did not. Each start counts the first half up by one. */
 static void next_cluster_id(uint8_t id[CLUSTER_ID_SIZE], const uint8_t before[CLUSTER_ID_SIZE]) {
         const size_t counted = CLUSTER_ID_SIZE / 2;

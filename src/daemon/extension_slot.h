@@ -4,7 +4,7 @@
 
 #include "daemon/extension.h"
 #include "fault.h"
-#include "handover.h"
+#include "restart/handover.h"
 
 struct extension_slot {
         const struct extension *ops; /* NULL: the plain daemon */

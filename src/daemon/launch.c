@@ -8,7 +8,7 @@
 #include "base/waker.h"
 #include "guardian/crash.h"
 #include "service.h"
-#include "standby.h"
+#include "restart/standby.h"
 #include "admin/pong.h"
 #include <fcntl.h>
 #include <limits.h>

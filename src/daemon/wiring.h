@@ -8,10 +8,10 @@
 #include "admin/commands.h"
 #include "extension_slot.h"
 #include "fault.h"
-#include "intake.h"
 #include "liveness.h"
-#include "origin.h"
-#include "successor.h"
+#include "restart/intake.h"
+#include "restart/origin.h"
+#include "restart/successor.h"
 #include <pthread.h>
 #include <stdatomic.h>
 

@@ -1,7 +1,7 @@
 /* attrs.c: stat, chmod, chown, utimensat, truncate, statfs. */
 #include "internal.h"
 #include "opening.h"
-#include "rule_locks.h"
+#include "lock/rule_locks.h"
 
 void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct fs_reply *r) {
         (void)c;

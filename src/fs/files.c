@@ -1,7 +1,7 @@
 /* files.c: open files. */
 #include "internal.h"
 #include "opening.h"
-#include "page_merge.h"
+#include "write/page_merge.h"
 
 #include <fcntl.h>
 #include <linux/falloc.h>

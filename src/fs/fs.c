@@ -1,6 +1,6 @@
 /* fs.c: the request layer as a whole: start, timer, end, and what it is told of changes. */
 #include "internal.h"
-#include "rule_locks.h"
+#include "lock/rule_locks.h"
 
 #include "base/log.h"
 #include "fs/restrictions.h"

@@ -3,7 +3,7 @@
 
 #include "core/orphans.h"
 #include "internal.h"
-#include "lock_owners.h"
+#include "lock/lock_owners.h"
 #include "opening.h"
 
 enum {

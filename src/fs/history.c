@@ -3,7 +3,7 @@
  * A number that a lost history gave to a file may be another file's now. The kernel knows inodes by it: of one that it had, nothing is
  * asked rightly until it has seen the present one, which another generation tells apart; by then it has dropped the old one. */
 #include "internal.h"
-#include "rule_locks.h"
+#include "lock/rule_locks.h"
 
 #include "core/sparse.h"
 

@@ -12,16 +12,16 @@
  * nobody waits. */
 #pragma once
 
-#include "edit.h"
+#include "write/edit.h"
 #include "fs/fs.h"
 #include "handle_table.h"
-#include "limit_log.h"
-#include "lock_budget.h"
-#include "mapping.h"
-#include "redirect.h"
-#include "temp.h"
-#include "unlinked.h"
-#include "writers.h"
+#include "limits/limit_log.h"
+#include "lock/lock_budget.h"
+#include "lock/mapping.h"
+#include "write/redirect.h"
+#include "temp/temp.h"
+#include "limits/unlinked.h"
+#include "write/writers.h"
 
 #include <glib.h>
 #include <pthread.h>

@@ -1,8 +1,8 @@
 /* dir.c: READDIR and READDIRPLUS: entries are packed straight into the answer. */
 #include "edge.h"
 
-#include "moved.h"
-#include "notify.h"
+#include "cache/moved.h"
+#include "cache/notify.h"
 
 #include <string.h>
 #include <sys/stat.h>

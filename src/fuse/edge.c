@@ -3,11 +3,11 @@
 
 #include "base/env.h"
 #include "base/log.h"
-#include "notify.h"
+#include "cache/notify.h"
 #include "hold.h"
-#include "pause.h"
+#include "cache/pause.h"
 #include "replay.h"
-#include "revalidate.h"
+#include "cache/revalidate.h"
 
 #include <limits.h>
 #include <signal.h>

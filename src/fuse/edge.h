@@ -6,7 +6,7 @@
 #pragma once
 
 #include "crew.h"
-#include "dentries.h"
+#include "cache/dentries.h"
 #include "fuse/replay.h"
 
 #define FUSE_USE_VERSION 314

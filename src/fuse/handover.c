@@ -1,9 +1,9 @@
 /* handover.c: see fuse/handover.h. */
 #include "fuse/handover.h"
 
+#include "cache/notify_internal.h"
+#include "cache/revalidate.h"
 #include "hold.h"
-#include "notify_internal.h"
-#include "revalidate.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -2,9 +2,9 @@
 #include "replay.h"
 
 #include "base/env.h"
-#include "moved.h"
-#include "notify.h"
-#include "pause.h"
+#include "cache/moved.h"
+#include "cache/notify.h"
+#include "cache/pause.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -3,9 +3,9 @@
 
 #include "base/env.h"
 #include "credentials.h"
-#include "moved.h"
-#include "notify.h"
-#include "pause.h"
+#include "cache/moved.h"
+#include "cache/notify.h"
+#include "cache/pause.h"
 #include "replay.h"
 
 #include <fcntl.h>

@@ -1,11 +1,11 @@
 /* request.c: each request of the kernel becomes one call of the request layer. */
 #include "edge.h"
 
-#include "moved.h"
-#include "notify.h"
-#include "pause.h"
+#include "cache/moved.h"
+#include "cache/notify.h"
+#include "cache/pause.h"
 #include "replay.h"
-#include "revalidate.h"
+#include "cache/revalidate.h"
 
 #include <fcntl.h>
 #include <stdio.h>

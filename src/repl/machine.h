@@ -14,9 +14,9 @@
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
-#include "batch.h"
+#include "order/batch.h"
 #include "base/table.h"
-#include "claim.h"
+#include "member/claim.h"
 #include "variant.h"
 #include "wire.h"
 

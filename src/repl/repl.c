@@ -1,8 +1,8 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
-#include "continuation.h"
-#include "share.h"
-#include "stall.h"
-#include "standing.h"
+#include "member/continuation.h"
+#include "catchup/share.h"
+#include "member/stall.h"
+#include "member/standing.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* fuzz_claim.c: any bytes as a stored lineage, as a claim and as a note. What decodes must encode
  * to the same bytes. */
-#include "claim.h"
+#include "member/claim.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

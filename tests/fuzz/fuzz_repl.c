@@ -2,7 +2,7 @@
  * body, the right ones a little changed, answers of a donor, questions of a newcomer. Input: a series of commands, see `command`.
  *
  * Checked: the machine's own assertions hold, whatever a member sends; and it never calls itself primary without the other's JOINED. */
-#include "transfer.h"
+#include "catchup/transfer.h"
 
 #include <sys/stat.h>
 

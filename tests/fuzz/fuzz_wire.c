@@ -3,7 +3,7 @@
  * Checked: nothing is read outside; what was decoded encodes to the same bytes, where the form is fixed. */
 #include "core/clusterlog.h"
 #include "core/nodestatus.h"
-#include "transfer.h"
+#include "catchup/transfer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "admin/commands.h"
-#include "handover.h"
-#include "origin.h"
-#include "records.h"
+#include "restart/handover.h"
+#include "restart/origin.h"
+#include "restart/records.h"
 
 #define RIG_NAMED_FILES 4u /* inodes from 2 on; higher numbers are free for orphans */
 

@@ -43,7 +43,7 @@ def main():
     with open(os.path.join(source, 'docs/ARCHITECTURE.md'), encoding='utf-8') as f:
         text = f.read()
     bad = ['not there: ' + name for name in missing(source, text)] + ['not named: ' + name for name in unnamed(source, text)]
-    if missing(source, '`src/core/tree_*.c`, `nowhere.c`') != ['src/core/nowhere.c'] or not {'src/core', 'src/fs/virtual'} <= set(unnamed(source, '')):
+    if missing(source, '`src/core/*.c`, `nowhere.c`') != ['src/core/nowhere.c'] or not {'src/core', 'src/fs/virtual'} <= set(unnamed(source, '')):
         bad.append('this check cannot fail')
     print('\n'.join(bad), end='\n' if bad else '')
     return 1 if bad else 0

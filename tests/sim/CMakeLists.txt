@@ -1,7 +1,7 @@
 # coterie-sim links base, core, store and the request layer as they are, and the machine compiled once more with the variants that break it on
 # purpose (src/repl/variant.h), which the shipped library does not have.
 if(NOT TARGET coterie_repl_variants)
-  file(GLOB repl_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/repl/*.c)
+  file(GLOB_RECURSE repl_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/repl/*.c)
   add_library(coterie_repl_variants STATIC ${repl_sources})
   target_include_directories(coterie_repl_variants PUBLIC ${CMAKE_SOURCE_DIR}/src/repl/include ${CMAKE_SOURCE_DIR}/src/repl)
   target_compile_definitions(coterie_repl_variants PUBLIC COTERIE_VARIANTS)

@@ -1,7 +1,7 @@
 /* backup.c: `coterie backup` and `coterie restore`: the whole state in one file, and a database from it. */
 #include "check.h"
 #include "image.h"
-#include "progress.h"
+#include "common/progress.h"
 
 #include "store/files.h"
 #include "store/store.h"

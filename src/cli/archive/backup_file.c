@@ -8,7 +8,7 @@
  * The raw blocks, one after the other, are the image (repl/image.h). In version 1 it has holes as zeros; in version 2 it
  * skips them. Integers are little-endian. */
 #include "image.h"
-#include "progress.h"
+#include "common/progress.h"
 
 #include "base/codec.h"
 #include "base/compress.h"

@@ -1,6 +1,6 @@
 /* check.c: `coterie check DB`: offline, through the store's own checker; the daemon is not asked. */
 #include "check.h"
-#include "progress.h"
+#include "common/progress.h"
 
 #include <inttypes.h>
 #include <string.h>

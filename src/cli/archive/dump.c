@@ -1,7 +1,7 @@
 /* dump.c: `coterie dump` and `coterie load`: the tree as a tar stream, and back. */
 #include "image.h"
-#include "interrupt.h"
-#include "progress.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 #include "tar.h"
 #include "tar_stream.h"
 

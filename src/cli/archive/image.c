@@ -1,6 +1,6 @@
 /* image.c: the daemon's state, frozen there and fetched bit by bit. */
 #include "image.h"
-#include "progress.h"
+#include "common/progress.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  * A member whose name is taken is built under a temporary name and renamed once it is complete.
  * libarchive's own extraction cannot be used: it also installs files that it wrote only in part.
  * Paths are resolved one component at a time, and never through a symlink. */
-#include "interrupt.h"
+#include "common/interrupt.h"
 #include "pax.h"
 #include "tar.h"
 #include "tar_reader.h"

@@ -2,7 +2,7 @@
  * format's checksum, so zlib inflates the input first. */
 #include "tar_stream.h"
 
-#include "progress.h"
+#include "common/progress.h"
 #include "tar.h"
 #include <archive.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* tar_write.c: a tree as a tar stream (pax): hard links, holes, extended attributes, POSIX ACLs, nanoseconds. Sockets are left out, as tar
  * has none; so are the inode numbers and times of change, which only a backup keeps. */
 #include "pax.h"
-#include "progress.h"
+#include "common/progress.h"
 #include "tar.h"
 
 #include "base/codec.h"

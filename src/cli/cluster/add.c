@@ -6,10 +6,10 @@
 #include "setup.h"
 
 #include "base/env.h"
+#include "common/progress.h"
 #include "conf_apply.h"
 #include "config/conf_rollout.h"
 #include "host.h"
-#include "progress.h"
 #include "remote.h"
 #include "repl/repl.h"
 

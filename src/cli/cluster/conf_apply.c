@@ -2,10 +2,10 @@
 #include "conf_apply.h"
 
 #include "base/env.h"
+#include "common/progress.h"
 #include "conf_guard.h"
 #include "config/conf_rollout.h"
 #include "config/options.h"
-#include "progress.h"
 
 #include <fcntl.h>
 #include <glib.h>

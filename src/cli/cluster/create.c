@@ -3,8 +3,8 @@
 
 #include "addresses.h"
 #include "base/env.h"
+#include "common/progress.h"
 #include "host.h"
-#include "progress.h"
 
 #include <string.h>
 #include <sys/random.h>

@@ -1,10 +1,10 @@
 /* apply.c: see apply.h. Decides the order of the changes and keeps what they replace. */
 #include "apply.h"
 
-#include "interrupt.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 #include "mounted.h"
 #include "print.h"
-#include "progress.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 #include <unistd.h>

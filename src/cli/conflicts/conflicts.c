@@ -1,8 +1,8 @@
 /* conflicts.c: `coterie conflicts`: the command line and its subcommands. */
 #include "apply.h"
-#include "interrupt.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 #include "legacy.h"
-#include "progress.h"
 #include "select.h"
 
 #include <fcntl.h>

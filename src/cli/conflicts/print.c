@@ -2,9 +2,9 @@
 #include "print.h"
 
 #include "base/utc.h"
+#include "common/unified.h"
 #include "legacy.h"
 #include "mounted.h"
-#include "unified.h"
 #include <inttypes.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

@@ -1,7 +1,7 @@
 /* doctor.c: `coterie doctor`: what is wrong or about to be, and what to do about it. With a daemon or without: what only it could tell is
  * then said not to be seen. */
 #include "doctor.h"
-#include "progress.h"
+#include "common/progress.h"
 
 #include "base/keyfile.h"
 #include "config/corosync_check.h"

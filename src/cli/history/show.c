@@ -1,7 +1,7 @@
 /* show.c: `coterie show` and `coterie diff`. */
 #include "session.h"
 
-#include "unified.h"
+#include "common/unified.h"
 
 #include <sys/stat.h>
 

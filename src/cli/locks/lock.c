@@ -4,7 +4,7 @@
  * The command inherits the connection: if we are killed, the kernel kills the command as well, and the daemon, which gives a lease up when
  * its connection is closed, does so when that is done. */
 #include "cli.h"
-#include "progress.h"
+#include "common/progress.h"
 
 #include "base/units.h"
 

@@ -4,7 +4,7 @@
  * Bytes to disk are counted at the block device under the database of the daemon that serves the directory, or under the directory
  * itself when no daemon does; where no block device can be found, by write_bytes of the daemon's /proc/PID/io, labelled so. */
 #include "cli.h"
-#include "interrupt.h"
+#include "common/interrupt.h"
 
 #include "base/units.h"
 

@@ -1,8 +1,8 @@
 /* probe.c: `coterie probe-sync`: measures what making a record durable costs on a volume (store/probe.h), shows it, and writes what it
  * recommends to a configuration file. */
 #include "cli.h"
-#include "interrupt.h"
-#include "progress.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 
 #include "base/units.h"
 #include "base/keyfile.h"

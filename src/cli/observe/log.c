@@ -1,6 +1,6 @@
 /* log.c: `coterie log`: the cluster log, read and added to. */
 #include "cli.h"
-#include "interrupt.h"
+#include "common/interrupt.h"
 
 #include "core/clusterlog.h"
 #include "base/when.h"

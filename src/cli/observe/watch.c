@@ -3,7 +3,7 @@
 #include "cli.h"
 
 #include "core/feed.h"
-#include "interrupt.h"
+#include "common/interrupt.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>

@@ -1,8 +1,8 @@
 /* export.c: `coterie export pmxcfs`: the tree as a config.db. rows.h describes the table. */
 #include "archive/image.h"
-#include "interrupt.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 #include "pmxcfs_rules.h"
-#include "progress.h"
 #include "rows.h"
 #include "summary.h"
 

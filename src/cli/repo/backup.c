@@ -2,7 +2,7 @@
 #include "session.h"
 
 #include "archive/image.h"
-#include "progress.h"
+#include "common/progress.h"
 #include "repo/extract.h"
 #include "repo/writer.h"
 

@@ -1,8 +1,8 @@
 /* bench_stream.c: `coterie bench stream`: the rate at which a target takes an export. */
 #include "session.h"
 
+#include "common/interrupt.h"
 #include "config/options.h"
-#include "interrupt.h"
 #include "repo/stream.h"
 
 #include <inttypes.h>

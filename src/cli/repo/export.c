@@ -1,8 +1,8 @@
 /* export.c: `coterie repo export` and `coterie repo import`. */
 #include "session.h"
 
-#include "interrupt.h"
-#include "progress.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 #include "repo/export.h"
 
 #include <fcntl.h>

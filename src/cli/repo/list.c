@@ -2,7 +2,7 @@
 #include "session.h"
 
 #include "base/utc.h"
-#include "progress.h"
+#include "common/progress.h"
 #include "repo/diff.h"
 
 #include <inttypes.h>

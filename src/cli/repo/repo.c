@@ -2,9 +2,9 @@
 #include "session.h"
 
 #include "base/nearest.h"
+#include "common/interrupt.h"
+#include "common/progress.h"
 #include "config/options.h"
-#include "interrupt.h"
-#include "progress.h"
 #include "repo/stream.h"
 
 #include <signal.h>

@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "base/utc.h"
-#include "progress.h"
+#include "common/progress.h"
 #include "repo/damage.h"
 
 #include <inttypes.h>

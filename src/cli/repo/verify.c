@@ -1,7 +1,7 @@
 /* verify.c: `coterie repo verify`. */
 #include "session.h"
 
-#include "progress.h"
+#include "common/progress.h"
 
 #include <time.h>
 

@@ -1,7 +1,7 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
 #include "cli.h"
+#include "common/progress.h"
 #include "pmxcfs_rules.h"
-#include "progress.h"
 
 #include "base/units.h"
 #include "core/rule.h"

@@ -1,7 +1,7 @@
 /* submit.c: see submit.h. */
 #include "submit.h"
 
-#include "progress.h"
+#include "common/progress.h"
 
 #include <fcntl.h>
 #include <glib.h>

@@ -1,7 +1,7 @@
 /* op_traits_test.c: pins the table of operation kinds, column by column. */
 #include "core/op_traits.h"
 
-#include "op_internal.h"
+#include "op/op_internal.h"
 #include "unit.h"
 #include <glib.h>
 

@@ -1,6 +1,6 @@
 /* The two containers below the tree, against the plainest stand-ins. */
-#include "../../../src/core/ordvec.h"
-#include "../../../src/core/ptrtab.h"
+#include "../../../src/core/tree/ordvec.h"
+#include "../../../src/core/tree/ptrtab.h"
 
 #include "helper.h"
 

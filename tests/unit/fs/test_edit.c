@@ -2,7 +2,7 @@
 #include "fake.h"
 #include "unit.h"
 
-#include "edit.h"
+#include "write/edit.h"
 
 #define MAX 4096u
 

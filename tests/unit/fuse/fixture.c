@@ -1,6 +1,6 @@
 #include "fixture.h"
 
-#include "notify_internal.h"
+#include "cache/notify_internal.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* The set of inodes that the kernel knows, against a plain array. */
 #include "fixture.h"
 
-#include "known.h"
+#include "cache/known.h"
 
 #define N 3000u
 

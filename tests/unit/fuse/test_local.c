@@ -2,7 +2,7 @@
  * operation it must know everything: random operations, and after each one what the kernel says is compared with the truth. */
 #include "fixture.h"
 
-#include "notify_internal.h"
+#include "cache/notify_internal.h"
 
 #include <dirent.h>
 #include <fcntl.h>

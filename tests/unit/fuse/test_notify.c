@@ -1,7 +1,7 @@
 /* What other nodes change is seen here once the edge calls it clear; nothing that a local operation holds up can delay that for ever. */
 #include "fixture.h"
 
-#include "notify_internal.h"
+#include "cache/notify_internal.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * may see the old name, and no mount may be detached. */
 #include "fixture.h"
 
-#include "notify_internal.h"
+#include "cache/notify_internal.h"
 
 #include <fcntl.h>
 #include <stdio.h>

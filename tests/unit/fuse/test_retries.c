@@ -1,7 +1,7 @@
 /* Which try a thread is taken to be in, by its requests. */
 #include "fixture.h"
 
-#include "retries.h"
+#include "cache/retries.h"
 
 #define DIR   5u
 #define OTHER 6u

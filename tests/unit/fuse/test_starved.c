@@ -2,7 +2,7 @@
  * is answered without it. Only the first is a reason to pause its directory. */
 #include "fixture.h"
 
-#include "notify_internal.h"
+#include "cache/notify_internal.h"
 
 #include <sched.h>
 #include <stdio.h>

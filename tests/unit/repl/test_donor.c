@@ -2,7 +2,7 @@
 #include "harness.h"
 
 #include "suites.h"
-#include "transfer.h"
+#include "catchup/transfer.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  */
 #include "opgen.h"
 #include "suites.h"
-#include "transfer.h"
+#include "catchup/transfer.h"
 
 struct world {
         struct opgen gen;

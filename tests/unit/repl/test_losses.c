@@ -1,7 +1,7 @@
 /* test_losses.c: random forks. The list of losses, which is made without the tree at the fork, is
  * compared with a three-way comparison that has that tree. */
-#include "claim.h"
-#include "losses.h"
+#include "catchup/losses.h"
+#include "member/claim.h"
 #include "opgen.h"
 #include "suites.h"
 

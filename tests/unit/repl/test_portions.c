@@ -1,7 +1,7 @@
 /* test_portions.c: no step of a freeze does more than a portion of work, whatever the tree is like
  * and however it changes. The linker wraps the calls that this work consists of. */
+#include "catchup/transfer.h"
 #include "suites.h"
-#include "transfer.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

@@ -1,9 +1,9 @@
 /* test_share.c: writers yield to a node that catches up, but not for ever, and not otherwise. */
 #include "harness.h"
 
-#include "share.h"
+#include "catchup/share.h"
+#include "catchup/transfer.h"
 #include "suites.h"
-#include "transfer.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * missing), and what is no message. */
 #include "core/nodestatus.h"
 #include "suites.h"
-#include "transfer.h"
+#include "catchup/transfer.h"
 
 #include <stdio.h>
 

@@ -25,7 +25,7 @@
 #define LIMIT_LOCKS_MAX 262144u
 #define LIMIT_LOCK_WAITS_DEFAULT 16384u
 #define LIMIT_LOCK_WAITS_MAX 65536u
-#define LIMIT_TEXT_POOL (64 * MIB)     /* open virtual files of a node; src/fs/budget.h divides pools among users */
+#define LIMIT_TEXT_POOL (64 * MIB)     /* open virtual files of a node; src/fs/limits/budget.h divides pools among users */
 #define LIMIT_UNLINKED_POOL_FILES 16u  /* unlinked files of a node, in files of the largest size */
 #define LIMIT_TEMP_FILES 1024u         /* of a node with a temporary name; further ones are created like any file */
 #define LIMIT_RESERVED_INOS 4096u      /* inode numbers that one operation may reserve */
