@@ -1,0 +1,33 @@
+/* resolve.h: realpath(3) and open(2) for paths that lead through other users' directories.
+ *
+ * Both refuse, with -EACCES, a symlink that fs.protected_symlinks=1 would refuse: one in a sticky,
+ * world-writable directory that belongs to neither the caller nor the directory's owner. They do so
+ * for every component, whatever the sysctl says. On any failure, `why` holds the text to show after
+ * the path. Any thread. */
+#pragma once
+
+#include "base/base.h"
+
+#define RESOLVE_WHY 512
+
+struct resolve_options {
+        bool missing;   /* the end of the path need not exist */
+        bool keep_last; /* a symlink in the last component is not followed */
+        bool past;      /* parents and the working directory may be gone, or be files by now */
+        /* A resolved directory below which no symlink is followed; may be NULL. */
+        const char *literal;
+        /* Told of each symlink and the rest of the path, before it is followed; may be NULL. */
+        void (*on_symlink)(void *ctx, const char *symlink, const char *rest);
+        void *ctx;
+};
+
+/* The absolute path without symlinks, "." and "..". The caller frees it. A symlink may appear in it
+ * at any time: open it with resolve_open, or use calls that follow none. */
+errint_t resolve_path(const char *path, struct resolve_options options, char **ret,
+                      char why[RESOLVE_WHY]);
+/* Like open(2) with O_CLOEXEC. A symlink that appears after the check is an error. The links of
+ * /proc, and so /dev/stdin and /dev/fd/N, work as usual. */
+errint_t resolve_open(const char *path, int flags, mode_t mode, int *ret_fd, char why[RESOLVE_WHY]);
+/* Whether `path` is `directory` or lies below it; both are resolved. Returns the rest of the path,
+ * which begins with a slash, or NULL. */
+const char *resolve_below(const char *directory, const char *path);
