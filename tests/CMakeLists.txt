@@ -22,6 +22,9 @@ function(coterie_unit name)
 endfunction()
 
 coterie_unit(base base)
+foreach(call read write fsync fchmod fchown linkat renameat2) # test_io.c
+  target_link_options(unit_base PRIVATE -Wl,--wrap=${call})
+endforeach()
 coterie_unit(core core)
 coterie_unit(repl repl reftree)
 target_link_options(unit_repl PRIVATE -Wl,--wrap=tree_xattrs_encode,--wrap=enc_bytes,--wrap=sha256_add) # test_portions.c
