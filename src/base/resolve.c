@@ -1,6 +1,7 @@
 /* resolve.c: see base/resolve.h. */
 #include "base/resolve.h"
 
+#include "base/io.h"
 #include "base/log.h"
 
 #include <fcntl.h>
@@ -8,6 +9,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define SYMLINKS_MAX 40U          /* as Linux */
@@ -48,20 +50,20 @@ static errint_t start_at_working_directory(struct walk *w) {
         return 0;
 }
 
-static errint_t may_follow(const struct walk *w, uid_t owner) {
+static errint_t may_follow(const struct walk *w) {
         g_autofree char *parent = g_path_get_dirname(w->done->str);
         char quoted[RESOLVE_WHY / 2];
+        struct stat dir;
         struct stat st;
 
-        if (stat(parent, &st) < 0)
+        if (stat(parent, &dir) < 0 || lstat(w->done->str, &st) < 0)
                 return -errno;
-        if (!(st.st_mode & S_ISVTX) || !(st.st_mode & S_IWOTH) || owner == geteuid() ||
-            owner == st.st_uid)
+        if (!resolve_is_shared(dir.st_mode) || st.st_uid == geteuid() || st.st_uid == dir.st_uid)
                 return 0;
         (void)snprintf(w->why, RESOLVE_WHY,
                        "refusing to follow the symlink %s, which user %u owns in a sticky, "
                        "world-writable directory; remove it, or name its target instead",
-                       log_quote(w->done->str, w->done->len, quoted, sizeof(quoted)), owner);
+                       log_quote(w->done->str, w->done->len, quoted, sizeof(quoted)), st.st_uid);
         return -EACCES;
 }
 
@@ -70,11 +72,12 @@ static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
         const struct resolve_options *o = &w->options;
         const char *path = w->done->str;
         const bool last = rest[w->opening ? 0 : strspn(rest, "/")] == '\0';
-        struct stat st;
+        struct statx st;
 
         if ((last && o->keep_last) || (o->literal && resolve_below(o->literal, path)))
                 return 0;
-        if (lstat(path, &st) < 0) {
+        /* Unlike lstat, this does not wait for the daemon of a mount that hangs. */
+        if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, STATX_TYPE, &st) < 0) {
                 const int error = errno;
                 if (o->past)
                         return error == ENOENT || error == ENOTDIR ? 0 : -error;
@@ -82,16 +85,17 @@ static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
                 const bool dots = strstr(names, "/../") || strstr(names, "/./");
                 return error == ENOENT && o->missing && !dots ? 0 : -error;
         }
-        if (!S_ISLNK(st.st_mode))
-                return S_ISDIR(st.st_mode) || !rest[0] || o->past ? 0 : -ENOTDIR;
+        if (!S_ISLNK(st.stx_mode))
+                return S_ISDIR(st.stx_mode) || !rest[0] || o->past ? 0 : -ENOTDIR;
         struct stat proc;
-        if (w->opening && lstat("/proc/self", &proc) == 0 && proc.st_dev == st.st_dev) {
+        if (w->opening && lstat("/proc/self", &proc) == 0 &&
+            proc.st_dev == makedev(st.stx_dev_major, st.stx_dev_minor)) {
                 w->fixed = w->done->len;
                 return 0;
         }
         if (o->on_symlink)
                 o->on_symlink(o->ctx, path, rest);
-        errint_t r = may_follow(w, st.st_uid);
+        errint_t r = may_follow(w);
         if (r < 0)
                 return r;
         *ret_target = g_file_read_link(path, NULL);
@@ -139,7 +143,7 @@ static errint_t walk(struct walk *w, const char *path) {
 
 static errint_t explain(errint_t error, char *why) {
         if (error < 0 && !why[0])
-                (void)g_strlcpy(why, g_strerror(-error), RESOLVE_WHY);
+                (void)g_strlcpy(why, strerror(-error), RESOLVE_WHY);
         return error;
 }
 
@@ -190,4 +194,20 @@ errint_t resolve_open(const char *path, int flags, mode_t mode, int *ret_fd,
         why[0] = '\0';
         errint_t r = walk(&w, path);
         return explain(r < 0 ? r : open_walked(&w, flags | O_CLOEXEC, mode, ret_fd), why);
+}
+
+errint_t resolve_read(const char *path, size_t max, char **ret, size_t *ret_len,
+                      char why[RESOLVE_WHY]) {
+        cleanup_fd int fd = -1;
+        errint_t r = resolve_open(path, O_RDONLY | O_NOCTTY, 0, &fd, why);
+
+        return r < 0 ? r : explain(io_read_fd(fd, max, ret, ret_len), why);
+}
+
+bool resolve_refuses(const char *path, char why[RESOLVE_WHY]) {
+        g_autoptr(GString) done = g_string_new(path[0] == '/' ? "" : ".");
+        struct walk w = {.done = done, .fixed = done->len, .opening = true, .why = why};
+
+        why[0] = '\0';
+        return walk(&w, path) < 0 && why[0];
 }

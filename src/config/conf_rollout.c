@@ -1,14 +1,29 @@
 /* conf_rollout.c: see conf_rollout.h. */
 #include "config/conf_rollout.h"
 
-#include <fcntl.h>
+#include "base/io.h"
+#include "base/resolve.h"
+
 #include <glib.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+
+/* With an ACL, the group's bits are its mask, which bounds every entry for a user or group. */
+static bool is_private(const struct attr *a) {
+        return (a->uid == 0 || a->uid == geteuid()) && !(a->mode & (S_IWGRP | S_IWOTH));
+}
+
+const char *rollout_doubt(const struct attr *file, const struct attr *top, bool sealed) {
+        if (!S_ISREG(file->mode))
+                return "it is not a regular file";
+        if (!is_private(file))
+                return "a user other than root owns it or may write to it";
+        if (!sealed && !is_private(top))
+                return "a user other than root may have moved it into the tree's root directory";
+        return sealed || file->nlink == 1 ? NULL : "it has another hard link";
+}
 
 char *rollout_request(const char *step, uint64_t ino, const char *text) {
         g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
@@ -80,51 +95,26 @@ char *rollout_refusal(const char *path, const char *text, uint32_t node) {
                                path, was->version);
 }
 
-static errint_t write_file(const char *path, const void *data, size_t len, const struct stat *st) {
-        FILE *f = NULL;
+static char *replace(const char *path, const void *data, size_t len, struct io_options options) {
+        errint_t r = io_replace(AT_FDCWD, path, data, len, options);
 
-        (void)unlink(path); /* left by an interrupted run */
-        int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (fd < 0)
-                return -errno;
-        f = fdopen(fd, "w");
-        POST(f != NULL);
-        (void)!fchown(fd, st->st_uid, st->st_gid); /* the daemon may lack CAP_CHOWN */
-        bool written = fwrite(data, 1, len, f) == len && fflush(f) == 0 &&
-                       fchmod(fd, st->st_mode & ALLPERMS) == 0 && fsync(fd) == 0;
-        errint_t error = written ? 0 : -errno;
-        (void)fclose(f); /* was flushed */
-        return error;
-}
-
-static char *replace(const char *path, const void *data, size_t len, const struct stat *st) {
-        g_autofree char *temporary = g_strconcat(path, ".new", NULL);
-        g_autofree char *directory = g_path_get_dirname(path);
-        cleanup_fd int dir = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        errint_t error = dir < 0 ? -errno : write_file(temporary, data, len, st);
-
-        if (error == 0 && (rename(temporary, path) < 0 || fsync(dir) < 0))
-                error = -errno;
-        if (error == 0)
-                return NULL;
-        (void)unlink(temporary); /* the first error counts */
-        return g_strdup_printf("cannot write %s: %s", path, strerror(-error));
+        return r < 0 ? g_strdup_printf("cannot write %s: %s", path, strerror(-r)) : NULL;
 }
 
 char *replace_keeping_old(const char *path, const void *data, size_t len, mode_t mode) {
-        struct stat st = {.st_mode = mode, .st_uid = geteuid(), .st_gid = getegid()};
-        g_autofree char *old = NULL;
-        g_autoptr(GError) error = NULL;
+        cleanup_free char *target = NULL, *old = NULL;
+        char why[RESOLVE_WHY];
         size_t old_len = 0;
+        struct stat st;
+        errint_t r = resolve_path(path, (struct resolve_options){0}, &target, why);
 
-        cleanup_free char *target = realpath(path, NULL);
-        if (!target || stat(target, &st) < 0)
-                return replace(path, data, len, &st);
-        if (!g_file_get_contents(path, &old, &old_len, &error))
-                return g_strdup(error->message);
+        if (r == -ENOENT || (r == 0 && stat(target, &st) < 0))
+                return replace(path, data, len, (struct io_options){.mode = mode});
+        if (r < 0 || resolve_read(target, SIZE_MAX / 4, &old, &old_len, why) < 0)
+                return g_strdup_printf("cannot read %s: %s", path, why);
         if (old_len == len && memcmp(old, data, len) == 0)
                 return NULL;
         g_autofree char *copy = g_strconcat(path, ".old", NULL);
-        char *failure = replace(copy, old, old_len, &st);
-        return failure ? failure : replace(target, data, len, &st);
+        const struct io_options same = {.like = &st};
+        return replace(copy, old, old_len, same) ?: replace(target, data, len, same);
 }

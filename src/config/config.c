@@ -2,6 +2,8 @@
 #include "config/options.h"
 
 #include "base/keyfile.h"
+#include "base/resolve.h"
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -39,14 +41,16 @@ const char *config_installed(void) {
 }
 
 errint_t config_read(struct options *o, const char *path, char reason[OPTIONS_REASON]) {
-        FILE *f = fopen(path, "re");
-        errint_t error;
+        char why[RESOLVE_WHY];
+        int fd = -1;
+        errint_t error = resolve_open(path, O_RDONLY, 0, &fd, why);
 
-        if (!f) {
-                error = -errno;
-                (void)snprintf(reason, OPTIONS_REASON, "%.300s: %s", path, strerror(errno));
+        if (error < 0) {
+                (void)snprintf(reason, OPTIONS_REASON, "%.200s: %.300s", path, why);
                 return error;
         }
+        FILE *f = fdopen(fd, "r");
+        POST(f != NULL);
         error = config_read_stream(o, f, path, reason);
         (void)fclose(f); /* was read only */
         return error;

@@ -1,7 +1,7 @@
 /* program.c: see program.h. */
 #include "config/program.h"
 
-#include "base/base.h"
+#include "base/io.h"
 
 #include <glib.h>
 #include <string.h>
@@ -39,7 +39,7 @@ char *program_run(const char *const *argv, const char *input) {
 
         if (!path)
                 return g_strdup_printf("%s is not installed", argv[0]);
-        if (in < 0 || out < 0 || (input && pwrite(in, input, strlen(input), 0) < 0))
+        if (in < 0 || out < 0 || (input && io_pwrite_all(in, input, strlen(input), 0) < 0))
                 return g_strdup_printf("cannot run %s: %s", argv[0], strerror(errno));
         g_free(words[0]);
         words[0] = steal_pointer(&path);

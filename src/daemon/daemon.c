@@ -1,7 +1,9 @@
 /* daemon.c: a whole coteried: putting the parts together and taking them apart. */
 #include "wiring.h"
 
+#include "base/io.h"
 #include "base/log.h"
+#include "base/resolve.h"
 #include "base/waker.h"
 #include "completion.h"
 #include "config/small_vm.h"
@@ -12,8 +14,8 @@
 #include "new_files.h"
 #include "rundir.h"
 #include "service.h"
+#include "store/files.h"
 #include "user_mount.h"
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -37,10 +39,7 @@ void daemon_request_stop(struct daemon *d, int exit_status) {
 /* --- opening */
 
 static void read_boot_id(char *buf, size_t size) {
-        cleanup_fd int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd >= 0 ? read(fd, buf, size - 1) : 0;
-
-        buf[n > 0 ? n : 0] = '\0';
+        (void)io_read_text(AT_FDCWD, "/proc/sys/kernel/random/boot_id", buf, size); /* else it is empty */
         buf[strcspn(buf, "\n")] = '\0';
 }
 
@@ -500,10 +499,21 @@ errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuati
         return 0;
 }
 
-errint_t daemon_start(struct daemon *d, struct fault *f) {
-        errint_t error;
+static errint_t check_symlinks(const struct options *o, struct fault *f) {
+        char path[OPTION_TEXT_MAX + 16], why[RESOLVE_WHY];
+        bool refused = resolve_refuses(o->run_dir.text, why) || resolve_refuses(o->mountpoint, why);
 
-        if ((error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d->options, f)) < 0 ||
+        for (size_t i = 0; i < STORE_FILES && !refused; i++) {
+                (void)snprintf(path, sizeof(path), "%s%s", o->db.text, store_files[i].suffix);
+                refused = resolve_refuses(path, why);
+        }
+        return refused ? fault_set(f, 1, -EACCES, "%s", why) : 0;
+}
+
+errint_t daemon_start(struct daemon *d, struct fault *f) {
+        errint_t error = check_symlinks(d->options, f);
+
+        if (error < 0 || (error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d->options, f)) < 0 ||
             (error = open_ctl(d, true, -1, f)) < 0)
                 return error;
         mountpoint_warn_hidden(d->options->mountpoint);

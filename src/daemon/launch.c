@@ -4,6 +4,7 @@
 
 #include "base/env.h"
 #include "base/failpoint.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/waker.h"
 #include "guardian/crash.h"
@@ -202,13 +203,7 @@ static int wait_for_child(int fd) {
         char text[sizeof(((struct fault *)0)->text) + 2];
         size_t n = 0;
 
-        for (;;) {
-                ssize_t got = read(fd, text + n, sizeof(text) - 1 - n);
-                if (got < 0 && errno == EINTR)
-                        continue;
-                if (got <= 0 || (n += (size_t)got) == sizeof(text) - 1)
-                        break;
-        }
+        (void)io_read_all(fd, text, sizeof(text) - 1, &n); /* else nothing was said */
         text[n] = '\0';
         if (n == 0) {
                 (void)fprintf(stderr, "coteried: the daemon exited before the mount was ready; run it with -f to see why\n");

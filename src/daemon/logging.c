@@ -1,6 +1,7 @@
 /* logging.c: where the lines go: a file, the journal, standard error, syslog, or a file in the run directory where there is no syslog. */
 #include "logging.h"
 
+#include "base/resolve.h"
 #include "base/utc.h"
 #include <fcntl.h>
 #include <stdio.h>
@@ -25,8 +26,8 @@ static void follow_path(void) {
         if (!log_path || fstat(log_fd, &ours) < 0 || !S_ISREG(ours.st_mode) ||
             (stat(log_path, &there) == 0 && there.st_ino == ours.st_ino && there.st_dev == ours.st_dev))
                 return;
-        cleanup_fd int fd = open(log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-        if (fd >= 0)
+        cleanup_fd int fd = -1;
+        if (resolve_open(log_path, O_WRONLY | O_CREAT | O_APPEND, 0600, &fd, (char[RESOLVE_WHY]){0}) == 0)
                 (void)dup3(fd, log_fd, O_CLOEXEC); /* else the old one is written on */
 }
 
@@ -87,9 +88,11 @@ static void log_to_journal(const struct options *o) {
 }
 
 static errint_t log_to_file(const char *path, struct fault *f) {
-        log_fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-        if (log_fd < 0)
-                return fault_set(f, 1, -errno, "cannot open the log file %s: %s; choose another with --log-file", path, strerror(errno));
+        char why[RESOLVE_WHY];
+        errint_t error = resolve_open(path, O_WRONLY | O_CREAT | O_APPEND, 0600, &log_fd, why);
+
+        if (error < 0)
+                return fault_set(f, 1, error, "cannot open the log file %s: %s; choose another with --log-file", path, why);
         log_path = xstrdup(path);
         log_set_sink(file_sink, NULL);
         return 0;

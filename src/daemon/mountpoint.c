@@ -2,6 +2,7 @@
 #include "mountpoint.h"
 
 #include "base/log.h"
+#include "base/resolve.h"
 #include "fuse/fuse.h"
 #include <dirent.h>
 #include <stdio.h>
@@ -60,14 +61,13 @@ errint_t mountpoint_check(const char *path, struct fault *f) {
 
 /* Is path the directory that at describes, or below it? As far up as there is something: a database need not be there yet. */
 static bool lies_in(const char *path, const struct stat *at) {
-        cleanup_free char *up = xstrdup(path), *real = NULL;
-        char *last = strrchr(up, '/');
+        cleanup_free char *real = NULL;
+        char why[RESOLVE_WHY], *last;
         struct stat st;
 
-        if (stat(up, &st) < 0 && last && last != up) /* where its symlinks lead; realpath(3) knows only what is there */
-                *last = '\0';
-        real = realpath(up, NULL);
-        for (char *p = real ? real : up; *p;) {
+        if (resolve_path(path, (struct resolve_options){.missing = true}, &real, why) < 0)
+                real = xstrdup(path);
+        for (char *p = real; *p;) {
                 if (stat(p, &st) == 0 && st.st_dev == at->st_dev && st.st_ino == at->st_ino)
                         return true;
                 last = strrchr(p, '/');

@@ -1,6 +1,7 @@
 /* rundir.c: the run directory: one daemon per directory, held by a lock on its pid file. */
 #include "rundir.h"
 
+#include "base/io.h"
 #include "base/log.h"
 #include <fcntl.h>
 #include <signal.h>
@@ -28,11 +29,10 @@ static long read_pid(int fd) {
 }
 
 static long holder_of(const char *path) {
-        char name[4096];
+        char name[4096], text[32];
 
         (void)snprintf(name, sizeof(name), "%s/" PID_FILE, path);
-        cleanup_fd int fd = open(name, O_RDONLY | O_CLOEXEC);
-        return fd >= 0 ? read_pid(fd) : 0;
+        return io_read_text(AT_FDCWD, name, text, sizeof(text)) == 0 ? strtol(text, NULL, 10) : 0;
 }
 
 bool rundir_holder_is_gone(const char *path) {
@@ -48,11 +48,7 @@ bool rundir_holder_is_dying(const char *path) {
         if (pid <= 0)
                 return false;
         (void)snprintf(name, sizeof(name), "/proc/%ld/stat", pid);
-        cleanup_fd int stat_fd = open(name, O_RDONLY | O_CLOEXEC);
-        ssize_t n = stat_fd >= 0 ? read(stat_fd, text, sizeof(text) - 1) : -1;
-        if (n <= 0)
-                return false;
-        text[n] = '\0';
+        (void)io_read_text(AT_FDCWD, name, text, sizeof(text)); /* else it is empty */
         const char *end = strrchr(text, ')'); /* of the name, which may hold anything */
         return end && (strncmp(end, ") Z", 3) == 0 || strncmp(end, ") X", 3) == 0);
 }

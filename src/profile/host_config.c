@@ -130,13 +130,18 @@ static bool follow_tree(struct host_config *h, uint64_t now_ms) {
         enc_init(&text, LIMIT_FILE_SIZE_MAX);
         const struct tree *t = shared_state_read(h->host->state)->tree;
         struct revision latest = h->latest;
-        if (latest.number != h->handled)
+        const char *doubt = latest.number != h->handled ? stored_corosync_doubt(t) : NULL;
+        if (latest.number != h->handled && !doubt)
                 (void)stored_read(t, TREE_COROSYNC, &text); /* an absent file is an empty text */
         shared_state_done_read(h->host->state);
         if (latest.number == h->handled)
                 return true;
         if (now_ms < h->retry_at_ms || (latest.seq > 0 && !is_stable(h, latest.seq)))
                 return false;
+        if (doubt)
+                log_warning(
+                        "the tree's corosync.conf is not installed, because it is not trusted: %s",
+                        doubt);
         int installed = install((const char *)text.data, text.len);
         if (installed < 0) {
                 h->retry_at_ms = now_ms + RETRY_MS;

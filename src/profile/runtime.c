@@ -1,13 +1,12 @@
 /* runtime.c: see runtime.h. */
 #include "runtime.h"
 
-#include <fcntl.h>
+#include "base/io.h"
+
 #include <glib.h>
 #include <inttypes.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define START_TIME_FILE SITE_RUN_DIR "/starttime"
@@ -42,9 +41,10 @@ bool runtime_node_address(const char *node, char ret[NAME_SIZE]) {
 }
 
 static errint_t write_number(const char *path, uint64_t n) {
-        cleanup_fd int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+        g_autofree char *text = g_strdup_printf("%" PRIu64 "\n", n);
 
-        return fd < 0 || dprintf(fd, "%" PRIu64 "\n", n) < 0 ? -errno : 0;
+        return io_replace(AT_FDCWD, path, text, strlen(text),
+                          (struct io_options){.mode = 0644, .no_flush = true});
 }
 
 errint_t runtime_prepare(uint64_t *ret_start_time) {

@@ -218,8 +218,14 @@ static bool rule_fits(struct setup *s, const struct op *op) {
         struct position pos = state->pos;
         bool unchanged = s->logged && position_cmp(pos, s->violated_at) == 0;
         errint_t r = unchanged ? -EUCLEAN : rule_violations(state->tree, op, add_violation, &v);
+        /* The rule would make it root's, and so have it installed. */
+        const char *doubt = stored_corosync_doubt(state->tree);
 
         shared_state_done_read(s->host->state);
+        if (doubt) {
+                g_autofree char *problem = g_strconcat("is not trusted: ", doubt, NULL);
+                add_violation(&v, "/" TREE_COROSYNC, problem, false);
+        }
         if (r == 0 && v.count == 0)
                 return true;
         s->violated_at = pos;

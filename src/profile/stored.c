@@ -1,6 +1,9 @@
 /* stored.c: see stored.h. */
 #include "stored.h"
 
+#include "config/conf_rollout.h"
+#include "site.h"
+
 #include <sys/stat.h>
 
 /* The next component, which is empty at the end. */
@@ -42,6 +45,15 @@ errint_t stored_read(const struct tree *t, const char *path, struct enc *out) {
                 return -ENOENT;
         stored_append(content, out);
         return out->err;
+}
+
+const char *stored_corosync_doubt(const struct tree *t) {
+        struct attr file;
+        struct attr top;
+
+        if (!stored_find(t, TREE_COROSYNC, &file) || tree_getattr(t, INO_ROOT, &top) < 0)
+                return NULL;
+        return rollout_doubt(&file, &top, false); /* the rule pmxcfs allows no xattrs */
 }
 
 bool stored_is_private(const char *path) {

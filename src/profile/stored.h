@@ -9,5 +9,7 @@ bool stored_find(const struct tree *t, const char *path, struct attr *ret);
 /* Appends the content. -ENOENT as above. */
 errint_t stored_read(const struct tree *t, const char *path, struct enc *out);
 void stored_append(const struct blob *content, struct enc *out);
+/* Why the tree's corosync.conf does not count (rollout_doubt); NULL if it does, or is absent. */
+const char *stored_corosync_doubt(const struct tree *t);
 /* At or below priv, or the priv of a node. */
 bool stored_is_private(const char *path);

@@ -1,5 +1,8 @@
 """corosync.conf is checked before it is written, reaches every member, and is never reverted."""
+import fcntl
+import os
 import re
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -126,6 +129,82 @@ def a_failed_reload_is_undone(c):
     eq("the tree's copy has 14" in c.coterie(3, 'doctor', '--json', check=False).stdout, True)
 
 
+def as_user(c, script):
+    c.inside(1, 'setpriv', '--reuid=4321', '--regid=4321', '--clear-groups', 'sh', '-ec',
+             'cd /mnt; ' + script)
+
+
+def a_users_copy_does_not_count(c):
+    """Neither one that the user wrote, nor a file of root's that the user gave that name."""
+    top, copy = c.mnt(1), c.mnt(1) / 'corosync.conf'
+    before = installed(c)
+    planted = with_version(before[0], 50) + 'uidgid {\nuid: 4321\n}\n'
+
+    def distrusted(reason):
+        for node, verb in ((1, 'apply'), (2, 'install')):
+            refused(run(c, '', verb, node=node), 'is not trusted', reason, 'conf put')
+        eq(installed(c), before)
+
+    def plant(mode, script):
+        copy.unlink(missing_ok=True)
+        c.write(1, 'inbox/upload', planted)
+        (top / 'inbox/upload').chmod(mode)
+        as_user(c, script)
+
+    (top / 'inbox').mkdir()
+    os.chown(top / 'inbox', 4321, 4321)
+    top.chmod(0o1777)
+    plant(0o644, 'cp inbox/upload corosync.conf')
+    distrusted('a user other than root owns it')
+    eq('is not trusted' in c.coterie(3, 'doctor', '--json', check=False).stdout, True)
+    for node in ALL:
+        os.setxattr(copy, 'user.coterie.installed.%d' % node, b'1')
+    refused(run(c, '', 'reload'), 'is not trusted')
+    as_user(c, '! setfattr -n security.coterie.conf -v 1 corosync.conf')
+    for script in ('ln -s inbox/upload corosync.conf', 'mkfifo corosync.conf'):
+        plant(0o644, script)
+        distrusted('not a regular file')
+    plant(0o644, 'mv inbox/upload corosync.conf')
+    distrusted('may have moved it')
+    top.chmod(0o755)
+    subprocess.run(['setfacl', '-m', 'u:4321:rwx', top], check=True)
+    distrusted('may have moved it')
+    subprocess.run(['setfacl', '-b', top], check=True)
+    os.link(copy, top / 'inbox/link')
+    distrusted('another hard link')
+    (top / 'inbox/link').unlink()
+    subprocess.run(['setfacl', '-m', 'u:4321:rw', copy], check=True)
+    distrusted('may write to it')
+
+
+def root_changes_the_file_among_users(c):
+    """Whatever they have left under the names that the commands use."""
+    top = c.mnt(1)
+    path(c, 1, 'private').write_text('precious')
+    top.chmod(0o1777)
+    for name, obstacle in (('one', 'ln -s /etc/corosync/private'), ('two', 'mkdir'),
+                           ('three', 'mkfifo'), ('first', 'cp inbox/planted')):
+        (top / 'corosync.conf').rename(top / 'inbox/old')
+        c.write(1, 'inbox/planted', with_version(path(c, 1).read_text(), 50) + '# planted\n')
+        as_user(c, 'for end in "" .pending; do %s corosync.conf$end; done' % obstacle)
+        as_user(c, 'for end in new partial; do ln -sf /etc/corosync/private corosync.conf.$end; '
+                   'done')
+        held = os.open(top / 'corosync.conf.pending', os.O_RDONLY | os.O_NONBLOCK) \
+            if name == 'first' else os.open(path(c, 1, 'private'), os.O_RDONLY)
+        fcntl.flock(held, fcntl.LOCK_EX)
+        eq('ignoring /mnt/corosync.conf' in c.coterie(1, 'cluster', 'rename', 1, name).stderr, True)
+        os.close(held)
+        eq('name: %s\n' % name in c.read(1, 'corosync.conf'), True)
+    done = run(c, '', 'apply', node=2)
+    eq((done.returncode, done.stderr), (0, ''))
+    eq(installed(c), [c.read(1, 'corosync.conf')] * 3)
+    eq(('planted' in installed(c)[0], path(c, 1, 'private').read_text()), (False, 'precious'))
+    eq(run(c, '', 'install', node=3).returncode, 0)
+    os.removexattr(top / 'corosync.conf', 'security.coterie.conf')  # as version 0.2.0 leaves it
+    eq(run(c, '', 'apply', '--dry-run').stderr, '')
+    top.chmod(0o755)
+
+
 def absent_nodes_are_named(c):
     c.shutdown(3)
     c.wait_primary((1, 2), 30, synced=2)
@@ -159,5 +238,5 @@ def a_new_vote_interrupts_no_writer(c):
 TESTS = [(test, 120) for test in (
     faulty_files_change_nothing, no_node_gets_the_host_name_of_another,
     the_installed_file_is_read_once, applied_everywhere, a_file_in_the_tree_is_no_request,
-    newer_files_are_not_reverted, a_failed_reload_is_undone, absent_nodes_are_named,
-    a_new_vote_interrupts_no_writer)]
+    newer_files_are_not_reverted, a_failed_reload_is_undone, a_users_copy_does_not_count,
+    root_changes_the_file_among_users, absent_nodes_are_named, a_new_vote_interrupts_no_writer)]

@@ -178,3 +178,21 @@ def a_new_database_imports_the_configuration_of_the_host(t):
     eq((alder.tree / 'corosync.conf').read_text(), corosync_conf(7, 1))
     eq(alder.members()['cluster'], {'name': 'grove', 'version': 7, 'nodes': 1, 'quorate': 1})
     alder.stop()
+
+
+@test(timeout=400)
+def a_configuration_that_users_may_have_written_is_not_installed(t):
+    alder, = Network(t.dir, 1).hosts
+    alder.path(HOST_CONF).write_text(corosync_conf(7, 1))
+    alder.start()
+    alder.start_corosync()
+    alder.wait_quorate()
+    for version, modes, reason in ((8, ('file=0640', 'dir=0775'), 'may have moved it'),
+                                   (9, ('file=0660', 'dir=0755'), 'may write to it')):
+        (alder.tree / 'corosync.conf').unlink()
+        alder.coterie('rule', 'add', 'pmxcfs', '--replace', '--fix', 'mode', '/', 'owner=0',
+                      'group=33', *modes)
+        alder.write('corosync.conf', corosync_conf(version, 1))
+        wait_until(lambda: reason in alder.log(), PATIENCE, 'the refusal')
+    alder.stop()
+    eq(alder.path(HOST_CONF).read_text(), corosync_conf(7, 1))

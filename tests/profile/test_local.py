@@ -419,13 +419,17 @@ def only_removals_work_until_the_rule_fits(t):
     os.symlink('x', tree / 'l')
     os.setxattr(tree, 'user.a', b'1')
     (tree / 'nodes/birch/lxc/100.conf').touch()
+    (tree / 'corosync.conf').write_text(corosync_conf(9))
+    os.chown(tree / 'corosync.conf', 4321, 4321)  # the rule would make it root's
     host.stop(pid=host.status()['pid'])
     host.start('-l')
     for text in ('"/etc/pve/l" ', '"/etc/pve/" ', '"/etc/pve/nodes/birch/lxc/100.conf" ',
-                 'in 4 places; remove the paths above with rm PATH'):
+                 '"/etc/pve/corosync.conf" is not trusted',
+                 'in 5 places; remove the paths above with rm PATH'):
         eq(host.log().count(text), 1, (text, host.log()))
     for repair in (lambda: os.unlink(tree / 'l'), lambda: os.removexattr(tree, 'user.a'),
-                   lambda: os.unlink(tree / 'nodes/birch/lxc/100.conf')):
+                   lambda: os.unlink(tree / 'nodes/birch/lxc/100.conf'),
+                   lambda: os.unlink(tree / 'corosync.conf')):
         fails(errno.EACCES, secret.write_text, 's')
         fails(errno.EACCES, (tree / 'user.cfg').write_text, 's')
         fails(errno.EACCES, os.mkdir, tree / 'dir')

@@ -69,7 +69,7 @@ static int check_cluster(struct adding *a) {
         int exit = refresh(a);
         if (exit != 0)
                 return exit;
-        conf_copies_read(&a->where, &copies);
+        (void)conf_copies_read(a->cli, &a->where, false, &copies); /* only warns */
         if ((exit = conf_copies_need_one(a->cli, &copies)) != 0)
                 return exit;
         a->file = conf_file_of(xstrdup(copies.newest->text));
@@ -206,14 +206,17 @@ static int send_conf(struct adding *a, const char *request) {
 /* Afterwards, a->file is what the members have installed. */
 static int distribute(struct adding *a, const struct conf_file *draft) {
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
-        struct apply_options options = {.quiet = true, .dry_run = a->arguments->dry_run};
+        CLEANUP(conf_file_freep) struct conf_file *installed = NULL;
+        struct apply_options options = {
+                .quiet = true, .dry_run = a->arguments->dry_run, .ret_installed = &installed};
 
-        conf_copies_read(&a->where, &copies);
+        (void)conf_copies_read(a->cli, &a->where, false, &copies); /* only warns */
         int exit = conf_apply(a->cli, &a->where, &copies, draft, options);
         if (exit != 0 || a->arguments->dry_run)
                 return exit;
-        conf_file_free(steal_pointer(&a->file));
-        return conf_file_load(a->cli, a->where.tree, &a->file);
+        conf_file_free(a->file);
+        a->file = steal_pointer(&installed);
+        return 0;
 }
 
 static bool has_settled(const struct adding *a, const json_t *status) {

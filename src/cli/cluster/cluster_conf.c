@@ -8,41 +8,18 @@
 #include "config/options.h"
 #include "config/corosync_check.h"
 
-#include <fcntl.h>
 #include <glib.h>
 #include <inttypes.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/xattr.h>
-#include <unistd.h>
-
-/* Under another name, flushed, then in one step. */
-static errint_t replace_file(const char *path, const char *text) {
-        char temporary[PATH_MAX];
-
-        if ((size_t)snprintf(temporary, sizeof(temporary), "%s.new", path) >= sizeof(temporary))
-                return -ENAMETOOLONG;
-        cleanup_fd int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-        errint_t e = fd < 0 ? -errno : 0;
-        if (e == 0)
-                e = cli_write_all(fd, text, strlen(text));
-        if (e == 0 && (fsync(fd) < 0 || rename(temporary, path) < 0))
-                e = -errno;
-        if (e < 0 && fd >= 0)
-                (void)unlink(temporary); /* the first error counts */
-        return e < 0 ? e : cli_flush_directory_of(path);
-}
 
 /* Into the tree, with a version above all that is there and here. */
 static int put(const struct cli *cli, const struct where *w, const struct conf_copies *copies, const struct conf_file *draft, const char *change) {
         CLEANUP(conf_file_freep) struct conf_file *next = NULL;
         int exit = conf_file_next(cli, w, copies, draft, &next);
 
-        if (exit)
+        if (exit || (exit = conf_put(cli, w, next)))
                 return exit;
-        errint_t e = replace_file(w->tree, next->text);
-        if (e < 0)
-                return cli_fail(cli, e == -EROFS ? CTL_NO_QUORUM : CTL_FAILED, "%s: %s", w->tree, strerror(-e));
         (void)printf("%s%s has version %" PRIu64 " now; `coterie cluster conf apply` installs and reloads it\n", change, w->tree, next->conf.version);
         return 0;
 }
@@ -55,8 +32,7 @@ int cluster_conf_put(struct cli *cli, const struct cluster_arguments *a) {
 
         if (exit || (exit = conf_file_load(cli, a->words[0], &file)))
                 return exit;
-        conf_copies_read(&w, &copies);
-        return put(cli, &w, &copies, file, "");
+        return conf_copies_read(cli, &w, false, &copies) ?: put(cli, &w, &copies, file, "");
 }
 
 int cluster_conf_apply(struct cli *cli, const struct cluster_arguments *a) {
@@ -65,21 +41,20 @@ int cluster_conf_apply(struct cli *cli, const struct cluster_arguments *a) {
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
         int exit = where_find(cli, &w);
 
-        if (exit)
+        if (exit || (exit = conf_copies_read(cli, &w, a->n == 0, &copies)))
                 return exit;
-        conf_copies_read(&w, &copies);
         exit = a->n > 0 ? conf_file_load(cli, a->words[0], &file) : conf_copies_need_one(cli, &copies);
         return exit ? exit : conf_apply(cli, &w, &copies, file ?: copies.newest, (struct apply_options){.dry_run = a->dry_run, .force = a->force});
 }
 
 static int install(const struct cli *cli, const struct where *w, const struct conf_file *file) {
-        char mark[64], id[16], reason[200];
+        char mark[64], id[16], reason[RESOLVE_WHY];
 
         (void)snprintf(id, sizeof(id), "%u", w->node);
         if (!conf_node_by(&file->conf, id))
                 return cli_fail(cli, CTL_FAILED, "%s does not have node %u any more: stop coteried and corosync here instead", w->tree,
                                 w->node);
-        CLEANUP(conf_file_freep) struct conf_file *now = conf_file_read(COROSYNC_CONF, reason, sizeof(reason));
+        CLEANUP(conf_file_freep) struct conf_file *now = conf_installed_read(reason);
         if (now && now->conf.version > file->conf.version)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s has version %" PRIu64 ", newer than %" PRIu64 " in the tree: put it there with `coterie cluster conf put`",
@@ -90,7 +65,7 @@ static int install(const struct cli *cli, const struct where *w, const struct co
         if ((problem = replace_keeping_old(COROSYNC_CONF, file->text, strlen(file->text), 0644)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
         (void)snprintf(mark, sizeof(mark), CONF_MARK "%u", w->node);
-        if (setxattr(w->tree, mark, "1", 1, 0) < 0)
+        if (lsetxattr(w->tree, mark, "1", 1, 0) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s is in place, but that cannot be recorded in the tree: %s", COROSYNC_CONF, strerror(errno));
         g_autofree char *mix_up = rollout_mix_up(&file->conf, NULL, w->node);
         if (mix_up) /* it may be meant: this is also the way to renumber nodes */
@@ -105,7 +80,7 @@ int cluster_conf_install(struct cli *cli, const struct cluster_arguments *a) {
 
         (void)a;
         if (exit == 0)
-                exit = conf_file_load(cli, w.tree, &file);
+                exit = conf_shared_load(cli, &w, &file);
         return exit ? exit : install(cli, &w, file);
 }
 
@@ -125,7 +100,7 @@ int cluster_conf_reload(struct cli *cli, const struct cluster_arguments *a) {
                 uint32_t node = (uint32_t)json_integer_value(json_object_get(json_array_get(members, i), "node"));
                 char mark[64];
                 (void)snprintf(mark, sizeof(mark), CONF_MARK "%u", node);
-                if (getxattr(w.tree, mark, NULL, 0) < 0 && used < sizeof(missing) - 16)
+                if (lgetxattr(w.tree, mark, NULL, 0) < 0 && used < sizeof(missing) - 16)
                         used += (size_t)snprintf(missing + used, sizeof(missing) - used, "%s%u", used ? ", " : "", node);
         }
         if (n == 0)
@@ -134,7 +109,7 @@ int cluster_conf_reload(struct cli *cli, const struct cluster_arguments *a) {
                 return cli_fail(cli, CTL_FAILED,
                                 "the new file is not installed on node %s: run `coterie cluster conf install` there; nothing was reloaded",
                                 missing);
-        if ((exit = conf_file_load(cli, w.tree, &file)) || (exit = conf_reload_all(cli)))
+        if ((exit = conf_shared_load(cli, &w, &file)) || (exit = conf_reload_all(cli)))
                 return exit;
         conf_warn_of_absent(cli, &w, &file->conf);
         return cli_done(cli, "reloaded version %" PRIu64 " of corosync.conf", file->conf.version);
@@ -146,10 +121,7 @@ static int edit(const struct cli *cli, const char *node, const char *name) {
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
         int exit = where_find(cli, &w);
 
-        if (exit)
-                return exit;
-        conf_copies_read(&w, &copies);
-        if ((exit = conf_copies_need_one(cli, &copies)))
+        if (exit || (exit = conf_copies_read(cli, &w, false, &copies)) || (exit = conf_copies_need_one(cli, &copies)))
                 return exit;
         const struct conf *c = &copies.newest->conf;
         const struct conf_node *found = conf_node_by(c, node);

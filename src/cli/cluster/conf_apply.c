@@ -2,17 +2,16 @@
 #include "conf_apply.h"
 
 #include "base/env.h"
+#include "base/io.h"
 #include "common/progress.h"
 #include "conf_guard.h"
 #include "config/conf_rollout.h"
 #include "config/options.h"
 
-#include <fcntl.h>
 #include <glib.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -25,34 +24,79 @@ struct rollout {
         const struct cli *cli;
         const struct where *where;
         const struct conf_file *file;
-        char *pending; /* its path */
-        int fd;        /* of the pending file, locked */
+        char pending[PATH_MAX + 16]; /* its path */
+        int fd;                      /* of the pending file, locked */
         uint64_t ino;
         bool reload_failed;
 };
 
-/* The lock excludes other runs in the whole cluster. A file that an interrupted run has left is
- * replaced, so that the inode number tells this run's replies from older ones. */
+/* The lock excludes other runs in the whole cluster, and the mode keeps users from taking it. A
+ * file that an interrupted run has left is replaced, so that the inode number tells this run's
+ * replies from older ones. So is whatever a user has put there. */
 static errint_t create_pending(struct rollout *r) {
+        const int flags = O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+
         for (int tries = 0; tries < OPEN_TRIES; tries++) {
                 struct stat held;
                 struct stat named;
-                cleanup_fd int fd = open(
-                        r->pending, O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0644);
-                if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0 || fstat(fd, &held) < 0)
+                cleanup_fd int fd = open(r->pending, flags | O_CREAT | O_EXCL, 0600);
+                const bool fresh = fd >= 0;
+                if (!fresh && errno != EEXIST)
                         return -errno;
-                if (stat(r->pending, &named) < 0 || named.st_ino != held.st_ino)
+                if (lstat(r->pending, &named) < 0)
                         continue;
-                if (held.st_size > 0 || held.st_uid != geteuid()) {
-                        (void)unlink(r->pending); /* if it stays, the tries run out */
+                if (S_ISREG(named.st_mode) && named.st_uid == geteuid() && !fresh)
+                        fd = open(r->pending, flags);
+                if (fd >= 0 && (flock(fd, LOCK_EX | LOCK_NB) < 0 || fstat(fd, &held) < 0))
+                        return -errno;
+                if (fd >= 0 && (lstat(r->pending, &named) < 0 || named.st_ino != held.st_ino))
                         continue;
-                }
-                r->ino = held.st_ino;
+                if (!fresh && remove(r->pending) < 0 && errno != ENOENT)
+                        return -errno;
+                if (!fresh)
+                        continue;
+                r->ino = named.st_ino;
                 r->fd = steal_fd(&fd);
-                errint_t error = cli_write_all(r->fd, r->file->text, strlen(r->file->text));
+                errint_t error = io_write_all(r->fd, r->file->text, strlen(r->file->text));
                 return error == 0 && fsync(r->fd) < 0 ? -errno : error;
         }
         return -EAGAIN;
+}
+
+static int begin(struct rollout *r) {
+        (void)snprintf(r->pending, sizeof(r->pending), "%s/" ROLLOUT_FILE,
+                       cli_text(r->where->status, "mountpoint"));
+        r->fd = -1;
+        errint_t error = create_pending(r);
+        if (error == -EAGAIN)
+                return cli_fail(r->cli, CTL_FAILED,
+                                "another change of corosync.conf is under way; try again later");
+        return error == 0 ? 0
+                          : cli_fail(r->cli, error == -EROFS ? CTL_NO_QUORUM : CTL_FAILED,
+                                     "cannot write %s: %s", r->pending, strerror(-error));
+}
+
+/* The pending file becomes the copy in the tree. */
+static int publish(const struct rollout *r) {
+        /* A rule may forbid these two; readers then go by owners and modes alone. */
+        (void)fsetxattr(r->fd, ROLLOUT_SEAL, "1", 1, 0);
+        (void)fchmod(r->fd, 0644);
+        (void)rmdir(r->where->tree); /* in case a user has made one */
+        /* In the tree, fsync covers every earlier change, and so the rename. */
+        if (rename(r->pending, r->where->tree) == 0 && fsync(r->fd) == 0)
+                return 0;
+        return cli_fail(r->cli, CTL_FAILED, "cannot replace %s: %s; nothing was reloaded",
+                        r->where->tree, strerror(errno));
+}
+
+int conf_put(const struct cli *cli, const struct where *w, const struct conf_file *file) {
+        struct rollout r = {.cli = cli, .where = w, .file = file};
+        int exit = begin(&r) ?: publish(&r);
+
+        if (exit != 0 && r.fd >= 0)
+                (void)unlink(r.pending); /* else the next run replaces it */
+        cleanup_fdp_(&r.fd);
+        return exit;
 }
 
 /* What follows the request in this node's reply; NULL if it has not replied to it. */
@@ -107,8 +151,7 @@ static int run_step(const struct rollout *r, const char *step, const char *conse
                        : cli_fail(r->cli, CTL_FAILED, "%s%s", complaints->str, consequence);
 }
 
-/* The installed file becomes the copy in the tree. */
-static int publish(const struct rollout *r) {
+static void mark_installed(const struct rollout *r) {
         const json_t *members = json_object_get(r->where->status, "members");
 
         for (size_t i = 0; i < json_array_size(members); i++) {
@@ -116,22 +159,11 @@ static int publish(const struct rollout *r) {
                         CONF_MARK "%" PRIu64, cli_number(json_array_get(members, i), "node"));
                 (void)fsetxattr(r->fd, mark, "1", 1, 0); /* only `conf reload` reads it */
         }
-        if (rename(r->pending, r->where->tree) == 0)
-                return 0;
-        return cli_fail(r->cli, CTL_FAILED, "cannot replace %s: %s; nothing was reloaded",
-                        r->where->tree, strerror(errno));
 }
 
 static int roll_out(struct rollout *r, bool dry_run) {
-        errint_t error = create_pending(r);
-        int exit = 0;
+        int exit = begin(r);
 
-        if (error == -EAGAIN)
-                return cli_fail(r->cli, CTL_FAILED,
-                                "another change of corosync.conf is under way; try again later");
-        if (error < 0)
-                exit = cli_fail(r->cli, error == -EROFS ? CTL_NO_QUORUM : CTL_FAILED,
-                                "cannot write %s: %s", r->pending, strerror(-error));
         if (exit == 0)
                 exit = run_step(r, ROLLOUT_CHECK, "nothing was changed");
         if (exit == 0 && !dry_run)
@@ -140,8 +172,10 @@ static int roll_out(struct rollout *r, bool dry_run) {
                 return exit;
         json_decref(cli_ask_quietly(r->cli, r->cli->timeout_ms, 3,
                                     (const char *const[]){"node", "unset", ROLLOUT_REQUEST}));
-        if (exit == 0 && !dry_run)
+        if (exit == 0 && !dry_run) {
+                mark_installed(r);
                 exit = publish(r);
+        }
         if (exit != 0 || dry_run)
                 (void)unlink(r->pending); /* else the next run replaces it */
         else if ((exit = conf_reload_all(r->cli)) != 0)
@@ -157,7 +191,6 @@ static void roll_back(struct rollout r, const struct conf_file *previous) {
                 conf_file_of(conf_with_version(&previous->conf, r.file->conf.version + 1));
 
         r.file = restored;
-        r.fd = -1;
         if (roll_out(&r, false) == 0)
                 (void)cli_fail(r.cli, CTL_FAILED,
                                "the previous configuration was restored on all members");
@@ -172,14 +205,14 @@ int conf_apply(const struct cli *cli, const struct where *w, const struct conf_c
                 exit = conf_guard(cli, w, copies, draft, options.force);
         if (exit != 0)
                 return exit;
-        g_autofree char *pending =
-                g_build_filename(cli_text(w->status, "mountpoint"), ROLLOUT_FILE, NULL);
-        struct rollout r = {.cli = cli, .where = w, .file = next, .pending = pending, .fd = -1};
+        struct rollout r = {.cli = cli, .where = w, .file = next};
         progress_step(cli, "distributing corosync.conf", 0, PROGRESS_SHARE);
         exit = roll_out(&r, options.dry_run);
         if (r.reload_failed && copies->installed)
                 roll_back(r, copies->installed);
         progress_end();
+        if (exit == 0 && options.ret_installed)
+                *options.ret_installed = conf_file_of(xstrdup(next->text));
         if (exit != 0 || options.quiet)
                 return exit;
         size_t n = json_array_size(json_object_get(w->status, "members"));

@@ -6,9 +6,11 @@
 
 struct apply_options {
         bool dry_run;
-        bool force; /* see conf_guard.h */
-        bool quiet; /* no line about success, none about absent nodes */
+        bool force;                       /* see conf_guard.h */
+        bool quiet;                       /* no line about success, none about absent nodes */
+        struct conf_file **ret_installed; /* may be NULL */
 };
-/* Returns 0, or an exit code after printing why. */
+/* Both return 0, or an exit code after printing why. The first only replaces the tree's copy. */
+int conf_put(const struct cli *cli, const struct where *w, const struct conf_file *file);
 int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
                const struct conf_file *draft, struct apply_options options);

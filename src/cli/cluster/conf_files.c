@@ -1,12 +1,15 @@
 /* conf_files.c: see conf_files.h. */
 #include "conf_files.h"
 
+#include "base/io.h"
+#include "config/conf_rollout.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
 #include "config/program.h"
 
 #include <glib.h>
 #include <string.h>
+#include <sys/xattr.h>
 
 int where_find(const struct cli *cli, struct where *ret) {
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &ret->status);
@@ -57,46 +60,111 @@ struct conf_file *conf_file_of(char *text) {
         return f;
 }
 
-struct conf_file *conf_file_read(const char *path, char *reason, size_t size) {
+static struct conf_file *parse(char *text, size_t len, char *reason) {
         CLEANUP(conf_file_freep) struct conf_file *f = NEW(struct conf_file);
-        size_t len = 0;
-        errint_t error = 0;
 
-        f->text = cli_read_all(path, CONF_TEXT_MAX, &len, &error);
-        if (!f->text) {
-                (void)snprintf(reason, size, "%s", strerror(-error));
-                return NULL;
-        }
-        return conf_parse(f->text, len, &f->conf, reason, size) < 0 ? NULL : steal_pointer(&f);
+        f->text = text;
+        return conf_parse(text, len, &f->conf, reason, RESOLVE_WHY) < 0 ? NULL : steal_pointer(&f);
 }
 
-int conf_file_load(const struct cli *cli, const char *path, struct conf_file **ret) {
-        char reason[200];
+static struct conf_file *read_file(const char *path, char *reason) {
+        char *text = NULL;
+        size_t len = 0;
+        errint_t r = io_read_file(AT_FDCWD, path, CONF_TEXT_MAX, &text, &len);
 
-        *ret = conf_file_read(path, reason, sizeof(reason));
-        if (*ret)
-                return 0;
+        (void)g_strlcpy(reason, strerror(-r), RESOLVE_WHY);
+        return r < 0 ? NULL : parse(text, len, reason);
+}
+
+struct conf_file *conf_installed_read(char reason[RESOLVE_WHY]) {
+        return read_file(COROSYNC_CONF, reason);
+}
+
+static int unusable(const struct cli *cli, const char *path, const char *reason) {
         (void)cli_fail(cli, CTL_FAILED, "%s cannot be used: %s", path, reason);
         return CTL_FAILED;
 }
 
+int conf_file_load(const struct cli *cli, const char *path, struct conf_file **ret) {
+        char reason[RESOLVE_WHY];
+        char *text = NULL;
+        size_t len = 0;
+
+        *ret = resolve_read(path, CONF_TEXT_MAX, &text, &len, reason) < 0
+                       ? NULL
+                       : parse(text, len, reason);
+        return *ret ? 0 : unusable(cli, path, reason);
+}
+
+static struct attr attr_of(const struct stat *st) {
+        return (struct attr){
+                .mode = st->st_mode, .uid = st->st_uid, .nlink = (uint32_t)st->st_nlink};
+}
+
+/* Checks and content go by one descriptor, whatever happens to the name meanwhile. */
+struct conf_file *conf_shared_read(const char *path, const char **ret_doubt,
+                                   char reason[RESOLVE_WHY]) {
+        g_autofree char *directory = g_path_get_dirname(path);
+        cleanup_fd int fd = -1;
+        struct stat st;
+        struct stat top;
+
+        *ret_doubt = NULL;
+        if (resolve_open(path, O_PATH | O_NOFOLLOW, 0, &fd, reason) < 0)
+                return NULL;
+        if (fstat(fd, &st) < 0 || stat(directory, &top) < 0) {
+                (void)g_strlcpy(reason, strerror(errno), RESOLVE_WHY);
+                return NULL;
+        }
+        g_autofree char *held = g_strdup_printf("/proc/self/fd/%d", fd);
+        const struct attr file = attr_of(&st), parent = attr_of(&top);
+        *ret_doubt = rollout_doubt(&file, &parent, getxattr(held, ROLLOUT_SEAL, NULL, 0) >= 0);
+        return S_ISREG(st.st_mode) ? read_file(held, reason) : NULL;
+}
+
+static int distrust(const struct cli *cli, const struct where *w, const char *doubt) {
+        (void)cli_fail(cli, CTL_FAILED,
+                       "%s is not trusted: %s; edit a copy of " COROSYNC_CONF
+                       " and give it to `coterie cluster conf apply` or `conf put`",
+                       w->tree, doubt);
+        return CTL_FAILED;
+}
+
+int conf_shared_load(const struct cli *cli, const struct where *w, struct conf_file **ret) {
+        char reason[RESOLVE_WHY];
+        const char *doubt = NULL;
+
+        *ret = conf_shared_read(w->tree, &doubt, reason);
+        return doubt ? distrust(cli, w, doubt) : *ret ? 0 : unusable(cli, w->tree, reason);
+}
+
 bool conf_is_example_installed(void) {
-        char reason[200];
+        char reason[RESOLVE_WHY];
         CLEANUP(conf_file_freep)
-        struct conf_file *installed = conf_file_read(COROSYNC_CONF, reason, sizeof(reason));
+        struct conf_file *installed = conf_installed_read(reason);
 
         return installed && conf_is_debian_example(&installed->conf);
 }
 
-void conf_copies_read(const struct where *w, struct conf_copies *ret) {
+int conf_copies_read(const struct cli *cli, const struct where *w, bool strict,
+                     struct conf_copies *ret) {
         struct conf_copies c = {0};
+        const char *doubt = NULL;
 
-        c.shared = conf_file_read(w->tree, c.reason, sizeof(c.reason));
-        c.installed = conf_file_read(COROSYNC_CONF, c.reason, sizeof(c.reason));
+        c.shared = conf_shared_read(w->tree, &doubt, c.reason);
+        c.installed = conf_installed_read(c.reason);
+        /* Version 0.2.0 did not seal the copy that it left. */
+        bool same = c.shared && c.installed && strcmp(c.shared->text, c.installed->text) == 0;
+        if (doubt)
+                conf_file_free(steal_pointer(&c.shared));
         bool newer =
                 c.shared && (!c.installed || c.shared->conf.version > c.installed->conf.version);
         c.newest = newer ? c.shared : c.installed;
         *ret = c;
+        if (!doubt || same)
+                return 0;
+        return strict ? distrust(cli, w, doubt)
+                      : cli_fail(cli, 0, "ignoring %s: %s", w->tree, doubt);
 }
 
 void conf_copies_done(struct conf_copies *c) {
@@ -105,10 +173,7 @@ void conf_copies_done(struct conf_copies *c) {
 }
 
 int conf_copies_need_one(const struct cli *cli, const struct conf_copies *c) {
-        if (c->newest)
-                return 0;
-        (void)cli_fail(cli, CTL_FAILED, "%s cannot be used: %s", COROSYNC_CONF, c->reason);
-        return CTL_FAILED;
+        return c->newest ? 0 : unusable(cli, COROSYNC_CONF, c->reason);
 }
 
 int conf_file_next(const struct cli *cli, const struct where *w, const struct conf_copies *copies,

@@ -2,6 +2,7 @@
  * Private to the command. Functions return 0, or an exit code after printing why. */
 #pragma once
 
+#include "base/resolve.h"
 #include "cli.h"
 #include "config/corosync_conf.h"
 
@@ -32,19 +33,26 @@ DEFINE_FREEP(conf_file_free, struct conf_file)
 /* Takes `text`, which must be sound. */
 struct conf_file *conf_file_of(char *text);
 /* Prints nothing: returns NULL, with the reason. */
-struct conf_file *conf_file_read(const char *path, char *reason, size_t size);
+struct conf_file *conf_installed_read(char reason[RESOLVE_WHY]);
 int conf_file_load(const struct cli *cli, const char *path, struct conf_file **ret);
+/* The copy in the tree. If a user may have written it (rollout_doubt), *ret_doubt says why;
+ * it may then only be compared. */
+struct conf_file *conf_shared_read(const char *path, const char **ret_doubt,
+                                   char reason[RESOLVE_WHY]);
+int conf_shared_load(const struct cli *cli, const struct where *w, struct conf_file **ret);
 /* Whether the installed file is Debian's example. */
 bool conf_is_example_installed(void);
 
 /* Both copies, read once, so that all checks of one change see the same. */
 struct conf_copies {
-        struct conf_file *installed, *shared; /* NULL: missing or unusable */
+        struct conf_file *installed, *shared; /* NULL: missing, unusable or ignored */
         /* The one with the higher config_version; of equal ones, the installed one. */
         const struct conf_file *newest;
-        char reason[200]; /* why `installed` is NULL */
+        char reason[RESOLVE_WHY]; /* why `installed` is NULL */
 };
-void conf_copies_read(const struct where *w, struct conf_copies *ret);
+/* A doubtful copy in the tree is ignored with a warning, or with `strict` is an error. */
+int conf_copies_read(const struct cli *cli, const struct where *w, bool strict,
+                     struct conf_copies *ret);
 void conf_copies_done(struct conf_copies *c);
 /* Fails if neither copy can be used. */
 int conf_copies_need_one(const struct cli *cli, const struct conf_copies *c);

@@ -1,7 +1,7 @@
 /* database.c: see database.h. */
 #include "database.h"
 
-#include "cli.h"
+#include "base/io.h"
 #include "store/cluster_id.h"
 #include "store/files.h"
 
@@ -94,9 +94,9 @@ char *database_set_aside(const char *path) {
         if (error == 0)
                 error = store_files_move(path, target);
         if (error == 0)
-                error = cli_flush_directory_of(target);
+                error = io_flush_parent(AT_FDCWD, target);
         if (error == 0)
-                error = cli_flush_directory_of(path);
+                error = io_flush_parent(AT_FDCWD, path);
         return error == 0 ? NULL
                           : g_strdup_printf("cannot move %s to %s: %s", path, directory,
                                             strerror(-error));

@@ -1,6 +1,7 @@
 /* host.c: see host.h. */
 #include "host.h"
 
+#include "base/io.h"
 #include "base/keyfile.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
@@ -37,11 +38,11 @@ static char *check_programs(void) {
 }
 
 static char *read_corosync_conf(struct host *h) {
-        char reason[200];
+        char reason[RESOLVE_WHY];
 
         if (access(COROSYNC_CONF, F_OK) < 0)
                 return NULL;
-        h->corosync = conf_file_read(COROSYNC_CONF, reason, sizeof(reason));
+        h->corosync = conf_installed_read(reason);
         if (!h->corosync)
                 return g_strdup_printf("%s may belong to a cluster, and cannot be read (%s); move "
                                        "it away if it is not in use",
@@ -105,8 +106,8 @@ char *host_node_name(void) {
 char *host_check(const struct host_plan *plan) {
         cleanup_fd int key = memfd_create("authkey", MFD_CLOEXEC);
         errint_t error = key < 0 ? -errno
-                                 : cli_write_all(key, g_bytes_get_data(plan->key, NULL),
-                                                 g_bytes_get_size(plan->key));
+                                 : io_write_all(key, g_bytes_get_data(plan->key, NULL),
+                                                g_bytes_get_size(plan->key));
 
         if (error < 0)
                 return g_strdup_printf("cannot hold the key in memory: %s", strerror(-error));

@@ -1,6 +1,7 @@
 /* remote.c: see remote.h. */
 #include "remote.h"
 
+#include "base/io.h"
 #include "setup.h"
 
 #include <glib.h>
@@ -95,7 +96,7 @@ json_t *remote_ask(struct remote *r, json_t *request) {
         size_t size = 0;
 
         if (json_dumpfd(sent, r->to, JSON_COMPACT) == 0)
-                (void)cli_write_all(r->to, "\n", 1); /* a failure shows when reading */
+                (void)io_write_all(r->to, "\n", 1); /* a failure shows when reading */
         else if (!sent)
                 (void)cli_fail(r->cli, CTL_FAILED, "corosync.conf or an option is not in UTF-8");
         while (sent && getline(&line, &size, r->from) > 0) {

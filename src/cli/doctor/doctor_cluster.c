@@ -42,11 +42,14 @@ static bool runs(const char *program) {
 
 /* corosync refuses to join with a lower config_version than the others have. */
 static void check_age(struct doctor *d) {
-        char path[PATH_MAX + 16], reason[200];
+        char path[PATH_MAX + 16], reason[RESOLVE_WHY];
+        const char *doubt = NULL;
 
         (void)snprintf(path, sizeof(path), "%s/corosync.conf", d->mountpoint);
-        CLEANUP(conf_file_freep) struct conf_file *shared = conf_file_read(path, reason, sizeof(reason));
-        if (shared && shared->conf.version > d->conf.version)
+        CLEANUP(conf_file_freep) struct conf_file *shared = conf_shared_read(path, &doubt, reason);
+        if (doubt && (!shared || strcmp(shared->text, d->text) != 0))
+                found(d, LEVEL_ADVICE, "corosync", "remove it, or replace it with `coterie cluster conf put FILE`", "%s is not trusted: %s", path, doubt);
+        else if (shared && shared->conf.version > d->conf.version)
                 found(d, LEVEL_ADVICE, "corosync", "run `coterie cluster conf apply` before corosync restarts",
                       "%s has version %" PRIu64 ", but the tree's copy has %" PRIu64, d->corosync, d->conf.version, shared->conf.version);
 }

@@ -152,8 +152,8 @@ static void insert_by_node(json_t *list, json_t *m, bool online) {
 
 /* Without corosync, only its file tells which nodes there are. */
 static void add_configured(json_t *list) {
-        char reason[200];
-        CLEANUP(conf_file_freep) struct conf_file *file = conf_file_read(COROSYNC_CONF, reason, sizeof(reason));
+        char reason[RESOLVE_WHY];
+        CLEANUP(conf_file_freep) struct conf_file *file = conf_installed_read(reason);
 
         for (size_t i = 0; file && i < file->conf.n; i++) {
                 cleanup_free char *name = conf_span_text(&file->conf, file->conf.nodes[i].name);

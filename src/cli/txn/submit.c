@@ -1,6 +1,7 @@
 /* submit.c: see submit.h. */
 #include "submit.h"
 
+#include "base/io.h"
 #include "common/progress.h"
 
 #include <fcntl.h>
@@ -23,7 +24,7 @@ static errint_t seal(const struct enc *bytes, int *ret_fd) {
 
         if (fd < 0)
                 return -errno;
-        errint_t r = cli_write_all(fd, bytes->data, bytes->len);
+        errint_t r = io_write_all(fd, bytes->data, bytes->len);
         if (r < 0)
                 return r;
         if (fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_SHRINK | F_SEAL_GROW) < 0)

@@ -8,7 +8,14 @@
 
 #include "base/base.h"
 
+#include <sys/stat.h>
+
 #define RESOLVE_WHY 512
+
+/* Of a directory: sticky and world-writable, like /tmp. */
+static inline bool resolve_is_shared(mode_t mode) {
+        return (mode & S_ISVTX) && (mode & S_IWOTH);
+}
 
 struct resolve_options {
         bool missing;   /* the end of the path need not exist */
@@ -28,6 +35,11 @@ errint_t resolve_path(const char *path, struct resolve_options options, char **r
 /* Like open(2) with O_CLOEXEC. A symlink that appears after the check is an error. The links of
  * /proc, and so /dev/stdin and /dev/fd/N, work as usual. */
 errint_t resolve_open(const char *path, int flags, mode_t mode, int *ret_fd, char why[RESOLVE_WHY]);
+/* io_read_file through resolve_open. */
+errint_t resolve_read(const char *path, size_t max, char **ret, size_t *ret_len,
+                      char why[RESOLVE_WHY]);
+/* Only the check, for a path that other code opens. Other errors are left for that code to find. */
+bool resolve_refuses(const char *path, char why[RESOLVE_WHY]);
 /* Whether `path` is `directory` or lies below it; both are resolved. Returns the rest of the path,
  * which begins with a slash, or NULL. */
 const char *resolve_below(const char *directory, const char *path);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "config/corosync_conf.h"
+#include "core/attr.h"
 
 #define ROLLOUT_FILE    "corosync.conf.pending"
 #define ROLLOUT_REQUEST "coteried.conf-request"
@@ -14,6 +15,14 @@
 #define ROLLOUT_CHECK   "check"
 #define ROLLOUT_INSTALL "install"
 #define ROLLOUT_OK      "ok"
+
+/* An xattr that the commands set on what they write into the tree. Only root can set it. */
+#define ROLLOUT_SEAL "security.coterie.conf"
+
+/* NULL if root alone can have written the tree's corosync.conf; otherwise the reason for doubt.
+ * Owner and mode do not prove it: whoever may write to the tree's root `top` can give that name to
+ * another file of root's. There, the file must be `sealed`. The caller's user counts as root. */
+const char *rollout_doubt(const struct attr *file, const struct attr *top, bool sealed);
 
 /* All strings that these return are to be freed by the caller. */
 char *rollout_request(const char *step, uint64_t ino, const char *text);
