@@ -205,7 +205,9 @@ errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whol
                 return error;
         if (b.confirmed) {
                 b.confirmed = false;
-                (void)unlinkat(repo_fd(r), backup_path(&b, path), 0); /* of an earlier import */
+                const char *name = "";
+                cleanup_fd int dir = repo_parent(r, backup_path(&b, path), &name);
+                (void)unlinkat(dir, name, 0); /* of an earlier import */
         }
         *ret = b.id;
         return 0;
@@ -214,10 +216,11 @@ errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whol
 errint_t backup_confirm(struct repo *r, struct backup *b) {
         char from[BACKUP_PATH];
         char to[BACKUP_PATH];
-        (void)backup_path(b, from);
+        const char *name = NULL;
+        cleanup_fd int dir = repo_parent(r, backup_path(b, from), &name);
         b->confirmed = true;
-        if (renameat(repo_fd(r), from, repo_fd(r), backup_path(b, to)) == 0)
+        if (dir >= 0 && renameat(dir, name, dir, backup_path(b, to) + (name - from)) == 0)
                 return 0;
         b->confirmed = false;
-        return repo_fail_at(r, -errno, "rename", from);
+        return repo_fail_at(r, dir < 0 ? dir : -errno, "rename", from);
 }

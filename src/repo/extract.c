@@ -3,20 +3,15 @@
 #include "repo/extract.h"
 
 #include "base/env.h"
+#include "base/io.h"
 #include "base/log.h"
-#include "core/rule.h"
+#include "repo/inode_writer.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <linux/limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
-#include <sys/xattr.h>
 #include <unistd.h>
-
-#define XATTR_NAME_ACL_ACCESS  "system.posix_acl_access"
-#define XATTR_NAME_ACL_DEFAULT "system.posix_acl_default"
 
 enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4 };
 
@@ -24,7 +19,8 @@ struct extraction {
         struct repo *repo;
         struct snapshot *snapshot;
         const struct extract_options *options;
-        uint8_t *marks; /* by path */
+        uint8_t *marks;       /* by path */
+        struct inode_id *ids; /* likewise */
         int root;
         int dir; /* the last one opened, and its path */
         size_t dir_path;
@@ -79,10 +75,10 @@ static int open_directory(struct extraction *x, size_t i) {
         for (guint n = down->len; n > 0; n--) {
                 char name[LIMIT_NAME + 1];
                 size_t next = g_array_index(down, size_t, n - 1);
-                int fd = openat(k == 0 ? x->root : x->dir, name_of(x, next, name),
-                                O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+                int fd = inode_open(k == 0 ? x->root : x->dir, name_of(x, next, name),
+                                    O_PATH | O_DIRECTORY, x->ids[next]);
                 if (fd < 0)
-                        return -errno;
+                        return fd;
                 cleanup_fdp_(&x->dir);
                 x->dir = fd;
                 x->dir_path = k = next;
@@ -144,134 +140,42 @@ static errint_t check_target(struct extraction *x) {
         return 0;
 }
 
-/* --- attributes --- */
-
-/* Those of an existing directory; the security module's stay. */
-static errint_t remove_xattrs(int fd) {
-        char names[XATTR_LIST_MAX];
-        ssize_t n = flistxattr(fd, names, XATTR_LIST_MAX);
-        errint_t r = n < 0 && errno != EOPNOTSUPP ? -errno : 0;
-        for (ssize_t at = 0; at < n; at += (ssize_t)strlen(names + at) + 1)
-                if (!g_str_has_prefix(names + at, "security.") && fremovexattr(fd, names + at) < 0)
-                        r = -errno;
-        return r;
-}
-
-/* The access ACL is set by itself and last, since it may take the permission to set others. */
-static errint_t set_xattrs(const struct image_inode *inode, const char *path, bool acl) {
-        struct dec d;
-        errint_t r = 0;
-        dec_init(&d, inode->xattrs, inode->xattrs_len);
-        while (dec_left(&d) > 0) {
-                size_t len = 0;
-                size_t value_len = 0;
-                const uint8_t *name = dec_bytes(&d, LIMIT_XATTR_NAME, &len);
-                const uint8_t *value = dec_bytes(&d, LIMIT_XATTR_VALUE, &value_len);
-                if (d.err < 0)
-                        return d.err;
-                g_autofree char *text = g_strndup((const char *)name, len);
-                if ((strcmp(text, XATTR_NAME_ACL_ACCESS) == 0) == acl &&
-                    !xattr_is_reserved(text, len) && lsetxattr(path, text, value, value_len, 0) < 0)
-                        r = -errno;
-        }
-        return r;
-}
-
-/* The owner comes first, since changing it clears set-user-ID bits and capabilities. */
-static errint_t set_attributes(struct extraction *x, size_t i, int dir, const char *name, int fd) {
-        const struct image_inode *inode = &path_at(x, i)->inode->image;
-        const struct attr *a = &inode->attr;
-        const struct timespec times[] = {{a->atime.sec, a->atime.nsec},
-                                         {a->mtime.sec, a->mtime.nsec}};
-        char path[LIMIT_NAME + 32];
-        mode_t mode = a->mode & 07777;
-        errint_t r = 0;
-
-        if (fchownat(dir, name, a->uid, a->gid, AT_SYMLINK_NOFOLLOW) < 0) {
-                mode &= ~(mode_t)(S_ISUID | S_ISGID);
-                if (geteuid() == 0) /* other users get files of their own, as from tar */
-                        r = problem(x, i, "set the owner", -errno);
-        }
-        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", dir, name);
-        errint_t removed = S_ISDIR(a->mode) && !(x->marks[i] & CREATED) ? remove_xattrs(fd) : 0;
-        errint_t set = set_xattrs(inode, path, false);
-        errint_t error = set_xattrs(inode, path, true);
-        error = removed < 0 ? removed : set < 0 ? set : error;
-        if (r == 0 && error < 0) /* ENOSPC here only says that they are too large */
-                report(x, i, "set the extended attributes", error);
-        if (r == 0 && !S_ISLNK(a->mode) &&
-            (fd >= 0 ? fchmod(fd, mode) : fchmodat(dir, name, mode, AT_SYMLINK_NOFOLLOW)) < 0)
-                r = problem(x, i, "set the mode", -errno);
-        if (r == 0 &&
-            (fd >= 0 ? futimens(fd, times) : utimensat(dir, name, times, AT_SYMLINK_NOFOLLOW)) < 0)
-                r = problem(x, i, "set the times", -errno);
-        return r;
-}
-
-/* A default ACL of an existing directory must not add to the permissions of what is restored. */
-static void drop_inherited_acl(const struct extraction *x, size_t i, int fd) {
-        if (x->marks[path_at(x, i)->parent] & CREATED)
-                return;
-        (void)fremovexattr(fd, XATTR_NAME_ACL_ACCESS); /* usually there is none */
-        if (path_at(x, i)->is_directory)
-                (void)fremovexattr(fd, XATTR_NAME_ACL_DEFAULT);
-}
-
-/* --- directories --- */
-
-static errint_t make_directories(struct extraction *x) {
-        errint_t r = 0;
-        for (size_t i = 1; i < snapshot_paths(x->snapshot) && r == 0; i++) {
-                char name[LIMIT_NAME + 1];
-                if (!x->marks[i] || !path_at(x, i)->is_directory)
-                        continue;
-                int dir = open_directory(x, path_at(x, i)->parent);
-                errint_t error = dir < 0                                       ? dir
-                                 : mkdirat(dir, name_of(x, i, name), 0700) < 0 ? -errno
-                                                                               : 0;
-                if (error < 0 && error != -EEXIST) {
-                        r = problem(x, i, "create the directory", error);
-                        continue;
-                }
-                x->counts.directories++;
-                x->marks[i] |= error == 0 ? CREATED : 0;
-                if (error == 0 && !(x->marks[path_at(x, i)->parent] & CREATED))
-                        drop_inherited_acl(x, i, open_directory(x, i));
-                r = repo_check_interrupt(x->repo);
-        }
-        return r;
-}
-
-static errint_t finish_directories(struct extraction *x) {
-        errint_t r = 0;
-        for (size_t i = snapshot_paths(x->snapshot); i-- > 0 && r == 0;) {
-                const struct snapshot_path *p = path_at(x, i);
-                bool ours = (x->marks[i] & CREATED) ||
-                            ((x->marks[i] & SELECTED) && x->options->overwrite && i != 0);
-                x->counts.lost +=
-                        p->is_directory && (x->marks[i] & SELECTED) && !p->inode && p->ino != 0;
-                int fd = p->is_directory && ours && p->inode ? open_directory(x, i) : -1;
-                if (fd >= 0)
-                        r = set_attributes(x, i, fd, ".", fd);
-        }
-        return r;
-}
-
-/* --- other files --- */
+/* --- one inode --- */
 
 struct output {
+        struct extraction *x;
+        size_t i;
         int fd;
-        errint_t error;
+        errint_t written; /* the result of the last write */
+        bool told_xattrs;
+        errint_t fatal; /* of reading the backup, or one that has left its line in the repository */
 };
 
-static errint_t write_data(void *ctx, uint64_t offset, const void *p, size_t n) {
-        struct output *out = ctx;
-        for (size_t at = 0; at < n && out->error == 0;) {
-                ssize_t done = pwrite(out->fd, (const char *)p + at, n - at, (off_t)(offset + at));
-                out->error = done < 0 ? -errno : 0;
-                at += done < 0 ? 0 : (size_t)done;
-        }
-        return out->error;
+static errint_t refused(void *output, enum inode_step step, const char *xattr, errint_t error) {
+        struct output *out = output;
+        (void)xattr;
+        if (step == INODE_XATTR && !out->told_xattrs) /* ENOSPC only says that they are too large */
+                report(out->x, out->i, inode_step_text(step), error);
+        out->told_xattrs |= step == INODE_XATTR;
+        /* Other users than root get files of their own, as from tar. */
+        if (step != INODE_XATTR && (step != INODE_OWNER || geteuid() == 0))
+                out->fatal = problem(out->x, out->i, inode_step_text(step), error);
+        return out->fatal;
+}
+
+static errint_t write_data(void *output, uint64_t offset, const void *p, size_t n) {
+        struct output *out = output;
+        return out->written = io_pwrite_all(out->fd, p, n, offset);
+}
+
+static errint_t write_content(void *output, int fd) {
+        struct output *out = output;
+        const struct snapshot_inode *inode = path_at(out->x, out->i)->inode;
+        uint64_t size = inode->image.attr.size;
+        out->fd = fd;
+        errint_t r = snapshot_read(out->x->snapshot, inode, write_data, out);
+        out->fatal = out->written < 0 ? 0 : r;
+        return r == 0 && inode->content_len < size && ftruncate(fd, (off_t)size) < 0 ? -errno : r;
 }
 
 static errint_t copy_data(void *ctx, uint64_t offset, const void *p, size_t n) {
@@ -279,41 +183,92 @@ static errint_t copy_data(void *ctx, uint64_t offset, const void *p, size_t n) {
         return 0;
 }
 
-/* The error of a system call is left in out->error; others are returned. */
-static errint_t create(struct extraction *x, size_t i, int dir, const char *name,
-                       struct output *out) {
-        const struct snapshot_inode *inode = path_at(x, i)->inode;
-        const struct attr *a = &inode->image.attr;
-        if (S_ISLNK(a->mode)) {
-                g_autofree char *target = g_malloc0(a->size + 1);
-                errint_t r = snapshot_read(x->snapshot, inode, copy_data, target);
-                out->error = r == 0 && symlinkat(target, dir, name) < 0 ? -errno : 0;
-                return r;
+static struct inode_spec spec_of(struct output *out) {
+        static const struct image_inode lost = {.attr.mode = S_IFDIR | ACCESSPERMS};
+        const struct snapshot_inode *inode = path_at(out->x, out->i)->inode;
+        const struct image_inode *image = inode ? &inode->image : &lost;
+        return (struct inode_spec){.attr = image->attr,
+                                   .xattrs = image->xattrs,
+                                   .xattrs_len = image->xattrs_len,
+                                   .fill = write_content,
+                                   .keep_only =
+                                           out->x->marks[out->i] & CREATED ? NULL : "security.",
+                                   .refused = refused,
+                                   .ctx = out};
+}
+
+/* --- directories --- */
+
+static bool gets_attributes(const struct extraction *x, size_t i) {
+        return (x->marks[i] & CREATED) ||
+               ((x->marks[i] & SELECTED) && x->options->overwrite && i != 0);
+}
+
+static errint_t make_directory(struct extraction *x, size_t i) {
+        struct output out = {.x = x, .i = i};
+        struct inode_spec spec = spec_of(&out);
+        char name[LIMIT_NAME + 1];
+        int dir = open_directory(x, path_at(x, i)->parent);
+        errint_t r = dir < 0 ? dir : inode_create(dir, name_of(x, i, name), &spec, &x->ids[i]);
+        x->marks[i] |= r == 0 ? CREATED : 0;
+        if (r == -EEXIST && (r = inode_reuse_directory(dir, name, &spec, gets_attributes(x, i),
+                                                       &x->ids[i])) == -EPERM) {
+                g_autofree char *path = snapshot_path_text(x->snapshot, i);
+                return fail(x, r, "no files were restored: the target's ", path,
+                            " belongs to another user than in the backup, who could read them; "
+                            "change its owner, or choose another directory");
         }
-        if (!S_ISREG(a->mode)) {
-                dev_t device = makedev((a->rdev >> 8) & 0xfff,
-                                       (a->rdev & 0xff) | ((a->rdev >> 12) & 0xfff00));
-                out->error = mknodat(dir, name, (a->mode & S_IFMT) | 0600, device) < 0 ? -errno : 0;
-                return 0;
+        x->counts.directories += r == 0;
+        if (r < 0) /* whatever has the name, nothing goes into it */
+                x->ids[i] = INODE_NONE;
+        return out.fatal < 0 ? out.fatal
+               : r < 0       ? problem(x, i, "create the directory", r)
+                             : repo_check_interrupt(x->repo);
+}
+
+static errint_t make_directories(struct extraction *x) {
+        errint_t r = 0;
+        for (size_t i = 1; i < snapshot_paths(x->snapshot) && r == 0; i++)
+                r = x->marks[i] && path_at(x, i)->is_directory ? make_directory(x, i) : 0;
+        return r;
+}
+
+static errint_t finish_directories(struct extraction *x) {
+        struct output out = {0};
+        for (size_t i = snapshot_paths(x->snapshot); i-- > 0 && out.fatal == 0;) {
+                const struct snapshot_path *p = path_at(x, i);
+                x->counts.lost +=
+                        p->is_directory && (x->marks[i] & SELECTED) && !p->inode && p->ino != 0;
+                if (!p->is_directory || !p->inode || !gets_attributes(x, i))
+                        continue;
+                out = (struct output){.x = x, .i = i};
+                struct inode_spec spec = spec_of(&out);
+                int fd = open_directory(x, i);
+                errint_t r = fd < 0 ? fd : inode_update(fd, ".", INODE_ANY, &spec);
+                if (r < 0 && out.fatal == 0)
+                        report(x, i, "set its attributes", r);
         }
-        out->fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (out->fd < 0) {
-                out->error = -errno;
-                return 0;
-        }
-        drop_inherited_acl(x, i, out->fd);
-        errint_t r = snapshot_read(x->snapshot, inode, write_data, out);
-        if (r == 0 && inode->content_len < a->size && ftruncate(out->fd, (off_t)a->size) < 0)
-                out->error = -errno;
-        return out->error < 0 ? 0 : r;
+        return out.fatal;
+}
+
+/* --- other files --- */
+
+static errint_t create(struct output *out, int dir, const char *name) {
+        struct extraction *x = out->x;
+        struct inode_spec spec = spec_of(out);
+        g_autofree char *target = S_ISLNK(spec.attr.mode) ? g_malloc0(spec.attr.size + 1) : NULL;
+        spec.target = target;
+        if (target)
+                out->fatal =
+                        snapshot_read(x->snapshot, path_at(x, out->i)->inode, copy_data, target);
+        return out->fatal < 0 ? out->fatal : inode_create(dir, name, &spec, &x->ids[out->i]);
 }
 
 static errint_t link_to(struct extraction *x, size_t first, int dir, const char *name) {
         char first_name[LIMIT_NAME + 1];
         int from = open_directory(x, path_at(x, first)->parent);
-        return from < 0                                                        ? from
-               : linkat(from, name_of(x, first, first_name), dir, name, 0) < 0 ? -errno
-                                                                               : 0;
+        return from < 0 ? from
+                        : inode_link(from, name_of(x, first, first_name), x->ids[first], dir, name);
 }
 
 /* first: another name of the inode that has been restored, or 0. */
@@ -330,27 +285,25 @@ static errint_t restore_file(struct extraction *x, size_t i, size_t first) {
         bool in_place = x->marks[p->parent] & CREATED;
         (void)name_of(x, i, final);
         const char *name = in_place ? final : x->temporary;
-        struct output out = {.fd = -1, .error = first != 0 ? link_to(x, first, dir, name) : 0};
-        errint_t r = first == 0 ? create(x, i, dir, name, &out) : 0;
-        if (r == 0 && out.error == 0 && first == 0)
-                r = set_attributes(x, i, dir, name, out.fd);
-        if (out.fd >= 0 && close(out.fd) < 0 && out.error == 0)
-                out.error = -errno;
-        if (r == 0 && out.error == 0 && !in_place && renameat(dir, name, dir, final) < 0)
-                out.error = -errno;
-
-        if (r == 0 && out.error == 0) {
-                x->marks[i] |= CREATED;
-                bool regular = S_ISREG(p->inode->image.attr.mode);
-                x->counts.files += regular;
-                x->counts.others += !regular;
-                x->counts.bytes += regular && first == 0 ? p->inode->image.attr.size : 0;
-                return 0;
+        struct output out = {.x = x, .i = i};
+        x->ids[i] = x->ids[first];
+        errint_t r = first != 0 ? link_to(x, first, dir, name) : create(&out, dir, name);
+        if (r == 0 && !in_place && renameat(dir, name, dir, final) < 0) {
+                r = -errno;
+                (void)unlinkat(dir, name, 0); /* the first error counts */
         }
-        if (out.error != -EEXIST)
-                (void)unlinkat(dir, name, 0); /* if it was created at all */
-        x->counts.lost += r == -ENODATA;
-        return r == -ENODATA ? 0 : r < 0 ? r : problem(x, i, "create it", out.error);
+        if (r < 0) {
+                x->counts.lost += out.fatal == -ENODATA;
+                return out.fatal == -ENODATA ? 0
+                       : out.fatal < 0       ? out.fatal
+                                             : problem(x, i, "create it", r);
+        }
+        x->marks[i] |= CREATED;
+        bool regular = S_ISREG(p->inode->image.attr.mode);
+        x->counts.files += regular;
+        x->counts.others += !regular;
+        x->counts.bytes += regular && first == 0 ? p->inode->image.attr.size : 0;
+        return 0;
 }
 
 static int by_inode(const void *a, const void *b, void *ctx) {
@@ -384,29 +337,26 @@ static errint_t restore_files(struct extraction *x) {
 }
 
 static errint_t open_target(struct extraction *x) {
-        const char *path = x->options->directory;
-        bool missing = access(path, F_OK) < 0;
-        if (g_mkdir_with_parents(path, 0700) == 0)
-                x->root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (x->root < 0) {
-                errint_t error = -errno;
-                g_autofree char *after = g_strdup_printf(": %s", strerror(-error));
-                return fail(x, error, "cannot use the directory ", path, after);
+        char why[RESOLVE_WHY];
+        bool created = false;
+        errint_t r = inode_open_path(x->options->directory, &x->root, &created, why);
+        if (r < 0) {
+                g_autofree char *after = g_strconcat(": ", why, NULL);
+                return fail(x, r, "cannot use the directory ", x->options->directory, after);
         }
-        if (!missing)
-                return check_target(x);
-        drop_inherited_acl(x, 0, x->root);
-        x->marks[0] |= CREATED;
-        return 0;
+        x->marks[0] |= created ? CREATED : 0;
+        return created ? 0 : check_target(x);
 }
 
 errint_t extract(struct repo *r, struct snapshot *s, const struct extract_options *options,
                  struct extract_counts *ret) {
         cleanup_free uint8_t *marks = xcalloc(snapshot_paths(s), 1);
+        cleanup_free struct inode_id *ids = xcalloc(snapshot_paths(s), sizeof(*ids));
         struct extraction x = {.repo = r,
                                .snapshot = s,
                                .options = options,
                                .marks = marks,
+                               .ids = ids,
                                .root = -1,
                                .dir = -1};
         (void)snprintf(x.temporary, sizeof(x.temporary), ".restoring-%016" PRIx64,

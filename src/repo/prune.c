@@ -76,8 +76,12 @@ struct sweep {
 
 static errint_t remove_file(struct sweep *s, const char *path) {
         struct stat st;
-        if (fstatat(repo_fd(s->repo), path, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-            (!s->dry_run && unlinkat(repo_fd(s->repo), path, 0) < 0))
+        const char *name = NULL;
+        cleanup_fd int dir = repo_parent(s->repo, path, &name);
+        if (dir < 0)
+                return dir == -ENOENT ? 0 : repo_fail_at(s->repo, dir, "remove", path);
+        if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+            (!s->dry_run && unlinkat(dir, name, 0) < 0))
                 return errno == ENOENT ? 0 : repo_fail_at(s->repo, -errno, "remove", path);
         s->result->bytes += (uint64_t)st.st_size;
         return 0;

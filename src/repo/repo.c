@@ -2,7 +2,9 @@
 #include "repo/repo.h"
 
 #include "base/env.h"
+#include "base/io.h"
 #include "base/log.h"
+#include "repo/inode_writer.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -27,6 +29,7 @@ struct repo {
         char shown[1024]; /* the path, quoted */
         int fd, lock;
         uid_t owner;
+        int nofollow; /* O_NOFOLLOW if others may write in it */
         struct repo_hooks hooks;
         char *error;
 };
@@ -109,9 +112,12 @@ errint_t repo_fail(struct repo *r, errint_t error, const char *format, ...) {
 
 errint_t repo_fail_at(struct repo *r, errint_t error, const char *verb, const char *name) {
         bool full = error == -ENOSPC || error == -EDQUOT;
-        return repo_fail(r, error, "cannot %s %s in %s: %s%s", verb, name, r->shown,
-                         strerror(-error),
-                         full ? "; free some space, for example with `coterie repo prune`" : "");
+        bool link = r->nofollow && (error == -ELOOP || error == -ENOTDIR);
+        return repo_fail(
+                r, error, "cannot %s %s in %s: %s%s", verb, name, r->shown, strerror(-error),
+                full   ? "; free some space, for example with `coterie repo prune`"
+                : link ? "; symlinks are not followed in a repository that others may write"
+                       : "");
 }
 
 void repo_warn(struct repo *r, const char *text) {
@@ -131,94 +137,86 @@ void repo_progress(struct repo *r, uint64_t done) {
 
 /* --- files --- */
 
-errint_t repo_read(struct repo *r, const char *name, size_t max, uint8_t **ret, size_t *ret_len) {
-        cleanup_fd int fd = openat(r->fd, name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-        struct stat st;
-        if (fd < 0 || fstat(fd, &st) < 0)
-                return -errno;
-        if ((uint64_t)st.st_size > max)
-                return -EFBIG;
-        size_t size = (size_t)st.st_size;
-        cleanup_free uint8_t *data = try_malloc(size + 1);
-        if (!data)
-                return -ENOMEM;
-        size_t len = 0;
-        for (ssize_t n = 1; len < size && n > 0; len += (size_t)n) {
-                n = read(fd, data + len, size - len);
-                if (n < 0)
+int repo_parent(const struct repo *r, const char *name, const char **ret_base) {
+        int fd = openat(r->fd, ".", O_PATH | O_CLOEXEC);
+        for (const char *slash = NULL; fd >= 0 && (slash = strchr(name, '/')); name = slash + 1) {
+                g_autofree char *part = g_strndup(name, (size_t)(slash - name));
+                cleanup_fd int above = fd;
+                if ((fd = openat(above, part, O_PATH | O_DIRECTORY | O_CLOEXEC | r->nofollow)) < 0)
                         return -errno;
         }
-        data[len] = '\0';
-        *ret = steal_pointer(&data);
-        *ret_len = len;
-        return 0;
+        *ret_base = name;
+        return fd < 0 ? -errno : fd;
+}
+
+/* Returns a descriptor, or -errno. */
+static int open_file(const struct repo *r, const char *name, int flags) {
+        cleanup_fd int dir = repo_parent(r, name, &name);
+        int fd = dir < 0 ? -1
+                         : openat(dir, name, flags | O_NONBLOCK | O_CLOEXEC | r->nofollow, 0600);
+        return dir < 0 ? dir : fd < 0 ? -errno : fd;
+}
+
+errint_t repo_read(struct repo *r, const char *name, size_t max, uint8_t **ret, size_t *ret_len) {
+        cleanup_fd int fd = open_file(r, name, O_RDONLY);
+        char *data = NULL;
+        errint_t error = fd < 0 ? fd : io_read_fd(fd, max, &data, ret_len);
+        if (error == 0)
+                *ret = (uint8_t *)data;
+        return error;
 }
 
 /* What root adds to another user's repository stays readable for that user. */
-static void hand_over(const struct repo *r, const char *name) {
-        if (geteuid() == 0 && r->owner != 0) /* a filesystem that maps owners may refuse */
-                (void)!fchownat(r->fd, name, r->owner, (gid_t)-1, AT_SYMLINK_NOFOLLOW);
+static bool hands_over(const struct repo *r) {
+        return geteuid() == 0 && r->owner != 0;
 }
 
 static errint_t make_directory(const struct repo *r, const char *name) {
-        if (mkdirat(r->fd, name, 0700) < 0)
-                return errno == EEXIST ? 0 : -errno;
-        hand_over(r, name);
-        return 0;
+        const struct inode_spec spec = {.attr = {.mode = S_IFDIR, .uid = r->owner},
+                                        .inherit_acls = true};
+        cleanup_fd int dir = repo_parent(r, name, &name);
+        struct inode_id id = INODE_NONE;
+        errint_t error = dir < 0 ? dir : inode_create(dir, name, &spec, &id);
+        cleanup_fd int fd = error == 0 && hands_over(r) ? inode_open(dir, name, O_PATH, id) : -1;
+        if (fd >= 0) /* a filesystem that maps owners may refuse */
+                (void)!fchownat(fd, "", r->owner, (gid_t)-1, AT_EMPTY_PATH);
+        return error == -EEXIST || error == INODE_REPLACED ? 0 : error; /* by another backup */
 }
 
-static errint_t write_temporary(struct repo *r, const char *name, const uint8_t *p, size_t n,
-                                unsigned flags) {
-        cleanup_fd int fd = openat(r->fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (fd < 0 && errno == ENOENT && make_directory(r, "tmp") == 0) /* lost in a copy */
-                fd = openat(r->fd, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (fd < 0)
-                return -errno;
-        hand_over(r, name);
-        for (size_t at = 0; at < n;) {
-                ssize_t done = write(fd, p + at, n - at);
-                if (done < 0)
-                        return -errno;
-                at += (size_t)done;
-        }
-        if ((flags & (REPO_PUT_FSYNC | REPO_PUT_REPLACE)) && fsync(fd) < 0)
-                return -errno;
-        if ((flags & REPO_PUT_SYNCFS) && syncfs(fd) < 0)
-                return -errno;
-        return close(steal_fd(&fd)) < 0 ? -errno : 0; /* NFS reports a full disk here */
-}
-
-static errint_t give_name(struct repo *r, const char *temporary, const char *name, bool replace) {
-        if (renameat2(r->fd, temporary, r->fd, name, replace ? 0 : RENAME_NOREPLACE) == 0)
-                return 0;
-        if (errno != EINVAL || replace)
-                return -errno;
-        /* NFS has no RENAME_NOREPLACE. A synced copy can replace another one safely. */
-        cleanup_fd int fd = openat(r->fd, temporary, O_RDONLY | O_CLOEXEC);
-        return fd < 0 || fsync(fd) < 0 || renameat(r->fd, temporary, r->fd, name) < 0 ? -errno : 0;
+/* Like repo_parent, but makes the directory if it is missing. */
+static int make_parent(const struct repo *r, const char *name, const char **ret_base) {
+        g_autofree char *parent = g_path_get_dirname(name);
+        int fd = repo_parent(r, name, ret_base);
+        errint_t error = fd == -ENOENT ? make_directory(r, parent) : 0;
+        return error < 0 ? error : fd == -ENOENT ? repo_parent(r, name, ret_base) : fd;
 }
 
 errint_t repo_put(struct repo *r, const char *name, const void *p, size_t n, unsigned flags) {
-        char temporary[32];
-        (void)snprintf(temporary, sizeof(temporary), "tmp/%016" PRIx64, env_random64(env_system()));
-        errint_t error = write_temporary(r, temporary, p, n, flags);
+        const struct stat owners = {.st_uid = r->owner, .st_gid = (gid_t)-1, .st_mode = 0600};
+        const struct io_options options = {.exclusive = !(flags & REPO_PUT_REPLACE),
+                                           .no_flush = true,
+                                           .like = hands_over(r) ? &owners : NULL};
+        g_autofree char *path = g_strdup_printf("tmp/%016" PRIx64, env_random64(env_system()));
+        const char *temporary = NULL;
+        const char *base = NULL;
+        cleanup_fd int tmp = make_parent(r, path, &temporary);
+        cleanup_fd int dir = tmp < 0 ? tmp : make_parent(r, name, &base);
+        CLEANUP(io_file_done) struct io_file f = {0};
+
+        errint_t error = dir < 0 ? dir : io_file_begin_at(&f, tmp, temporary, dir, base, options);
         if (error == 0)
-                error = give_name(r, temporary, name, flags & REPO_PUT_REPLACE);
-        if (error == -ENOENT) {
-                g_autofree char *parent = g_path_get_dirname(name);
-                error = make_directory(r, parent);
-                if (error == 0)
-                        error = give_name(r, temporary, name, flags & REPO_PUT_REPLACE);
-        }
+                error = io_write_all(f.fd, p, n);
+        if (error == 0 && (((flags & (REPO_PUT_FSYNC | REPO_PUT_REPLACE)) && fsync(f.fd) < 0) ||
+                           ((flags & REPO_PUT_SYNCFS) && syncfs(f.fd) < 0)))
+                error = -errno;
         if (error == 0)
-                return 0;
-        (void)unlinkat(r->fd, temporary, 0); /* else pruning removes it */
-        return error == -EEXIST ? error : repo_fail_at(r, error, "write", name);
+                error = io_file_commit(&f);
+        return error == 0 || error == -EEXIST ? error : repo_fail_at(r, error, "write", name);
 }
 
 errint_t repo_fsync(struct repo *r, const char *name) {
-        cleanup_fd int fd = openat(r->fd, name, O_RDONLY | O_CLOEXEC);
-        return fd < 0 || fsync(fd) < 0 ? repo_fail_at(r, -errno, "sync", name) : 0;
+        cleanup_fd int fd = open_file(r, name, O_RDONLY);
+        return fd < 0 || fsync(fd) < 0 ? repo_fail_at(r, fd < 0 ? fd : -errno, "sync", name) : 0;
 }
 
 errint_t repo_syncfs(struct repo *r) {
@@ -226,10 +224,10 @@ errint_t repo_syncfs(struct repo *r) {
 }
 
 errint_t repo_each_entry(struct repo *r, const char *dir, repo_entry_fn fn, void *ctx) {
-        cleanup_fd int fd = openat(r->fd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        cleanup_fd int fd = open_file(r, dir, O_RDONLY | O_DIRECTORY);
         DIR *d = fd < 0 ? NULL : fdopendir(fd);
         if (!d)
-                return errno == ENOENT ? 0 : repo_fail_at(r, -errno, "list", dir);
+                return fd == -ENOENT ? 0 : repo_fail_at(r, fd < 0 ? fd : -errno, "list", dir);
         (void)steal_fd(&fd);
         errint_t error = 0;
         while (error == 0) {
@@ -248,19 +246,25 @@ errint_t repo_each_entry(struct repo *r, const char *dir, repo_entry_fn fn, void
 
 /* --- making and opening --- */
 
-static errint_t open_directory(struct repo *r) {
-        r->fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+static errint_t open_directory(struct repo *r, bool create) {
+        char why[RESOLVE_WHY];
+        bool created = false;
         struct stat st;
-        if (r->fd >= 0 && fstat(r->fd, &st) == 0) {
-                r->owner = st.st_uid;
-                return 0;
-        }
-        errint_t error = -errno;
-        return repo_fail(r, error, "cannot open the repository %s: %s%s", r->shown,
-                         strerror(-error),
-                         error == -ENOENT   ? "; `coterie repo init` makes one"
-                         : error == -EACCES ? "; only its owner can read it"
-                                            : "");
+        errint_t error = create ? inode_open_path(r->path, &r->fd, &created, why)
+                                : resolve_open(r->path, O_RDONLY | O_DIRECTORY, 0, &r->fd, why);
+        if (error < 0 && create)
+                return repo_fail(r, error, "cannot create %s: %s", r->shown, why);
+        if (error < 0)
+                return repo_fail(r, error, "cannot open the repository %s: %s%s", r->shown, why,
+                                 error == -ENOENT ? "; `coterie repo init` makes one"
+                                 : strcmp(why, strerror(EACCES)) == 0
+                                         ? "; only its owner can read it"
+                                         : "");
+        if (fstat(r->fd, &st) < 0)
+                return repo_fail_at(r, -errno, "examine", "the files");
+        r->owner = st.st_uid;
+        r->nofollow = st.st_uid != geteuid() || st.st_mode & (S_IWGRP | S_IWOTH) ? O_NOFOLLOW : 0;
+        return 0;
 }
 
 static errint_t refuse_entry(void *ctx, const char *dir, const char *name, uint64_t ino) {
@@ -293,11 +297,7 @@ errint_t repo_init(struct repo *r) {
                         r, -EINVAL,
                         "%s is inside a Coterie tree; choose a directory on another filesystem",
                         r->shown);
-        if (g_mkdir_with_parents(r->path, 0700) < 0) {
-                errint_t error = -errno;
-                return repo_fail(r, error, "cannot create %s: %s", r->shown, strerror(-error));
-        }
-        errint_t error = open_directory(r);
+        errint_t error = open_directory(r, true);
         if (error < 0)
                 return error;
         if (faccessat(r->fd, MARKER, F_OK, 0) == 0)
@@ -305,8 +305,9 @@ errint_t repo_init(struct repo *r) {
         error = repo_each_entry(r, ".", refuse_entry, r);
         if (error < 0)
                 return error;
-        if (fchmod(r->fd, 0700) < 0)
-                return repo_fail_at(r, -errno, "restrict", "the access to files");
+        struct stat st;
+        if (fchmod(r->fd, 0700) < 0 && (fstat(r->fd, &st) < 0 || st.st_mode & (S_IRWXG | S_IRWXO)))
+                repo_warn(r, "cannot make the directory private; check who can read the backups");
         for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
                 error = make_directory(r, directories[i]);
                 if (error < 0)
@@ -354,14 +355,14 @@ static errint_t check_version(struct repo *r) {
 }
 
 static errint_t take_lock(struct repo *r, bool exclusive) {
-        r->lock = openat(r->fd, LOCK, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-        if (r->lock < 0 && !exclusive && (errno == EROFS || errno == EACCES)) {
-                r->lock = openat(r->fd, LOCK, O_RDONLY | O_CLOEXEC);
-                if (r->lock < 0 && errno == ENOENT) /* a read-only copy without empty files */
+        r->lock = open_file(r, LOCK, O_RDWR | O_CREAT);
+        if (!exclusive && (r->lock == -EROFS || r->lock == -EACCES)) {
+                r->lock = open_file(r, LOCK, O_RDONLY);
+                if (r->lock == -ENOENT) /* a read-only copy without empty files */
                         return 0;
         }
         if (r->lock < 0)
-                return repo_fail_at(r, -errno, "open", LOCK);
+                return repo_fail_at(r, r->lock, "open", LOCK);
         for (bool first = true; flock(r->lock, (exclusive ? LOCK_EX : LOCK_SH) | LOCK_NB) < 0;
              first = false) {
                 if (errno != EWOULDBLOCK)
@@ -376,7 +377,7 @@ static errint_t take_lock(struct repo *r, bool exclusive) {
 }
 
 errint_t repo_open(struct repo *r, bool exclusive) {
-        errint_t error = open_directory(r);
+        errint_t error = open_directory(r, false);
         if (error == 0)
                 error = check_version(r);
         return error < 0 ? error : take_lock(r, exclusive);

@@ -9,6 +9,7 @@ endfunction()
 
 coterie_cli_group(archive 900 full asan)
 coterie_cli_group(load 900 quick asan)
+coterie_cli_group(inode_writer 900 full)
 coterie_cli_group(repo 900 full asan)
 coterie_cli_group(repo_disk 900 full)
 coterie_cli_group(released 900 quick asan)

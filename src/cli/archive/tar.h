@@ -11,7 +11,7 @@ struct tar_counts {
 errint_t tar_write(const struct tree *t, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
 /* A member could not be made as it is in the archive; error is an errno, or 0. */
 typedef void (*tar_problem_fn)(void *ctx, const char *path, const char *why, int error);
-/* Extracts into the current directory, and may leave the process in a subdirectory of it. */
+/* Extracts into the current directory. */
 errint_t tar_extract(int fd, tar_problem_fn problem, void *ctx, struct tar_counts *ret, uint64_t *ret_problems, char *fault, size_t fault_size);
 struct archive;
 /* Why the library failed last, with the system's words if it leaves them out. */

@@ -36,17 +36,19 @@ bool interrupted(void) {
 }
 
 static const char *_Atomic unfinished;
+static atomic_int unfinished_dir;
 
 static void remove_and_end(int number) {
         const char *path = atomic_load(&unfinished);
 
         if (path)
-                (void)unlink(path);
+                (void)unlinkat(atomic_load(&unfinished_dir), path, 0);
         (void)signal(number, SIG_DFL);
         (void)raise(number); /* as soon as this handler returns */
 }
 
-void interrupt_removes(const char *path) {
+void interrupt_removes_at(int dir, const char *path) {
+        atomic_store(&unfinished_dir, dir);
         atomic_store(&unfinished, path);
         if (path)
                 handle_by(remove_and_end, SA_RESTART);

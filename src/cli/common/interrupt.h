@@ -9,4 +9,5 @@ void interrupt_catch(void);
 void interrupt_breaks_calls(void); /* after it: they also end a call that blocks, with EINTR */
 bool interrupted(void); /* any thread */
 /* Instead: they end the process as ever, and take this file with them. It stays the caller's; NULL: no file any more. */
-void interrupt_removes(const char *path);
+void interrupt_removes_at(int dir, const char *path);
+#define interrupt_removes(path) interrupt_removes_at(AT_FDCWD, path)

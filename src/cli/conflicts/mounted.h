@@ -10,9 +10,6 @@
 
 /* Whether `path` lies strictly below `directory`. */
 bool path_is_below(const char *path, const char *directory);
-const char *fd_path(int fd, char buf[32]);
-/* Writes the content to an empty file, leaving holes. */
-errint_t write_blob(int fd, const struct blob *content);
 
 /* Opens the parent with O_PATH; *ret_name points into path, or is "." for the root.
  * -ENOTDIR: a component is a symlink or a file; -EINVAL: not a path of the tree. */
@@ -32,8 +29,6 @@ struct mounted_entry {
 errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries);
 /* The same on another filesystem, where a high inode number does not mean a virtual file. */
 errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries);
-/* The sorted xattr names of an O_PATH descriptor. */
-errint_t mounted_xattr_names(int fd, GPtrArray **ret);
 
 struct mounted_change {
         const struct discarded_item *item; /* an entry or a removal */

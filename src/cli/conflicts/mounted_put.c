@@ -4,118 +4,67 @@
  * then read again, so that a write between the first look and the exchange is kept too. */
 #include "mounted.h"
 
-#include "cli.h"
-#include "core/rule.h"
+#include "base/io.h"
+#include "repo/inode_writer.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 static errint_t checked(long result) {
         return result < 0 ? -errno : 0;
 }
 
-errint_t write_blob(int fd, const struct blob *content) {
+static errint_t write_content(void *content, int fd) {
+        uint64_t end = 0;
         errint_t r = 0;
 
-        for (int64_t at = 0; r == 0 && (at = blob_next(content, (uint64_t)at, true)) >= 0;) {
-                const uint8_t *p;
+        for (int64_t at = 0; r == 0 && (at = blob_next(content, end, true)) >= 0;) {
+                const uint8_t *p = NULL;
                 size_t n = blob_span(content, (uint64_t)at, &p);
-                r = lseek(fd, at, SEEK_SET) < 0 ? -errno : cli_write_all(fd, p, n);
-                at += (int64_t)n;
+                r = io_pwrite_all(fd, p, n, (uint64_t)at);
+                end = (uint64_t)at + n;
         }
-        if (r == 0 && lseek(fd, 0, SEEK_CUR) != (off_t)blob_size(content))
+        if (r == 0 && end != blob_size(content))
                 r = checked(ftruncate(fd, (off_t)blob_size(content)));
         return r;
 }
 
-/* Also removes those that the item lacks, such as an inherited ACL. */
-static errint_t set_xattrs(int fd, const struct discarded_item *x) {
-        g_autoptr(GPtrArray) unwanted = NULL;
-        errint_t r = mounted_xattr_names(fd, &unwanted);
-        char path[32];
-        struct dec d;
-        unsigned at;
-
-        for (dec_init(&d, x->xattrs, x->xattrs_len); r == 0 && dec_left(&d) > 0;) {
-                size_t name_len = 0, len = 0;
-                const uint8_t *key = dec_bytes(&d, LIMIT_XATTR_NAME, &name_len);
-                const uint8_t *value = dec_bytes(&d, LIMIT_XATTR_VALUE, &len);
-                if (d.err)
-                        return d.err;
-                g_autofree char *name = g_strndup((const char *)key, name_len);
-                if (xattr_is_reserved(name, name_len))
-                        continue;
-                r = checked(setxattr(fd_path(fd, path), name, value, len, 0));
-                if (g_ptr_array_find_with_equal_func(unwanted, name, g_str_equal, &at))
-                        g_ptr_array_remove_index_fast(unwanted, at);
-        }
-        for (size_t i = 0; r == 0 && i < unwanted->len; i++)
-                if (strcmp(unwanted->pdata[i], "security.selinux") != 0) /* cannot be removed */
-                        r = checked(removexattr(fd_path(fd, path), unwanted->pdata[i]));
-        return r;
+static struct inode_id id_of(const struct discarded_item *x) {
+        return (struct inode_id){.ino = x->attr.ino, .uid = x->attr.uid};
 }
 
-static errint_t set_times(int parent, const char *name, const struct attr *a) {
+/* Only if the name still leads to the inode that was seen. */
+static errint_t set_times(int parent, const char *name, const struct discarded_item *seen,
+                          const struct attr *a) {
         const struct timespec times[2] = {{a->atime.sec, a->atime.nsec},
                                           {a->mtime.sec, a->mtime.nsec}};
+        cleanup_fd int fd = inode_open(parent, name, O_PATH, id_of(seen));
 
-        return S_ISDIR(a->mode) ? 0 : checked(utimensat(parent, name, times, AT_SYMLINK_NOFOLLOW));
+        return fd < 0             ? fd
+               : S_ISDIR(a->mode) ? 0
+                                  : checked(utimensat(fd, "", times, AT_EMPTY_PATH));
 }
 
-/* The owner comes first, because chown clears setuid bits and capabilities. */
-static errint_t set_attributes(int fd, const struct discarded_item *x) {
-        errint_t r = checked(fchownat(fd, "", x->attr.uid, x->attr.gid, AT_EMPTY_PATH));
-        char path[32];
+/* Changes the directory `old` in place, or makes a new inode if that is NULL. */
+static errint_t make(int parent, const char *name, const struct discarded_item *x,
+                     const struct discarded_item *old) {
+        char target[LIMIT_PATH + 1] = "";
+        struct inode_id id = old ? id_of(old) : INODE_ANY;
+        struct inode_spec spec = {.attr = x->attr,
+                                  .xattrs = x->xattrs,
+                                  .xattrs_len = x->xattrs_len,
+                                  .target = target,
+                                  .fill = write_content,
+                                  .keep_only = "security.selinux", /* cannot be removed */
+                                  .ctx = x->content};
 
-        if (r == 0)
-                r = set_xattrs(fd, x);
-        if (r == 0 && !S_ISLNK(x->attr.mode))
-                r = checked(chmod(fd_path(fd, path), x->attr.mode & 07777));
-        return r;
-}
-
-/* -EAGAIN if a user of the directory has put something else under the name. */
-static errint_t set_attributes_at(int parent, const char *name, uid_t owner,
-                                  const struct discarded_item *x) {
-        cleanup_fd int fd = openat(parent, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        struct stat st;
-
-        if (fd < 0 || fstat(fd, &st) < 0)
-                return -errno;
-        if (st.st_uid != owner || (st.st_mode & S_IFMT) != (x->attr.mode & S_IFMT))
-                return -EAGAIN;
-        return set_attributes(fd, x);
-}
-
-static errint_t make_file(int parent, const char *name, const struct discarded_item *x) {
-        cleanup_fd int fd = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        errint_t r = fd < 0 ? -errno : write_blob(fd, x->content);
-
-        if (r == 0)
-                r = set_attributes(fd, x);
-        return r < 0 ? r : checked(close(steal_fd(&fd))); /* reports failed writes */
-}
-
-static errint_t make(int parent, const char *name, const struct discarded_item *x) {
-        char target[LIMIT_PATH + 1];
-        errint_t r;
-
-        switch (x->attr.mode & S_IFMT) {
-        case S_IFREG:
-                return make_file(parent, name, x);
-        case S_IFDIR:
-                r = checked(mkdirat(parent, name, 0700));
-                break;
-        case S_IFLNK:
+        if (S_ISLNK(x->attr.mode))
                 target[blob_read(x->content, 0, target, LIMIT_PATH)] = '\0';
-                r = checked(symlinkat(target, parent, name));
-                break;
-        default:
-                r = checked(mknodat(parent, name, (x->attr.mode & S_IFMT) | 0600, x->attr.rdev));
-        }
-        return r < 0 ? r : set_attributes_at(parent, name, geteuid(), x);
+        errint_t r = old ? 0 : inode_create(parent, name, &spec, &id);
+        spec.attr.atime.nsec = spec.attr.mtime.nsec = UTIME_OMIT; /* a directory keeps its own */
+        return r == 0 && S_ISDIR(x->attr.mode) ? inode_update(parent, name, id, &spec) : r;
 }
 
 static errint_t make_link(int root, int parent, const struct mounted_change *c) {
@@ -128,7 +77,9 @@ static errint_t make_link(int root, int parent, const struct mounted_change *c) 
             (r = checked(linkat(other, name, parent, c->temporary, 0))) < 0 ||
             (r = mounted_read_at(parent, c->temporary, c->link_to, &linked)) < 0)
                 return r;
-        return conflict_item_same(&linked, c->item) ? 0 : -EAGAIN;
+        if (!conflict_item_same(&linked, c->item))
+                return INODE_REPLACED;
+        return set_times(parent, c->temporary, &linked, &c->item->attr);
 }
 
 /* The inode to link to, or 0 for a new one. */
@@ -189,7 +140,7 @@ errint_t mounted_put(int root, const struct mounted_change *c) {
         bool separate =
                 !removal && x->attr.nlink == 1 && old.attr.nlink > 1 && x->operation == OP_LINK;
         if (same && !separate && (link == 0 || link == old.attr.ino))
-                return removal ? 0 : set_times(parent, name, &x->attr);
+                return removal ? 0 : set_times(parent, name, &old, &x->attr);
 
         bool in_place = !removal && S_ISDIR(old.attr.mode) && S_ISDIR(x->attr.mode);
         if (S_ISDIR(old.attr.mode) && !in_place && (r = check_empty(root, x->path)) < 0)
@@ -199,11 +150,9 @@ errint_t mounted_put(int root, const struct mounted_change *c) {
         if (removal)
                 return remove_name(parent, name);
         if (in_place)
-                return set_attributes_at(parent, name, old.attr.uid, x);
+                return make(parent, name, x, &old);
 
-        r = link ? make_link(root, parent, c) : make(parent, c->temporary, x);
-        if (r == 0)
-                r = set_times(parent, c->temporary, &x->attr);
+        r = link ? make_link(root, parent, c) : make(parent, c->temporary, x, NULL);
         if (r == 0)
                 r = exists ? exchange(parent, name, c, &old)
                            : checked(renameat2(parent, c->temporary, parent, name,

@@ -1,11 +1,13 @@
 /* mounted_read.c: the reading half of mounted.h. */
 #include "mounted.h"
 
+#include "base/io.h"
+#include "repo/inode_writer.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/limits.h>
 #include <linux/openat2.h>
-#include <stdio.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
@@ -17,11 +19,6 @@ bool path_is_below(const char *path, const char *directory) {
         size_t n = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
 
         return directory[0] && strncmp(path, directory, n) == 0 && path[n] == '/' && path[n + 1];
-}
-
-const char *fd_path(int fd, char buf[32]) {
-        (void)snprintf(buf, 32, "/proc/self/fd/%d", fd);
-        return buf;
 }
 
 static int open_name(int parent, const char *name, int flags) {
@@ -72,7 +69,7 @@ static bool tree_can_hold(const char *name) {
                g_str_has_prefix(name, "security.") || g_str_has_prefix(name, "system.posix_acl_");
 }
 
-errint_t mounted_xattr_names(int fd, GPtrArray **ret) {
+static errint_t xattr_names(int fd, GPtrArray **ret) {
         cleanup_free char *list = xmalloc(XATTR_LIST_MAX);
         char path[32];
         ssize_t n = listxattr(fd_path(fd, path), list, XATTR_LIST_MAX);
@@ -94,7 +91,7 @@ static errint_t read_xattrs(int fd, struct discarded_item *x) {
         char path[32];
 
         enc_init(&e, OP_HEAD_MAX);
-        errint_t r = mounted_xattr_names(fd, &names);
+        errint_t r = xattr_names(fd, &names);
         for (size_t i = 0; names && i < names->len; i++) {
                 ssize_t n = getxattr(fd_path(fd, path), names->pdata[i], value, LIMIT_XATTR_VALUE);
                 if (n < 0)
@@ -121,12 +118,8 @@ static errint_t read_content(int path_fd, const struct stat *st, struct blob **r
                 return n < 0 ? -errno : blob_from_bytes(p, (size_t)n, ret);
         }
         cleanup_fd int fd = open(fd_path(path_fd, path), O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
-                return -errno;
-        for (ssize_t n; at < size && (n = read(fd, p + at, size - at)) != 0; at += (size_t)n)
-                if (n < 0)
-                        return -errno;
-        return blob_from_bytes(p, at, ret);
+        errint_t r = fd < 0 ? -errno : io_read_all(fd, p, size, &at);
+        return r < 0 ? r : blob_from_bytes(p, at, ret);
 }
 
 static errint_t absent(const char *path, struct discarded_item *ret) {

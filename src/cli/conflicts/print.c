@@ -5,6 +5,7 @@
 #include "common/unified.h"
 #include "legacy.h"
 #include "mounted.h"
+#include "repo/inode_writer.h"
 #include <inttypes.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -28,7 +29,7 @@ const char *error_text(errint_t error) {
                 return "the directory is not empty; move its files away, or drop the record";
         case -ENOTDIR:
                 return "a parent is now a file or a symlink; move that away, or drop the record";
-        case -EAGAIN:
+        case INODE_REPLACED:
         case -EEXIST:
                 return "another process changed it in the meantime; try again";
         case -EBADMSG:

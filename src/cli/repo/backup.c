@@ -4,6 +4,7 @@
 #include "archive/image.h"
 #include "common/progress.h"
 #include "repo/extract.h"
+#include "repo/inode_writer.h"
 #include "repo/writer.h"
 
 #include <time.h>
@@ -69,7 +70,7 @@ int repo_command_backup(struct repo_session *s) {
 
 static void print_problem(void *ctx, const char *path, const char *what, errint_t error) {
         cleanup_free char *shown = cli_shown(path);
-        (void)cli_fail(ctx, CTL_FAILED, "%s: cannot %s: %s", shown, what, strerror(-error));
+        (void)cli_fail(ctx, CTL_FAILED, "%s: cannot %s: %s", shown, what, inode_strerror(error));
 }
 
 static int restore_files(struct repo_session *s, const struct backup *b,

@@ -52,6 +52,9 @@ void repo_progress(struct repo *r, uint64_t done);
 /* --- files, by their names below the repository --- */
 
 int repo_fd(const struct repo *r);
+/* Opens the directory that holds the file; *ret_base points into name. Returns -errno and leaves no
+ * line. In a repository that others may write, no symlink is followed. */
+int repo_parent(const struct repo *r, const char *name, const char **ret_base);
 /* malloc'ed. -EFBIG: longer than max. Leaves no line. */
 errint_t repo_read(struct repo *r, const char *name, size_t max, uint8_t **ret, size_t *ret_len);
 

@@ -1,0 +1,60 @@
+/* inode_writer.h: creates an inode on any filesystem, with its content and attributes.
+ *
+ * The inode starts out private. Then come content, owner, xattrs, access ACL, mode and times, in
+ * that order: writing and chown clear set-user-ID and capabilities, and the mode would open the
+ * file to its group before the ACL restricts it.
+ *
+ * Others may write in the directory meanwhile. So everything goes through descriptors, no symlink
+ * is followed, and a name that is used again must still lead to the same inode. If it does not, the
+ * error is INODE_REPLACED. Any thread. */
+#pragma once
+
+#include "base/resolve.h"
+#include "core/attr.h"
+
+#define INODE_REPLACED (-EREMCHG)
+
+/* An inode as it was seen. The owner counts, because numbers are reused. */
+struct inode_id {
+        uint64_t ino;
+        uid_t uid;
+};
+#define INODE_ANY  ((struct inode_id){0})
+#define INODE_NONE ((struct inode_id){.ino = UINT64_MAX, .uid = (uid_t) - 1})
+
+enum inode_step { INODE_OWNER, INODE_XATTR, INODE_MODE, INODE_TIMES };
+
+struct inode_spec {
+        struct attr attr;      /* mode, owner, rdev, and times, whose nsec may be UTIME_OMIT */
+        const uint8_t *xattrs; /* name and value in turn, each by enc_bytes */
+        size_t xattrs_len;
+        const char *target;                  /* of a symlink */
+        errint_t (*fill)(void *ctx, int fd); /* writes a regular file's content */
+        bool inherit_acls; /* a new inode keeps what its directory's default ACL gives it */
+        /* If set, an existing inode loses its other xattrs, except those with this prefix. */
+        const char *keep_only;
+        /* An attribute was refused: returns 0 to go on. If NULL, the first refusal is the result.
+         * xattr is the name, for INODE_XATTR. */
+        errint_t (*refused)(void *ctx, enum inode_step step, const char *xattr, errint_t error);
+        void *ctx;
+};
+
+/* Leaves nothing behind after a failure. A directory stays private, so that it can be filled: give
+ * it its attributes with inode_update. */
+errint_t inode_create(int dir, const char *name, const struct inode_spec *s, struct inode_id *ret);
+/* Gives an existing inode the attributes, but not the content. */
+errint_t inode_update(int dir, const char *name, struct inode_id id, const struct inode_spec *s);
+/* Prepares an existing directory for being filled. If it admits users whom its attributes will keep
+ * out, it gets them now. If that is not allowed and another user owns it: -EPERM. */
+errint_t inode_reuse_directory(int dir, const char *name, const struct inode_spec *s,
+                               bool may_update, struct inode_id *ret);
+errint_t inode_link(int from_dir, const char *from, struct inode_id id, int dir, const char *name);
+/* Returns a descriptor, or -errno. */
+int inode_open(int dir, const char *name, int flags, struct inode_id id);
+/* Opens a directory as resolve_open does. What is missing of the path is created, and private. */
+errint_t inode_open_path(const char *path, int *ret_fd, bool *ret_created, char why[RESOLVE_WHY]);
+
+const char *inode_step_text(enum inode_step step); /* such as "set the owner" */
+const char *inode_strerror(errint_t error);
+/* A path for the calls that refuse an O_PATH descriptor. */
+const char *fd_path(int fd, char buf[32]);
