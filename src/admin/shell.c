@@ -3,8 +3,8 @@
 
 #include "admin/caller.h"
 #include "base/altstack.h"
+#include "base/io.h"
 
-#include <fcntl.h>
 #include <glib.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -36,9 +36,7 @@ static void *read_interpreter(void *arg) {
 
         altstack_set();
         (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)q->pid);
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd >= 0)
-                (void)!read(fd, command, sizeof(command) - 2); /* else it stays empty */
+        (void)io_read_text(AT_FDCWD, path, command, sizeof(command) - 1); /* else it is empty */
         const char *slash = strrchr(command, '/');
         const char *name = slash ? slash + 1 : command;
         if (strcmp(name, "busybox") == 0) /* the applet is the next argument */

@@ -1,6 +1,7 @@
 /* base.c: assertions, cleanup helpers and memory that never fails. */
 #include "base/base.h"
 #include "base/failpoint.h"
+#include "base/io.h"
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,14 +11,7 @@ void (*base_assert_hook)(const char *message);
 
 /* No log_at here: its lock may be held by this very thread, and the sink may be what failed. */
 static void write_stderr(const char *text) {
-        size_t left = strlen(text);
-        while (left > 0) {
-                ssize_t n = write(STDERR_FILENO, text, left);
-                if (n <= 0)
-                        return; /* nobody is left to tell */
-                text += n;
-                left -= (size_t)n;
-        }
+        (void)io_write_all(STDERR_FILENO, text, strlen(text)); /* nobody is left to tell */
 }
 
 _Noreturn void base_assert_fail(const char *what, const char *expr, const char *file, int line) {

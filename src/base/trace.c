@@ -5,6 +5,7 @@
  * round and drops its event. A reader takes what it read only if the stamp is the same before and after. Text is stored in atomic
  * words, so that this race is a defined one; stores release and loads acquire, which keeps them between the two stamps. */
 #include "base/trace.h"
+#include "base/io.h"
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -84,19 +85,6 @@ static size_t put_decimal(char *out, uint64_t v, size_t width) {
         return n;
 }
 
-static bool write_all(int fd, const char *p, size_t n) {
-        while (n > 0) {
-                ssize_t done = write(fd, p, n);
-                if (done < 0 && errno == EINTR)
-                        continue;
-                if (done <= 0)
-                        return false;
-                p += done;
-                n -= (size_t)done;
-        }
-        return true;
-}
-
 void trace_dump(const struct trace_ring *t, int fd) {
         struct trace_ring *ring = (struct trace_ring *)(uintptr_t)t; /* atomic loads take no pointer to const before C23 */
         int saved = errno;
@@ -119,7 +107,7 @@ void trace_dump(const struct trace_ring *t, int fd) {
                 memcpy(line + n, u.text, len);
                 n += len;
                 line[n++] = '\n';
-                if (!write_all(fd, line, n))
+                if (io_write_all(fd, line, n) < 0)
                         break;
         }
         errno = saved;

@@ -2,6 +2,7 @@
  * and written on the store's thread. Its file name follows from the operation, so saving it twice gives one file. */
 #include "engine/conflicts.h"
 
+#include "base/io.h"
 #include "base/log.h"
 #include "core/conflict.h"
 #include "core/op_traits.h"
@@ -210,19 +211,12 @@ void conflicts_count(struct conflicts *c, struct conflicts_count *ret) {
 }
 
 static errint_t write_record(int dir, const struct record *r) {
-        cleanup_fd int fd = openat(dir, WRITING, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+        CLEANUP(io_file_done) struct io_file f = {0};
+        errint_t error = io_file_begin_at(&f, dir, WRITING, dir, r->name, (struct io_options){.no_flush = true});
 
-        if (fd < 0)
-                return -errno;
-        for (size_t at = 0; at < r->len;) {
-                ssize_t n = write(fd, r->data + at, r->len - at);
-                if (n < 0 && errno != EINTR)
-                        return -errno;
-                at += n > 0 ? (size_t)n : 0;
-        }
-        if (fsync(fd) < 0 || renameat(dir, WRITING, dir, r->name) < 0)
-                return -errno;
-        return 0;
+        if (error < 0 || (error = io_write_all(f.fd, r->data, r->len)) < 0)
+                return error;
+        return fsync(f.fd) < 0 ? -errno : io_file_commit(&f); /* the directory is flushed once for all */
 }
 
 static errint_t write_all(struct conflicts *c, struct record **list) {
@@ -236,8 +230,6 @@ static errint_t write_all(struct conflicts *c, struct record **list) {
                 *list = r->next;
                 record_free(r);
         }
-        if (error < 0)
-                (void)unlinkat(dir->fd, WRITING, 0); /* it may not exist */
         if (fsync(dir->fd) < 0 && error == 0)
                 error = -errno;
         return error;

@@ -2,6 +2,7 @@
 #include "guardian/crash.h"
 
 #include "base/altstack.h"
+#include "base/io.h"
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
@@ -109,7 +110,7 @@ static void write_file(struct text *t) {
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (fd < 0)
                 return;
-        (void)!write(fd, t->bytes, t->len); /* about to end: nobody is left to tell */
+        (void)io_write_all(fd, t->bytes, t->len); /* about to end: nobody is left to tell */
         trace_dump(ring, fd);
         (void)close(fd);
 }

@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "base/fusermount.h"
+#include "base/io.h"
 #include "base/log.h"
 #include <fcntl.h>
 #include <poll.h>
@@ -161,11 +162,7 @@ static char process_state(pid_t pid) {
         char path[48], text[512];
 
         (void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        ssize_t n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : -1;
-        if (n <= 0)
-                return 0;
-        text[n] = '\0';
+        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
         const char *end = strrchr(text, ')'); /* of the name, which may hold anything */
         return end && end[1] == ' ' ? end[2] : 0;
 }

@@ -1,6 +1,8 @@
 /* unified.c: see unified.h. */
 #include "unified.h"
 
+#include "base/io.h"
+
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -11,7 +13,7 @@ static errint_t fill(int fd, const struct blob *content) {
         errint_t r = 0;
 
         for (size_t at = 0, n = 0; r == 0 && (n = blob_span(content, at, &p)) > 0; at += n)
-                r = cli_write_all(fd, p, n);
+                r = io_write_all(fd, p, n);
         return r;
 }
 

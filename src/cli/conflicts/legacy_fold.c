@@ -1,6 +1,7 @@
 /* legacy_fold.c: reads version 1 records and groups them by path; see legacy.h. */
 #include "legacy.h"
 
+#include "base/io.h"
 #include "core/op_traits.h"
 #include "print.h"
 #include <fcntl.h>
@@ -48,18 +49,18 @@ static void legacy_free(void *p) {
 }
 
 static errint_t read_op(const struct conflict_dir *dir, const char *name, struct legacy_op *o) {
-        g_autofree char *path = g_build_filename(dir->path, name, NULL);
+        cleanup_fd int fd = openat(dir->fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         struct conflict *c = &o->record;
         struct stat st;
         size_t len = 0;
         errint_t r = 0;
 
-        if (lstat(path, &st) < 0)
-                return -errno;
+        if (fd < 0 || fstat(fd, &st) < 0)
+                return errno == ELOOP || errno == ENXIO ? -EBADMSG : -errno;
         if (!S_ISREG(st.st_mode) || (uint64_t)st.st_size > RECORD_MAX ||
             name[strspn(name, "0123456789abcdef-")] != '\0')
                 return -EBADMSG;
-        o->bytes = cli_read_all(path, (size_t)st.st_size + 1, &len, &r);
+        r = io_read_fd(fd, RECORD_MAX, &o->bytes, &len);
         if (r < 0 || (r = conflict_decode(o->bytes, len, c)) < 0 ||
             (r = op_decode(c->head, c->head_len, c->payload, c->payload_len, &o->op, &o->scratch)) <
                     0)

@@ -1,14 +1,16 @@
 /* source.c: see source.h. */
 #include "source.h"
 
-#include "cli.h"
 #include "wal.h"
 
+#include "base/io.h"
+#include "base/resolve.h"
 #include "core/limits.h"
 
 #include <fcntl.h>
 #include <glib.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -79,23 +81,18 @@ static struct version version_of(const char *path) {
         return v;
 }
 
-static errint_t copy_file(const char *from, const char *to) {
-        cleanup_fd int in = open(from, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+static errint_t copy_file(const char *from, const char *to, char why[RESOLVE_WHY]) {
+        cleanup_fd int in = -1;
+        cleanup_fd int out = -1;
         char buffer[64 * KIB];
+        errint_t r = resolve_open(from, O_RDONLY | O_NONBLOCK, 0, &in, why);
 
-        if (in < 0)
-                return -errno;
-        cleanup_fd int out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (out < 0)
-                return -errno;
-        for (;;) {
-                ssize_t n = read(in, buffer, sizeof(buffer));
-                if (n <= 0)
-                        return n < 0 ? -errno : 0;
-                errint_t r = cli_write_all(out, buffer, (size_t)n);
-                if (r < 0)
-                        return r;
-        }
+        if (r == 0)
+                r = resolve_open(to, O_WRONLY | O_CREAT | O_EXCL, 0600, &out, why);
+        for (size_t n = 1; r == 0 && n > 0;)
+                if ((r = io_read_all(in, buffer, sizeof(buffer), &n)) == 0)
+                        r = io_write_all(out, buffer, n);
+        return r;
 }
 
 static void remove_copy(const char *copy) {
@@ -112,11 +109,12 @@ static errint_t copy_database(const char *path, const char *copy, char fault[SQL
                 for (size_t i = 0; i < SUFFIXES_COPIED; i++) {
                         g_autofree char *from = g_strconcat(path, suffixes[i], NULL);
                         g_autofree char *to = g_strconcat(copy, suffixes[i], NULL);
-                        errint_t r = copy_file(from, to);
+                        char why[RESOLVE_WHY];
+                        errint_t r = copy_file(from, to, why);
                         if (r == 0 || (r == -ENOENT && i > 0))
                                 continue;
                         g_autofree char *what = g_strdup_printf("cannot copy %s to %s: ", from, to);
-                        return fail(r, what, NULL, fault);
+                        return fail(r, what, why[0] ? why : NULL, fault);
                 }
                 struct version after = version_of(path);
                 if (memcmp(&before, &after, sizeof(before)) == 0)
@@ -152,19 +150,23 @@ static errint_t load_copy(const char *copy, sqlite3 **ret, char fault[SQL_FAULT_
 
 static errint_t open_database(const char *path, const char *scratch_dir, sqlite3 **ret,
                               const char **ret_wal_damage, char fault[SQL_FAULT_MAX]) {
-        cleanup_free char *real = realpath(path, NULL); /* the log is beside the file, not a link */
+        cleanup_free char *real = NULL; /* the log is beside the file, not a link */
+        char why[RESOLVE_WHY];
+        errint_t r = resolve_path(path, (struct resolve_options){0}, &real, why);
         g_autofree char *absolute = g_canonicalize_filename(scratch_dir, NULL);
         g_autofree char *dir = g_build_filename(absolute, ".coterie-import-XXXXXX", NULL);
 
-        if (!real)
-                return fail(-errno, "", NULL, fault);
+        if (r < 0)
+                return fail(r, "", why, fault);
         if (!mkdtemp(dir)) {
                 errint_t error = -errno;
                 g_autofree char *what = g_strdup_printf("cannot copy it to %s: ", scratch_dir);
                 return fail(error, what, NULL, fault);
         }
-        g_autofree char *copy = g_build_filename(dir, "config.db", NULL);
-        errint_t r = copy_database(real, copy, fault);
+        /* SQLite goes by the path. With a random name, a swapped directory has no such file. */
+        g_autofree char *name = g_uuid_string_random();
+        g_autofree char *copy = g_build_filename(dir, name, NULL);
+        r = copy_database(real, copy, fault);
         if (r == 0) {
                 g_autofree char *wal = g_strconcat(copy, "-wal", NULL);
                 *ret_wal_damage = wal_damage(wal);
@@ -177,18 +179,20 @@ static errint_t open_database(const char *path, const char *scratch_dir, sqlite3
 
 errint_t source_open(const char *path, const char *scratch_dir, sqlite3 **ret,
                      const char **ret_wal_damage, char ret_fault[SQL_FAULT_MAX]) {
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
+        cleanup_fd int fd = -1;
+        char why[RESOLVE_WHY];
+        errint_t r = resolve_open(path, O_RDONLY, 0, &fd, why);
         char magic[sizeof(SQLITE_MAGIC)] = "";
         sigset_t all, before;
 
-        if (fd < 0)
-                return fail(-errno, "", NULL, ret_fault);
+        if (r < 0)
+                return fail(r, "", why, ret_fault);
         if (pread(fd, magic, sizeof(magic), 0) != sizeof(magic) ||
             memcmp(magic, SQLITE_MAGIC, sizeof(magic)) != 0)
                 return open_dump(&fd, ret, ret_fault);
         (void)sigfillset(&all); /* the copy holds secrets, so ^C must not leave it behind */
         (void)pthread_sigmask(SIG_BLOCK, &all, &before);
-        errint_t r = open_database(path, scratch_dir, ret, ret_wal_damage, ret_fault);
+        r = open_database(path, scratch_dir, ret, ret_wal_damage, ret_fault);
         (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         return r;
 }

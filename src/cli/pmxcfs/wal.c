@@ -1,12 +1,10 @@
 /* wal.c: see wal.h. */
 #include "wal.h"
 
-#include "base/base.h"
+#include "base/io.h"
 
-#include <fcntl.h>
 #include <glib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define MAGIC    0x377f0682u /* plus 1 if the checksums read big-endian words */
 #define PAGE_MIN 512u
@@ -45,9 +43,10 @@ static const char *frames_damage(int fd, const uint8_t *salt, size_t page, struc
         size_t size = FRAME_PAGE + page;
         g_autofree uint8_t *frame = g_malloc(size);
         bool valid = true, uncommitted = false;
-        ssize_t n = 0;
+        size_t n = 0;
+        errint_t r = 0;
 
-        while ((n = read(fd, frame, size)) == (ssize_t)size) {
+        while ((r = io_read_all(fd, frame, size, &n)) == 0 && n == size) {
                 bool current = memcmp(frame + FRAME_SALT, salt, SALT_SIZE) == 0;
                 checksum_add(&sum, frame, FRAME_SALT);
                 checksum_add(&sum, frame + FRAME_PAGE, page);
@@ -57,7 +56,7 @@ static const char *frames_damage(int fd, const uint8_t *salt, size_t page, struc
                 if (current)
                         uncommitted = word(frame + FRAME_COMMIT, true) == 0;
         }
-        if (n < 0)
+        if (r < 0)
                 return "cannot be read";
         if (n > 0)
                 return "ends within a frame";
@@ -67,10 +66,10 @@ static const char *frames_damage(int fd, const uint8_t *salt, size_t page, struc
 const char *wal_damage(const char *path) {
         cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
         uint8_t header[HEADER_SIZE] = {0};
+        size_t n = 0;
 
-        if (fd < 0)
+        if (fd < 0 || io_read_all(fd, header, sizeof(header), &n) < 0)
                 return errno == ENOENT ? NULL : "cannot be read";
-        ssize_t n = read(fd, header, sizeof(header));
         if (n == 0)
                 return NULL;
         uint32_t magic = word(header, true), page = word(header + HEADER_PAGE_SIZE, true);

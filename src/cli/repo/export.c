@@ -1,6 +1,8 @@
 /* export.c: `coterie repo export` and `coterie repo import`. */
 #include "session.h"
 
+#include "base/io.h"
+#include "base/resolve.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
 #include "repo/export.h"
@@ -12,6 +14,15 @@
 
 static char *stream_name(const char *path, const char *dash) {
         return strcmp(path, "-") == 0 ? xstrdup(dash) : cli_shown(path);
+}
+
+static errint_t open_stream(const char *path, int flags, int dash, int *ret,
+                            char why[RESOLVE_WHY]) {
+        if (strcmp(path, "-") != 0)
+                return resolve_open(path, flags | O_NOCTTY, 0600, ret, why);
+        *ret = dup(dash);
+        (void)g_strlcpy(why, strerror(errno), RESOLVE_WHY);
+        return *ret < 0 ? -EBADF : 0;
 }
 
 /* Filesystems, partition tables and volume managers leave their marks in the first mebibyte. */
@@ -27,7 +38,17 @@ int stream_target_open(const struct cli *cli, const char *target, bool overwrite
         cleanup_free char *name = stream_name(target, "standard output");
         struct stat st;
         bool dash = strcmp(target, "-") == 0;
-        bool exists = dash || stat(target, &st) == 0;
+        struct stat own = {0};
+        bool exists = dash || lstat(target, &own) == 0;
+        st = own;
+        if (!dash && exists && (S_ISLNK(own.st_mode) || S_ISFIFO(own.st_mode)) && own.st_uid != 0 &&
+            own.st_uid != geteuid())
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "%s is another user's symlink or FIFO; if you trust it, give - and redirect the output there",
+                        name);
+        if (S_ISLNK(own.st_mode))
+                exists = stat(target, &st) == 0;
         if (!dash && exists && S_ISREG(st.st_mode))
                 return cli_fail(cli, CTL_FAILED, "%s already exists; choose another name", name);
         if (!dash && exists && S_ISBLK(st.st_mode) && !overwrite && may_hold_data(target))
@@ -36,10 +57,15 @@ int stream_target_open(const struct cli *cli, const char *target, bool overwrite
         interrupt_breaks_calls();
         /* O_EXCL also keeps a block device from being opened while it is mounted. */
         int flags = !exists ? O_CREAT | O_EXCL : !dash && S_ISBLK(st.st_mode) ? O_EXCL : 0;
-        cleanup_fd int fd = dash ? dup(STDOUT_FILENO)
-                                 : open(target, O_WRONLY | O_NOCTTY | O_CLOEXEC | flags, 0600);
-        if (fd < 0)
-                return cli_fail(cli, CTL_FAILED, "cannot write to %s: %s", name, strerror(errno));
+        flags |= S_ISLNK(own.st_mode) ? 0 : O_NOFOLLOW;
+        char why[RESOLVE_WHY];
+        cleanup_fd int fd = -1;
+        if (open_stream(target, O_WRONLY | flags, STDOUT_FILENO, &fd, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "cannot write to %s: %s", name, why);
+        struct stat now;
+        if (!dash && exists &&
+            (fstat(fd, &now) < 0 || now.st_ino != st.st_ino || now.st_uid != st.st_uid))
+                return cli_fail(cli, CTL_FAILED, "another process replaced %s; try again", name);
         if (isatty(fd))
                 return cli_fail(cli, CTL_USAGE,
                                 "%s is a terminal; name a file, or redirect the output", name);
@@ -100,7 +126,7 @@ int repo_command_export(struct repo_session *s) {
                 return exit;
         exit = choose_backups(s);
         errint_t r = write_stream(s, fd, name, &c);
-        if (r == 0 && created && (r = cli_flush_directory_of(target)) < 0)
+        if (r == 0 && created && (r = io_flush_parent(AT_FDCWD, target)) < 0)
                 (void)repo_fail(s->repo, r, "cannot sync the directory of %s: %s", name,
                                 strerror(-r));
         if (r < 0) {
@@ -123,20 +149,20 @@ int repo_command_import(struct repo_session *s) {
         const char *source = s->arguments.words[0];
         cleanup_free char *name = stream_name(source, "standard input");
         interrupt_breaks_calls();
-        cleanup_fd int fd = strcmp(source, "-") == 0
-                                    ? dup(STDIN_FILENO)
-                                    : open(source, O_RDONLY | O_NOCTTY | O_CLOEXEC);
+        cleanup_fd int fd = -1;
+        char why[RESOLVE_WHY];
         struct export_counts c = {0};
         struct stat st;
 
-        if (fd < 0 || fstat(fd, &st) < 0)
-                return cli_fail(s->cli, CTL_FAILED, "cannot read %s: %s", name, strerror(errno));
+        if (open_stream(source, O_RDONLY, STDIN_FILENO, &fd, why) < 0)
+                return cli_fail(s->cli, CTL_FAILED, "cannot read %s: %s", name, why);
         if (isatty(fd))
                 return cli_fail(s->cli, CTL_USAGE,
                                 "%s is a terminal; name a file, or redirect the input", name);
         CLEANUP(stream_reader_freep)
         struct stream_reader *reader = stream_reader_new(fd, interrupted);
-        progress_step(s->cli, "importing", S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0,
+        progress_step(s->cli, "importing",
+                      fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0,
                       PROGRESS_BYTES);
         errint_t r = repo_import(s->chunks, reader, name, &c);
         int exit = r < 0 ? session_fail(s) : 0;

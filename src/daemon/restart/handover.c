@@ -1,6 +1,8 @@
 /* handover.c: see handover.h. */
 #include "handover.h"
 
+#include "base/io.h"
+
 #include <limits.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -9,15 +11,8 @@
 #define MAGIC "CoterieH"
 
 static void append(struct handover_writer *w, const uint8_t *p, size_t n) {
-        while (w->error == 0 && n > 0) {
-                ssize_t written = write(w->file, p, n);
-                if (written < 0) {
-                        w->error = -errno;
-                        return;
-                }
-                p += written;
-                n -= (size_t)written;
-        }
+        if (w->error == 0)
+                w->error = io_write_all(w->file, p, n);
 }
 
 errint_t handover_create(struct handover_writer *w) {

@@ -1,6 +1,8 @@
 /* conflict_dir.c: reads the conflicts directory; see store/conflict_dir.h. */
 #include "store/conflict_dir.h"
 
+#include "base/io.h"
+#include "base/resolve.h"
 #include "store/disk.h"
 #include <dirent.h>
 #include <fcntl.h>
@@ -34,9 +36,11 @@ errint_t conflict_dir_open(const char *db, bool create, struct conflict_dir **re
         errint_t r = create ? disk_system()->ops->sync_dir(disk_system(), path) : 0;
         if (r < 0)
                 return r;
-        int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (create ? O_NOFOLLOW : 0));
-        if (fd < 0 && (create || errno != ENOENT))
-                return -errno;
+        char why[RESOLVE_WHY];
+        int fd = -1;
+        r = resolve_open(path, O_RDONLY | O_DIRECTORY | (create ? O_NOFOLLOW : 0), 0, &fd, why);
+        if (r < 0 && (create || r != -ENOENT))
+                return r;
         *ret = NEW(struct conflict_dir);
         **ret = (struct conflict_dir){
                 .path = steal_pointer(&path),
@@ -72,13 +76,7 @@ static errint_t read_range(int fd, uint64_t offset, uint64_t n, struct enc *e) {
         enc_init(e, n + 1);
         uint8_t *p = enc_space(e, n);
 
-        for (size_t at = 0; !e->err && at < n;) {
-                ssize_t got = pread(fd, p + at, n - at, (off_t)(offset + at));
-                if (got <= 0)
-                        return got < 0 ? -errno : -EBADMSG;
-                at += (size_t)got;
-        }
-        return e->err;
+        return e->err ? e->err : io_pread_all(fd, p, n, offset, NULL);
 }
 
 static errint_t load_file(struct conflict_dir *dir, struct conflict_file *f) {

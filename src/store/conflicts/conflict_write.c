@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "base/failpoint.h"
+#include "base/io.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,13 +15,7 @@
 static errint_t write_at(int fd, const uint8_t *p, size_t n, uint64_t offset) {
         errint_t r = failpoint("conflicts.write");
 
-        for (size_t at = 0; r == 0 && at < n;) {
-                ssize_t done = pwrite(fd, p + at, n - at, (off_t)(offset + at));
-                if (done < 0)
-                        return -errno;
-                at += (size_t)done;
-        }
-        return r;
+        return r < 0 ? r : io_pwrite_all(fd, p, n, offset);
 }
 
 static errint_t flush(int fd) {
@@ -118,21 +113,17 @@ errint_t conflict_dir_add(const struct conflict_dir *dir, const struct conflict_
         struct timestamp now = next_time(dir);
         (void)snprintf(name, sizeof(name), "%" PRId64 "-%016" PRIx64 CONFLICT_FILE_SUFFIX, now.sec,
                        env_random64(env_system()));
-        (void)unlinkat(dir->fd, temporary, 0); /* exists only after a crash */
-        cleanup_fd int fd =
-                openat(dir->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (fd < 0 || fstat(dir->fd, &st) < 0)
+        if (fstat(dir->fd, &st) < 0)
                 return -errno;
         /* An unprivileged daemon must be able to count what root adds. */
-        errint_t r = geteuid() == 0 && st.st_uid != 0 && fchown(fd, st.st_uid, st.st_gid) < 0
-                             ? -errno
-                             : write_file(fd, records, (uint32_t)n, now);
-        if (r == 0 && renameat(dir->fd, temporary, dir->fd, name) < 0)
-                r = -errno;
-        if (r < 0) {
-                (void)unlinkat(dir->fd, temporary, 0); /* else the next try removes it */
+        struct io_options options = {.no_flush = true,
+                                     .like = geteuid() == 0 && st.st_uid != 0 ? &st : NULL};
+        CLEANUP(io_file_done) struct io_file f = {0};
+        st.st_mode = 0600;
+        errint_t r = io_file_begin_at(&f, dir->fd, temporary, dir->fd, name, options);
+        if (r < 0 || (r = write_file(f.fd, records, (uint32_t)n, now)) < 0 ||
+            (r = io_file_commit(&f)) < 0)
                 return r;
-        }
         if ((r = flush(dir->fd)) < 0)
                 (void)unlinkat(dir->fd, name, 0); /* a second flush would prove nothing */
         return r;

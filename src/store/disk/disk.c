@@ -2,7 +2,9 @@
  * else is retried, a failed flush least of all. Thread-safe as the kernel's calls are; the objects hold no state but the descriptor. */
 #include "disk_private.h"
 
+#include "base/resolve.h"
 #include <fcntl.h>
+#include <glib.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,14 +50,7 @@ static errint_t system_rename(struct disk *d, const char *from, const char *to) 
 
 /* *ret: a descriptor of the directory that holds the path. */
 static errint_t open_dir(const char *path_in_it, int *ret) {
-        const char *slash = strrchr(path_in_it, '/');
-        char dir[PATH_MAX];
-        if (!slash)
-                (void)snprintf(dir, sizeof dir, "."); /* fits */
-        else if (slash == path_in_it)
-                (void)snprintf(dir, sizeof dir, "/"); /* fits */
-        else if ((size_t)snprintf(dir, sizeof dir, "%.*s", (int)(slash - path_in_it), path_in_it) >= sizeof dir)
-                return -ENAMETOOLONG;
+        g_autofree char *dir = g_path_get_dirname(path_in_it);
         *ret = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         return *ret < 0 ? -errno : 0;
 }
@@ -247,9 +242,11 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
                 how |= O_DSYNC;
         if (flags & DISK_SYNC)
                 how |= O_SYNC;
-        cleanup_fd int fd = open(path, how, 0600);
-        if (fd < 0)
-                return -errno;
+        char why[RESOLVE_WHY];
+        cleanup_fd int fd = -1;
+        errint_t r = resolve_open(path, how, 0600, &fd, why);
+        if (r < 0)
+                return r;
         struct stat st;
         if (fstat(fd, &st) < 0)
                 return -errno;

@@ -2,6 +2,7 @@
  * cannot be found there is said to be not found, never guessed. */
 #include "disk_private.h"
 
+#include "base/io.h"
 #include "base/mounts.h"
 #include <fcntl.h>
 #include <glib.h>
@@ -56,15 +57,9 @@ errint_t disk_sys_read(const char *dir, const char *name, char *ret, size_t size
         char path[2 * DISK_SYS_PATH];
         if ((size_t)snprintf(path, sizeof path, "%s/%s", dir, name) >= sizeof path)
                 return -ENAMETOOLONG;
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
-                return -errno;
-        ssize_t n = read(fd, ret, size - 1);
-        if (n < 0)
-                return -errno;
-        ret[n] = '\0';
+        errint_t r = io_read_text(AT_FDCWD, path, ret, size);
         ret[strcspn(ret, "\n")] = '\0';
-        return 0;
+        return r;
 }
 
 static bool sys_has(const char *dir, const char *name) {

@@ -1,7 +1,7 @@
 /* files.h: the files that belong to the database PATH (docs/FORMAT.md). Any thread. */
 #pragma once
 
-#include "base/base.h"
+#include "base/io.h"
 
 #define OPLOG_SUFFIX     "-oplog"
 #define CONTENT_SUFFIX   "-content"
@@ -22,4 +22,5 @@ extern const struct store_file store_files[STORE_FILES];
 
 /* Renames the files that exist, and PATH last, so that a database at `to` is always complete.
  * Replaces nothing and flushes nothing. After an error, some files may have moved. */
-errint_t store_files_move(const char *from, const char *to);
+errint_t store_files_move_at(int from_dir, const char *from, int to_dir, const char *to);
+#define store_files_move(from, to) store_files_move_at(AT_FDCWD, from, AT_FDCWD, to)
