@@ -1,4 +1,5 @@
-"""Databases and backups of released versions (tests/data/released) open whole and take writes."""
+"""What released versions wrote (tests/data/released) opens whole and takes writes."""
+import errno
 import hashlib
 import json
 import os
@@ -9,7 +10,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from daemon import BIN
-from harness import at_least, eq, test
+from harness import eq, fails, test
 
 DATA = Path(__file__).resolve().parent.parent / 'data' / 'released'
 
@@ -43,8 +44,7 @@ def same_lines(got, wanted):
         eq(a, b)
 
 
-def compare(d, fixture):
-    manifest = fixture.with_suffix('.manifest').read_text()
+def compare(d, manifest):
     same_lines(describe(d.mnt), re.findall(r'^\..*', manifest, re.M))
     for key, value in re.findall(r'^setting (\w+)=(.*)', manifest, re.M):
         eq(d.coterie('get', key).stdout.strip(), value, key)
@@ -52,36 +52,35 @@ def compare(d, fixture):
     for entry, old in zip(log, map(json.loads, re.findall('^log (.*)', manifest, re.M)),
                           strict=True):
         eq({key: entry[key] for key in old}, old)  # later versions may add keys
-    eq(d.status()['digest'], fixture.with_suffix('.digest').read_text().strip())
+
+
+def coterie(*argv):
+    return subprocess.check_output([BIN / 'coterie', *argv], text=True)
 
 
 def verify(t, name):
-    releases = sorted(path for path in DATA.iterdir() if path.is_dir())
-    at_least(len(releases), 1, 'releases')
-    for release in releases:
-        db = t.dir / ('db-' + release.name) / 'tree.db'
-        db.parent.mkdir()
-        subprocess.run(['tar', '-C', db.parent, '-xf', release / (name + '.tar.zst')], check=True)
-        if name == 'backup':
-            subprocess.check_output([BIN / 'coterie', 'restore', db.with_suffix('.backup'),
-                                     '--db', db])
-        subprocess.check_output([BIN / 'coterie', 'check', db])
-        d = t.daemon(release.name, db=db)
-        compare(d, release / name)
-        with open(d.mnt / 'first/text', 'a') as f:
-            f.write('more\n')
-        written = list(describe(d.mnt))
-        d.stop()
-        eq(d.check().returncode, 0)
-        d.start()
-        same_lines(describe(d.mnt), written)
-        eq((d.mnt / 'first/text').read_text()[-5:], 'more\n')
-        backup = db.with_name('new.backup')
-        for level in 1, 2:
-            eq(d.status()['feature_level'], level)
-            d.coterie('backup', backup, '--replace')
-            eq(backup.read_bytes()[8], level, 'version of the backup')
-            d.coterie('cluster', 'upgrade')
+    fixture, db = DATA / '0.1.0' / name, t.dir / 'tree.db'
+    subprocess.run(['tar', '-C', t.dir, '-xf', fixture.with_suffix('.tar.zst')], check=True)
+    if name == 'backup':
+        coterie('restore', db.with_suffix('.backup'), '--db', db)
+    coterie('check', db)
+    d = t.daemon(db=db)
+    compare(d, fixture.with_suffix('.manifest').read_text())
+    eq(d.status()['digest'], fixture.with_suffix('.digest').read_text().strip())
+    with open(d.mnt / 'first/text', 'a') as f:
+        f.write('more\n')
+    written = list(describe(d.mnt))
+    d.stop()
+    eq(d.check().returncode, 0)
+    d.start()
+    same_lines(describe(d.mnt), written)
+    eq((d.mnt / 'first/text').read_text()[-5:], 'more\n')
+    backup = db.with_name('new.backup')
+    for level in 1, 2:
+        eq(d.status()['feature_level'], level)
+        d.coterie('backup', backup, '--replace')
+        eq(backup.read_bytes()[8], level, 'version of the backup')
+        d.coterie('cluster', 'upgrade')
 
 
 @test
@@ -97,3 +96,51 @@ def after_a_kill(t):
 @test
 def from_a_backup(t):
     verify(t, 'backup')
+
+
+def unpack_0_2_0(t):
+    subprocess.run(['tar', '-C', t.dir, '-xf', DATA / '0.2.0/fixtures.tar.zst'], check=True)
+    return t.dir / 'expected'
+
+
+def same_contents(root, expected):
+    """Compares what a revert or a restore brings back: no times, numbers or link counts."""
+    lines = [re.sub(r' links=.* blocks=\d+', '', line) for line in describe(root)]
+    same_lines(lines[1:], expected.read_text().splitlines())
+
+
+@test
+def a_database_keeps_its_rules_and_history(t):
+    expected, db = unpack_0_2_0(t), t.dir / 'db/tree.db'
+    coterie('check', db)
+    d = t.daemon(db=db)
+    compare(d, (expected / 'manifest').read_text())
+    rules = json.loads(d.coterie('rule', 'list', '--json').stdout)
+    for rule, old in zip(rules, json.loads((expected / 'rules').read_text()), strict=True):
+        eq({key: rule[key] for key in old}, old)
+    fails(errno.EEXIST, (d.mnt / 'hosts/b/1.conf').write_text, '1')
+    for position in '1.151', '1.157', '1.295':
+        d.coterie('revert', d.mnt, '--to', position)
+        same_contents(d.mnt, expected / ('at-' + position))
+    d.stop()
+    coterie('check', db)
+
+
+@test
+def a_backup_of_format_2_is_restored(t):
+    expected, db = unpack_0_2_0(t), t.dir / 'restored.db'
+    coterie('restore', t.dir / 'tree.backup', '--db', db)
+    same_contents(t.daemon(db=db).mnt, expected / 'last-backup')
+
+
+@test
+def a_repository_and_its_stream_are_restored(t):
+    expected = unpack_0_2_0(t)
+    coterie('repo', 'init', t.dir / 'imported')
+    coterie('repo', 'import', t.dir / 'imported', t.dir / 'stream')
+    for repo in t.dir / 'repo', t.dir / 'imported':
+        coterie('repo', 'verify', repo)
+        first, _ = json.loads(coterie('repo', 'list', repo, '--json'))
+        for backup, name in (first['id'], 'first-backup'), ('latest', 'last-backup'):
+            coterie('repo', 'restore', repo, backup, '--to', repo.with_suffix('.' + name))
+            same_contents(repo.with_suffix('.' + name), expected / name)
