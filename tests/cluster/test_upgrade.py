@@ -1,10 +1,15 @@
-"""Rolling upgrades and feature levels, beside the real programs of the first release."""
+"""Rolling upgrades and feature levels, beside the real programs of the releases."""
 import contextlib
+import fcntl
 import json
+import os
 import subprocess
 import threading
+import time
 
+import restart_load
 from cluster import ROOT, TWO_NODE, on
+from harness import eq
 from machine import Skip
 
 TOKEN_MS = 1000
@@ -12,16 +17,20 @@ DB = '/var/lib/coterie/tree.db'
 ALL = 1, 2, 3
 
 
-@contextlib.contextmanager
-def released(c):
-    """Whatever is started inside is the first release."""
-    new, directory = c.bin, c.bin.parent / 'first-release'
-    done = subprocess.run([ROOT / 'tests/cluster/build-release.sh', directory], text=True,
+def build_release(c, version):
+    directory = c.bin.parent / 'releases'
+    done = subprocess.run([ROOT / 'tests/cluster/build-release.sh', directory, version], text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if done.returncode == 77:
         raise Skip('needs a clone with the full git history')
     assert done.returncode == 0, done.stdout[-3000:]
-    c.bin = directory / 'build/bin'
+    return directory / version / 'build/bin'
+
+
+@contextlib.contextmanager
+def released(c, programs=None):
+    """Whatever is started inside comes from `programs`, by default from version 0.1.0."""
+    new, c.bin = c.bin, programs or build_release(c, '0.1.0')
     try:
         yield
     finally:
@@ -186,13 +195,77 @@ def doctor_pings_no_released_node(c):
     restart(c, 1)
     restart(c, 2)
     settle(c)
-    done = c.coterie(1, 'doctor', check=False)
+    for _ in range(30):  # just after a new ring, doctor may doubt the token and ask nobody
+        done = c.coterie(1, 'doctor', check=False)
+        if 'has had no token' not in done.stdout:
+            break
+        time.sleep(0.5)
     levels = [line.split()[0] for line in done.stdout.splitlines() if line.split()[1] == 'peers']
     assert (done.returncode, levels) == (0, ['ok']), done.stdout
+
+
+def install(source, directory):
+    directory.mkdir(exist_ok=True)
+    for program in 'coterie', 'coteried':
+        (directory / program).unlink(missing_ok=True)
+        (directory / program).symlink_to(source / program)
+
+
+def lock_holders(c, name):
+    locks = json.loads(c.coterie(1, 'locks', '--json').stdout)
+    return [(lock['node'], lock['state']) for lock in locks if lock['path'].endswith(name)]
+
+
+def version_0_2_0_hands_its_mounts_over(c):
+    """Node by node, under load from all. Each has an open file, a lock, a waiter for another
+    node's lock, and a mount inside the tree."""
+    old, installed = build_release(c, '0.2.0'), c.dir.parent / 'installed'
+    version = c.coterie(1, '--version').stdout.split()[1]
+    install(old, installed)
+    with released(c, installed):
+        c.down()
+        # A restart that a loaded machine drags out must not count as a failure of the node.
+        c.up('--ack-timeout', '60s', '--read-only-grace', '120s')
+    trees = [c.mnt(n) for n in ALL]
+    with contextlib.ExitStack() as stack:
+        stack.callback(c.down)
+        files = [stack.enter_context(open(c.mnt(n) / ('held%d' % n), 'w+b', 0)) for n in ALL]
+        waiters = []
+        for n, f in zip(ALL, files):
+            fcntl.flock(f, fcntl.LOCK_EX)
+            f.write(b'old,')
+            waiters.append(subprocess.Popen(['flock', trees[n % 3] / ('held%d' % n), 'true']))
+            c.wait(lambda: len(lock_holders(c, 'held%d' % n)) == 2, 30, 'the request is queued')
+            os.mkdir(c.mnt(n) / ('mounted%d' % n))
+            c.inside(n, 'mount', '-t', 'tmpfs', 'hiding', '/mnt/mounted%d' % n)
+        locks = [lock_holders(c, 'held%d' % n) for n in ALL]
+        load = restart_load.everything(trees, 1)
+        stack.callback(load.stop.set)
+        install(c.bin, installed)
+        for upgraded in range(4):
+            if upgraded:
+                c.coterie(upgraded, 'restart', '--within', 120)
+            eq([c.status(n)['version'] for n in ALL],
+               [version] * upgraded + ['0.2.0'] * (3 - upgraded))
+            before = load.steps()
+            c.wait(lambda: all(a > b for a, b in zip(load.steps(), before)), 60, 'all clients work')
+            eq([lock_holders(c, 'held%d' % n) for n in ALL], locks)
+        c.notes.append('%d steps of clients' % load.end())
+        for n, f, waiter in zip(ALL, files, waiters):
+            f.write(b'new')  # fails if the lock was lost
+            f.close()
+            eq(c.wait_ended(waiter, 'a waiter gets the lock'), 0)
+            eq([c.read(other, 'held%d' % n) for other in ALL], ['old,new'] * 3)
+            c.inside(n, 'umount', '/mnt/mounted%d' % n)  # fails if it was detached
+        settle(c)
+        for client in load.clients:
+            for tree in trees:
+                client.verify(tree)
 
 
 TESTS = [(a_new_cluster_has_the_newest_level, 600),
          (a_standalone_database_is_raised_on_request, 120),
          (a_cluster_is_upgraded_node_by_node, 240),
          (changes_that_lose_against_an_old_node_are_saved, 240),
-         (doctor_pings_no_released_node, 240)]
+         (doctor_pings_no_released_node, 240),
+         (version_0_2_0_hands_its_mounts_over, 600)]

@@ -12,7 +12,7 @@ set_tests_properties(package.build PROPERTIES FIXTURES_SETUP packages FIXTURES_R
 coterie_package_test(package.install 600 package.py ${packages}/now)
 coterie_package_test(package.units 600 units.py ${packages}/now)
 coterie_package_test(package.pmxcfs 600 pmxcfs.py ${packages}/now)
-coterie_package_test(package.rolling 600 rolling.py ${packages})
+coterie_package_test(package.rolling 1200 rolling.py ${packages})
 
 add_test(NAME package.setup COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/setup_cluster.py ${CMAKE_BINARY_DIR})
 set_tests_properties(package.setup PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800)

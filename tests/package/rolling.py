@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""A cluster of three with packages installed on each node is upgraded to a later version, node after node, while programs on all nodes write
-without trying anything twice: no call fails, nothing is lost, and all end with the same digest.
+"""A cluster of three is upgraded by packages from the programs of version 0.2.0 to this version, and then to a later one, node after node, while
+programs on all nodes write without trying anything twice: no call fails, nothing is lost, and all end with the same digest.
 
 usage: rolling.py PACKAGES      PACKAGES/now and PACKAGES/next; exit status 77: nothing to test with
 """
+import fcntl
 import os
 import re
 import sys
@@ -35,9 +36,10 @@ rm -rf /etc/coterie /usr/sbin/policy-rc.d
 class Writer(threading.Thread):
     """Writes files by one node, with plain calls; pauses when told to."""
 
-    def __init__(self, cluster, node):
+    def __init__(self, cluster, node, top):
         super().__init__(daemon=True)
-        self.place = cluster.mnt(node) / ('by-%d' % node)
+        self.place = cluster.mnt(node) / top / ('by-%d' % node)
+        (self.place / 'mounted').mkdir(parents=True)
         self.count, self.errors, self.slowest = 0, [], 0.0
         self.go, self.resting, self.end = threading.Event(), threading.Event(), False
         self.go.set()
@@ -84,25 +86,37 @@ def versions(cluster):
     return [re.search(r'\d+\.\d+\.\d+', cluster.coterie(n, 'status', '--json').stdout.split('"version"')[1]).group() for n in NODES]
 
 
-def three_nodes_run_the_packages(cluster, packages):
+def build_release(directory):
+    built = run(HERE.parent / 'cluster/build-release.sh', directory, '0.2.0', check=False, timeout=1800)
+    if built.returncode == 77:
+        raise Skip('needs a clone with the full git history')
+    assert built.returncode == 0, built.stdout[-3000:]
+    return directory / '0.2.0/build/bin'
+
+
+def three_nodes_run_the_release(cluster, packages, release):
     cluster.script('up', len(NODES), '--no-daemon')
     cluster.is_up = True
     for node in NODES:
         cluster.inside(node, 'sh', '-c', PRIVATE, 'sh', cluster.dir / ('node%d' % node))
         install(cluster, node, packages)
+        cluster.inside(node, 'install', release / 'coteried', '/usr/sbin')
+        cluster.inside(node, 'install', release / 'coterie', '/usr/bin')
     cluster.coterie(1, 'cluster', 'init', '--db', '/var/lib/coterie/tree.db')
     for node in NODES:
         start(cluster, node)
     cluster.wait_primary(NODES, 60, synced=len(NODES))
-    return ' '.join(versions(cluster))
+    assert versions(cluster) == ['0.2.0'] * len(NODES), versions(cluster)
 
 
 def upgraded_one_after_the_other_no_write_fails(cluster, packages):
     before = versions(cluster)
-    for node in NODES:
-        os.mkdir(cluster.mnt(1) / ('by-%d' % node))
-    writers = {node: Writer(cluster, node) for node in NODES}
-    for writer in writers.values():
+    top = 'from-' + before[0]
+    writers = {node: Writer(cluster, node, top) for node in NODES}
+    held = {node: open(writers[node].place / 'held', 'wb', buffering=0) for node in NODES}
+    for node, writer in writers.items():
+        fcntl.flock(held[node], fcntl.LOCK_EX)
+        cluster.inside(node, 'mount', '-t', 'tmpfs', 'hiding', '/mnt/%s/by-%d/mounted' % (top, node))
         writer.start()
     seen, during = [], []
     for node in NODES:
@@ -123,11 +137,17 @@ def upgraded_one_after_the_other_no_write_fails(cluster, packages):
     after = seen[-1]
     assert len(set(before)) == 1 and len(set(after)) == 1 and before != after, (before, seen)
     assert len(set(seen[0])) == 2, seen  # both versions were in one cluster
+    for node, f in held.items():
+        place = '/mnt/%s/by-%d' % (top, node)
+        assert cluster.inside(node % len(NODES) + 1, 'flock', '-n', '-E', 9, place + '/held', 'true', check=False).returncode == 9, node
+        f.write(b'fails if the lock was lost')
+        f.close()
+        cluster.inside(node, 'umount', place + '/mounted')  # fails if it was detached
     cluster.wait_equal()
     for node in NODES:
         for n, writer in writers.items():
             for i in range(max(writer.count - 50, 0), writer.count):
-                text = (cluster.mnt(node) / ('by-%d/f%d' % (n, i % 50))).read_text()
+                text = (cluster.mnt(node) / top / ('by-%d/f%d' % (n, i % 50))).read_text()
                 assert text == 'write %d' % i, (node, n, i, text)
     return '%s -> %s; %d writes, %s of them while a node was upgraded, none failed, the slowest took %.2f s' % (
         before[0], after[0], sum(w.count for w in writers.values()), sum(during), max(w.slowest for w in writers.values()))
@@ -145,13 +165,15 @@ def main():
     if not os.path.exists('/dev/fuse'):
         raise Skip('needs /dev/fuse')
     now, later = (packages_of(Path(sys.argv[1]).resolve() / name) for name in ('now', 'next'))
+    release = build_release(Path(sys.argv[1]).resolve().parent / 'releases')
     enter_namespaces()
     work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
     run('mount', '-t', 'tmpfs', '-o', 'mode=755', 'coterie-test', work)
     cluster = Cluster(work / 'cluster', '/usr/bin')
     tests = Tests()
     try:
-        if tests.run(three_nodes_run_the_packages, cluster, now) and tests.run(upgraded_one_after_the_other_no_write_fails, cluster, later):
+        if tests.run(three_nodes_run_the_release, cluster, now, release) and all(
+                tests.run(upgraded_one_after_the_other_no_write_fails, cluster, packages) for packages in (now, later)):
             tests.run(stopped_their_databases_are_sound, cluster)
         if tests.counts['failed'] and cluster.is_up:
             print(cluster.logs())

@@ -433,13 +433,13 @@ def a_successor_that_dies_leaves_the_service_running(m):
 
 
 def upgrade_from_the_first_release_restarts_the_service(m):
-    directory = Path(sys.argv[1]).resolve().parents[1] / 'first-release'
-    built = run(HERE.parent / 'cluster/build-release.sh', directory, check=False, timeout=1800)
+    directory = Path(sys.argv[1]).resolve().parents[1] / 'releases'
+    built = run(HERE.parent / 'cluster/build-release.sh', directory, '0.1.0', check=False, timeout=1800)
     if built.returncode == 77:
         raise Skip('needs a clone with the full git history')
     assert built.returncode == 0, built.stdout[-3000:]
     m.sh('printf "standalone = yes\\ndb = /var/lib/coterie/old.db\\nmountpoint = /srv/old\\n" >/etc/coterie/old.conf; mkdir /srv/old; rm /usr/sbin/coteried')
-    shutil.copy(directory / 'build/bin/coteried', m.path('/usr/sbin/coteried'))
+    shutil.copy(directory / '0.1.0/build/bin/coteried', m.path('/usr/sbin/coteried'))
     m.systemctl('start', 'coterie@old')
     m.sh('echo old >/srv/old/file; dpkg -i /packages/coteried_*.deb', timeout=300)
     assert runs_the_installed_program(m, '/run/coterie-old')
