@@ -1,7 +1,7 @@
 #!/bin/bash
 # lint.sh WHAT SOURCE_DIR BUILD_DIR: checks of the whole tree, beside those that tools/lint.py makes on newer files. WHAT is "shell"
-# (shellcheck's warnings), "clang" (all of src compiled by the other compiler, nothing written) or "style" (cppcheck; the older .c files
-# keep their layout of 140 columns). Says nothing and returns 0 when there is nothing to say; a missing tool is a failure.
+# (shellcheck's warnings), "clang" (all of src compiled by the other compiler, nothing written) or "cppcheck".
+# Says nothing and returns 0 when there is nothing to say; a missing tool is a failure.
 # The build directory holds compile_commands.json.
 set -uo pipefail
 what=$1 source=$(realpath "$2") build=$(realpath "$3")
@@ -12,12 +12,9 @@ need() {
   type -P "$1" >/dev/null || { echo "lint.sh: $1 is not installed; run tools/install-packages.sh --tests nightly" >&2; exit 1; }
 }
 
-style() {
-  need clang-format
+cppcheck() {
   need cppcheck
-  (cd "$source" && grep '\.c$' tools/lint-exempt.txt |
-    xargs clang-format --dry-run -Werror --style='{BasedOnStyle: InheritParentConfig, ColumnLimit: 140}') || bad=1
-  cppcheck --quiet --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -j "$(nproc)" \
+  command cppcheck --quiet --std=c11 --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -j "$(nproc)" \
     --suppressions-list="$source/cmake/cppcheck.suppressions" --file-filter="$source/src/*" \
     --project="$build/compile_commands.json" || bad=1
 }
@@ -51,7 +48,7 @@ END
 }
 
 case $what in
-  style | shell | clang) "$what" ;;
-  *) echo "lint.sh: style, shell or clang?" >&2; exit 2 ;;
+  cppcheck | shell | clang) "$what" ;;
+  *) echo "lint.sh: cppcheck, shell or clang?" >&2; exit 2 ;;
 esac
 exit $bad

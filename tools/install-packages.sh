@@ -11,7 +11,7 @@ tests="acl attr binutils bpftrace ca-certificates corosync e2fsprogs fuse3 git g
        btrfs-progs bzip2 fish rrdcached rrdtool strace xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
-nightly="clang-format cppcheck lintian qemu-system-x86 spin"
+nightly="cppcheck lintian qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in

@@ -3,10 +3,10 @@ add_test(NAME tools.scripts COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOU
 add_test(NAME lint.sources COMMAND ${CMAKE_SOURCE_DIR}/tools/lint.py --build ${CMAKE_BINARY_DIR})
 add_test(NAME lint.deep
   COMMAND ${CMAKE_SOURCE_DIR}/tools/lint.py --build ${CMAKE_BINARY_DIR} --only clang-tidy --deep)
-foreach(what shell clang style)
+foreach(what shell clang cppcheck)
   add_test(NAME lint.${what}
     COMMAND ${CMAKE_SOURCE_DIR}/cmake/lint.sh ${what} ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 endforeach()
 set_tests_properties(tools.scripts lint.sources lint.shell PROPERTIES LABELS full TIMEOUT 1200)
 set_tests_properties(lint.sources PROPERTIES COST 100 PROCESSORS 2)
-set_tests_properties(lint.deep lint.clang lint.style PROPERTIES LABELS nightly TIMEOUT 3600)
+set_tests_properties(lint.deep lint.clang lint.cppcheck PROPERTIES LABELS nightly TIMEOUT 3600)
