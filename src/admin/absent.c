@@ -1,5 +1,6 @@
-/* absent.c: see absent.h. */
-#include "absent.h"
+/* absent.c: the nodes that this one is waiting for, and `coterie cluster force-quorum`, which goes
+ * on without them. */
+#include "admin/cluster.h"
 
 #include <glib.h>
 #include <jansson.h>

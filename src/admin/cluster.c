@@ -1,10 +1,8 @@
 /* cluster.c: being one of several: who may found a cluster, and what status tells of it. */
 #include "admin/cluster.h"
 
-#include "absent.h"
 #include "base/log.h"
 #include "store/conflict_dir.h"
-#include "upgrade.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* upgrade.c: see upgrade.h. */
-#include "upgrade.h"
+/* upgrade.c: `coterie cluster upgrade`, which raises the feature level. */
+#include "admin/cluster.h"
 
 #include "admin/caller.h"
 #include <glib.h>

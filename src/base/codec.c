@@ -198,6 +198,17 @@ uint64_t dec_varint(struct dec *d) {
         return 0;
 }
 
+uint64_t dec_at_most(struct dec *d, uint64_t most) {
+        uint64_t v = dec_varint(d);
+        if (v > most)
+                dec_fail(d);
+        return v > most ? 0 : v;
+}
+
+uint32_t dec_varint32(struct dec *d) {
+        return (uint32_t)dec_at_most(d, UINT32_MAX);
+}
+
 int64_t dec_svarint(struct dec *d) {
         uint64_t v = dec_varint(d);
         return (int64_t)((v >> 1) ^ (v & 1 ? UINT64_MAX : 0));

@@ -4,7 +4,6 @@
 #include "wiring.h"
 
 #include "admin/caller.h"
-#include "admin/shell.h"
 #include "base/waker.h"
 #include "fuse/replay.h"
 #include "service.h"

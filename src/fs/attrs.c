@@ -1,6 +1,5 @@
 /* attrs.c: stat, chmod, chown, utimensat, truncate, statfs. */
 #include "internal.h"
-#include "opening.h"
 #include "lock/rule_locks.h"
 
 void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct fs_reply *r) {

@@ -1,6 +1,5 @@
 /* files.c: open files. */
 #include "internal.h"
-#include "opening.h"
 #include "write/page_merge.h"
 
 #include <fcntl.h>

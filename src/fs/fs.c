@@ -22,7 +22,6 @@ struct fs *fs_new(const struct fs_config *config) {
         g_queue_init(&fs->dirty);
         fs->waiting = g_hash_table_new(g_int64_hash, g_int64_equal);
         fs->budget = budget_new();
-        fs->limit_log = limit_log_new();
         fs->lock_budget = lock_budget_new(fs->budget);
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
@@ -62,7 +61,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         uint64_t next = 0;
         struct node *n;
         waiting_tick(fs, now_ms);
-        limit_log_write(fs->limit_log, now_ms);
+        budget_log_limits(fs->budget, now_ms);
         if (atomic_load(&fs->paused))
                 return;
         locks_tick(fs);
@@ -134,7 +133,6 @@ void fs_free(struct fs *fs) {
         rule_locks_free(fs->rule_locks);
         lock_budget_free(fs->lock_budget);
         budget_free(fs->budget);
-        limit_log_free(fs->limit_log);
         (void)pthread_mutex_destroy(&fs->dirty_lock);
         (void)pthread_mutex_destroy(&fs->waiting_lock);
         (void)pthread_mutex_destroy(&fs->locks_lock);
@@ -167,7 +165,7 @@ void fs_log_refusals(struct fs *fs) {
 
 errint_t fs_limit(struct fs *fs, const char *setting, errint_t error) {
         const struct fs_backend *b = backend_of(fs);
-        if (limit_log_note(fs->limit_log, setting))
+        if (budget_limit_exceeded(fs->budget, setting))
                 b->arm(b->ctx, b->monotonic_ms(b->ctx));
         return error;
 }

@@ -3,14 +3,13 @@
 
 #include "core/orphans.h"
 #include "internal.h"
-#include "lock/lock_owners.h"
-#include "opening.h"
+#include "lock/lock_request.h"
 
 enum {
         SAVED_GONE = 1,        /* the inode belongs to a lost history, or was revoked */
         SAVED_TMPFILE = 2,     /* O_TMPFILE, not linked yet */
         SAVED_ERROR_SEEN = 4,  /* the inode's late error was reported to somebody */
-        SAVED_OPENING = 8,     /* see opening.h */
+        SAVED_OPENING = 8,     /* see redirect.h */
         SAVED_STREAM = 16,     /* a reader of the change feed */
         SAVED_UNFINISHED = 32, /* see struct writers */
         SAVED_ASKED = 64,
@@ -26,6 +25,55 @@ struct saved_truncation {
 };
 
 #define ERRNO_MAX 511 /* the kernel refuses larger ones in a reply */
+
+/* --- lock requests that wait. The next daemon handles the kernel's request again, and finds here
+ * under which number the cluster has already queued it. */
+
+struct resumed_wait {
+        uint64_t unique, number;
+};
+
+/* All requests are queued in the cluster, and none is interrupted. */
+static bool locks_are_quiet(struct fs *fs) {
+        (void)pthread_mutex_lock(&fs->locks_lock);
+        const struct lock_request *q = fs->lock_requests;
+        while (q && q->number != 0 && !q->in_flight && !q->interrupted)
+                q = q->next;
+        (void)pthread_mutex_unlock(&fs->locks_lock);
+        return !q;
+}
+
+static void locks_save(struct fs *fs, struct enc *e) {
+        enc_u8(e, atomic_load(&fs->locks_doubt));
+        for (const struct lock_request *q = fs->lock_requests; q; q = q->next) {
+                if (q->number == 0)
+                        continue;
+                enc_varint(e, q->number);
+                enc_u64(e, q->w.unique);
+        }
+        enc_varint(e, 0);
+}
+
+static void locks_load(struct fs *fs, struct dec *d) {
+        atomic_store(&fs->locks_doubt, dec_u8(d) != 0);
+        fs->resumed_waits = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
+        for (uint64_t number = dec_varint(d); number != 0; number = dec_varint(d)) {
+                struct resumed_wait *w = NEW(struct resumed_wait);
+                *w = (struct resumed_wait){.unique = dec_u64(d), .number = number};
+                (void)g_hash_table_add(fs->resumed_waits, w);
+        }
+}
+
+uint64_t locks_take_resumed(struct fs *fs, uint64_t unique) {
+        (void)pthread_mutex_lock(&fs->locks_lock);
+        const struct resumed_wait *w =
+                fs->resumed_waits ? g_hash_table_lookup(fs->resumed_waits, &unique) : NULL;
+        uint64_t number = w ? w->number : 0;
+        if (w)
+                (void)g_hash_table_remove(fs->resumed_waits, &unique);
+        (void)pthread_mutex_unlock(&fs->locks_lock);
+        return number;
+}
 
 /* --- getting quiet */
 

@@ -15,7 +15,6 @@
 #include "write/edit.h"
 #include "fs/fs.h"
 #include "handle_table.h"
-#include "limits/limit_log.h"
 #include "lock/lock_budget.h"
 #include "lock/mapping.h"
 #include "write/redirect.h"
@@ -82,7 +81,7 @@ struct node {
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         struct holders holders;
         _Atomic(const struct handle *) withdrawn; /* whose held truncation was withdrawn, until the next local change; only compared */
-        GSList *opening; /* see opening.h */
+        GSList *opening; /* see redirect.h */
         struct writers writers;
         struct mapping mapping;
         struct temp_mark temp;
@@ -331,7 +330,6 @@ struct fs {
         struct timestamp started;
         struct position base;        /* of the state as it was when this began, or when another history was taken over; protected by the state's lock */
         struct budget *budget;
-        struct limit_log *limit_log;
         struct lock_budget *lock_budget;
         struct unlinked *unlinked;
         struct temps *temps;
@@ -364,9 +362,6 @@ void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq
 void locks_replaced(struct fs *fs); /* state's write lock held */
 void locks_tick(struct fs *fs);
 void locks_shutdown(struct fs *fs); /* whoever waits is interrupted */
-bool locks_are_quiet(struct fs *fs); /* all requests are queued in the cluster, and none is interrupted */
-void locks_save(struct fs *fs, struct enc *e);
-void locks_load(struct fs *fs, struct dec *d);
 uint64_t locks_take_resumed(struct fs *fs, uint64_t unique); /* the number under which the request is queued; 0: it is new */
 void history_save(struct fs *fs, struct enc *e);
 void history_load(struct fs *fs, struct dec *d);
@@ -399,14 +394,13 @@ size_t reply_blob(struct blob *b, uint64_t offset, size_t n, struct fs_reply *r)
 struct virtual_file {
         const char *name;
         uint32_t mode;                                      /* permissions */
-        errint_t (*generate)(struct fs *fs, struct enc *e); /* the text, or where the symlink leads */
+        errint_t (*generate)(struct fs *fs, struct enc *e); /* the text, or where the symlink leads; NULL: the backend's virtual_text */
         bool symlink;
         bool stream; /* no text of the moment: generate is NULL */
         /* NULL: nobody writes. Replies, now or later. */
         void (*write)(struct fs *fs, const struct fs_caller *c, struct handle *h, const void *p, size_t n, struct fs_reply *r);
 };
-extern const struct virtual_file virtual_status, virtual_metrics, virtual_version, virtual_members, virtual_events, virtual_log, virtual_self,
-        virtual_local, virtual_locks;
+extern const struct virtual_file virtual_version, virtual_events, virtual_log, virtual_self, virtual_local;
 #define VIRTUAL_TEXT_MAX (64 * MIB)
 #define INO_VIRTUAL_DIR (INO_RESERVED + 1)
 #define INO_NODES_DIR (INO_RESERVED + 0x1000)

@@ -1,6 +1,5 @@
 /* node.c: inodes in use and handles: finding, counting, pinning. */
 #include "internal.h"
-#include "opening.h"
 
 #include "base/log.h"
 #include <fcntl.h>

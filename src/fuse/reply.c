@@ -2,7 +2,7 @@
 #include "edge.h"
 
 #include "base/env.h"
-#include "credentials.h"
+#include "proc.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"

@@ -1,5 +1,4 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
-#include "member/continuation.h"
 #include "catchup/share.h"
 #include "member/stall.h"
 #include "member/standing.h"

@@ -113,3 +113,8 @@ errint_t wire_part_decode(const void *p, size_t n, struct wire_part *ret);
 
 /* ROUND: why u8. EXPEL: u64, bit i: the i-th of the view's members. READMIT, FORGIVE: nothing. */
 enum { ROUND_GAP = 1, ROUND_QUORUM = 2, ROUND_RESTART = 3, ROUND_DIGEST = 4, ROUND_OVERDUE = 5, ROUND_BEHIND = 6, ROUND_WHY_COUNT };
+
+/* CLOSE (closes.c): u8 closed (0 or 1) · u32 node · u64 ino · u64 seq */
+#define CLOSE_NOTICE_SIZE 21u
+void close_notice_encode(const struct close_notice *notice, uint8_t out[CLOSE_NOTICE_SIZE]);
+errint_t close_notice_decode(const void *p, size_t n, struct close_notice *ret); /* -EBADMSG */

@@ -5,7 +5,6 @@
 #include "admin/commands.h"
 #include "restart/handover.h"
 #include "restart/origin.h"
-#include "restart/records.h"
 
 #define RIG_NAMED_FILES 4u /* inodes from 2 on; higher numbers are free for orphans */
 

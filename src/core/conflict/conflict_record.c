@@ -77,22 +77,6 @@ static char *dec_text(struct dec *d) {
         return text;
 }
 
-static uint32_t dec_varint32(struct dec *d) {
-        uint64_t v = dec_varint(d);
-
-        if (v > UINT32_MAX)
-                dec_fail(d);
-        return (uint32_t)v;
-}
-
-static struct timestamp dec_time(struct dec *d) {
-        struct timestamp t = dec_timestamp(d);
-
-        if (t.nsec > 999999999u)
-                dec_fail(d);
-        return t;
-}
-
 static void encode_entry(const struct conflict_record *r, struct enc *e) {
         const struct discarded_item *x = &r->item;
 

@@ -87,13 +87,6 @@ void clusterlog_make_tag(const char *name, char out[LIMIT_LOG_TAG], size_t *ret_
 
 /* --- entries */
 
-static struct timestamp dec_time(struct dec *d) {
-        struct timestamp t = dec_timestamp(d);
-        if (t.nsec > 999999999u)
-                dec_fail(d);
-        return t;
-}
-
 errint_t clusterlog_entry_encode(const struct clusterlog_entry *e, struct enc *out) {
         enc_varint(out, e->seq);
         enc_timestamp(out, e->first);

@@ -49,35 +49,6 @@ void moved_paths_free(struct moved_paths *m) {
         free(m);
 }
 
-static void state_encode(const struct path_state *s, struct enc *e) {
-        enc_varint(e, s->mode);
-        enc_varint(e, s->uid);
-        enc_varint(e, s->gid);
-        enc_varint(e, s->rdev);
-        enc_varint(e, s->nlink);
-        enc_timestamp(e, s->mtime);
-        enc_varint(e, s->ino);
-        enc_varint(e, s->size);
-        enc_u64(e, s->check);
-        enc_bytes(e, s->xattrs, s->xattrs_len);
-}
-
-static struct path_state state_decode(struct dec *d) {
-        struct path_state s = {.mode = (uint32_t)dec_varint(d)};
-
-        s.uid = (uint32_t)dec_varint(d);
-        s.gid = (uint32_t)dec_varint(d);
-        s.rdev = (uint32_t)dec_varint(d);
-        s.nlink = (uint32_t)dec_varint(d);
-        s.mtime = dec_timestamp(d);
-        s.ino = dec_varint(d);
-        s.size = dec_varint(d);
-        s.check = dec_u64(d);
-        const uint8_t *xattrs = dec_bytes(d, SIZE_MAX, &s.xattrs_len);
-        s.xattrs = s.xattrs_len > 0 ? xattrs : NULL;
-        return s;
-}
-
 static void begin_chunk(struct moved_paths *m) {
         struct enc *full = &m->last->entries;
 
@@ -100,7 +71,7 @@ errint_t moved_paths_add(struct moved_paths *m, const char *below, size_t len,
         struct enc *e = &m->last->entries;
         enc_varint(e, shared);
         enc_bytes(e, below + shared, len - shared);
-        state_encode(was, e);
+        history_state_encode(was, 0, e);
         memcpy(m->previous, below, len);
         m->previous_len = len;
         m->count++;
@@ -139,7 +110,7 @@ static errint_t each_of_side(const struct moved_paths *m, bool old, moved_note_f
                 for (dec_init(&d, c->entries.data, c->entries.len); r == 0 && dec_left(&d) > 0;) {
                         size_t shared = (size_t)dec_varint(&d), len = 0;
                         const uint8_t *rest = dec_bytes(&d, LIMIT_PATH, &len);
-                        const struct path_state was = state_decode(&d);
+                        const struct path_state was = history_state_decode(&d, 0);
                         POST(d.err == 0 && shared + len <= m->below_max);
                         memcpy(from + from_len + shared, rest, len);
                         memcpy(to + to_len + shared, rest, len);

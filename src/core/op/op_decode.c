@@ -7,13 +7,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static uint32_t dec_varint32(struct dec *d) {
-        uint64_t v = dec_varint(d);
-        if (v > UINT32_MAX)
-                dec_fail(d);
-        return (uint32_t)v;
-}
-
 static struct op_name dec_name(struct dec *d) {
         struct op_name name = {0};
         name.text = (const char *)dec_bytes(d, LIMIT_NAME, &name.len);

@@ -206,14 +206,6 @@ void txn_reader_init(struct txn_reader *r, const struct op *op) {
         r->path[0] = '\0';
 }
 
-static uint32_t dec_id(struct dec *d) {
-        uint64_t v = dec_varint(d);
-
-        if (v > UINT32_MAX)
-                dec_fail(d);
-        return (uint32_t)v;
-}
-
 /* The path must follow the previous one and share all that it can, so that a transaction has one
  * encoding. */
 static void decode_path(struct txn_reader *r) {
@@ -248,11 +240,11 @@ static void decode_put(struct txn_reader *r, struct txn_entry *e) {
         struct dec *d = &r->table;
 
         e->set = dec_u8(d);
-        e->node.mode = dec_id(d);
-        e->node.uid = dec_id(d);
-        e->node.gid = dec_id(d);
+        e->node.mode = dec_varint32(d);
+        e->node.uid = dec_varint32(d);
+        e->node.gid = dec_varint32(d);
         if (is_device(e->node.mode))
-                e->node.rdev = dec_id(d);
+                e->node.rdev = dec_varint32(d);
         if (e->set & TXN_SET_MTIME)
                 e->node.mtime = dec_timestamp(d);
         if (e->set & TXN_SET_XATTRS)

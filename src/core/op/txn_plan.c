@@ -2,8 +2,8 @@
 #include "txn_plan.h"
 
 #include "core/discarded.h"
+#include "rule/rule_apply.h"
 #include "rule/rule_set.h"
-#include "rule/rule_txn.h"
 
 #include <glib.h>
 

@@ -2,6 +2,7 @@
  * returns at once in a tree without rules. Private to core. */
 #pragma once
 
+#include "op/txn_plan.h"
 #include "rule_check.h"
 
 /* --- rule_apply.c. Errors as rule_check_end. */
@@ -25,6 +26,12 @@ errint_t rule_on_rename(struct apply *a, const struct entry *source, const struc
 /* -EPERM. Takes SETATTR_MODE out of *mask where the request is accepted without effect. */
 errint_t rule_on_setattr(const struct apply *a, const struct inode *in, uint32_t *mask);
 errint_t rule_on_setxattr(const struct apply *a, const struct inode *in); /* -EOPNOTSUPP */
+
+/* Adjusts the wanted state of a TXN_PUT: forces owner and mode, and keeps the path's reserved
+ * attributes whatever the entry says. -EPERM, -EOPNOTSUPP, -EACCES, -ENOMEM. */
+errint_t rule_txn_put(struct apply *a, struct txn_path *x);
+/* Checks the names that the finished plan leaves. -ENOTUNIQ, with the index of a path. */
+errint_t rule_txn_names(struct apply *a, const struct txn_plan *p, size_t *ret_index);
 
 /* OP_SETXATTR with a reserved name: adds, replaces or removes a rule. */
 errint_t rule_apply(struct apply *a, struct inode *in);

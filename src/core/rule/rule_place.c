@@ -89,6 +89,17 @@ struct rule_place place_in(const struct rule_set *set, const struct inode *dir,
         return place_step(set, &parent, name);
 }
 
+struct rule_place place_of_path(const struct rule_set *set, const char *path) {
+        struct rule_place p = place_root(set);
+
+        while (path[0] && path[1]) {
+                struct op_name name = {path + 1, strcspn(path + 1, "/")};
+                p = place_step(set, &p, name);
+                path += name.len + 1;
+        }
+        return p;
+}
+
 bool places_alike_below(const struct rule_place *a, const struct rule_place *b) {
         static const struct rule_bits none;
 

@@ -67,6 +67,7 @@ struct rule_place place_step(const struct rule_set *set, const struct rule_place
 struct rule_place place_in(const struct rule_set *set, const struct inode *dir,
                            struct op_name name);
 struct rule_place place_of(const struct rule_set *set, const struct entry *e); /* NULL: the root */
+struct rule_place place_of_path(const struct rule_set *set, const char *path);
 /* Nothing below either depends on which of the two it is under. */
 bool places_alike_below(const struct rule_place *a, const struct rule_place *b);
 

@@ -2,7 +2,6 @@
 #include "core/rule_shape.h"
 
 #include "rule_set.h"
-#include "rule_txn.h"
 
 struct rule_shaper {
         struct xattrs *rules; /* as the root has them */

@@ -73,14 +73,6 @@ static errint_t decode_content(struct dec *d, struct blob **ret) {
         return d->err < 0 ? d->err : sparse_to_blob(&parts, size, ret);
 }
 
-static struct timestamp decode_time(struct dec *d) {
-        struct timestamp t = dec_timestamp(d);
-
-        if (t.nsec > 999999999u)
-                dec_fail(d);
-        return t;
-}
-
 static bool has_type(uint32_t mode) {
         return S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode) || S_ISCHR(mode) || S_ISBLK(mode) ||
                S_ISFIFO(mode) || S_ISSOCK(mode);
@@ -100,9 +92,9 @@ errint_t orphan_decode(struct tree *t, struct dec *d, uint64_t *ret_ino) {
         in->uid = dec_u32(d);
         in->gid = dec_u32(d);
         in->rdev = dec_u32(d);
-        inode_set_atime(in, decode_time(d));
-        inode_set_mtime(in, decode_time(d));
-        inode_set_ctime(in, decode_time(d));
+        inode_set_atime(in, dec_time(d));
+        inode_set_mtime(in, dec_time(d));
+        inode_set_ctime(in, dec_time(d));
         const uint8_t *xattrs = dec_bytes(d, UINT32_MAX, &len);
         if (d->err || !xattrs_valid(xattrs, len))
                 return -EBADMSG;

@@ -11,6 +11,7 @@
 
 #include "base/fdlist.h"
 #include "fault.h"
+#include "repl/repl.h"
 
 #define HANDOVER_VERSION 1u
 
@@ -62,3 +63,31 @@ void handover_done(struct handover *h);
 bool handover_has(const struct handover *h, enum handover_tag tag);
 /* Checks that a section has been decoded to its end without an error. */
 errint_t handover_check(struct handover *h, enum handover_tag tag, struct fault *f);
+
+/* --- the sections of the daemon as a whole. Times are milliseconds of CLOCK_MONOTONIC. */
+
+struct process_record {
+        int mount;       /* the FUSE connection */
+        int pid_file;    /* holds the lock on the run directory */
+        int listener;    /* the control socket */
+        int client;      /* waits for the outcome */
+        int network;     /* see service_take_network; -1: none */
+        int old_program; /* what runs if the successor fails */
+        bool made_run_dir;
+        bool connected; /* to corosync */
+        bool writable;
+        uint64_t timeout_ms;
+        uint64_t paused_at_ms; /* the first request was held */
+        uint64_t silent_at_ms; /* the last message of the cluster was taken */
+};
+
+struct machine_record {
+        uint64_t incarnation;
+        struct repl_continuation continuation;
+        struct position position;
+};
+
+void process_record_encode(const struct process_record *r, struct enc *e, struct fdlist *fds);
+struct process_record process_record_decode(struct dec *d, const struct fdlist *fds);
+void machine_record_encode(const struct machine_record *r, struct enc *e);
+struct machine_record machine_record_decode(struct dec *d);

@@ -14,7 +14,6 @@
 #include "logging.h"
 #include "mountpoint.h"
 #include "net/placeholder.h"
-#include "records.h"
 #include "rundir.h"
 #include "standby.h"
 

@@ -5,7 +5,6 @@
 #include "handover.h"
 #include "net/placeholder.h"
 #include "origin.h"
-#include "records.h"
 #include "service.h"
 
 #include <poll.h>

@@ -2,13 +2,16 @@
 #include "budget.h"
 
 #include "base/log.h"
+#include "core/settings.h"
 
 #include <glib.h>
 #include <pthread.h>
+#include <stdatomic.h>
 
 #define SHARE_DIVISOR       4U
 #define SMALL_SHARE_DIVISOR 512U
 #define LOG_INTERVAL_MS     60000U
+#define SETTINGS_MAX        64U
 
 static const struct {
         errint_t error;
@@ -37,9 +40,12 @@ struct resource {
 struct budget {
         pthread_mutex_t lock; /* guards resources */
         struct resource resources[BUDGET_KINDS];
+        _Atomic uint64_t exceeded; /* limits to log: bits, by settings_index */
+        uint64_t next_limit_log_ms[SETTINGS_MAX];
 };
 
 struct budget *budget_new(void) {
+        PRE(settings_count() <= SETTINGS_MAX);
         struct budget *b = NEW(struct budget);
         (void)pthread_mutex_init(&b->lock, NULL);
         for (size_t i = 0; i < BUDGET_KINDS; i++)
@@ -166,5 +172,21 @@ void budget_log(struct budget *b, uint64_t now_ms) {
                 if (due)
                         log_warning("user %u has reached the limit on %s: %s", uid, kinds[i].name,
                                     kinds[i].remedy);
+        }
+}
+
+bool budget_limit_exceeded(struct budget *b, const char *setting) {
+        uint64_t bit = UINT64_C(1) << settings_index(settings_find(setting, strlen(setting)));
+        return atomic_fetch_or(&b->exceeded, bit) == 0;
+}
+
+void budget_log_limits(struct budget *b, uint64_t now_ms) {
+        uint64_t exceeded = atomic_exchange(&b->exceeded, 0);
+        for (size_t i = 0; exceeded != 0; i++, exceeded >>= 1) {
+                if (!(exceeded & 1) || now_ms < b->next_limit_log_ms[i])
+                        continue;
+                b->next_limit_log_ms[i] = now_ms + LOG_INTERVAL_MS;
+                log_warning("a request was refused by the limit %s; raise it with coterie set",
+                            settings_info(i)->name);
         }
 }

@@ -46,3 +46,7 @@ void budget_adjust(struct budget *b, enum budget_kind kind, uint32_t uid, uint64
 errint_t budget_refuse(struct budget *b, enum budget_kind kind, uint32_t uid);
 /* Logs noted refusals, at most one per resource and minute. Call with no lock held. */
 void budget_log(struct budget *b, uint64_t now_ms);
+/* The same for a limit that is a replicated setting. True: a call of budget_log_limits, which only
+ * one thread may make, is newly needed. */
+bool budget_limit_exceeded(struct budget *b, const char *setting);
+void budget_log_limits(struct budget *b, uint64_t now_ms);

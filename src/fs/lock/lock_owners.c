@@ -1,5 +1,5 @@
-/* lock_owners.c: see lock_owners.h. */
-#include "lock_owners.h"
+/* lock_owners.c: see lock_request.h. */
+#include "lock_request.h"
 
 #include "base/log.h"
 

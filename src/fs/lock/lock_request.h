@@ -1,4 +1,4 @@
-/* lock_request.h: unanswered lock requests and their owners. For locks.c and lock_handover.c. */
+/* lock_request.h: unanswered lock requests and their owners. For locks.c and handover.c. */
 #pragma once
 
 #include "internal.h"
@@ -34,3 +34,12 @@ static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool f
         shared_state_done_read(fs->config.state);
         return held;
 }
+
+/* lock_owners.c: which owners have locked through each handle. All but the last take
+ * fs->handles_lock. */
+void owner_add(struct handle *h, uint64_t owner, bool flock);
+void owner_remove(struct handle *h, uint64_t owner, bool flock);
+bool owner_known(struct fs *fs, uint64_t ino, uint64_t owner, bool flock);
+/* In all handles of the inode. OWNER_LOST applies only to an owner that held the lock. */
+void owner_mark(struct fs *fs, uint64_t ino, uint64_t owner, bool flock, enum owner_state state);
+void owners_update_lost(struct handle *h); /* sets h->locks_lost; the caller holds handles_lock */

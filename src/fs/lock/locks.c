@@ -10,7 +10,6 @@
  * are marked: writing through them is EIO until they are closed, or their owner unlocks or locks anew. */
 #include "internal.h"
 
-#include "lock_owners.h"
 #include "lock_request.h"
 #include <fcntl.h>
 

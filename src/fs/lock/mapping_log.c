@@ -1,6 +1,4 @@
-/* mapping_log.c: see mapping_log.h. */
-#include "mapping_log.h"
-
+/* mapping_log.c: logs why a call was refused for the sake of a shared mapping (mapping.h). */
 #include "base/hash.h"
 #include "base/log.h"
 #include "internal.h"

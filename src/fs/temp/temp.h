@@ -37,6 +37,8 @@ uint64_t temp_count(struct fs *fs);              /* files that are not in the tr
 bool temp_is_local(struct fs *fs, uint64_t ino); /* its only name is in the table */
 /* Two nodes use its name. The kernel must not cache it, because nobody would invalidate it. */
 bool temp_clashes(struct fs *fs, const struct tree *t, uint64_t ino);
+/* As rule_edit_orphan, if the edited orphan has a temporary name; otherwise 0. */
+errint_t temp_edit_by_rules(struct fs *fs, const struct tree *t, struct op *op);
 /* As tree_readdir; the cookies come after all of the tree's. */
 void temp_readdir(struct fs *fs, const struct tree *t, uint64_t dir, uint64_t after,
                   tree_entry_fn fn, void *ctx);

@@ -3,6 +3,8 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "core/op_traits.h"
+#include "core/rule.h"
 
 #define COOKIE_BASE (UINT64_C(1) << 62) /* above those of the tree */
 
@@ -118,6 +120,12 @@ void temp_path(struct fs *fs, const struct temp *e, char *ret, size_t size) {
         g_autofree char *path = known ? g_build_filename(dir, e->text, NULL) : g_strdup(e->text);
 
         (void)log_quote(path, strlen(path), ret, size);
+}
+
+errint_t temp_edit_by_rules(struct fs *fs, const struct tree *t, struct op *op) {
+        const struct temp *e = temp_by_ino(fs, op_target(op, 0).ino);
+
+        return e && e->state == TEMP_LOCAL ? rule_edit_orphan(t, op, e->key.dir, e->key.name) : 0;
 }
 
 /* --- changing */

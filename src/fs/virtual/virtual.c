@@ -1,11 +1,13 @@
-/* virtual.c: the directory of files that are made when they are opened. One file in this folder each (virtual_*.c); below nodes/ lies what
- * nodes say of themselves (virtual_nodes.c). A text is that of the moment of its open, however long reading takes; the kernel keeps neither
- * pages nor attributes. Sizes are 0, as under /proc, but of symlinks and of what nodes say. */
+/* virtual.c: the directory of files that are made when they are opened. Reports come from the backend, the others from virtual_*.c; below
+ * nodes/ lies what nodes say of themselves (virtual_nodes.c). A text is that of the moment of its open, however long reading takes; the
+ * kernel keeps neither pages nor attributes. Sizes are 0, as under /proc, but of symlinks and of what nodes say. */
 #include "internal.h"
 #include "virtual/virtual_root.h"
 
 #include <fcntl.h>
 
+static const struct virtual_file virtual_status = {"status", 0444}, virtual_metrics = {"metrics", 0444}, virtual_members = {"members", 0444},
+                                 virtual_locks = {"locks", 0444};
 static const struct virtual_file *const files[] = {&virtual_status, &virtual_metrics, &virtual_version, &virtual_members, &virtual_events,
                                                    &virtual_log,    &virtual_self,    &virtual_local,   &virtual_locks};
 #define INO_FIRST (INO_VIRTUAL_DIR + 1)
@@ -102,7 +104,8 @@ static errint_t open_text(struct fs *fs, uint64_t ino, struct handle *h) {
         uint32_t uid = h->opener.uid;
         uint64_t room = budget_room(fs->budget, pool, uid);
         enc_init(&h->text, (size_t)MIN_OF(room, VIRTUAL_TEXT_MAX));
-        errint_t r = file                    ? file->generate(fs, &h->text)
+        errint_t r = file && file->generate  ? file->generate(fs, &h->text)
+                     : file                  ? backend_of(fs)->virtual_text(backend_of(fs)->ctx, file->name, &h->text)
                      : root_file_of(fs, ino) ? root_file_read(fs, ino, &h->text)
                                              : nodes_text(fs, ino, &h->text);
         if (r == 0)

@@ -1,6 +1,5 @@
 /* flight.c: operations on their way: queued per inode, launched in order, applied, answered. */
 #include "internal.h"
-#include "temp/rule_temp.h"
 
 #include "base/log.h"
 #include "core/op_traits.h"
@@ -98,7 +97,7 @@ static struct op_result apply_to_orphan(const struct flight *f, struct tree *t) 
         struct op op = f->op;
         struct op_result result = {0};
         cleanup_free uint8_t *data = NULL;
-        errint_t r = rule_temp_edit(f->fs, t, &op);
+        errint_t r = temp_edit_by_rules(f->fs, t, &op);
         if (r == 0 && f->kind == FLIGHT_CONTENT) {
                 r = edit_payload(&f->edit, f->source, &data, &op.payload.len);
                 op.payload.form = FORM_RAW;

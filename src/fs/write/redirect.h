@@ -21,6 +21,15 @@ struct redirect {
         uint64_t held_until_ms;      /* 0: the opener has not closed a copy yet */
 };
 
+/* open(O_TRUNC) and truncate(2) both arrive as a SETATTR without a handle. The former directly
+ * follows an OPEN by the same thread, so a writable handle is tracked from its OPEN until it is
+ * written to, closed or released. */
+void opening_begin(struct handle *h);
+void opening_end(struct handle *h);
+/* The handle if thread `pid` may still be inside its open(2) of the file, once per open; else NULL.
+ * It is not a reference. */
+const struct handle *opening_take(struct node *n, int32_t pid);
+
 /* The truncation of open(O_TRUNC) was gathered. */
 void redirect_truncated(struct node *n, const struct handle *h);
 /* Process `pid` closes a copy of the descriptor. True: the truncation stays gathered. */

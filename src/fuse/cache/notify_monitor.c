@@ -4,7 +4,7 @@
 
 #include "base/altstack.h"
 #include "base/env.h"
-#include "thread_state.h"
+#include "proc.h"
 
 #include <signal.h>
 

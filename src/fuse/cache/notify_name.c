@@ -3,7 +3,7 @@
 
 #include "base/altstack.h"
 #include "moved.h"
-#include "thread_state.h"
+#include "proc.h"
 
 /* --- lanes; the lock is held --- */
 

@@ -1,4 +1,4 @@
-/* notify_plan.c: decides which names a change makes stale, and queues their tasks. */
+/* notify_plan.c: decides which names and pages are stale, and queues their tasks. */
 #include "hold.h"
 #include "notify_internal.h"
 
@@ -173,4 +173,25 @@ void plan_rename(struct notify *n, struct batch *b, struct dentry_name from,
                         name_queue(n, name_task(to, b, NAME_COMPARE));
                         return;
                 }
+}
+
+/* A worker must not drop pages itself: the kernel waits for pages that are being read, and those
+ * reads need a worker. */
+void fuse_edge_drop_pages(struct fuse_edge *e, uint64_t ino, void (*done)(void *ctx), void *ctx) {
+        bool queued = false;
+        if (e) {
+                struct notify *n = e->notify;
+                (void)pthread_mutex_lock(&n->lock);
+                queued = !n->stopping;
+                if (queued) {
+                        struct task *t = task_new(ino, NULL, NULL, 0);
+                        t->done = done;
+                        t->ctx = ctx;
+                        queue_add(&n->inodes, t);
+                        (void)pthread_cond_signal(&n->inode_work);
+                }
+                (void)pthread_mutex_unlock(&n->lock);
+        }
+        if (!queued)
+                done(ctx);
 }

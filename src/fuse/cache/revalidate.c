@@ -2,7 +2,7 @@
 #include "revalidate.h"
 
 #include "base/altstack.h"
-#include "thread_state.h"
+#include "proc.h"
 
 #include <fcntl.h>
 #include <glib.h>

@@ -8,6 +8,7 @@
  * result is an estimate. A fork borrows both states. Pure. */
 #pragma once
 
+#include "core/discarded.h"
 #include "core/state.h"
 
 /* Changes of one writer that the other side lacks. */
@@ -53,3 +54,8 @@ bool fork_tracks(const struct fork *f, const struct attr *attr);
 bool fork_may_share(const struct fork *f, uint64_t ino);
 /* The lowest of our inode numbers that may mean another file on their side. */
 uint64_t fork_first_reused_ino(const struct fork *f);
+
+/* losses.c. What our side changed since the fork and their side does not have. If our changes are
+ * only estimated, every other path that we may have changed or removed is listed as a precaution.
+ * The caller owns the list, which may be empty. */
+struct discarded *losses_find(const struct fork *f);

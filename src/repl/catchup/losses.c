@@ -1,5 +1,6 @@
-/* losses.c: see losses.h. The walk is breadth first, because a tree may be of any depth. */
-#include "losses.h"
+/* losses.c: compares the two trees of a fork (fork.h) path by path. The walk is breadth first,
+ * because a tree may be of any depth. */
+#include "fork.h"
 
 #include <sys/stat.h>
 

@@ -2,7 +2,7 @@
  * then switch to it. Until the driver has saved that, the node keeps its old state. */
 #include "catchup.h"
 
-#include "losses.h"
+#include "fork.h"
 #include "member/standing.h"
 
 static const struct recent *recent_nth(const struct repl *r, size_t i) {

@@ -1,6 +1,5 @@
 /* join.c: from the chosen state to an active epoch: catching up, the promise, JOINED from a quorum, the adopted record. And what is
  * persisted: one thing at a time. */
-#include "continuation.h"
 #include "standing.h"
 
 #include <inttypes.h>

@@ -13,8 +13,6 @@ void standing_free(struct standing *s);
 void standing_moved(struct repl *r, enum phase from, enum phase to);
 void standing_promise(struct repl *r); /* the epoch of this round is about to be promised */
 
-bool standing_is_survivor(const struct standing *s);
-
 /* The newest change that is older than the machine's recent operations. */
 void standing_set_settled(struct standing *s, struct change_id id);
 struct change_id standing_settled(const struct standing *s);
@@ -24,3 +22,9 @@ void standing_barrier(struct repl *r, uint64_t seq); /* a caller on some node as
 void standing_encode_claim(const struct repl *r, struct enc *e);
 /* Keeps a member's claim until its next one. NULL if there is none in these bytes. */
 const struct claim *standing_take_claim(struct standing *s, size_t member, const void *p, size_t n);
+
+/* A machine that carries on for its predecessor after a restart (docs/PROTOCOL.md, rule 20). */
+void continuation_start(struct repl *r);
+void continuation_moved(struct repl *r, enum phase to);
+/* True while the epoch has to wait for the JOINED of a member that has just restarted. */
+bool continuation_is_awaited(const struct repl *r);

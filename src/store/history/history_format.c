@@ -29,10 +29,6 @@ bool history_excludes(const char *patterns, const char *path) {
         return false;
 }
 
-static uint32_t dec_varint32(struct dec *d) {
-        return (uint32_t)dec_at_most(d, UINT32_MAX);
-}
-
 /* Into `size` bytes, padded with zeros. */
 static void dec_text(struct dec *d, char *out, size_t most, size_t size) {
         size_t n = 0;
@@ -41,14 +37,6 @@ static void dec_text(struct dec *d, char *out, size_t most, size_t size) {
         memset(out, 0, size);
         if (p)
                 memcpy(out, p, n);
-}
-
-static struct timestamp dec_time(struct dec *d) {
-        const struct timestamp t = dec_timestamp(d);
-
-        if (t.nsec > 999999999)
-                dec_fail(d);
-        return t;
 }
 
 void history_mark_encode(struct history_mark m, struct enc *e) {
@@ -65,65 +53,8 @@ struct history_mark history_mark_decode(struct dec *d) {
         return m;
 }
 
-/* Bits above the mode and above VERSION_ALL: the field follows. */
-enum {
-        HAS_MTIME = 1 << 16,
-        HAS_CHECK = 1 << 17,
-        HAS_OWNER = 1 << 18,
-        HAS_LINKS = 1 << 19,
-        HAS_XATTRS = 1 << 20,
-        HAS_RDEV = 1 << 21,
-};
+/* Bits above VERSION_ALL: the field follows. */
 enum { HAS_PRELUDE = VERSION_ALL + 1, HAS_USER = HAS_PRELUDE << 1, HAS_OTHER = HAS_PRELUDE << 2 };
-
-void history_state_encode(const struct path_state *s, int64_t near_sec, struct enc *e) {
-        const struct timestamp mtime = {(int64_t)((uint64_t)s->mtime.sec - (uint64_t)near_sec),
-                                        s->mtime.nsec};
-        unsigned has = (mtime.sec != 0 || mtime.nsec != 0 ? HAS_MTIME : 0u) |
-                       (s->check != 0 ? HAS_CHECK : 0u) |
-                       (s->uid != 0 || s->gid != 0 ? HAS_OWNER : 0u) |
-                       (s->rdev != 0 ? HAS_RDEV : 0u) | (s->nlink > 1 ? HAS_LINKS : 0u) |
-                       (s->xattrs_len > 0 ? HAS_XATTRS : 0u);
-
-        enc_varint(e, s->mode != 0 ? s->mode | has : 0);
-        if (s->mode == 0)
-                return;
-        enc_varint(e, s->ino);
-        enc_varint(e, s->size);
-        if (has & HAS_MTIME)
-                enc_timestamp(e, mtime);
-        if (has & HAS_CHECK)
-                enc_u64(e, s->check);
-        if (has & HAS_OWNER) {
-                enc_varint(e, s->uid);
-                enc_varint(e, s->gid);
-        }
-        if (has & HAS_RDEV)
-                enc_varint(e, s->rdev);
-        if (has & HAS_LINKS)
-                enc_varint(e, s->nlink);
-        if (has & HAS_XATTRS)
-                enc_bytes(e, s->xattrs, s->xattrs_len);
-}
-
-struct path_state history_state_decode(struct dec *d, int64_t near_sec) {
-        const uint64_t has = dec_at_most(d, 2 * HAS_RDEV - 1);
-        struct path_state s = {.mode = has & UINT16_MAX};
-
-        if (s.mode == 0)
-                return s;
-        s.ino = dec_varint(d);
-        s.size = dec_at_most(d, LIMIT_FILE_SIZE_MAX);
-        s.mtime = has & HAS_MTIME ? dec_time(d) : (struct timestamp){0};
-        s.mtime.sec = (int64_t)((uint64_t)s.mtime.sec + (uint64_t)near_sec);
-        s.check = has & HAS_CHECK ? dec_u64(d) : 0;
-        s.uid = has & HAS_OWNER ? dec_varint32(d) : 0;
-        s.gid = has & HAS_OWNER ? dec_varint32(d) : 0;
-        s.rdev = has & HAS_RDEV ? dec_varint32(d) : 0;
-        s.nlink = has & HAS_LINKS ? dec_varint32(d) : 1;
-        s.xattrs = has & HAS_XATTRS ? dec_bytes(d, OP_HEAD_MAX, &s.xattrs_len) : NULL;
-        return s;
-}
 
 void history_version_encode(const struct history_version *v, struct enc *e) {
         unsigned has = (v->prelude_len > 0 ? HAS_PRELUDE : 0u) |
@@ -455,4 +386,75 @@ errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct hist
         }
         *ret = b;
         return 0;
+}
+
+/* --- patches: varint bytes of the next content that stay, varint size, then ranges to the end,
+ * each a varint gap and bytes. A chunk has at most one. */
+
+static const uint8_t zeros[BLOB_CHUNK];
+
+/* One chunk, padded with zeros to `len`; without a copy where the blob has it in one piece. */
+static const uint8_t *chunk_at(const struct blob *b, uint64_t offset, size_t len, uint8_t *buffer) {
+        const uint8_t *p = zeros;
+        size_t n = blob_span(b, offset, &p);
+
+        if (n == 0 || n >= len)
+                return p;
+        n = blob_read(b, offset, buffer, len);
+        memset(buffer + n, 0, len - n);
+        return buffer;
+}
+
+bool history_patch_encode(const struct blob *old, const struct blob *next, struct enc *e) {
+        uint8_t old_buffer[BLOB_CHUNK], next_buffer[BLOB_CHUNK];
+        uint64_t size = blob_size(old), end = 0;
+
+        enc_varint(e, MIN_OF(size, blob_size(next)));
+        enc_varint(e, size);
+        for (uint64_t offset = 0; offset < size; offset += BLOB_CHUNK) {
+                size_t from = 0, to = (size_t)MIN_OF(BLOB_CHUNK, size - offset);
+                const uint8_t *a = chunk_at(old, offset, to, old_buffer);
+                const uint8_t *b = chunk_at(next, offset, to, next_buffer);
+                if (a == b || memcmp(a, b, to) == 0)
+                        continue;
+                while (a[from] == b[from])
+                        from++;
+                while (a[to - 1] == b[to - 1])
+                        to--;
+                enc_varint(e, offset + from - end);
+                enc_bytes(e, a + from, to - from);
+                end = offset + to;
+        }
+        if (end > 0 || size > blob_size(next))
+                return true;
+        enc_reset(e);
+        return false;
+}
+
+errint_t history_patch_apply(const void *p, size_t n, struct blob *next, struct blob **ret) {
+        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct extent));
+        cleanup_free uint8_t *data = try_malloc(n + 1);
+        size_t len = 0;
+        struct dec d;
+
+        if (!data)
+                return -ENOMEM;
+        dec_init(&d, p, n);
+        uint64_t keep = dec_varint(&d), size = dec_at_most(&d, LIMIT_FILE_SIZE_MAX), end = 0;
+        while (d.err == 0 && dec_left(&d) > 0) {
+                struct extent x = {.offset = end + dec_at_most(&d, size - end)};
+                size_t length = 0;
+                const uint8_t *bytes = dec_bytes(&d, (size_t)(size - x.offset), &length);
+                if (!bytes || length == 0)
+                        return -EBADMSG;
+                memcpy(data + len, bytes, length);
+                len += length;
+                x.length = length;
+                end = x.offset + length;
+                g_array_append_val(extents, x);
+        }
+        if (d.err < 0 || keep > size)
+                return -EBADMSG;
+        return blob_edit(next, MIN_OF(keep, blob_size(next)), (void *)extents->data, extents->len,
+                         data, len, size, ret);
 }

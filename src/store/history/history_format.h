@@ -9,14 +9,6 @@
 
 #define HISTORY_VALUE_MAX (16 * MIB)
 
-static inline uint64_t dec_at_most(struct dec *d, uint64_t most) {
-        uint64_t v = dec_varint(d);
-
-        if (v > most)
-                dec_fail(d);
-        return v > most ? 0 : v;
-}
-
 struct history_meta {
         uint64_t serial; /* of the last batch that the tables hold */
         uint64_t next_id, count, bytes;

@@ -88,10 +88,16 @@ struct history {
         _Atomic uint64_t stored;
 };
 
-/* history_record.c */
+/* history.c. Those that take the history need its lock. */
 struct timestamp history_now(void);
-/* Calls `fn` for each version, and returns its first error. The version is freed after the call.
- * No other version of the same operation has its path. */
+void pending_content_free(struct pending_content *c);
+struct batch *batch_current(const struct history *h);
+struct batch *batch_close(struct history *h); /* returns it, and opens the next one */
+void history_reset(struct history *h);        /* drops all versions up to h->end */
+struct history_backlog history_backlog_locked(const struct history *h);
+
+/* history_record.c. Calls `fn` for each version, and returns its first error. The version is freed
+ * after the call. No other version of the same operation has its path. */
 typedef errint_t (*pending_fn)(void *ctx, struct pending *p);
 errint_t pending_move_each(const struct pending_move *m, pending_fn fn, void *ctx);
 /* history_commit.c. Adds what a batch says of the span, and drops gaps that are before it. */

@@ -1,188 +1,18 @@
-/* history_record.c: opening the history, and the versions that wait in memory. */
+/* history_record.c: turns operations and takeovers into pending versions. See history.c. */
 #include "history_private.h"
-
-#include "base/env.h"
-#include "base/log.h"
 
 #include <sys/stat.h>
 
-#define MEMORY_DUE   (2 * MIB)
-#define MEMORY_FULL  (4 * MIB)
 #define ALLOCATION   24u  /* malloc's overhead, and a pointer in an array */
 #define TEMP_REACH   256u /* versions of other paths that may lie within a replace */
 #define TEMP_SECONDS 60
 #define TEMP_BYTES   (16 * KIB) /* of a temporary file's versions */
 
-struct timestamp history_now(void) {
-        struct timestamp t;
-
-        env_system()->realtime(NULL, &t.sec, &t.nsec);
-        return t;
-}
-
-/* --- batches */
-
-static void content_free(struct pending_content *c) {
-        if (!c)
-                return;
-        free(c->place.extents);
-        free(c->data);
-        blob_unref(c->blob);
-        free(c);
-}
-
-static void pending_free(void *pending) {
-        content_free(((struct pending *)pending)->content);
-        free(pending);
-}
+/* --- versions */
 
 static uint64_t pending_memory(const struct pending *p) {
         return sizeof(*p) + p->path_len + p->len + ALLOCATION;
 }
-
-static void batch_free(void *batch) {
-        struct batch *b = batch;
-
-        if (b->move)
-                moved_paths_free(b->move->paths);
-        free(b->move);
-        g_hash_table_destroy(b->contents);
-        g_clear_pointer(&b->by_path, g_ptr_array_unref);
-        g_ptr_array_unref(b->versions);
-        free(b);
-}
-
-static struct batch *open_batch(const struct history *h) {
-        return h->batches->pdata[h->batches->len - 1];
-}
-
-static struct batch *batch_add(struct history *h, uint64_t serial) {
-        struct batch *b = NEW(struct batch);
-
-        b->serial = serial;
-        b->memory = sizeof(*b) + KIB;
-        b->versions = g_ptr_array_new_with_free_func(pending_free);
-        b->contents = g_hash_table_new(g_int64_hash, g_int64_equal);
-        g_ptr_array_add(h->batches, b);
-        return b;
-}
-
-/* Returns the batch that was closed. */
-static struct batch *close_batch(struct history *h) {
-        struct batch *b = open_batch(h);
-
-        b->end = h->end;
-        (void)batch_add(h, b->serial + 1);
-        return b;
-}
-
-static void restart(struct history *h) {
-        struct batch *b = open_batch(h);
-
-        if (b->versions->len > 0) {
-                (void)close_batch(h);
-                b = open_batch(h);
-        }
-        b->restart = true;
-        b->begin = h->end;
-}
-
-static struct history_backlog backlog(const struct history *h) {
-        uint64_t memory = 0, kept = 0;
-
-        for (guint i = 0; i < h->batches->len; i++) {
-                const struct batch *b = h->batches->pdata[i];
-                memory += b->memory;
-                kept += b->kept;
-        }
-        return (struct history_backlog){.due = h->urgent || memory > MEMORY_DUE ||
-                                               memory + kept > h->settings.history_bytes_max,
-                                        .full = memory > MEMORY_FULL,
-                                        .kept = kept};
-}
-
-struct history_backlog history_backlog(struct history *h) {
-        if (!h)
-                return (struct history_backlog){0};
-        HOLD(&h->lock);
-        return backlog(h);
-}
-
-void history_capture(struct history *h, struct position pos) {
-        if (!h)
-                return;
-        HOLD(&h->lock);
-        h->end.pos = pos;
-        if (h->batches->len > 1 && open_batch(h)->versions->len == 0 && !open_batch(h)->restart)
-                ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
-                        h->end; /* a retry */
-        else
-                (void)close_batch(h);
-        g_ptr_array_set_size(h->captured, 0);
-        for (guint i = 0; i + 1 < h->batches->len; i++)
-                g_ptr_array_add(h->captured, h->batches->pdata[i]);
-        h->captured_settings = h->settings;
-        h->urgent = h->fresh = false;
-}
-
-/* --- opening */
-
-static errint_t load(struct history *h, struct position pos, struct history_meta *meta) {
-        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
-        errint_t r = history_db_get_meta(h->config.home, meta);
-
-        if (r == 0 && position_cmp(meta->span.end.pos, pos) != 0)
-                r = -ESTALE;
-        if (r == 0)
-                r = history_db_extents(h->config.home, extents);
-        return r < 0 ? r
-                     : content_mark_used(h->config.content, (void *)extents->data, extents->len);
-}
-
-errint_t history_open(const struct history_config *config, const struct state *state,
-                      struct history **ret) {
-        struct history *h = NEW(struct history);
-        struct history_meta meta = {0};
-
-        h->config = *config;
-        enc_init(&h->version, HISTORY_VALUE_MAX);
-        enc_init(&h->prelude, HISTORY_VALUE_MAX);
-        (void)pthread_mutex_init(&h->lock, NULL);
-        h->settings = *tree_settings(state->tree);
-        h->batches = g_ptr_array_new_with_free_func(batch_free);
-        h->captured = g_ptr_array_new();
-        h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
-        errint_t r = load(h, state->pos, &meta);
-        if (r < 0 && r != -ENOENT && r != -ESTALE && r != -EBADMSG) {
-                history_close(h);
-                return r;
-        }
-        if (r < 0 && r != -ENOENT)
-                log_warning("store: the history is damaged and starts anew; the tree is intact");
-        (void)batch_add(h, meta.serial + 1);
-        h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
-        h->unowned = r < 0 && r != -ENOENT;
-        h->fresh = r < 0;
-        atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
-        if (r < 0)
-                restart(h);
-        *ret = h;
-        return 0;
-}
-
-void history_close(struct history *h) {
-        if (!h)
-                return;
-        g_ptr_array_unref(h->captured);
-        g_ptr_array_unref(h->batches);
-        g_array_unref(h->freed);
-        enc_done(&h->version);
-        enc_done(&h->prelude);
-        (void)pthread_mutex_destroy(&h->lock);
-        free(h);
-}
-
-/* --- versions */
 
 static struct pending *pending_new(const char *path, const struct history_version *v,
                                    struct enc *e) {
@@ -208,7 +38,7 @@ static struct pending *content_of_now(const struct batch *b, uint64_t ino, struc
 }
 
 static void add(struct history *h, const struct version_note *n, struct history_version v) {
-        struct batch *b = open_batch(h);
+        struct batch *b = batch_current(h);
 
         v.what |= n->what;
         v.was = n->was;
@@ -256,7 +86,7 @@ static bool find_creation(const struct batch *b, const char *path, struct histor
 
 /* A new file is renamed over its neighbor: its versions become the prelude of the target's. */
 static bool add_replace(struct history *h, const struct version_list *l, struct history_version v) {
-        struct batch *b = open_batch(h);
+        struct batch *b = batch_current(h);
         guint at = 0;
 
         if (l->n != 2)
@@ -331,7 +161,7 @@ static errint_t count_memory(void *batch, struct pending *p) {
 
 /* Takes `paths`. The backlog counts them unpacked too, as a view copies them in that form. */
 static void add_move(struct history *h, struct moved_paths *paths, struct history_version v) {
-        struct batch *b = open_batch(h);
+        struct batch *b = batch_current(h);
 
         PRE(!b->move);
         b->move = NEW(struct pending_move);
@@ -374,7 +204,7 @@ static void finish_contents(struct batch *b, const struct version_list *l, struc
                         g_hash_table_replace(b->contents, &c->earlier->ino, c->earlier);
                 else
                         g_hash_table_remove(b->contents, &p->ino);
-                content_free(steal_pointer(&p->content));
+                pending_content_free(steal_pointer(&p->content));
         }
 }
 
@@ -382,7 +212,7 @@ bool history_offer(struct history *h, uint64_t ino, const struct history_place *
         if (!h)
                 return false;
         HOLD(&h->lock);
-        struct batch *b = open_batch(h);
+        struct batch *b = batch_current(h);
         struct pending *p = g_hash_table_lookup(b->contents, &ino);
         if (!p || position_cmp(p->at.pos, h->end.pos) <= 0 || !p->content->blob ||
             blob_size(p->content->blob) != place->raw_len)
@@ -402,14 +232,14 @@ static void take_settings(struct history *h, const struct settings *next) {
         bool on = versions_enabled(was);
 
         if (on != versions_enabled(next)) {
-                restart(h);
+                history_reset(h);
                 h->urgent |= on;
         } else if (on && strcmp(was->history_forget, next->history_forget) != 0) {
-                memcpy(close_batch(h)->forget, next->history_forget, HISTORY_FORGET_TEXT);
+                memcpy(batch_close(h)->forget, next->history_forget, HISTORY_FORGET_TEXT);
                 h->urgent = true;
         } else if (on && was->history_exclude[0] &&
                    strcmp(was->history_exclude, next->history_exclude) != 0) {
-                struct batch *b = close_batch(h);
+                struct batch *b = batch_close(h);
                 b->has_gap = true;
                 b->gap.to = h->end;
                 memcpy(b->gap.patterns, was->history_exclude, SETTING_TEXT_MAX);
@@ -429,12 +259,12 @@ void history_record_begin(struct history *h, const struct store_record *r,
         HOLD(&h->lock);
         const struct history_version v = {
                 .at = {r->pos, r->op->time}, .node = r->op->origin.node, .caller = r->op->caller};
-        struct batch *b = open_batch(h);
+        struct batch *b = batch_current(h);
         if (r->changes->versions.n == 0)
                 return;
-        if (stuck && backlog(h).full) {
+        if (stuck && history_backlog_locked(h).full) {
                 h->end = v.at;
-                restart(h);
+                history_reset(h);
                 return;
         }
         if (h->fresh && timestamp_cmp(v.at.time, b->begin.time) < 0)
@@ -450,12 +280,12 @@ void history_record_end(struct history *h, const struct store_record *r) {
         if (!h)
                 return;
         HOLD(&h->lock);
-        finish_contents(open_batch(h), &r->changes->versions, r->pos);
+        finish_contents(batch_current(h), &r->changes->versions, r->pos);
         h->end.pos = r->pos;
         if (r->changes->n > 0)
                 h->end.time = r->op->time;
-        if (open_batch(h)->move)
-                (void)close_batch(h);
+        if (batch_current(h)->move)
+                (void)batch_close(h);
         if (r->op->kind == OP_SETTING && r->changes->n > 0) {
                 struct settings next = h->settings;
                 (void)settings_set(&next, r->op->setting.name.text, r->op->setting.name.len,
@@ -483,14 +313,14 @@ void history_replaced(struct history *h, const struct state *old, const struct s
         h->end = to;
         h->fresh = false;
         if (!goes_on) {
-                restart(h);
+                history_reset(h);
                 h->settings = *next;
                 return;
         }
         versions_between(old->tree, now->tree, &l);
         add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP});
-        finish_contents(open_batch(h), &l, to.pos);
-        struct batch *b = close_batch(h);
+        finish_contents(batch_current(h), &l, to.pos);
+        struct batch *b = batch_close(h);
         b->has_gap = true;
         b->gap = (struct history_gap){.from = from, .to = to};
         take_settings(h, next);

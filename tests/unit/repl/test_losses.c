@@ -1,6 +1,6 @@
 /* test_losses.c: random forks. The list of losses, which is made without the tree at the fork, is
  * compared with a three-way comparison that has that tree. */
-#include "catchup/losses.h"
+#include "catchup/fork.h"
 #include "member/claim.h"
 #include "opgen.h"
 #include "suites.h"

@@ -28,3 +28,9 @@ void cluster_reason(const struct cluster *cluster, const struct engine_status *s
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error,
                        const char *what);
 void cluster_command(const struct cluster *cluster, struct ctl_call *c);
+void upgrade_command(const struct cluster *cluster, struct ctl_call *c);
+/* Takes the next step towards a writable node and answers at once; the client repeats the call. */
+void absent_force_command(const struct cluster *cluster, struct ctl_call *c);
+/* Lists the nodes that this one is waiting for, such as "node 1 (one), node 3 (three)". */
+void absent_nodes(const struct cluster *cluster, const struct repl_status *s, char *buf,
+                  size_t size);

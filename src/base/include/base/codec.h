@@ -47,6 +47,8 @@ uint16_t dec_u16(struct dec *d);
 uint32_t dec_u32(struct dec *d);
 uint64_t dec_u64(struct dec *d);
 uint64_t dec_varint(struct dec *d); /* refuses non-minimal and overlong forms */
+uint64_t dec_at_most(struct dec *d, uint64_t most); /* a varint; a larger one is an error */
+uint32_t dec_varint32(struct dec *d);
 int64_t dec_svarint(struct dec *d);
 struct hash128 dec_hash128(struct dec *d);
 const uint8_t *dec_raw(struct dec *d, size_t n);                  /* points into the input; NULL after an error */

@@ -21,3 +21,9 @@ static inline struct timestamp dec_timestamp(struct dec *d) {
         t.nsec = dec_u32(d);
         return t;
 }
+static inline struct timestamp dec_time(struct dec *d) { /* checks it */
+        struct timestamp t = dec_timestamp(d);
+        if (t.nsec > 999999999u)
+                dec_fail(d);
+        return t;
+}

@@ -64,6 +64,9 @@ bool versions_enabled(const struct settings *s);
 uint64_t version_check(const struct blob *content); /* half of its digest; 0 if it is empty */
 bool path_state_equal(const struct path_state *a,
                       const struct path_state *b); /* ignores ino, nlink and mtime */
+/* An mtime close to near_sec takes little room. The result points into the input. */
+void history_state_encode(const struct path_state *s, int64_t near_sec, struct enc *e);
+struct path_state history_state_decode(struct dec *d, int64_t near_sec);
 /* `path` is absolute within the tree. The xattrs are valid until the next apply. */
 void tree_path_state(const struct tree *t, const char *path, struct path_state *ret);
 /* The notes of a change from one whole tree to another. */

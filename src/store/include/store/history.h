@@ -56,9 +56,6 @@ struct history_path {
 /* The codec, which the control socket uses too. Results point into the input; errors are d's. */
 void history_mark_encode(struct history_mark m, struct enc *e);
 struct history_mark history_mark_decode(struct dec *d);
-void history_state_encode(const struct path_state *s, int64_t near_sec, struct enc *e);
-struct path_state history_state_decode(struct dec *d,
-                                       int64_t near_sec); /* times near it are short */
 void history_version_encode(const struct history_version *v, struct enc *e);
 struct history_version history_version_decode(struct dec *d);
 void history_span_encode(const struct history_span *s, struct enc *e);

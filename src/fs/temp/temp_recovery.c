@@ -1,4 +1,4 @@
-/* temp_history.c: temporary files across late operations, takeovers and restarts. */
+/* temp_recovery.c: temporary files across late operations, takeovers and restarts. */
 #include "temp_table.h"
 
 void temp_changed(struct fs *fs, const struct change_set *changes) {

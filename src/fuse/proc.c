@@ -1,9 +1,11 @@
-/* credentials.c: see credentials.h and proc_pid_status(5). */
-#include "credentials.h"
+/* proc.c: see proc.h and proc_pid_status(5). */
+#include "proc.h"
 
+#include <fcntl.h>
 #include <glib.h>
 #include <linux/capability.h>
 #include <string.h>
+#include <unistd.h>
 
 static const char *field(const char *status, const char *line_start) {
         const char *at = strstr(status, line_start);
@@ -34,4 +36,18 @@ bool edge_credentials(const struct fs_caller *caller, struct fs_credentials *ret
         }
         *ret = c;
         return true;
+}
+
+int thread_state_open(void) {
+        return open("/proc/thread-self/stat", O_RDONLY | O_CLOEXEC);
+}
+
+char thread_state(int fd) {
+        char text[128];
+        ssize_t len = pread(fd, text, sizeof(text) - 1, 0);
+        text[len > 0 ? len : 0] = '\0';
+        const char *end = strrchr(text, ')');
+        if (!end || end[1] == '\0')
+                return '?';
+        return end[2];
 }

@@ -1,0 +1,173 @@
+/* history.c: opening the history, and its batches of pending versions. */
+#include "history_private.h"
+
+#include "base/env.h"
+#include "base/log.h"
+
+#define MEMORY_DUE  (2 * MIB)
+#define MEMORY_FULL (4 * MIB)
+
+struct timestamp history_now(void) {
+        struct timestamp t;
+
+        env_system()->realtime(NULL, &t.sec, &t.nsec);
+        return t;
+}
+
+/* --- batches */
+
+void pending_content_free(struct pending_content *c) {
+        if (!c)
+                return;
+        free(c->place.extents);
+        free(c->data);
+        blob_unref(c->blob);
+        free(c);
+}
+
+static void pending_free(void *pending) {
+        pending_content_free(((struct pending *)pending)->content);
+        free(pending);
+}
+
+static void batch_free(void *batch) {
+        struct batch *b = batch;
+
+        if (b->move)
+                moved_paths_free(b->move->paths);
+        free(b->move);
+        g_hash_table_destroy(b->contents);
+        g_clear_pointer(&b->by_path, g_ptr_array_unref);
+        g_ptr_array_unref(b->versions);
+        free(b);
+}
+
+struct batch *batch_current(const struct history *h) {
+        return h->batches->pdata[h->batches->len - 1];
+}
+
+static struct batch *batch_add(struct history *h, uint64_t serial) {
+        struct batch *b = NEW(struct batch);
+
+        b->serial = serial;
+        b->memory = sizeof(*b) + KIB;
+        b->versions = g_ptr_array_new_with_free_func(pending_free);
+        b->contents = g_hash_table_new(g_int64_hash, g_int64_equal);
+        g_ptr_array_add(h->batches, b);
+        return b;
+}
+
+struct batch *batch_close(struct history *h) {
+        struct batch *b = batch_current(h);
+
+        b->end = h->end;
+        (void)batch_add(h, b->serial + 1);
+        return b;
+}
+
+void history_reset(struct history *h) {
+        struct batch *b = batch_current(h);
+
+        if (b->versions->len > 0) {
+                (void)batch_close(h);
+                b = batch_current(h);
+        }
+        b->restart = true;
+        b->begin = h->end;
+}
+
+struct history_backlog history_backlog_locked(const struct history *h) {
+        uint64_t memory = 0, kept = 0;
+
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                memory += b->memory;
+                kept += b->kept;
+        }
+        return (struct history_backlog){.due = h->urgent || memory > MEMORY_DUE ||
+                                               memory + kept > h->settings.history_bytes_max,
+                                        .full = memory > MEMORY_FULL,
+                                        .kept = kept};
+}
+
+struct history_backlog history_backlog(struct history *h) {
+        if (!h)
+                return (struct history_backlog){0};
+        HOLD(&h->lock);
+        return history_backlog_locked(h);
+}
+
+void history_capture(struct history *h, struct position pos) {
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        h->end.pos = pos;
+        if (h->batches->len > 1 && batch_current(h)->versions->len == 0 &&
+            !batch_current(h)->restart)
+                ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
+                        h->end; /* a retry */
+        else
+                (void)batch_close(h);
+        g_ptr_array_set_size(h->captured, 0);
+        for (guint i = 0; i + 1 < h->batches->len; i++)
+                g_ptr_array_add(h->captured, h->batches->pdata[i]);
+        h->captured_settings = h->settings;
+        h->urgent = h->fresh = false;
+}
+
+/* --- opening */
+
+static errint_t load(struct history *h, struct position pos, struct history_meta *meta) {
+        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        errint_t r = history_db_get_meta(h->config.home, meta);
+
+        if (r == 0 && position_cmp(meta->span.end.pos, pos) != 0)
+                r = -ESTALE;
+        if (r == 0)
+                r = history_db_extents(h->config.home, extents);
+        return r < 0 ? r
+                     : content_mark_used(h->config.content, (void *)extents->data, extents->len);
+}
+
+errint_t history_open(const struct history_config *config, const struct state *state,
+                      struct history **ret) {
+        struct history *h = NEW(struct history);
+        struct history_meta meta = {0};
+
+        h->config = *config;
+        enc_init(&h->version, HISTORY_VALUE_MAX);
+        enc_init(&h->prelude, HISTORY_VALUE_MAX);
+        (void)pthread_mutex_init(&h->lock, NULL);
+        h->settings = *tree_settings(state->tree);
+        h->batches = g_ptr_array_new_with_free_func(batch_free);
+        h->captured = g_ptr_array_new();
+        h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        errint_t r = load(h, state->pos, &meta);
+        if (r < 0 && r != -ENOENT && r != -ESTALE && r != -EBADMSG) {
+                history_close(h);
+                return r;
+        }
+        if (r < 0 && r != -ENOENT)
+                log_warning("store: the history is damaged and starts anew; the tree is intact");
+        (void)batch_add(h, meta.serial + 1);
+        h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
+        h->unowned = r < 0 && r != -ENOENT;
+        h->fresh = r < 0;
+        atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
+        if (r < 0)
+                history_reset(h);
+        *ret = h;
+        return 0;
+}
+
+void history_close(struct history *h) {
+        if (!h)
+                return;
+        g_ptr_array_unref(h->captured);
+        g_ptr_array_unref(h->batches);
+        g_array_unref(h->freed);
+        enc_done(&h->version);
+        enc_done(&h->prelude);
+        (void)pthread_mutex_destroy(&h->lock);
+        free(h);
+}
