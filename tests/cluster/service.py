@@ -61,20 +61,39 @@ def confine(top, *probes):
     return {'mounts': mounts_in_tree(), 'cwd': os.readlink('/proc/self/cwd'), 'errors': errors}
 
 
+class Tally(dict):
+    """Counts attempts, those that took effect, and errors by name."""
+
+    def __init__(self):
+        super().__init__(attempts=0, successes=0, errors=collections.Counter())
+
+    def attempt(self, step, *arguments):
+        """A step returns False if it was refused as it could have been on a local filesystem."""
+        self['attempts'] += 1
+        try:
+            self['successes'] += step(*arguments) is not False
+        except OSError as e:
+            self['errors'][errno.errorcode[e.errno]] += 1
+
+
+def look_at(path):
+    try:
+        os.listdir(os.path.dirname(path))
+        os.mkdir(os.path.join(path, 'app'))
+    except FileExistsError:
+        pass
+    except FileNotFoundError:
+        return False
+
+
 def look(*paths):
     """Keeps listing the paths' parents, and making the directory app, which exists, in each."""
     ready()
-    errors = collections.Counter()
+    tally = Tally()
     while not told_to_end(0.001):
         for path in paths:
-            try:
-                os.listdir(os.path.dirname(path))
-                os.mkdir(os.path.join(path, 'app'))
-            except (FileExistsError, FileNotFoundError):
-                pass
-            except OSError as e:
-                errors[errno.errorcode[e.errno]] += 1
-    return errors
+            tally.attempt(look_at, path)
+    return tally
 
 
 def replace(path, i):
@@ -86,13 +105,10 @@ def replace(path, i):
 
 def keep_replacing(path):
     ready()
-    errors = collections.Counter()
+    tally = Tally()
     while not told_to_end(0.001):
-        try:
-            replace(path, 0)
-        except OSError as e:
-            errors[errno.errorcode[e.errno]] += 1
-    return errors
+        tally.attempt(replace, path, 0)
+    return tally
 
 
 def replace_and_read(path, i):
@@ -106,7 +122,7 @@ def lock_directory(path, _):
     try:
         os.mkdir(path)
     except FileExistsError:
-        return
+        return False
     os.rmdir(path)
 
 
@@ -122,12 +138,12 @@ def lock_file(path, i):
         os.close(fd)
 
 
-def move_there_and_back(path, _):
-    for old, new in ('ab', 'ba'):
-        try:
-            os.rename(os.path.join(path, old), os.path.join(path, new))
-        except FileNotFoundError:
-            pass
+def move_there_and_back(path, i):
+    old, new = ('ab', 'ba')[i % 2]
+    try:
+        os.rename(os.path.join(path, old), os.path.join(path, new))
+    except FileNotFoundError:
+        return False
 
 
 def exchange(a, b):
@@ -142,23 +158,21 @@ def random_step(path, _):
     try:
         function(*names)
     except (FileNotFoundError, FileExistsError, NotADirectoryError, IsADirectoryError):
-        pass
+        return False
     except OSError as e:
         if e.errno != errno.ENOTEMPTY:
             raise
+        return False
 
 
 def repeat(step, path, rounds):
     """Starts at the line on its input, so that several run at the same time."""
     ready()
     sys.stdin.readline()
-    errors = collections.Counter()
+    tally = Tally()
     for i in range(int(rounds)):
-        try:
-            STEPS[step](path, i)
-        except OSError as e:
-            errors[errno.errorcode[e.errno]] += 1
-    return errors
+        tally.attempt(STEPS[step], path, i)
+    return tally
 
 
 def watch(path):

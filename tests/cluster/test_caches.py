@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from cluster import Running
-from harness import at_least, eq
+from harness import at_least, at_most, eq
 from hostile import LOOKERS, ROLES, Shared
 from machine import need_program
 
@@ -340,6 +340,7 @@ def moved_on_without_a_look(c):
         for name in ('d', 'e'):
             c.wait(lambda n=ALL[i % 3], name=name: moved(n, '%s/%s' % (here, name), '%s/%s' % (there, name)), HANGS, '%s, move %d' % (name, i))
     c.notes.append('%d times ESTALE in the moment after' % stale[0])
+    at_most(stale[0], 8, 'ESTALE in 40 moves')
     for n in ALL:
         eq([list_names(c.mnt(n) / place) for place in places], [[], [], ['d', 'e']], 'on node %d' % n)
         eq(c.read(n, places[2] + '/e/file'), 'e')

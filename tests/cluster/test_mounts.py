@@ -15,7 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import at_most, eq
+from harness import at_least, at_most, eq
 from service import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
 from test_inotify import herald_of, stop_herald
@@ -28,6 +28,10 @@ TOKEN_MS = 20000
 # Losing a node takes token and consensus, which is more than the default stall_timeout here.
 OPTIONS = ('--ack-timeout=%ds' % HANGS, '--stall-timeout=%ds' % (3 * HANGS))
 KERNELS = {2: '--epoch=no', 3: '--expire=no'}
+# LIMITS.md allows ESTALE only to a call that loses two races in a row while a directory moves.
+# On a loaded machine that is 4 % of the renames of one directory by all nodes at once, and at most
+# 0.4 % of other calls. The slack keeps chance from failing a short run.
+STALE_RATE_RACING, STALE_RATE, STALE_SLACK = 0.12, 0.01, 5
 SERVICE = Path(__file__).resolve().parent / 'service.py'
 
 
@@ -80,6 +84,17 @@ def are_intact(parts, top):
                            'errors': {}}, 'the service on node %d' % node)
 
 
+def judge(c, tallies, success_rate, stale_rate=0):
+    """Bounds the successes and ESTALE of service.Tally, as shares of all attempts."""
+    attempts, successes = (sum(t[key] for t in tallies) for key in ('attempts', 'successes'))
+    errors = sum((collections.Counter(t['errors']) for t in tallies), collections.Counter())
+    stale = errors.pop('ESTALE', 0)
+    c.notes.append('%d attempts, %d successes, %d ESTALE' % (attempts, successes, stale))
+    eq(dict(errors), {}, 'errors')
+    at_most(stale, STALE_SLACK + int(stale_rate * attempts) if stale_rate else 0, 'ESTALE')
+    at_least(successes, max(1, int(success_rate * attempts)), 'successes')
+
+
 def contend(c, name, step, paths, rounds, per_node=1):
     """All nodes repeat `step` at once, in the directory that has the services' mounts."""
     prepare(c, name)
@@ -89,7 +104,7 @@ def contend(c, name, step, paths, rounds, per_node=1):
                    for n, path in zip(ALL, paths) for _ in range(per_node)]
         for writer in writers:
             writer.signal()
-        eq([w.result() for w in writers], [{}] * len(writers), 'errors')
+        judge(c, [w.result() for w in writers], 0)
         are_intact(parts, name)
     counters = [c.status(n)['counters'] for n in ALL]
     eq([k['invalidation_epochs'] for k in counters], [0, 0, 0], 'resets')
@@ -138,7 +153,7 @@ def mounts_move_with_their_directory(c):
         eq([os.path.exists(c.mnt(n) / new) for n in ALL], [True] * 3)
         for looker in lookers:
             looker.signal()
-        eq([looker.result() for looker in lookers], [{}] * len(lookers), 'errors')
+        judge(c, [looker.result() for looker in lookers], 0)
         are_intact(parts, new)
 
 
@@ -266,10 +281,10 @@ def mounts_survive_racing_moves(c):
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'race/a', 'race/a', 'race/b')
         movers = [Part(stack, c, n, 'repeat', 'move_there_and_back', '/mnt/race',
-                       1000 if LONG else ROUNDS // 2) for n in ALL]
+                       2000 if LONG else ROUNDS) for n in ALL]
         for mover in movers:
             mover.signal()
-        eq([set(m.result()) - {'ESTALE'} for m in movers], [set()] * 3, 'errors')
+        judge(c, [m.result() for m in movers], 0.3, STALE_RATE_RACING)
         name, = os.listdir(c.mnt(1) / 'race')
         eq([os.listdir(c.mnt(n) / 'race') for n in ALL], [[name]] * 3)
         are_intact(parts, 'race/' + name)
@@ -354,7 +369,7 @@ def mounts_survive_random_work(c):
         return {path.stat().st_ino: name for name, path in paths.items() if path.exists()}
     prepare(c, 'random')
     tops = ('p/a', 'q/b')
-    errors = collections.Counter()
+    tallies = []
     with contextlib.ExitStack() as stack:
         parts = {top: services(stack, c, 'random/' + top) for top in tops}
         before = inodes_on(1)
@@ -362,12 +377,10 @@ def mounts_survive_random_work(c):
             workers = [Part(stack, c, n, 'repeat', 'random_step', '/mnt/random', 50) for n in ALL]
             for worker in workers:
                 worker.signal()
-            for worker in workers:
-                errors.update(worker.result())
+            tallies += [worker.result() for worker in workers]
             after = [inodes_on(n) for n in ALL]
             eq(after, [after[0]] * 3, 'after burst %d' % burst)
-        c.notes.append('errors: %s' % dict(errors))
-        eq(set(errors) - {'ESTALE'}, set(), 'errors')
+        judge(c, tallies, 0.1, STALE_RATE)
         for ino, top in before.items():
             are_intact(parts[top], 'random/' + after[0][ino])
 
@@ -388,7 +401,8 @@ def mounts_survive_exchanges_beside_writers(c):
                [True] * 3, 'after exchange %d' % i)
         for other in others:
             other.signal()
-        eq([set(other.result()) - {'ESTALE'} for other in others], [set()] * len(others), 'errors')
+        for same_role in others[::2], others[1::2]:
+            judge(c, [other.result() for other in same_role], 0.5, STALE_RATE)
         are_intact(parts, 'busy/a')
 
 
@@ -411,7 +425,7 @@ def mounts_move_into_new_directories(c):
                 eq([list(filter(str.isdigit, os.listdir(c.mnt(n) / 'fresh'))) for n in ALL],
                    [[new.name]] * 3)
         writer.signal()
-        eq(set(writer.result()) - {'ESTALE'}, set(), 'errors')
+        judge(c, [writer.result()], 0.5, STALE_RATE)
         eq([os.path.exists(c.mnt(n) / 'fresh' / new.name / 'd') for n in ALL], [True] * 3)
         are_intact(parts, 'fresh/%d/d' % rounds)
 

@@ -83,6 +83,7 @@ def anything(c):
     c.script('heal')
     c.wait_primary(ALL, 60, synced=3)
     for w in writers:
+        w.goes_on()
         w.end()
     c.wait_equal()
     for w in writers:

@@ -284,7 +284,7 @@ def damaged_database_mounts_read_only(t):
     d.stop()
     size = d.db.stat().st_size
     backup = d.db.read_bytes()
-    mounted, refused = 0, 0
+    mounted, refused, served = 0, 0, 0
     for at in range(8, 15):
         data = bytearray(backup)
         place = size * at // 16 // 4096 * 4096
@@ -305,11 +305,13 @@ def damaged_database_mounts_read_only(t):
             if name.startswith('file-'):
                 try:
                     eq((d.mnt / name).read_text(), 'content %d\n' % int(name[5:]) * 20, name)
+                    served += 1
                 except OSError as e:
                     eq(e.errno, errno.EIO)
         d.stop()
-    t.note('%d mounted, %d refused' % (mounted, refused))
+    t.note('%d mounted, %d refused, %d files served' % (mounted, refused, served))
     at_least(mounted, 1, 'damaged databases that could be mounted for rescue')
+    at_least(served, 100 * mounted, 'files that one damaged page left readable, of 400 each')
 
 
 @test(timeout=280)
