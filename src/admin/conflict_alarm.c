@@ -12,7 +12,7 @@
 
 #define TAG     "coteried-conflicts"
 #define TICK_MS 1000
-#define QUIET_MS                                                                                   \
+#define IDLE_MS                                                                                   \
         5000 /* while no node holds records; a node status or a change of role ends the wait */
 /* Also of the entry that ends an alarm: within one severity the log drops older entries first. */
 #define SEVERITY LOG_LEVEL_WARNING
@@ -165,7 +165,7 @@ static void add_failing_members(const struct conflict_alarm *a, struct conflict_
 }
 
 /* What the log says, and what it should say. */
-static void survey(struct conflict_alarm *a, struct conflict_holders *ret_logged,
+static void compare_with_log(struct conflict_alarm *a, struct conflict_holders *ret_logged,
                    struct conflict_holders *ret_actual) {
         struct conflicts_count count;
         size_t unsaved = atomic_load(&a->unsaved);
@@ -182,7 +182,7 @@ static void survey(struct conflict_alarm *a, struct conflict_holders *ret_logged
 void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *ret) {
         struct conflict_holders logged;
 
-        survey(a, &logged, ret);
+        compare_with_log(a, &logged, ret);
 }
 
 static void announce(struct conflict_alarm *a, struct conflict_holder h,
@@ -228,7 +228,7 @@ int conflict_alarm_tick(struct conflict_alarm *a) {
 
         if (a->cluster->standalone)
                 return -1;
-        survey(a, &logged, &actual);
+        compare_with_log(a, &logged, &actual);
         struct conflict_holder own = holder_of(&actual, own_node(a));
         publish_unsaved(a, own);
         if (!idle || engine_writable(a->cluster->engine) < 0)
@@ -237,7 +237,7 @@ int conflict_alarm_tick(struct conflict_alarm *a) {
                 correct(a, &logged, actual.items[i]);
         if (own.records == 0)
                 correct(a, &logged, own);
-        return logged.n > 0 || actual.n > 0 ? TICK_MS : QUIET_MS;
+        return logged.n > 0 || actual.n > 0 ? TICK_MS : IDLE_MS;
 }
 
 /* --- the command */
@@ -254,7 +254,7 @@ static void command_done(void *ctx, const struct op_result *result) {
 static void recount(struct conflict_alarm *a, struct ctl_call *c) {
         struct conflict_holders logged, actual;
 
-        survey(a, &logged, &actual);
+        compare_with_log(a, &logged, &actual);
         struct conflict_holder own = holder_of(&actual, own_node(a));
         if (a->cluster->standalone || is_listed(&logged, own))
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);

@@ -262,10 +262,10 @@ static void put_versions(struct query *q, const struct history_path *p) {
         }
         for (size_t i = 0; i < p->n; i++) {
                 struct history_version v = p->versions[i];
-                v.was.xattrs_len = v.prelude_len = 0;
+                v.was.xattrs_len = v.temp_states_len = 0;
                 begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
                 history_version_encode(&v, &q->page);
-                enc_u8(&q->page, p->versions[i].prelude_len > 0);
+                enc_u8(&q->page, p->versions[i].temp_states_len > 0);
         }
 }
 

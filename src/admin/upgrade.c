@@ -20,7 +20,7 @@ static void reply_level(struct ctl_call *c, unsigned from) {
 }
 
 /* Why the node cannot follow, or NULL. */
-static const char *obstacle(const struct repl_status *s, uint32_t node) {
+static const char *upgrade_blocker(const struct repl_status *s, uint32_t node) {
         for (size_t i = 0; i < s->n_members; i++) {
                 unsigned level = s->members[i].feature_level_max;
                 if (s->members[i].node != node)
@@ -45,7 +45,7 @@ static bool all_can_follow(const struct cluster *cluster, const struct repl_stat
                 return false;
         }
         for (size_t i = 0; i < nodes->n; i++) {
-                const char *why = obstacle(s, nodes->node[i].id);
+                const char *why = upgrade_blocker(s, nodes->node[i].id);
                 char label[CLUSTER_LABEL_SIZE];
                 if (why)
                         g_string_append_printf(names, "%s%s %s", names->len ? ", " : "",

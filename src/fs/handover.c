@@ -75,7 +75,7 @@ uint64_t locks_take_resumed(struct fs *fs, uint64_t unique) {
         return number;
 }
 
-/* --- getting quiet */
+/* --- quiescing */
 
 void fs_pause(struct fs *fs, bool on) {
         const struct fs_backend *b = backend_of(fs);

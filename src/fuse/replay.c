@@ -289,7 +289,7 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         if (ours && w.n == 2) {
                 for (size_t i = 0; i < w.n; i++)
                         if (moving[i] != 0)
-                                dentries_placed(e->dentries, dentry_name(w.dir[i], w.name[i]), moving[i], UINT64_MAX);
+                                dentries_confirm(e->dentries, dentry_name(w.dir[i], w.name[i]), moving[i], UINT64_MAX);
                 bool exchange = in->opcode == FUSE_RENAME2 && (((const struct fuse_rename2_in *)(in + 1))->flags & RENAME_EXCHANGE);
                 ours = note_rename(e, &w, exchange, granted, seq);
         }
@@ -571,7 +571,7 @@ uint64_t fuse_replay_stamp(struct fuse_edge *e) {
 }
 
 void fuse_replay_placed(struct fuse_edge *e, uint64_t ino, uint64_t dir, const char *name, uint64_t stamp) {
-        dentries_placed(e->dentries, dentry_name(dir, name), ino, stamp);
+        dentries_confirm(e->dentries, dentry_name(dir, name), ino, stamp);
 }
 
 void fuse_replay_drop(struct fuse_edge *e, uint64_t dir, const char *name) {

@@ -257,7 +257,7 @@ static void put_aside(struct herald *h, struct herald_entry *e) {
 }
 
 static void consider(struct herald *h, struct herald_entry *e) {
-        herald_writers_let_go(h->writers, e);
+        herald_writers_release(h->writers, e);
         switch (herald_interest(h, e)) {
         case INTEREST_NONE:
                 free(e);
@@ -379,8 +379,8 @@ static bool work(struct herald *h) {
                 return false;
         if (!have_caller(h))
                 return false;
-        herald_writers_settle(h->writers);
-        herald_parking_settle(h->parking);
+        herald_writers_poll(h->writers);
+        herald_parking_retry(h->parking);
         if (waits && env_monotonic_ms(env_system()) >= h->scan_at_ms) {
                 if (is_lost(h) && atomic_load(&h->queue.n) == 0)
                         resync(h);
@@ -411,7 +411,7 @@ static void *herald_main(void *arg) {
 
         altstack_set();
         while (!atomic_load(&h->stop)) {
-                if (herald_pauses(h) || work(h))
+                if (herald_wait_if_paused(h) || work(h))
                         continue;
                 report_idle(h);
                 rest(h);

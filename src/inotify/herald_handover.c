@@ -27,7 +27,7 @@ bool herald_is_paused(struct herald *h) {
         return paused;
 }
 
-bool herald_pauses(struct herald *h) {
+bool herald_wait_if_paused(struct herald *h) {
         struct pollfd wake = {.fd = h->wake, .events = POLLIN};
 
         (void)pthread_mutex_lock(&h->lock);

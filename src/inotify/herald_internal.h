@@ -53,7 +53,7 @@ bool herald_is_watched(const struct herald *h, uint64_t ino); /* as of the last 
 errint_t herald_ask(struct herald *h, const struct herald_command *command, struct herald_answer *ret, unsigned timeout_ms);
 
 /* herald_handover.c. For the thread: true after it has slept because of a pause. */
-bool herald_pauses(struct herald *h);
+bool herald_wait_if_paused(struct herald *h);
 
 /* herald_replay.c */
 enum herald_interest { INTEREST_NONE, INTEREST_UNSURE, INTEREST_SURE };

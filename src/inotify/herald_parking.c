@@ -39,7 +39,7 @@ static struct herald_place parking_place(uint64_t dir, uint64_t ino) {
         return place;
 }
 
-static bool take_to(struct herald *h, uint64_t ino, const struct herald_place *place,
+static bool move_to(struct herald *h, uint64_t ino, const struct herald_place *place,
                     errint_t (*look_up)(struct herald *, uint64_t, const struct herald_place *)) {
         uint64_t stamp = fuse_replay_stamp(h->config.edge);
         if (look_up(h, ino, place) < 0)
@@ -56,7 +56,7 @@ void herald_parking_add(struct herald_parking *p, const struct herald_entry *e) 
         const uint64_t dirs[] = {now.dir, e->to.dir, e->from.dir};
         for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
                 const struct herald_place place = parking_place(dirs[i], e->ino);
-                if (!take_to(p->herald, e->ino, &place, herald_park))
+                if (!move_to(p->herald, e->ino, &place, herald_park))
                         continue;
                 struct parked *parked = NEW(struct parked);
                 *parked =
@@ -74,7 +74,7 @@ static void finish(struct herald_parking *p, uint64_t ino, const struct herald_n
         struct herald_place now;
         if (g_hash_table_contains(p->parked, herald_key(ino)) &&
             herald_place_of(p->herald, ino, &now) == 0 && now.dir == to->dir &&
-            strcmp(now.name, to->text) == 0 && take_to(p->herald, ino, &now, herald_visit))
+            strcmp(now.name, to->text) == 0 && move_to(p->herald, ino, &now, herald_visit))
                 herald_parking_remove(p, ino);
 }
 
@@ -91,20 +91,20 @@ void herald_parking_place(const struct herald_parking *p, uint64_t ino, struct h
 }
 
 /* Returns whether the directory is no longer of interest. */
-static bool settle_one(struct herald *h, uint64_t ino, const struct parked *parked,
+static bool retry_one(struct herald *h, uint64_t ino, const struct parked *parked,
                        uint64_t now_ms) {
         struct herald_place place;
         if (fuse_replay_old_name(h->config.edge, ino, &place.dir, place.name))
                 return false;
         if (herald_place_of(h, ino, &place) == 0)
-                return take_to(h, ino, &place, herald_visit) ||
+                return move_to(h, ino, &place, herald_visit) ||
                        now_ms >= parked->since_ms + GIVE_UP_MS;
         place = parking_place(parked->dir, ino);
         fuse_replay_drop(h->config.edge, place.dir, place.name);
         return true;
 }
 
-void herald_parking_settle(struct herald_parking *p) {
+void herald_parking_retry(struct herald_parking *p) {
         GHashTableIter at;
         gpointer ino = NULL, parked = NULL;
         if (g_hash_table_size(p->parked) == 0)
@@ -115,7 +115,7 @@ void herald_parking_settle(struct herald_parking *p) {
         p->due_ms = now_ms + RETRY_MS;
         g_hash_table_iter_init(&at, p->parked);
         while (g_hash_table_iter_next(&at, &ino, &parked))
-                if (settle_one(p->herald, herald_ino(ino), parked, now_ms))
+                if (retry_one(p->herald, herald_ino(ino), parked, now_ms))
                         g_hash_table_iter_remove(&at);
 }
 

@@ -27,6 +27,6 @@ void herald_parking_remove(struct herald_parking *p, uint64_t ino);
 void herald_parking_place(const struct herald_parking *p, uint64_t ino, struct herald_place *ret);
 
 /* Takes directories to their real names, where that is possible by now. */
-void herald_parking_settle(struct herald_parking *p);
-/* When herald_parking_settle is due; UINT64_MAX: never. */
+void herald_parking_retry(struct herald_parking *p);
+/* When herald_parking_retry is due; UINT64_MAX: never. */
 uint64_t herald_parking_due_ms(const struct herald_parking *p);

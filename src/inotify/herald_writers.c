@@ -162,7 +162,7 @@ void herald_writers_replay(struct herald_writers *w, struct herald_entry *e) {
         herald_replay(h, e);
 }
 
-void herald_writers_let_go(struct herald_writers *w, const struct herald_entry *e) {
+void herald_writers_release(struct herald_writers *w, const struct herald_entry *e) {
         bool loses_name = e->kind == HERALD_DELETE || e->kind == HERALD_MOVE ||
                           (e->kind == HERALD_TOUCH && e->from.dir != 0);
         for (size_t i = w->n; loses_name && i-- > 0;)
@@ -178,7 +178,7 @@ static bool has_queued_change(struct herald *h, uint64_t ino) {
         return queued;
 }
 
-void herald_writers_settle(struct herald_writers *w) {
+void herald_writers_poll(struct herald_writers *w) {
         struct herald *h = w->herald;
         uint64_t now_ms = env_monotonic_ms(env_system());
         bool ask_again = now_ms >= w->ask_at_ms;

@@ -19,10 +19,10 @@ void herald_writers_free(struct herald_writers *w);
 /* Replays any entry. */
 void herald_writers_replay(struct herald_writers *w, struct herald_entry *e);
 /* Closes the files that this entry renames or removes, whether or not it will be replayed. */
-void herald_writers_let_go(struct herald_writers *w, const struct herald_entry *e);
+void herald_writers_release(struct herald_writers *w, const struct herald_entry *e);
 /* Closes the files whose writers have done so, and asks again for the others when it is time. */
-void herald_writers_settle(struct herald_writers *w);
-/* When herald_writers_settle is due at the latest; UINT64_MAX: never. */
+void herald_writers_poll(struct herald_writers *w);
+/* When herald_writers_poll is due at the latest; UINT64_MAX: never. */
 uint64_t herald_writers_due_ms(const struct herald_writers *w);
 /* For a restart, while the thread is paused: the change that each open file stands for. */
 void herald_writers_each(const struct herald_writers *w, GFunc fn, gpointer ctx);

@@ -3,7 +3,7 @@
 
 #include <stdatomic.h>
 
-enum { GATE_OPEN, GATE_IN_USE, GATE_SHUT };
+enum { GATE_OPEN, GATE_IN_USE, GATE_CLOSED };
 
 static bool change_if_open(struct callback_gate *gate, int state) {
         int open = GATE_OPEN;
@@ -68,6 +68,6 @@ struct net_handler callback_gate_init(struct callback_gate *gate,
                                     .ctx = gate};
 }
 
-bool callback_gate_shut(struct callback_gate *gate) {
-        return change_if_open(gate, GATE_SHUT);
+bool callback_gate_close(struct callback_gate *gate) {
+        return change_if_open(gate, GATE_CLOSED);
 }

@@ -352,7 +352,7 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
         if (e < 0 && e != -EAGAIN)
                 return -ENOTCONN;
         /* After a reload, another member may start a round with the new votes. Ours must not be older. */
-        if (parts & LINK_CPG && l->reloaded_ms != 0 && env_monotonic_ms(env_system()) < l->reloaded_ms + RELOAD_MS && votes_have_moved(&l->votes) &&
+        if (parts & LINK_CPG && l->reloaded_ms != 0 && env_monotonic_ms(env_system()) < l->reloaded_ms + RELOAD_MS && votes_have_changed(&l->votes) &&
             link_recount(l) < 0)
                 return -ENOTCONN;
         e = parts & LINK_CPG ? dispatch_cpg(l) : 0;

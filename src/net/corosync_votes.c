@@ -20,7 +20,7 @@ static uint64_t absent_votes(const struct votes *v) {
 }
 
 /* Why two quorums need not share a node, or "" if they always do. */
-static const char *weakness(const struct votes *v, uint32_t flags, bool lowered) {
+static const char *weak_reason_of(const struct votes *v, uint32_t flags, bool lowered) {
         if (flags & VOTEQUORUM_INFO_TWONODE)
                 return "two_node: each node has a quorum by itself";
         if (flags & VOTEQUORUM_INFO_LAST_MAN_STANDING)
@@ -68,7 +68,7 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
 
         uint64_t all = absent_votes(v) + present + info.qdevice_votes;
         q.lowered = !(info.flags & VOTEQUORUM_INFO_TWONODE) && 2 * (uint64_t)info.quorum <= all;
-        q.weak_reason = weakness(v, info.flags, q.lowered);
+        q.weak_reason = weak_reason_of(v, info.flags, q.lowered);
         q.weak = q.weak_reason[0] != '\0';
 
         /* An outdated flag must not make too few votes look sufficient. */
@@ -81,7 +81,7 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         if (v->forced) {
                 q.quorate = q.weak = q.lowered = true;
                 q.quorum_votes = q.expected_votes = q.total_votes;
-                q.weak_reason = weakness(v, info.flags, true);
+                q.weak_reason = weak_reason_of(v, info.flags, true);
         }
         *ret = q;
         return 0;
@@ -130,14 +130,14 @@ bool votes_are_steady(const struct votes *v) {
         return v->settled && v->verdict.quorate && !v->verdict.weak;
 }
 
-bool votes_have_moved(const struct votes *v) {
+bool votes_have_changed(const struct votes *v) {
         const struct net_quorum *q = &v->verdict;
         struct votequorum_info info = {0};
 
         return votequorum_getinfo(v->handle, v->self, &info) != CS_OK ||
                info.node_votes != q->node_votes || info.total_votes != q->total_votes ||
                info.quorum != q->quorum_votes || info.highest_expected != q->expected_votes ||
-               weakness(v, info.flags, false)[0] != '\0';
+               weak_reason_of(v, info.flags, false)[0] != '\0';
 }
 
 static uint32_t missing_device_votes(const struct votes *v) {

@@ -35,6 +35,6 @@ int votes_recount(struct votes *v);
 /* True for a plain majority, where only an administrator changes votes without a notice. */
 bool votes_are_steady(const struct votes *v);
 /* While the votes are steady: whether a recount could change the verdict. One call to corosync. */
-bool votes_have_moved(const struct votes *v);
+bool votes_have_changed(const struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. */
 void votes_force(struct votes *v);

@@ -264,7 +264,7 @@ static int recount_if_due(struct corosync_link *l, struct recounts *r) {
         bool steady = votes_are_steady(&l->votes) && now_ms >= r->changed_ms + SETTLE_MS;
         if (now_ms >= r->last_ms + (steady ? STEADY_MS : RECOUNT_MS)) {
                 r->last_ms = now_ms;
-                if ((!steady || votes_have_moved(&l->votes)) && link_recount(l) < 0)
+                if ((!steady || votes_have_changed(&l->votes)) && link_recount(l) < 0)
                         return -ENOTCONN;
         }
         return steady && !l->info_new ? 2 * STEADY_MS : RECOUNT_MS;
@@ -415,7 +415,7 @@ static bool join_thread(struct net_corosync *c) {
                 until.tv_sec += END_WAIT_MS / 1000;
                 if (pthread_timedjoin_np(c->thread, NULL, &until) == 0)
                         return true;
-        } while (!callback_gate_shut(&c->gate));
+        } while (!callback_gate_close(&c->gate));
         log_warning("corosync is not responding: leaving the cluster without waiting for it");
         (void)pthread_detach(c->thread); /* started once, not joined */
         return false;

@@ -64,7 +64,7 @@ static bool is_stopped(const struct placeholder *p, int wait_ms) {
         return poll(&stop, 1, wait_ms) > 0;
 }
 
-static void keep_place(struct placeholder *p) {
+static void stay_in_group(struct placeholder *p) {
         struct pollfd fds[2] = {{.events = POLLIN}, {.fd = p->stop, .events = POLLIN}};
         cs_error_t r = CS_ERR_TRY_AGAIN;
 
@@ -86,7 +86,7 @@ static void *placeholder_main(void *arg) {
         if ((p->network < 0 || setns(p->network, CLONE_NEWNET) == 0) &&
             cpg_model_initialize(&p->cpg, CPG_MODEL_V1, (cpg_model_data_t *)&callbacks, p) ==
                     CS_OK) {
-                keep_place(p);
+                stay_in_group(p);
                 (void)cpg_finalize(p->cpg); /* leaves; fails only if corosync is gone */
         }
         waker_wake(p->left);

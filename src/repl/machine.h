@@ -6,7 +6,7 @@
  *   stable.c    acknowledgements, barriers      request.c  requests that wait
  *   holders.c   locks of the gone, leases
  *   expel.c     who owes what, back-off         conflict.c lost requests and reused inode numbers
- *   standing.c  what a node claims in STATE     takeover.c switching to another history; fork.c, losses.c what that discards
+ *   election.c  what a node adds to STATE       takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
  *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
  *   closes.c     notices that a writer has closed a file    share.c  writers yield to a newcomer
@@ -16,7 +16,7 @@
 
 #include "order/batch.h"
 #include "base/table.h"
-#include "member/claim.h"
+#include "member/election_info.h"
 #include "variant.h"
 #include "wire.h"
 
@@ -111,7 +111,7 @@ struct member {
         uint32_t instance;
         uint32_t next_number; /* of the message expected next */
         struct wire_state state;
-        const struct claim *claim;        /* NULL: its STATE had none */
+        const struct election_info *election_info; /* NULL: its STATE had none */
         uint64_t acked, medium;           /* confirmed: the digest was ours */
         uint64_t claimed, claimed_medium; /* what its last ACK said */
         struct hash128 claimed_digest;
@@ -171,12 +171,12 @@ struct donor;
 struct heard;
 struct share;
 struct stall;
-struct standing;
+struct election;
 
 struct repl {
         struct repl_config config;
         struct state *state; /* the driver's */
-        struct standing *standing;
+        struct election *election;
         struct stall *stall;
         struct state_cell phase;
         const char *reason; /* why not primary */

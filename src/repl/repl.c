@@ -1,7 +1,7 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
 #include "catchup/share.h"
 #include "member/stall.h"
-#include "member/standing.h"
+#include "member/election.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -75,7 +75,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
                 r->config.burst_bytes = REPL_BURST_DEFAULT;
         if (!r->config.version_max)
                 r->config.version_max = WIRE_VERSION_MAX;
-        r->standing = standing_new(config, state);
+        r->election = election_new(config, state);
         r->stall = stall_new();
         r->share = share_new();
         change_set_init(&r->changes);
@@ -118,7 +118,7 @@ void repl_free(struct repl *r) {
                 order_reset_part(&r->members[i]);
         request_free_all(r);
         stable_rebase(r, false);
-        standing_free(r->standing);
+        election_free(r->election);
         free(r->stall);
         free(r->share);
         free(r->recent);
@@ -205,7 +205,7 @@ static void trace_move(struct repl *r, const char *fmt, ...) {
 
 void repl_move(struct repl *r, enum phase to, const char *reason) {
         bool was_active = repl_phase(r) == PHASE_ACTIVE;
-        standing_moved(r, repl_phase(r), to);
+        election_moved(r, repl_phase(r), to);
         continuation_moved(r, to);
         const char *from = state_move(&r->phase, to, phase_invariant, r);
         r->reason = reason;

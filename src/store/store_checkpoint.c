@@ -328,7 +328,7 @@ errint_t store_fresh_home(struct sqlite_store *s) {
 
 static errint_t commit_once(struct sqlite_store *s, struct capture *c) {
         errint_t r = store_fresh_home(s);
-        if (r == 0 && (c->everything || history_is_bulky(s->history)))
+        if (r == 0 && (c->everything || history_has_large_move(s->history)))
                 home_allow_spill(s->home);
         if (r == 0)
                 r = home_begin(s->home);
@@ -381,7 +381,7 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
                 (void)content_shrink(s->content); /* there may be nothing to return */
                 r = commit_once(s, c);
         }
-        if ((disk_is_full(r) || r == -EBADMSG) && history_give_up(s->history))
+        if ((disk_is_full(r) || r == -EBADMSG) && history_drop_all(s->history))
                 r = commit_once(s, c);
         if (disk_is_full(r) && c->maybe_committed && store_fresh_home(s) == 0) /* other salts prove that it was rolled back */
                 c->maybe_committed = memcmp(s->meta.salt, c->meta.salt, sizeof(s->meta.salt)) == 0;
@@ -542,7 +542,7 @@ errint_t store_checkpoint_run(struct store *base) {
         capture_done(c);
         (void)pthread_mutex_unlock(&s->lock);
         if (r == 0 && !nothing) {
-                history_settle(s->history, tick);
+                history_committed(s->history, tick);
                 content_home_durable(s->content, tick);
                 metric_add(s->metrics, METRIC_CHECKPOINTS, 1);
                 store_compact(s); /* first: it needs the free units that the ballast would get */

@@ -86,7 +86,7 @@ bool store_shed_history_locked(struct sqlite_store *s) {
         if (disk_is_full(r) && store_make_room(s))
                 r = shed_once(s, true);
         if (r == 0)
-                history_settle(s->history, 0); /* no record of the log names those extents */
+                history_committed(s->history, 0); /* no record of the log names those extents */
         return r == 0;
 }
 

@@ -11,7 +11,7 @@ coterie_fuzz(conflict fuzz_conflict.c core)
 coterie_fuzz(temp_names fuzz_temp_names.c fs)
 coterie_fuzz(wire fuzz_wire.c repl)
 coterie_fuzz(repl fuzz_repl.c repl)
-coterie_fuzz(claim fuzz_claim.c repl)
+coterie_fuzz(election_info fuzz_election_info.c repl)
 coterie_fuzz(image fuzz_image.c repl)
 coterie_fuzz(ctl fuzz_ctl.c ctl)
 coterie_fuzz(config fuzz_config.c config)
@@ -56,7 +56,7 @@ foreach(target replay_oplog replay_edit replay_history fuzz_oplog fuzz_edit fuzz
     target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR}/src/store)
   endif()
 endforeach()
-foreach(target replay_wire replay_repl replay_claim fuzz_wire fuzz_repl fuzz_claim) # private headers of the machine
+foreach(target replay_wire replay_repl replay_election_info fuzz_wire fuzz_repl fuzz_election_info) # private headers of the machine
   if(TARGET ${target})
     target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR}/src/repl)
   endif()

@@ -240,7 +240,7 @@ static void on_signal(int number_) {
                 ended = 1;
 }
 
-static struct top *on_terminal; /* of screen_leave and gives_up */
+static struct top *on_terminal; /* of screen_leave and drops_all */
 
 static void screen_enter(struct top *t) {
         struct termios raw = t->before;
@@ -271,7 +271,7 @@ static void suspend(struct top *t) {
 }
 
 /* A signal came while the daemon owes an answer. */
-static bool gives_up(void) {
+static bool drops_all(void) {
         int saved = errno;
 
         if (suspended)
@@ -284,7 +284,7 @@ static void terminal_begin(struct top *t) {
         static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGWINCH, SIGTSTP};
         struct sigaction action = {.sa_handler = on_signal};
 
-        ctl_gives_up = gives_up;
+        ctl_gives_up = drops_all;
         t->terminal = isatty(STDOUT_FILENO) == 1 && !t->cli->json && tcgetattr(STDIN_FILENO, &t->before) == 0;
         for (size_t i = 0; i < ARRAY_LEN(signals); i++)
                 if (t->terminal || (signals[i] != SIGTSTP && signals[i] != SIGHUP))

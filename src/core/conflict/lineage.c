@@ -108,7 +108,7 @@ void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struc
         struct lineage_mark m = old ? *old : (struct lineage_mark){.earliest_ns = time};
 
         if (old && time <= m.latest_ns)
-                m.setback_ns = MAX_OF(m.setback_ns, m.latest_ns + 1 - time);
+                m.clock_step_back_ns = MAX_OF(m.clock_step_back_ns, m.latest_ns + 1 - time);
         m.last = id;
         m.node = o->node;
         m.next_ino = next_ino;
@@ -125,7 +125,7 @@ void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struc
 static void mark_encode(const struct lineage_mark *m, struct enc *e) {
         const uint64_t values[] = {
                 m->last.epoch,  m->last.seq,  m->last.incarnation, m->last.number, m->next_ino,
-                m->earliest_ns, m->latest_ns, m->setback_ns,       m->unstamped,   m->first_ino};
+                m->earliest_ns, m->latest_ns, m->clock_step_back_ns,       m->unstamped,   m->first_ino};
         for (size_t i = 0; i < ARRAY_LEN(values); i++)
                 enc_u64(e, values[i]);
         enc_u32(e, m->node);
@@ -134,7 +134,7 @@ static void mark_encode(const struct lineage_mark *m, struct enc *e) {
 static void mark_decode(struct dec *d, struct lineage_mark *m) {
         uint64_t *const values[] = {&m->last.epoch,  &m->last.seq,   &m->last.incarnation,
                                     &m->last.number, &m->next_ino,   &m->earliest_ns,
-                                    &m->latest_ns,   &m->setback_ns, &m->unstamped,
+                                    &m->latest_ns,   &m->clock_step_back_ns, &m->unstamped,
                                     &m->first_ino};
         for (size_t i = 0; i < ARRAY_LEN(values); i++)
                 *values[i] = dec_u64(d);

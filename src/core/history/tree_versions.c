@@ -5,7 +5,7 @@
 
 #include <stdio.h> /* RENAME_* */
 
-#define PACK_FROM 1024u /* entries below a renamed directory; fewer get ordinary notes */
+#define PACK_FROM 1024u /* entries below a renamed directory; fewer get ordinary items */
 
 /* A path that is built while walking. The root is "". */
 struct walk {
@@ -98,9 +98,9 @@ void tree_path_state(const struct tree *t, const char *path, struct path_state *
         *ret = state_of(find_path(t, path));
 }
 
-/* --- notes */
+/* --- items */
 
-static void note_done(struct version_note *n) {
+static void item_done(struct path_change *n) {
         free(n->path); /* the xattrs are in the same allocation */
         blob_unref(n->content);
         blob_unref(n->after);
@@ -108,22 +108,22 @@ static void note_done(struct version_note *n) {
 
 void version_list_done(struct version_list *l) {
         for (size_t i = 0; i < l->n; i++)
-                note_done(&l->notes[i]);
-        free(l->notes);
+                item_done(&l->items[i]);
+        free(l->items);
         moved_paths_free(l->moved);
         *l = (struct version_list){0};
 }
 
-static struct version_note *note(struct walk *w, const struct inode *was) {
+static struct path_change *record(struct walk *w, const struct inode *was) {
         struct version_list *l = w->list;
         size_t len = MAX_OF(w->len, (size_t)1);
 
         if (l->n == l->cap) {
                 l->cap = l->cap > 0 ? l->cap + l->cap / 2 : 4;
-                l->notes = xrealloc(l->notes, l->cap * sizeof(*l->notes));
+                l->items = xrealloc(l->items, l->cap * sizeof(*l->items));
         }
-        struct version_note *n = &l->notes[l->n];
-        *n = (struct version_note){
+        struct path_change *n = &l->items[l->n];
+        *n = (struct path_change){
                 .was = state_of(was), .content = blob_ref(content_of(was)), .order_ = l->n};
         l->n++;
         n->path = xmalloc(len + 1 + n->was.xattrs_len);
@@ -134,10 +134,10 @@ static struct version_note *note(struct walk *w, const struct inode *was) {
         return n;
 }
 
-/* False: the path would be too long, which is noted at its parent instead. */
+/* False: the path would be too long, which is recorded at its parent instead. */
 static bool descend(struct walk *w, const char *name, size_t len) {
         if (w->len + 1 + len > LIMIT_PATH) {
-                note(w, NULL)->placeholder_ = true;
+                record(w, NULL)->placeholder_ = true;
                 return false;
         }
         w->path[w->len] = '/';
@@ -161,7 +161,7 @@ static bool walk_to(struct walk *w, const struct inode *dir) {
                 memcpy(w->path + len + 1, dir->names->name, dir->names->len);
         }
         if (!fits)
-                note(w, NULL)->placeholder_ = true;
+                record(w, NULL)->placeholder_ = true;
         return fits;
 }
 
@@ -178,14 +178,14 @@ static const struct entry *next_entry(const struct inode *dir, uint32_t *at) {
         return NULL;
 }
 
-static void note_subtree(struct walk *w, const struct inode *in, bool existed) {
+static void record_subtree(struct walk *w, const struct inode *in, bool existed) {
         size_t len = w->len;
         uint32_t at = 0;
 
-        (void)note(w, existed ? in : NULL);
+        (void)record(w, existed ? in : NULL);
         for (const struct entry *e; (e = next_entry(in, &at)); w->len = len)
                 if (descend(w, e->name, e->len))
-                        note_subtree(w, e->child, existed);
+                        record_subtree(w, e->child, existed);
 }
 
 /* --- the rename of a large directory */
@@ -195,7 +195,7 @@ static bool is_packed(const struct inode *in) {
         return inode_is_dir(in) || in->nlink == 1;
 }
 
-static void note_unpacked(struct walk *w, const struct inode *dir, bool existed) {
+static void record_unpacked(struct walk *w, const struct inode *dir, bool existed) {
         size_t len = w->len;
         uint32_t at = 0;
 
@@ -203,8 +203,8 @@ static void note_unpacked(struct walk *w, const struct inode *dir, bool existed)
                 if (!descend(w, e->name, e->len))
                         continue;
                 if (!is_packed(e->child))
-                        (void)note(w, existed ? e->child : NULL);
-                note_unpacked(w, e->child, existed);
+                        (void)record(w, existed ? e->child : NULL);
+                record_unpacked(w, e->child, existed);
         }
 }
 
@@ -243,23 +243,23 @@ static bool pack_below(struct moved_paths *m, const struct inode *dir, char *pat
 }
 
 /* A rule has changed something below the directory already, so the tree lacks its old state. */
-static bool has_notes_below(const struct walk *w) {
+static bool has_items_below(const struct walk *w) {
         for (size_t i = 0; i < w->list->n; i++) {
-                const char *path = w->list->notes[i].path;
+                const char *path = w->list->items[i].path;
                 if (strncmp(path, w->path, w->len) == 0 && path[w->len] == '/')
                         return true;
         }
         return false;
 }
 
-/* `from` is at the directory that is about to move. NULL: ordinary notes have to do. */
+/* `from` is at the directory that is about to move. NULL: ordinary items have to do. */
 static struct moved_paths *pack(const struct apply *a, struct walk *from, const struct inode *dir) {
         CLEANUP(version_list_done) struct version_list too_deep = {0};
         struct walk to = {.list = &too_deep};
         const struct op_name *name = &a->op->rename.new_name;
         char below[LIMIT_PATH];
 
-        if (has_notes_below(from) || !walk_to(&to, inode_find(a->t, a->op->rename.new_parent)) ||
+        if (has_items_below(from) || !walk_to(&to, inode_find(a->t, a->op->rename.new_parent)) ||
             !descend(&to, name->text, name->len))
                 return NULL;
         from->path[from->len] = to.path[to.len] = '\0';
@@ -285,19 +285,19 @@ static bool walk_begin(struct walk *w, struct apply *a) {
         return true;
 }
 
-void versions_note_inode(struct apply *a, const struct inode *in) {
+void versions_record_inode(struct apply *a, const struct inode *in) {
         struct walk w;
 
         if (!walk_begin(&w, a))
                 return;
         if (in->ino == INO_ROOT)
-                (void)note(&w, in);
+                (void)record(&w, in);
         for (const struct entry *e = in->names; e; e = e->next)
                 if (walk_to(&w, e->parent) && descend(&w, e->name, e->len))
-                        (void)note(&w, in);
+                        (void)record(&w, in);
 }
 
-void versions_note_entry(struct apply *a, const struct inode *parent, const struct op_name *name,
+void versions_record_entry(struct apply *a, const struct inode *parent, const struct op_name *name,
                          const struct inode *child, bool existed) {
         struct walk w;
 
@@ -306,17 +306,17 @@ void versions_note_entry(struct apply *a, const struct inode *parent, const stru
         if (existed && is_moving(a, child))
                 w.list->moved = pack(a, &w, child);
         if (w.list->moved && is_moving(a, child)) {
-                (void)note(&w, existed ? child : NULL);
-                note_unpacked(&w, child, existed);
+                (void)record(&w, existed ? child : NULL);
+                record_unpacked(&w, child, existed);
         } else {
-                note_subtree(&w, child, existed);
+                record_subtree(&w, child, existed);
         }
 }
 
 /* --- finishing */
 
 static int by_path(const void *a, const void *b) {
-        const struct version_note *x = a, *y = b;
+        const struct path_change *x = a, *y = b;
         int order = strcmp(x->path, y->path);
 
         if (order != 0)
@@ -327,27 +327,27 @@ static int by_path(const void *a, const void *b) {
 }
 
 static int by_old_ino(const void *a, const void *b) {
-        uint64_t x = (*(struct version_note *const *)a)->was.ino;
-        uint64_t y = (*(struct version_note *const *)b)->was.ino;
+        uint64_t x = (*(struct path_change *const *)a)->was.ino;
+        uint64_t y = (*(struct path_change *const *)b)->was.ino;
 
         return x < y ? -1 : x > y;
 }
 
 /* An inode that left one path and came to another has moved. */
 static void pair_moves(struct version_list *l) {
-        cleanup_free struct version_note **left = xcalloc(l->n, sizeof(*left));
+        cleanup_free struct path_change **left = xcalloc(l->n, sizeof(*left));
         size_t n = 0;
 
         for (size_t i = 0; i < l->n; i++)
-                if (l->notes[i].what & (VERSION_DELETED | VERSION_REPLACED))
-                        left[n++] = &l->notes[i];
+                if (l->items[i].what & (VERSION_DELETED | VERSION_REPLACED))
+                        left[n++] = &l->items[i];
         qsort(left, n, sizeof(*left), by_old_ino);
         for (size_t i = 0; i < l->n; i++) {
-                struct version_note *to = &l->notes[i];
-                const struct version_note wanted = {.was.ino = to->ino_now_}, *key = &wanted;
+                struct path_change *to = &l->items[i];
+                const struct path_change wanted = {.was.ino = to->ino_now_}, *key = &wanted;
                 if (!(to->what & (VERSION_CREATED | VERSION_REPLACED)))
                         continue;
-                struct version_note **from = bsearch(&key, left, n, sizeof(*left), by_old_ino);
+                struct path_change **from = bsearch(&key, left, n, sizeof(*left), by_old_ino);
                 if (!from)
                         continue;
                 to->what |= VERSION_MOVED_IN;
@@ -359,7 +359,7 @@ static void pair_moves(struct version_list *l) {
         }
 }
 
-static void compare_with_tree(struct version_note *n, const struct tree *t) {
+static void compare_with_tree(struct path_change *n, const struct tree *t) {
         const struct path_state now = state_of(find_path(t, n->path));
 
         if (n->placeholder_) {
@@ -375,18 +375,18 @@ static void finish(struct version_list *l, const struct tree *t) {
         size_t kept = 0;
 
         if (l->n > 1)
-                qsort(l->notes, l->n, sizeof(*l->notes), by_path);
+                qsort(l->items, l->n, sizeof(*l->items), by_path);
         for (size_t i = 0; i < l->n;) {
-                struct version_note first = l->notes[i++];
-                for (; i < l->n && strcmp(l->notes[i].path, first.path) == 0; i++) {
-                        first.what |= l->notes[i].placeholder_ ? VERSION_TOO_DEEP : 0u;
-                        note_done(&l->notes[i]);
+                struct path_change first = l->items[i++];
+                for (; i < l->n && strcmp(l->items[i].path, first.path) == 0; i++) {
+                        first.what |= l->items[i].placeholder_ ? VERSION_TOO_DEEP : 0u;
+                        item_done(&l->items[i]);
                 }
                 compare_with_tree(&first, t);
                 if (first.what != 0)
-                        l->notes[kept++] = first;
+                        l->items[kept++] = first;
                 else
-                        note_done(&first);
+                        item_done(&first);
         }
         l->n = kept;
         if (kept > 1)
@@ -409,28 +409,28 @@ static const struct inode *child_named(const struct tree *t, const struct inode 
         return e ? e->child : NULL;
 }
 
-static void note_differences(struct walk *w, const struct trees *t, const struct inode *old,
+static void record_differences(struct walk *w, const struct trees *t, const struct inode *old,
                              const struct inode *now) {
         const struct path_state a = state_of(old), b = state_of(now);
         size_t len = w->len;
         uint32_t at = 0;
 
         if (what_happened(&a, &b) != 0)
-                (void)note(w, old);
+                (void)record(w, old);
         for (const struct entry *e; (e = next_entry(old, &at)); w->len = len)
                 if (descend(w, e->name, e->len))
-                        note_differences(w, t, e->child, child_named(t->now, now, e));
+                        record_differences(w, t, e->child, child_named(t->now, now, e));
         at = 0;
         for (const struct entry *e; (e = next_entry(now, &at)); w->len = len)
                 if (!child_named(t->old, old, e) && descend(w, e->name, e->len))
-                        note_subtree(w, e->child, false);
+                        record_subtree(w, e->child, false);
 }
 
 void versions_between(const struct tree *old, const struct tree *now, struct version_list *ret) {
         struct walk w = {.list = ret};
 
         *ret = (struct version_list){0};
-        note_differences(&w, &(struct trees){old, now}, inode_find(old, INO_ROOT),
+        record_differences(&w, &(struct trees){old, now}, inode_find(old, INO_ROOT),
                          inode_find(now, INO_ROOT));
         finish(ret, now);
 }

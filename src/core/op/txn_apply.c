@@ -102,7 +102,7 @@ static void update_path(struct apply *a, struct txn_path *x) {
         struct inode *in = x->old;
         struct touched was = apply_touch(in);
 
-        versions_note_inode(a, in);
+        versions_record_inode(a, in);
         in->mode = (uint16_t)x->mode;
         in->gid = x->gid;
         if (in->uid != x->uid)

@@ -10,7 +10,7 @@ void rule_mark_forced(struct apply *a, size_t first) {
                 a->changes->items[i].forced = true;
 }
 
-static bool place_claims(const struct rule_place *p) {
+static bool needs_unique_name(const struct rule_place *p) {
         static const struct rule_bits none;
 
         return memcmp(&p->unique, &none, sizeof(none)) != 0;
@@ -69,7 +69,7 @@ static bool refuses_whiteout(const struct apply *a, const struct rule_place *p,
         const struct op_caller *who = &a->op->caller;
         struct rule_attrs attrs = {S_IFCHR, who->uid, dir->mode & S_ISGID ? dir->gid : who->gid};
 
-        return p->plain || place_claims(p) || !rule_attrs_equal(place_force(p, attrs), attrs);
+        return p->plain || needs_unique_name(p) || !rule_attrs_equal(place_force(p, attrs), attrs);
 }
 
 errint_t rule_on_rename(struct apply *a, const struct entry *source, const struct inode *to,
@@ -178,10 +178,10 @@ void rule_shape_create(const struct tree *t, struct op *op) {
                 op->create.acl_access.len = op->create.acl_default.len = 0;
 }
 
-bool rule_claims_name(const struct tree *t, uint64_t dir, struct op_name name) {
+bool rule_name_is_unique(const struct tree *t, uint64_t dir, struct op_name name) {
         struct rule_place p;
 
-        return find_place(t, dir, name, &p) && place_claims(&p);
+        return find_place(t, dir, name, &p) && needs_unique_name(&p);
 }
 
 bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct op_name name) {
@@ -190,7 +190,7 @@ bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct o
 
         if (!in || !find_place(t, dir, name, &p))
                 return true;
-        return !place_claims(&p) && !(p.plain && in->xattrs) &&
+        return !needs_unique_name(&p) && !(p.plain && in->xattrs) &&
                rule_attrs_equal(place_force(&p, rule_attrs_of(in)), rule_attrs_of(in)) &&
                !(place_forbids_acls(&p, in->mode) && xattrs_have(in->xattrs, XATTRS_ACL));
 }

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 /* A name that will be subject to a unique line. */
-struct claim {
+struct unique_name {
         unsigned line;
         struct op_name name;
         const struct entry *entry; /* its present name, or NULL */
@@ -27,7 +27,7 @@ struct rule_check rule_check_begin(struct apply *a) {
 
 void rule_check_done(struct rule_check *c) {
         g_clear_pointer(&c->fixes, g_array_unref);
-        g_clear_pointer(&c->claims, g_array_unref);
+        g_clear_pointer(&c->unique_names, g_array_unref);
         g_clear_pointer(&c->leaving, g_hash_table_unref);
 }
 
@@ -60,12 +60,12 @@ static void report(struct rule_check *c, const struct entry *e, const char *prob
         c->report(c->report_ctx, path, problem, fixable);
 }
 
-static void claim(struct rule_check *c, const struct rule_place *p, uint32_t mode,
-                  struct claim what) {
+static void add_unique_name(struct rule_check *c, const struct rule_place *p, uint32_t mode,
+                  struct unique_name what) {
         for (what.line = 0; what.line < c->set->n_lines; what.line++) {
                 uint32_t type = c->set->lines[what.line].type;
                 if (rule_bit(&p->unique, what.line) && (type == 0 || type == (mode & S_IFMT)))
-                        append(&c->claims, &what, sizeof(what));
+                        append(&c->unique_names, &what, sizeof(what));
         }
 }
 
@@ -92,7 +92,7 @@ void rule_check_remove(struct rule_check *c, const struct entry *e) {
 void rule_check_name(struct rule_check *c, const struct rule_place *p, struct op_name name,
                      uint32_t mode, size_t tag) {
         if (c->set)
-                claim(c, p, mode, (struct claim){.name = name, .tag = tag});
+                add_unique_name(c, p, mode, (struct unique_name){.name = name, .tag = tag});
 }
 
 void rule_check_create(struct rule_check *c, const struct rule_place *p, struct op_name name,
@@ -185,7 +185,7 @@ static void arrive(struct rule_check *c, const struct visit *v) {
                 report(c, v->entry, problem, false);
         }
         force_attrs(c, &v->to, v->entry, v->inode);
-        claim(c, &v->to, mode, (struct claim){.name = v->name, .entry = v->entry});
+        add_unique_name(c, &v->to, mode, (struct unique_name){.name = v->name, .entry = v->entry});
 }
 
 /* Without recursion: nothing limits the depth of a tree. */
@@ -236,8 +236,8 @@ void rule_check_tree(struct rule_check *c, bool fix) {
 
 /* --- unique names */
 
-static int claim_cmp(const void *a, const void *b) {
-        const struct claim *x = a, *y = b;
+static int unique_name_cmp(const void *a, const void *b) {
+        const struct unique_name *x = a, *y = b;
 
         if (x->line != y->line)
                 return x->line < y->line ? -1 : 1;
@@ -246,12 +246,12 @@ static int claim_cmp(const void *a, const void *b) {
         return memcmp(x->name.text, y->name.text, x->name.len);
 }
 
-static void check_among_claims(struct rule_check *c) {
-        const struct claim *all = &g_array_index(c->claims, struct claim, 0);
+static void check_among_new_names(struct rule_check *c) {
+        const struct unique_name *all = &g_array_index(c->unique_names, struct unique_name, 0);
 
-        for (unsigned i = 0; i < c->claims->len; i++) {
-                if ((i > 0 && claim_cmp(&all[i - 1], &all[i]) == 0) ||
-                    (i + 1 < c->claims->len && claim_cmp(&all[i], &all[i + 1]) == 0)) {
+        for (unsigned i = 0; i < c->unique_names->len; i++) {
+                if ((i > 0 && unique_name_cmp(&all[i - 1], &all[i]) == 0) ||
+                    (i + 1 < c->unique_names->len && unique_name_cmp(&all[i], &all[i + 1]) == 0)) {
                         refuse(c, -ENOTUNIQ);
                         c->refused_tag = all[i].tag;
                         report(c, all[i].entry, "has a name that is not unique", false);
@@ -267,8 +267,8 @@ static void check_against_dir(struct rule_check *c, const struct rule_pattern *p
                               const struct inode *dir) {
         uint32_t type = c->set->lines[p->line].type;
 
-        for (unsigned i = 0; i < c->claims->len; i++) {
-                const struct claim *w = &g_array_index(c->claims, struct claim, i);
+        for (unsigned i = 0; i < c->unique_names->len; i++) {
+                const struct unique_name *w = &g_array_index(c->unique_names, struct unique_name, i);
                 if (w->line != p->line)
                         continue;
                 const struct entry *e =
@@ -317,13 +317,13 @@ static void check_against_pattern(struct rule_check *c, const struct rule_patter
         g_ptr_array_unref(dirs);
 }
 
-static void check_claims(struct rule_check *c) {
+static void check_unique_names(struct rule_check *c) {
         bool claimed[RULE_PATTERNS_MAX] = {false};
 
-        g_array_sort(c->claims, claim_cmp);
-        check_among_claims(c);
-        for (unsigned i = 0; i < c->claims->len; i++)
-                claimed[g_array_index(c->claims, struct claim, i).line] = true;
+        g_array_sort(c->unique_names, unique_name_cmp);
+        check_among_new_names(c);
+        for (unsigned i = 0; i < c->unique_names->len; i++)
+                claimed[g_array_index(c->unique_names, struct unique_name, i).line] = true;
         for (unsigned i = 0; i < c->set->n_patterns && !c->whole_tree && c->error == 0; i++)
                 if (claimed[c->set->patterns[i].line])
                         check_against_pattern(c, &c->set->patterns[i]);
@@ -347,8 +347,8 @@ static void check_quotas(struct rule_check *c) {
 }
 
 errint_t rule_check_end(struct rule_check *c) {
-        if (c->claims)
-                check_claims(c);
+        if (c->unique_names)
+                check_unique_names(c);
         if (c->fixes)
                 check_quotas(c);
         return c->error;
@@ -361,7 +361,7 @@ void rule_check_commit(struct rule_check *c) {
         for (unsigned i = 0; c->fixes && i < c->fixes->len; i++) {
                 const struct fix *f = &g_array_index(c->fixes, struct fix, i);
                 struct inode *in = f->inode;
-                versions_note_inode(a, in);
+                versions_record_inode(a, in);
                 struct touched was = apply_touch(in);
                 if (f->drops_acls)
                         apply_xattrs(a, in, xattrs_without(in->xattrs, XATTRS_ACL));

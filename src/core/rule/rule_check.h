@@ -17,7 +17,7 @@ struct rule_check {
         bool whole_tree, fix;       /* see rule_check_tree */
         rule_violation_fn report;
         void *report_ctx;
-        GArray *claims, *fixes;
+        GArray *unique_names, *fixes;
         GHashTable *leaving;
 };
 

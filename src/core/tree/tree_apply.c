@@ -36,7 +36,7 @@ void apply_change_entry(struct apply *a, enum change_kind kind, const struct ino
         c->parent = parent->ino;
         change_set_name(a->changes, c, name->text, name->len);
         if (kind != CHANGE_INODE_NEW)
-                versions_note_entry(a, parent, name, child, kind == CHANGE_ENTRY_DEL);
+                versions_record_entry(a, parent, name, child, kind == CHANGE_ENTRY_DEL);
 }
 
 struct touched apply_touch(struct inode *in) {
@@ -330,7 +330,7 @@ static errint_t apply_to_inode(struct apply *a, uint64_t ino, bool orphan) {
         if (!in || (orphan && !inode_is_orphan(in)))
                 return -ENOENT;
         a->result.ino = ino;
-        versions_note_inode(a, in);
+        versions_record_inode(a, in);
         switch (a->op->kind) {
         case OP_SETATTR:
                 return apply_setattr(a, in);

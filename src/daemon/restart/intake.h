@@ -1,4 +1,4 @@
-/* intake.h: a valve between the cluster's transport and the engine.
+/* intake.h: pauses or stops delivery from the cluster's transport to the engine.
  *
  * During a restart it keeps messages from the engine, so that nothing new is applied or
  * acknowledged. It blocks the transport's thread for that; corosync queues what follows.

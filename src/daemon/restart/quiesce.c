@@ -6,7 +6,7 @@
 #include "fuse/handover.h"
 #include "inotify/handover.h"
 
-#define LOOK_NS    100000L
+#define POLL_NS    100000L
 #define BLOCKED_MS 5u /* a notification that takes longer may be waiting for a held request */
 
 static uint64_t now_ms(void) {
@@ -14,9 +14,9 @@ static uint64_t now_ms(void) {
 }
 
 /* False: the time is over. */
-static bool wait_a_moment(const struct quiesce *q) {
-        (void)nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL); /* shorter is fine */
-        q->beat(q->ctx);
+static bool poll_wait(const struct quiesce *q) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL); /* shorter is fine */
+        q->heartbeat(q->ctx);
         return now_ms() < q->deadline_ms;
 }
 
@@ -24,7 +24,7 @@ errint_t quiesce_commands(struct quiesce *q, struct fault *f) {
         q->deadline_ms = now_ms() + q->timeout_ms;
         ctl_server_pause(q->ctl, true);
         while (!ctl_server_is_drained(q->ctl))
-                if (!wait_a_moment(q))
+                if (!poll_wait(q))
                         return fault_set(f, 1, -EBUSY,
                                          "other commands did not finish in time; try again later");
         return 0;
@@ -53,7 +53,7 @@ static bool engine_is_idle(const struct quiesce *q) {
         atomic_store(&answered, false);
         engine_ping(q->engine, &answered);
         while (!atomic_load(&answered))
-                if (!wait_a_moment(q))
+                if (!poll_wait(q))
                         return false;
         return true;
 }
@@ -68,7 +68,7 @@ static bool freeze(struct quiesce *q) {
                 if (herald_is_paused(q->herald) && engine_is_idle(q) && operations_have_ended(q) &&
                     fuse_edge_freeze(q->edge))
                         return true;
-        } while (wait_a_moment(q) && now_ms() <= q->silent_at_ms + BLOCKED_MS);
+        } while (poll_wait(q) && now_ms() <= q->silent_at_ms + BLOCKED_MS);
         intake_set(q->intake, INTAKE_OPEN);
         return false;
 }
@@ -87,7 +87,7 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
         q->deadline_ms = now_ms() + q->timeout_ms;
         herald_pause(q->herald, true);
         while (!herald_is_paused(q->herald))
-                if (!wait_a_moment(q))
+                if (!poll_wait(q))
                         return too_busy(f);
         lease_server_pause(q->leases);
         fs_flush_gathered(q->fs); /* the bulk of it, while callers still run */
@@ -107,7 +107,7 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
                         fuse_edge_release(q->edge);
                         clear_at_ms = now_ms();
                 }
-                if (!wait_a_moment(q))
+                if (!poll_wait(q))
                         return too_busy(f);
         }
         feed_server_pause(q->feed);

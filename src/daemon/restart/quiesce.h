@@ -22,7 +22,7 @@ struct quiesce {
         struct lease_server *leases;
         struct feed_server *feed;
         uint64_t timeout_ms;
-        void (*beat)(void *ctx); /* called while it waits */
+        void (*heartbeat)(void *ctx); /* called while it waits */
         void *ctx;
         /* Set by the functions below, in milliseconds of CLOCK_MONOTONIC: */
         uint64_t deadline_ms, paused_at_ms, silent_at_ms;

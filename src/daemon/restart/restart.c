@@ -27,7 +27,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define BEAT_MS 20u
+#define HEARTBEAT_MS 20u
 
 struct restart {
         struct daemon *daemon;
@@ -35,7 +35,7 @@ struct restart {
         struct handover_writer state;
         struct process_record process;
         struct successor_call call;
-        bool placed;
+        bool in_group;
 };
 
 void daemon_restart_reply(int client, enum ctl_status status, const char *message) {
@@ -61,7 +61,7 @@ void daemon_request_restart(void *daemon, int client, uint64_t timeout_ms) {
         waker_wake(d->wake);
 }
 
-static void beat(void *daemon) {
+static void heartbeat(void *daemon) {
         (void)liveness_beat(&((struct daemon *)daemon)->liveness); /* it is called often enough */
 }
 
@@ -92,8 +92,8 @@ static void checkpoint(struct daemon *d) {
         uint64_t deadline_ms = env_monotonic_ms(env_system()) + (d->restart.timeout_ms / 2);
 
         engine_checkpoint(d->engine, checkpoint_done, done);
-        while (!completion_wait(done, BEAT_MS) && env_monotonic_ms(env_system()) < deadline_ms)
-                beat(d);
+        while (!completion_wait(done, HEARTBEAT_MS) && env_monotonic_ms(env_system()) < deadline_ms)
+                heartbeat(d);
 }
 
 static errint_t cannot_save(errint_t error, struct fault *f) {
@@ -110,11 +110,11 @@ static errint_t probe(struct restart *r, struct fault *f) {
         handover_put(&r->state, SECTION_ORIGIN);
         if (r->state.error < 0)
                 return cannot_save(r->state.error, f);
-        return successor_probe(d->origin->program, r->state.file, d->restart.timeout_ms, beat, d,
+        return successor_probe(d->origin->program, r->state.file, d->restart.timeout_ms, heartbeat, d,
                                f);
 }
 
-/* --- when the daemon is quiet */
+/* --- when the daemon is quiesced */
 
 static void describe_process(struct restart *r) {
         struct daemon *d = r->daemon;
@@ -155,7 +155,7 @@ static errint_t start_standby(struct restart *r, struct fault *f) {
                 return cannot_save(w->error, f);
         r->call = (struct successor_call){
                 .argv = d->origin->argv, .link = {.file = w->file}, .fds = &w->fds};
-        errint_t error = standby_start(&r->call, &r->placed);
+        errint_t error = standby_start(&r->call, &r->in_group);
         if (error == -ECHILD)
                 return fault_set(
                         f, 1, error,
@@ -214,7 +214,7 @@ static errint_t save(struct restart *r) {
                                          .continuation = engine_continuation(d->engine),
                                          .position = engine_position(d->engine)};
 
-        machine.continuation.in_place = machine.continuation.in_place && r->placed;
+        machine.continuation.in_place = machine.continuation.in_place && r->in_group;
         feed_save(d->feed, &w->body);
         handover_put(w, SECTION_FEED);
         nodekeys_save(d->admin.nodekeys, &w->body);
@@ -266,7 +266,7 @@ void daemon_restart(struct daemon *d) {
                                         .leases = d->admin.leases,
                                         .feed = d->admin.feed,
                                         .timeout_ms = d->restart.timeout_ms,
-                                        .beat = beat,
+                                        .heartbeat = heartbeat,
                                         .ctx = d},
                             .state.file = -1,
                             .process = {.client = client, .old_program = -1}};

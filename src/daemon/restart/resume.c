@@ -296,7 +296,7 @@ int daemon_resume_finish(struct daemon *d) {
                 return (int)MIN_OF(r->reply_by_ms - now, (uint64_t)INT_MAX);
         enum ctl_status status = outcome(d, text, sizeof(text));
         log_at(status == CTL_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, "%s", text);
-        standby_dismiss(&r->call.link);
+        standby_stop(&r->call.link);
         placeholder_expect(0);
         atomic_store(&d->restart.busy, false);
         daemon_restart_reply(r->process.client, status, text);

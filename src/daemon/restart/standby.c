@@ -16,24 +16,24 @@
 #include <unistd.h>
 
 #define READY_MS 10000
-#define BEAT_MS  250
+#define HEARTBEAT_MS  250
 
 /* Messages are one byte. */
 enum standby_message {
         STANDBY_NONE = 0,
         STANDBY_READY = 'R',
-        STANDBY_PLACED = 'P', /* ready, and a member of the process group */
+        STANDBY_IN_GROUP = 'P', /* ready, and a member of the process group */
         STANDBY_ARM = 'A',
         STANDBY_COMMIT = 'C', /* answered with the same */
 };
 
-static void tell(int socket, enum standby_message message) {
+static void send_message(int socket, enum standby_message message) {
         uint8_t byte = (uint8_t)message;
 
         (void)send(socket, &byte, 1, MSG_NOSIGNAL); /* a peer that has died is noticed elsewhere */
 }
 
-static enum standby_message hear(int socket, int wait_ms) {
+static enum standby_message receive_message(int socket, int wait_ms) {
         struct pollfd in = {.fd = socket, .events = POLLIN};
         uint8_t byte = STANDBY_NONE;
 
@@ -44,7 +44,7 @@ static enum standby_message hear(int socket, int wait_ms) {
 
 /* --- the daemon's side */
 
-errint_t standby_start(struct successor_call *call, bool *ret_placed) {
+errint_t standby_start(struct successor_call *call, bool *ret_in_group) {
         struct successor_call theirs = *call;
         int ends[2];
         pid_t pid = 0;
@@ -57,29 +57,29 @@ errint_t standby_start(struct successor_call *call, bool *ret_placed) {
         cleanup_fdp_(&ends[1]);
         call->link.socket = ends[0];
         call->link.peer = r < 0 ? 0 : pid;
-        enum standby_message answer = r < 0 ? STANDBY_NONE : hear(ends[0], READY_MS);
+        enum standby_message answer = r < 0 ? STANDBY_NONE : receive_message(ends[0], READY_MS);
         if (answer == STANDBY_NONE) {
-                standby_dismiss(&call->link);
+                standby_stop(&call->link);
                 return r < 0 ? r : -ECHILD;
         }
-        *ret_placed = answer == STANDBY_PLACED;
+        *ret_in_group = answer == STANDBY_IN_GROUP;
         return 0;
 }
 
 void standby_arm(const struct successor_link *link) {
         if (link->socket >= 0)
-                tell(link->socket, STANDBY_ARM);
+                send_message(link->socket, STANDBY_ARM);
 }
 
 void standby_commit(const struct successor_link *link) {
         if (link->socket < 0)
                 return;
-        tell(link->socket, STANDBY_COMMIT);
-        if (hear(link->socket, READY_MS) != STANDBY_COMMIT)
+        send_message(link->socket, STANDBY_COMMIT);
+        if (receive_message(link->socket, READY_MS) != STANDBY_COMMIT)
                 (void)kill(link->peer, SIGKILL); /* a child that has not been reaped */
 }
 
-void standby_dismiss(struct successor_link *link) {
+void standby_stop(struct successor_link *link) {
         if (link->peer > 0 && kill(link->peer, SIGKILL) == 0)
                 (void)waitpid(link->peer, NULL, 0); /* its status says nothing */
         cleanup_fdp_(&link->socket);
@@ -112,14 +112,14 @@ static enum outcome watch(const struct standby *s) {
         for (;;) {
                 struct pollfd fds[2] = {{.fd = s->link.socket, .events = POLLIN},
                                         {.fd = s->daemon, .events = POLLIN}};
-                (void)poll(fds, ARRAY_LEN(fds), BEAT_MS); /* either way, look at both */
-                enum standby_message message = hear(s->link.socket, 0);
+                (void)poll(fds, ARRAY_LEN(fds), HEARTBEAT_MS); /* either way, look at both */
+                enum standby_message message = receive_message(s->link.socket, 0);
                 uint64_t now_ms = env_monotonic_ms(env_system());
                 if (message == STANDBY_COMMIT && !killed)
                         return TAKEN_OVER;
                 if (message == STANDBY_ARM)
                         deadline_ms = now_ms + s->process.timeout_ms;
-                else if (daemon_has_ended(s, fds[0].revents ? BEAT_MS : 0))
+                else if (daemon_has_ended(s, fds[0].revents ? HEARTBEAT_MS : 0))
                         break;
                 if (now_ms >= deadline_ms && !killed)
                         killed = pidfd_send_signal(s->daemon, SIGKILL, NULL, 0) == 0;
@@ -142,13 +142,13 @@ static void forward_signals(const struct standby *s) {
                         (void)pidfd_send_signal(s->daemon, forwarded[i], NULL, 0); /* or it died */
 }
 
-static void step_back(const struct standby *s) {
+static void release_mount(const struct standby *s) {
         for (size_t i = 0; i < s->state.fds.n; i++)
                 (void)close(s->state.fds.fds[i]); /* the daemon has them too */
         service_pass_main(s->link.peer);
         forward_signals(s);
-        tell(s->link.socket, STANDBY_COMMIT);
-        (void)daemon_has_ended(s, -1); /* or it dismisses us */
+        send_message(s->link.socket, STANDBY_COMMIT);
+        (void)daemon_has_ended(s, -1); /* or it kills us */
 }
 
 /* A process cannot be in the group twice, so another standby takes over the place first. */
@@ -157,11 +157,11 @@ static void take_over(struct standby *s, char **argv, const char *failure) {
                                       .link = {.file = s->link.file, .socket = -1},
                                       .fds = &s->state.fds,
                                       .failure = failure};
-        bool placed = false;
+        bool in_group = false;
 
         service_become_main();
         if (s->placeholder)
-                (void)standby_start(&call, &placed); /* else the node's locks may be lost */
+                (void)standby_start(&call, &in_group); /* else the node's locks may be lost */
         placeholder_stop(steal_pointer(&s->placeholder));
         (void)successor_exec_old(s->process.old_program, &call); /* nothing else can be tried */
 }
@@ -189,10 +189,10 @@ int standby_main(const struct successor_link *link, char **argv) {
         (void)prctl(PR_SET_NAME, "mount-standby", 0, 0, 0);
         if (s.daemon < 0 || getppid() != link->peer || prepare(&s) < 0)
                 return 1;
-        tell(link->socket, s.placeholder ? STANDBY_PLACED : STANDBY_READY);
+        send_message(link->socket, s.placeholder ? STANDBY_IN_GROUP : STANDBY_READY);
         enum outcome outcome = watch(&s);
         if (outcome == TAKEN_OVER)
-                step_back(&s);
+                release_mount(&s);
         else if (outcome == DAEMON_HUNG && !last_attempt)
                 take_over(&s, argv, "the new daemon did not take over in time and was killed");
         else if (outcome == DAEMON_DIED && !last_attempt)

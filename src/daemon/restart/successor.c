@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define BEAT_MS 20
+#define HEARTBEAT_MS 20
 
 bool successor_link_take(const char *variable, struct successor_link *ret) {
         const char *text = getenv(variable);
@@ -76,7 +76,7 @@ static bool probe_read(struct probe *p, int wait_ms) {
         return kept > 0;
 }
 
-static errint_t probe_verdict(const char *program, int status, char *output, struct fault *f) {
+static errint_t probe_result(const char *program, int status, char *output, struct fault *f) {
         const char *said = g_strstrip(g_strdelimit(output, "\n\r\t\033", ' '));
 
         if (WIFSIGNALED(status))
@@ -94,7 +94,7 @@ static errint_t probe_verdict(const char *program, int status, char *output, str
 }
 
 errint_t successor_probe(const char *program, int file, uint64_t timeout_ms,
-                         void (*beat)(void *ctx), void *ctx, struct fault *f) {
+                         void (*heartbeat)(void *ctx), void *ctx, struct fault *f) {
         uint64_t deadline_ms = env_monotonic_ms(env_system()) + timeout_ms;
         int ends[2] = {-1, -1};
         int status = 0;
@@ -113,12 +113,12 @@ errint_t successor_probe(const char *program, int file, uint64_t timeout_ms,
                         (void)waitpid(pid, NULL, 0);
                         return fault_set(f, 1, -ETIMEDOUT, "%s did not respond in time", program);
                 }
-                (void)probe_read(&p, p.output < 0 ? 1 : BEAT_MS);
-                beat(ctx);
+                (void)probe_read(&p, p.output < 0 ? 1 : HEARTBEAT_MS);
+                heartbeat(ctx);
         }
         while (probe_read(&p, 0))
                 ;
-        return probe_verdict(program, status, p.text, f);
+        return probe_result(program, status, p.text, f);
 }
 
 /* --- starting a successor or a standby */

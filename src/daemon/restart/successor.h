@@ -27,9 +27,9 @@ struct successor_link {
 /* Removes the variable from the environment. False if it is not there, or not valid. */
 bool successor_link_take(const char *variable, struct successor_link *ret);
 
-/* Asks the program whether it could take over. `beat` is called while it waits. */
+/* Asks the program whether it could take over. `heartbeat` is called while it waits. */
 errint_t successor_probe(const char *program, int file, uint64_t timeout_ms,
-                         void (*beat)(void *ctx), void *ctx, struct fault *f);
+                         void (*heartbeat)(void *ctx), void *ctx, struct fault *f);
 
 struct successor_call {
         char **argv;

@@ -42,9 +42,9 @@ bool budget_take(struct budget *b, struct budget_pool pool, uint32_t uid, uint64
 void budget_adjust(struct budget *b, enum budget_kind kind, uint32_t uid, uint64_t from,
                    uint64_t to);
 
-/* Notes a refusal for budget_log, and returns the resource's error code. */
+/* Records a refusal for budget_log, and returns the resource's error code. */
 errint_t budget_refuse(struct budget *b, enum budget_kind kind, uint32_t uid);
-/* Logs noted refusals, at most one per resource and minute. Call with no lock held. */
+/* Logs recorded refusals, at most one per resource and minute. Call with no lock held. */
 void budget_log(struct budget *b, uint64_t now_ms);
 /* The same for a limit that is a replicated setting. True: a call of budget_log_limits, which only
  * one thread may make, is newly needed. */

@@ -20,7 +20,7 @@ struct lock_budget {
         struct budget *budget;
         pthread_mutex_t lock; /* guards the rest */
         GHashTable *accounts; /* a set */
-        uint64_t reserved;    /* locks of all tickets */
+        uint64_t reserved;    /* locks of all reservations */
 };
 
 static guint account_hash(gconstpointer p) {
@@ -80,7 +80,7 @@ static uint64_t growth_max(const struct op *op) {
 }
 
 static errint_t reserve(struct lock_budget *l, const struct state *s, struct lock_account *a,
-                        const struct op *op, struct lock_ticket *ret) {
+                        const struct op *op, struct lock_reservation *ret) {
         const struct settings *settings = tree_settings(s->tree);
         struct locks_usage u;
         locks_usage(s->locks, &u);
@@ -89,7 +89,7 @@ static errint_t reserve(struct lock_budget *l, const struct state *s, struct loc
         struct budget_pool locks = {BUDGET_LOCKS, settings->locks_max,
                                     u.ranges + u.flocks + u.leases + promised};
         struct budget_pool waits = {BUDGET_LOCK_WAITS, settings->lock_waits_max, u.waits};
-        struct lock_ticket t = {
+        struct lock_reservation t = {
                 .account = a, .locks = growth_max(op), .unlock = op->kind == OP_UNLOCK};
 
         bool fits = budget_take(l->budget, locks, a->uid, t.locks);
@@ -114,9 +114,9 @@ static errint_t reserve(struct lock_budget *l, const struct state *s, struct loc
 
 errint_t lock_budget_admit(struct lock_budget *l, const struct state *s,
                            const struct lock_owner *owner, const struct op *op,
-                           struct lock_ticket *ret) {
+                           struct lock_reservation *ret) {
         if (op->caller.uid == 0) {
-                *ret = (struct lock_ticket){0};
+                *ret = (struct lock_reservation){0};
                 return 0;
         }
         bool flock = op->lock.flags & LOCK_WHOLE;
@@ -149,14 +149,14 @@ static void recount(struct lock_budget *l, const struct state *s, uint64_t ino, 
 }
 
 void lock_budget_finish(struct lock_budget *l, const struct state *s, const struct op *op,
-                        const struct lock_ticket *ticket) {
-        struct lock_account *a = ticket->account;
+                        const struct lock_reservation *reservation) {
+        struct lock_account *a = reservation->account;
         (void)pthread_mutex_lock(&l->lock);
         if (a) {
-                budget_adjust(l->budget, BUDGET_LOCKS, a->uid, ticket->locks, 0);
-                budget_adjust(l->budget, BUDGET_LOCK_WAITS, a->uid, ticket->waits, 0);
-                l->reserved -= ticket->locks;
-                --*(ticket->unlock ? &a->pending_unlocks : &a->pending_locks);
+                budget_adjust(l->budget, BUDGET_LOCKS, a->uid, reservation->locks, 0);
+                budget_adjust(l->budget, BUDGET_LOCK_WAITS, a->uid, reservation->waits, 0);
+                l->reserved -= reservation->locks;
+                --*(reservation->unlock ? &a->pending_unlocks : &a->pending_locks);
         }
         recount(l, s, op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE);
         (void)pthread_mutex_unlock(&l->lock);

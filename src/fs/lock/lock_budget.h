@@ -11,7 +11,7 @@
 #include "limits/budget.h"
 
 /* What one request has reserved. All zeros: nothing. */
-struct lock_ticket {
+struct lock_reservation {
         struct lock_account *account;
         uint64_t locks, waits;
         bool unlock;
@@ -26,10 +26,10 @@ void lock_budget_free(struct lock_budget *l);
 /* Admits an OP_LOCK or OP_UNLOCK of op->caller. -ENOLCK. */
 errint_t lock_budget_admit(struct lock_budget *l, const struct state *s,
                            const struct lock_owner *owner, const struct op *op,
-                           struct lock_ticket *ret);
+                           struct lock_reservation *ret);
 /* The request has ended, with whatever result. */
 void lock_budget_finish(struct lock_budget *l, const struct state *s, const struct op *op,
-                        const struct lock_ticket *ticket);
+                        const struct lock_reservation *reservation);
 
 /* The user behind each owner, for a restart. */
 void lock_budget_save(struct lock_budget *l, struct enc *e);

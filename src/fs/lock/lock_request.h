@@ -11,7 +11,7 @@ struct lock_request {
         struct op op;
         uint64_t unlocks; /* fs->unlocks when it was handed over */
         unsigned tries;
-        struct lock_ticket ticket;
+        struct lock_reservation reservation;
         bool held_before; /* its owner had a lock on the file already */
         /* Protected by fs->locks_lock: */
         struct lock_request *next, **link;

@@ -16,7 +16,7 @@
 #define RETRIES   16u
 #define SETTLE_MS 1000u
 
-static errint_t admit(struct fs *fs, const struct op *op, struct lock_ticket *ret) {
+static errint_t admit(struct fs *fs, const struct op *op, struct lock_reservation *ret) {
         struct lock_owner o = self(fs, op->lock.owner);
         errint_t r = lock_budget_admit(fs->lock_budget, shared_state_read(fs->config.state), &o, op, ret);
         shared_state_done_read(fs->config.state);
@@ -25,8 +25,8 @@ static errint_t admit(struct fs *fs, const struct op *op, struct lock_ticket *re
         return r;
 }
 
-static void return_ticket(struct fs *fs, const struct op *op, const struct lock_ticket *ticket) {
-        lock_budget_finish(fs->lock_budget, shared_state_read(fs->config.state), op, ticket);
+static void return_ticket(struct fs *fs, const struct op *op, const struct lock_reservation *reservation) {
+        lock_budget_finish(fs->lock_budget, shared_state_read(fs->config.state), op, reservation);
         shared_state_done_read(fs->config.state);
 }
 
@@ -41,7 +41,7 @@ static void doubt(struct fs *fs) {
 static void unlock_done(struct flight *f, const struct op_result *r) {
         uint64_t ino = f->op.unlock.ino, owner = f->op.unlock.owner;
         bool flock = f->op.unlock.flags & LOCK_WHOLE;
-        return_ticket(f->fs, &f->op, &f->ticket);
+        return_ticket(f->fs, &f->op, &f->reservation);
         if (r->error < 0 && r->error != -ENOLCK)
                 doubt(f->fs);
         if (!held_here(f->fs, ino, owner, flock))
@@ -50,9 +50,9 @@ static void unlock_done(struct flight *f, const struct op_result *r) {
                 gate_pass(f->gate);
 }
 
-/* Behind everything that was written to the file before. g: waits for it; NULL: nobody does. ticket: may be NULL. */
+/* Behind everything that was written to the file before. g: waits for it; NULL: nobody does. reservation: may be NULL. */
 static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g,
-                      const struct lock_ticket *ticket) {
+                      const struct lock_reservation *reservation) {
         static const struct fs_caller nobody;
         struct fs *fs = n->fs;
         struct flight *f = flight_new(fs, n, &nobody, OP_UNLOCK, NULL);
@@ -63,8 +63,8 @@ static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t s
         f->op.unlock.end = end;
         f->finish = unlock_done;
         f->gate = g;
-        if (ticket)
-                f->ticket = *ticket;
+        if (reservation)
+                f->reservation = *reservation;
         if (g)
                 (void)atomic_fetch_add(&g->count, 1);
         (void)atomic_fetch_add(&fs->unlocks, 1);
@@ -187,9 +187,9 @@ static void request_answer(struct lock_request *q, errint_t error) {
         if (!request_take(q, error))
                 return;
         waiting_remove(q->fs, &q->w);
-        return_ticket(q->fs, &q->op, &q->ticket);
-        if (error == -EAGAIN && q->ticket.must_not_wait)
-                error = fs_refuse(q->fs, q->ticket.exhausted, q->op.caller.uid);
+        return_ticket(q->fs, &q->op, &q->reservation);
+        if (error == -EAGAIN && q->reservation.must_not_wait)
+                error = fs_refuse(q->fs, q->reservation.exhausted, q->op.caller.uid);
         if (error == 0)
                 owner_mark(q->fs, q->op.lock.ino, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE, OWNER_HELD);
         reply_err(q->w.reply, error);
@@ -328,7 +328,7 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         q->op.lock.start = start;
         q->op.lock.end = end;
         uint64_t queued = locks_take_resumed(fs, r->unique);
-        errint_t error = admit(fs, &q->op, &q->ticket);
+        errint_t error = admit(fs, &q->op, &q->reservation);
         if (error < 0) {
                 if (queued != 0)
                         doubt(fs);
@@ -336,7 +336,7 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
                 r->ops->err(r, error);
                 return;
         }
-        if (q->ticket.must_not_wait)
+        if (q->reservation.must_not_wait)
                 q->op.lock.flags &= ~(uint32_t)LOCK_WAIT;
         q->w.reply = r;
         q->w.unique = r->unique;
@@ -376,9 +376,9 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         const struct op op = {.kind = OP_UNLOCK,
                               .caller.uid = c->uid,
                               .unlock = {.ino = h->node->ino, .owner = owner, .flags = flags, .start = start, .end = end}};
-        struct lock_ticket ticket = {0};
+        struct lock_reservation reservation = {0};
         bool flock = flags & LOCK_WHOLE, held = held_here(fs, h->node->ino, owner, flock);
-        errint_t error = held ? admit(fs, &op, &ticket) : 0; /* it may split a range in two */
+        errint_t error = held ? admit(fs, &op, &reservation) : 0; /* it may split a range in two */
         bool all = start == 0 && end >= INT64_MAX;
         if (error == 0 && (all || !held)) /* else unlock_done sees whether a range is left */
                 owner_mark(fs, h->node->ino, owner, flock, OWNER_FREE);
@@ -389,7 +389,7 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         struct gate *g = gate_new(fs, r, finish_unlock);
         mapping_unlocked(h->node);
         (void)node_flush(h->node); /* whoever locks it next sees what was written */
-        unlock_go(h->node, owner, flags, start, end, g, &ticket);
+        unlock_go(h->node, owner, flags, start, end, g, &reservation);
         gate_pass(g);
 }
 

@@ -95,14 +95,14 @@ static errint_t charge(struct flight *f) {
         struct lock_owner self = {.owner = MAPPING_OWNER};
         backend_of(fs)->self(backend_of(fs)->ctx, &self.node, &self.incarnation);
         const struct state *s = shared_state_read(fs->config.state);
-        errint_t r = lock_budget_admit(fs->lock_budget, s, &self, &f->op, &f->ticket);
+        errint_t r = lock_budget_admit(fs->lock_budget, s, &self, &f->op, &f->reservation);
         shared_state_done_read(fs->config.state);
         return r;
 }
 
 static void recount(struct flight *f) {
         const struct state *s = shared_state_read(f->fs->config.state);
-        lock_budget_finish(f->fs->lock_budget, s, &f->op, &f->ticket);
+        lock_budget_finish(f->fs->lock_budget, s, &f->op, &f->reservation);
         shared_state_done_read(f->fs->config.state);
 }
 
@@ -280,7 +280,7 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
         flight_go(f);
 }
 
-static void claimed_unasked(struct flight *f, const struct op_result *r) {
+static void background_claim_done(struct flight *f, const struct op_result *r) {
         struct mapping *m = &f->node->mapping;
         recount(f);
         if (f->op.lock.end != MAPPING_STORED)
@@ -296,7 +296,7 @@ static void claimed_unasked(struct flight *f, const struct op_result *r) {
 static struct flight *background_claim(struct node *n, uint64_t end, uint32_t uid) {
         struct flight *f = claim_flight(n, OP_LOCK, end, uid, NULL);
         f->prepare = charge;
-        f->finish = claimed_unasked;
+        f->finish = background_claim_done;
         return f;
 }
 
@@ -504,7 +504,7 @@ static void block_if_abandoned(struct node *n) {
         node_pump(n);
 }
 
-static void note_stores(struct node *n) {
+static void record_stores(struct node *n) {
         if (mapping_of(n).direct == 0)
                 return;
         struct claim c = claim_of(n->fs, n->ino);
@@ -522,7 +522,7 @@ void mapping_changed(struct fs *fs, const struct change_set *changes) {
                 CLEANUP(node_unrefp)
                 struct node *n = c->kind == CHANGE_CONTENT ? node_find(fs, c->ino) : NULL;
                 if (n)
-                        note_stores(n);
+                        record_stores(n);
         }
         for (size_t i = 0; i < changes->n_locks; i++) {
                 const struct lock_event *e = &changes->locks[i];

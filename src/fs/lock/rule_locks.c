@@ -4,13 +4,13 @@
 #include "core/rule.h"
 #include "internal.h"
 
-struct sighting {
+struct observation {
         uint64_t ino, renewed, at_ms;
 };
 
 struct rule_locks {
         pthread_mutex_t lock; /* protects the rest */
-        GHashTable *seen;     /* of struct sighting, by ino */
+        GHashTable *seen;     /* of struct observation, by ino */
         uint64_t start_seq, start_ms;
 };
 
@@ -32,8 +32,8 @@ static uint64_t now_ms(struct fs *fs) {
         return backend_of(fs)->monotonic_ms(backend_of(fs)->ctx);
 }
 
-static void remember(struct rule_locks *l, struct sighting what) {
-        struct sighting *s = NEW(struct sighting);
+static void remember(struct rule_locks *l, struct observation what) {
+        struct observation *s = NEW(struct observation);
 
         *s = what;
         (void)g_hash_table_add(l->seen, s);
@@ -60,7 +60,7 @@ void rule_locks_changed(struct fs *fs, const struct change_set *changes, uint64_
                 uint64_t now = c->renews_lock ? now_ms(fs) : 0;
                 (void)pthread_mutex_lock(&l->lock);
                 if (c->renews_lock)
-                        remember(l, (struct sighting){c->ino, seq, now});
+                        remember(l, (struct observation){c->ino, seq, now});
                 else
                         (void)g_hash_table_remove(l->seen, &c->ino);
                 (void)pthread_mutex_unlock(&l->lock);
@@ -73,13 +73,13 @@ static uint64_t unchanged_since_ms(struct rule_locks *l, uint64_t ino, uint64_t 
         uint64_t since = now;
 
         (void)pthread_mutex_lock(&l->lock);
-        const struct sighting *s = g_hash_table_lookup(l->seen, &ino);
+        const struct observation *s = g_hash_table_lookup(l->seen, &ino);
         if (s && s->renewed == renewed)
                 since = s->at_ms;
         else if (!s && renewed > 0 && renewed <= l->start_seq)
                 since = l->start_ms;
         else
-                remember(l, (struct sighting){ino, renewed, now});
+                remember(l, (struct observation){ino, renewed, now});
         (void)pthread_mutex_unlock(&l->lock);
         return since;
 }

@@ -116,7 +116,7 @@ static bool can_be_local(struct fs *fs, struct tree *t, const struct op *op) {
         return temp_dir_exists(t, dir) && temp_in_tree(t, dir, op->create.name) == 0 &&
                !temp_review(fs, t, temp_by_name(fs, dir, op->create.name)) &&
                fs->temps->all.length < LIMIT_TEMP_FILES && inode_room(fs, t, op->create.uid) == 0 &&
-               quota_fits(fs, t, op) == 0 && !rule_claims_name(t, dir, op->create.name);
+               quota_fits(fs, t, op) == 0 && !rule_name_is_unique(t, dir, op->create.name);
 }
 
 static struct temp *create_local(struct flight *f, struct tree *t, uint64_t ino) {

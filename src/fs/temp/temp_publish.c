@@ -13,7 +13,7 @@ static errint_t prepare(struct flight *f) {
 static void applied(struct flight *f, struct state *s, const struct op_result *r) {
         atomic_store(&f->node->temp.in_doubt, false); /* no earlier operation comes after it */
         if (r->error == 0 && !atomic_load(&f->node->gone))
-                temp_landed(f->temp, s->tree);
+                temp_entered_tree(f->temp, s->tree);
 }
 
 /* Trying again does not help until a limit is raised or something is removed. */
@@ -36,7 +36,7 @@ static struct outcome conclude(struct flight *f, struct state *s, errint_t error
         struct outcome o = {0};
 
         if (e->state == TEMP_LOCAL && (error == 0 || !tree_is_orphan(s->tree, f->node->ino)))
-                temp_landed(e, s->tree);
+                temp_entered_tree(e, s->tree);
         bool local = e->state == TEMP_LOCAL && temp_dir_exists(s->tree, e->key.dir);
         if (local && error == -EIO)
                 atomic_store(&f->node->temp.in_doubt, true);
@@ -52,7 +52,7 @@ static struct outcome conclude(struct flight *f, struct state *s, errint_t error
                 o.newly_refused = is_refusal(error) && error != e->failure;
                 e->failure = error;
                 e->not_before_ms = now_ms + ((uint64_t)TEMP_RETRY_MS << e->refusals);
-                e->refusals = is_refusal(error) ? MIN_OF(e->refusals + 1, TEMP_BACK_OFF) : 0;
+                e->refusals = is_refusal(error) ? MIN_OF(e->refusals + 1, TEMP_BACKOFF_DOUBLINGS) : 0;
         }
         if (o.set_aside)
                 e->not_before_ms = now_ms + TEMP_ASIDE_MS;

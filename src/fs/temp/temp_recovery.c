@@ -8,7 +8,7 @@ void temp_changed(struct fs *fs, const struct change_set *changes) {
                 struct tree *t = temp_lock(fs)->tree;
                 struct temp *e = temp_by_ino(fs, changes->items[i].ino);
                 if (e && e->state == TEMP_LOCAL) {
-                        temp_landed(e, t);
+                        temp_entered_tree(e, t);
                         (void)temp_review(fs, t, e);
                 }
                 temp_unlock(fs);
@@ -36,17 +36,17 @@ static void follow(struct fs *fs, struct temp *e, const struct tree *now, uint64
         if (!n->pinned || e->key.dir >= lost_ino) {
                 if (e->state == TEMP_LOCAL)
                         e->loss = "it was created in a history that the cluster discarded";
-                temp_set_state(e, now, TEMP_OVER);
+                temp_set_state(e, now, TEMP_DONE);
                 if (temp_by_ino(fs, n->ino) == e)
                         (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
         } else if (!tree_is_orphan(now, n->ino)) {
-                temp_landed(e, now);
+                temp_entered_tree(e, now);
         } else if (e->busy) { /* its operation is sent again, or fails */
                 temp_set_state(e, now, TEMP_LOCAL);
         }
 }
 
-/* The timer drops the entries that are over. */
+/* The timer drops the entries that are done. */
 void temp_replaced(struct fs *fs, const struct tree *now, uint64_t lost_ino) {
         memset(fs->temps->numbers, 0, sizeof(fs->temps->numbers));
         for (GList *l = fs->temps->all.head; l; l = l->next)

@@ -103,7 +103,7 @@ static bool is_unsettled(const struct temp *e) {
         return e && (e->busy || atomic_load(&e->node->temp.in_doubt));
 }
 
-static bool note_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
+static bool record_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                        uint32_t mode) {
         (void)cookie, (void)name, (void)len, (void)ino, (void)mode;
         *(bool *)ctx = true;
@@ -113,7 +113,7 @@ static bool note_entry(void *ctx, uint64_t cookie, const char *name, size_t len,
 static bool holds_temporary_files(struct attempt *a, uint64_t dir) {
         bool found = false;
 
-        temp_readdir(a->fs, a->state->tree, dir, 0, note_entry, &found);
+        temp_readdir(a->fs, a->state->tree, dir, 0, record_entry, &found);
         return found;
 }
 
@@ -128,7 +128,7 @@ static enum verdict decide_remove(struct attempt *a) {
         const struct request *q = &a->request;
         struct temp *e = find(a, q->parent, q->name);
 
-        if (q->kind == OP_RMDIR && e && e->state != TEMP_OVER)
+        if (q->kind == OP_RMDIR && e && e->state != TEMP_DONE)
                 return answer(a, -ENOTDIR);
         if (q->kind == OP_RMDIR)
                 return holds_temporary_files(

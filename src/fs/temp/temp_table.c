@@ -64,7 +64,7 @@ uint64_t temp_in_tree(const struct tree *t, uint64_t dir, struct op_name name) {
         return tree_lookup(t, dir, name.text, name.len, &ino) == 0 ? ino : 0;
 }
 
-static bool lies_aside(const struct temp *e, const struct tree *t) {
+static bool is_aside(const struct temp *e, const struct tree *t) {
         char buffer[LIMIT_NAME + 1];
         uint64_t ino = e->node->ino;
         return temp_in_tree(t, e->key.dir, temp_names_aside(e->key.name, ino, buffer)) == ino;
@@ -73,7 +73,7 @@ static bool lies_aside(const struct temp *e, const struct tree *t) {
 static bool is_visible(const struct temp *e, const struct tree *t) {
         if (e->state == TEMP_LOCAL)
                 return temp_dir_exists(t, e->key.dir);
-        return e->state == TEMP_ASIDE && lies_aside(e, t);
+        return e->state == TEMP_ASIDE && is_aside(e, t);
 }
 
 uint64_t temp_lookup(struct fs *fs, const struct tree *t, uint64_t dir, const char *name,
@@ -160,8 +160,8 @@ void temp_set_state(struct temp *e, const struct tree *t, enum temp_state state)
         (void)pthread_mutex_unlock(&n->lock);
 }
 
-void temp_landed(struct temp *e, const struct tree *t) {
-        temp_set_state(e, t, lies_aside(e, t) ? TEMP_ASIDE : TEMP_OVER);
+void temp_entered_tree(struct temp *e, const struct tree *t) {
+        temp_set_state(e, t, is_aside(e, t) ? TEMP_ASIDE : TEMP_DONE);
 }
 
 struct temp *temp_add(struct fs *fs, struct tree *t, uint64_t dir, struct op_name name,
@@ -188,7 +188,7 @@ void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
         bool unlinks = e->state == TEMP_LOCAL;
 
         PRE(!e->busy && !e->waiters);
-        temp_set_state(e, t, TEMP_OVER);
+        temp_set_state(e, t, TEMP_DONE);
         extract(fs->temps, e);
         if (temp_by_ino(fs, n->ino) == e)
                 (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
@@ -199,7 +199,7 @@ void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
 
 struct temp *temp_review(struct fs *fs, struct tree *t, struct temp *e) {
         if (e && e->state == TEMP_LOCAL && !tree_is_orphan(t, e->node->ino))
-                temp_landed(e, t);
+                temp_entered_tree(e, t);
         if (!e || e->busy || is_visible(e, t))
                 return e;
         if (e->state == TEMP_LOCAL)

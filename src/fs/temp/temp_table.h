@@ -7,13 +7,13 @@
 
 #define TEMP_NUMBERS  128u   /* inode numbers are reserved in batches of this size */
 #define TEMP_RETRY_MS 1000u  /* between attempts to publish */
-#define TEMP_BACK_OFF 6u     /* that doubles with each refusal, so many times at most */
+#define TEMP_BACKOFF_DOUBLINGS 6u     /* that doubles with each refusal, so many times at most */
 #define TEMP_ASIDE_MS 60000u /* how long the name leads to a closed file that was set aside */
 
 enum temp_state {
         TEMP_LOCAL,
         TEMP_ASIDE,
-        TEMP_OVER, /* it is in the tree, or lost; the entry only waits for its operation's answer */
+        TEMP_DONE, /* it is in the tree, or lost; the entry only waits for its operation's answer */
 };
 
 struct temp_key {
@@ -66,7 +66,7 @@ struct temp *temp_add(struct fs *fs, struct tree *t, uint64_t dir, struct op_nam
 void temp_move(struct fs *fs, struct temp *e, uint64_t dir, struct op_name name);
 void temp_drop(struct fs *fs, struct tree *t, struct temp *e);
 void temp_set_state(struct temp *e, const struct tree *t, enum temp_state state);
-void temp_landed(struct temp *e, const struct tree *t); /* the inode has entered the tree */
+void temp_entered_tree(struct temp *e, const struct tree *t); /* the inode has entered the tree */
 /* Drops the entry if it is idle and its name leads nowhere any more. Returns it, or NULL then. */
 struct temp *temp_review(struct fs *fs, struct tree *t, struct temp *e);
 struct temp *temp_by_name(struct fs *fs, uint64_t dir, struct op_name name);    /* any lock */

@@ -156,7 +156,7 @@ static void erase(struct dentries *d, struct entry *e) {
         (void)g_hash_table_remove(d->entries, e);
 }
 
-static void note_change(struct dentries *d, const struct key *key) {
+static void record_change(struct dentries *d, const struct key *key) {
         d->changed[key->hash % CHANGE_SLOTS] = ++d->clock;
 }
 
@@ -304,16 +304,16 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
                 erase(d, e);
 }
 
-void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t ino) {
+void dentries_mark_unsure(struct dentries *d, struct dentry_name name, uint64_t ino) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
         struct entry *e = find(d, &key);
-        note_change(d, &key);
+        record_change(d, &key);
         if (e && e->value.ino == ino)
                 e->value.unsure = true;
 }
 
-void dentries_placed(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp) {
+void dentries_confirm(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp) {
         LOCK_SCOPE(d);
         for (GList *l = d->directories.head, *next; l; l = next) {
                 struct entry *e = l->data;
@@ -354,14 +354,14 @@ void dentries_assume(struct dentries *d, struct dentry_name name, struct dentry_
         put_unsure(d, &listing);
         if (to)
                 put_unsure(d, to);
-        note_change(d, &key);
+        record_change(d, &key);
         d->assumed = d->clock;
 }
 
 void dentries_changed(struct dentries *d, struct dentry_name name, dentries_fn stale, void *ctx) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
-        note_change(d, &key);
+        record_change(d, &key);
         const struct entry *e = find(d, &key);
         const struct key *to = e ? renamed_to(d, &key) : NULL;
         report(e, stale, ctx);
@@ -475,7 +475,7 @@ struct dentry_name dentries_op_name(const struct dentry_op *op) {
 
 /* Gives `key` the value of an entry, or none. Lookups under way are about the old entry. */
 static void assign(struct dentries *d, const struct key *key, const struct dentry_value *value) {
-        note_change(d, key);
+        record_change(d, key);
         if (value)
                 put(d, key, *value);
         else

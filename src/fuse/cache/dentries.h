@@ -68,11 +68,11 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
 
 /* The old name of the moved directory `ino` was invalidated. The kernel may have kept it, and
  * replies under way must not renew it. */
-void dentries_doubt(struct dentries *d, struct dentry_name name, uint64_t ino);
+void dentries_mark_unsure(struct dentries *d, struct dentry_name name, uint64_t ino);
 
 /* A call that began at `stamp` has found the directory `ino` under `name`. So the kernel has it
  * under no other name that is older; those become unsure. */
-void dentries_placed(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp);
+void dentries_confirm(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp);
 
 /* Callbacks run under the table's lock. */
 typedef void (*dentries_fn)(void *ctx, struct dentry_name name, struct dentry_value value);

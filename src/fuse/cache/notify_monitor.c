@@ -9,16 +9,16 @@
 #include <signal.h>
 
 #define MONITOR_NS      UINT64_C(2000000)
-#define MONITOR_MAX_NS  UINT64_C(50000000)  /* a longer gap between two looks counts as this much */
+#define MONITOR_MAX_NS  UINT64_C(50000000)  /* a longer gap between two checks counts as this much */
 #define SUSPECT_NS      UINT64_C(10000000)  /* a paused request may be what blocks the directory */
 #define FIRST_NS        UINT64_C(100000000) /* the same, where nodes have not collided */
 #define APPLIED_NS      UINT64_C(1000000000) /* a reply is taken as applied by then */
-#define WORKING_NS      UINT64_C(500000000)  /* after a request, the herald counts as at work */
+#define HERALD_BUSY_NS      UINT64_C(500000000)  /* after a request, the herald counts as busy */
 #define REPLAY_SLOWDOWN 10u
 #define PAUSED_MAX_NS   UINT64_C(5000000000) /* any paused request is restarted after this */
 
 /* What the monitor knows of a lane while it does not hold the lock. */
-struct view {
+struct lane_snapshot {
         uint64_t dir;
         const struct slot *slot;
         uint64_t running_ns;     /* for how long the slot has been at its task */
@@ -27,9 +27,9 @@ struct view {
         bool awaited, paused, wants_pause, replays;
 };
 
-static struct view view_of(const struct notify *n, const struct lane *lane, uint64_t now) {
+static struct lane_snapshot snapshot_of(const struct notify *n, const struct lane *lane, uint64_t now) {
         const struct task *first = lane->tasks.head;
-        struct view v = {.dir = lane->dir,
+        struct lane_snapshot v = {.dir = lane->dir,
                          .slot = lane->slot,
                          .running_ns = lane->slot ? now - lane->slot->started_ns : 0,
                          .awaited = lane->awaited > 0,
@@ -52,7 +52,7 @@ static bool is_blocked(const struct slot *s) {
         return s && atomic_load(&s->sending) && thread_state(s->stat_fd) != 'R';
 }
 
-static bool needs_pause(struct notify *n, const struct view *v) {
+static bool needs_pause(struct notify *n, const struct lane_snapshot *v) {
         if (v->wants_pause && v->waited_ns < atomic_load(&n->patience_ns) &&
             retries_running(n->edge->retries, v->dir, notify_now_ns()) &&
             !edge_req_holds(n->edge, v->dir))
@@ -170,7 +170,7 @@ static errint_t revalidate_lane(struct notify *n, uint64_t dir, bool last_try) {
 }
 
 /* A suspect may hold the lock that the invalidation waits for. */
-static void unblock(struct notify *n, const struct view *v, struct pause_suspects suspects,
+static void unblock(struct notify *n, const struct lane_snapshot *v, struct pause_suspects suspects,
                     uint64_t now) {
         errint_t r = revalidate_lane(n, v->dir, suspects.last_try);
         /* A restarted call revalidates every name, which is a risk beside a move. Where nodes have
@@ -182,7 +182,7 @@ static void unblock(struct notify *n, const struct view *v, struct pause_suspect
 }
 
 /* Whoever holds the lock now got it after the kernel had applied all earlier replies. */
-static bool note_holder(struct notify *n, uint64_t dir) {
+static bool check_holder(struct notify *n, uint64_t dir) {
         uint64_t now = notify_now_ns(), stamp = dentries_last_stamp(n->edge->dentries);
         if (!edge_req_holds(n->edge, dir))
                 return false;
@@ -195,11 +195,11 @@ static bool note_holder(struct notify *n, uint64_t dir) {
         return true;
 }
 
-static bool herald_works(const struct notify *n) {
-        return atomic_load(&n->edge->replay.asked_ns) + WORKING_NS > notify_now_ns();
+static bool herald_is_busy(const struct notify *n) {
+        return atomic_load(&n->edge->replay.asked_ns) + HERALD_BUSY_NS > notify_now_ns();
 }
 
-static void check_paused(struct notify *n, const struct view *v) {
+static void check_paused(struct notify *n, const struct lane_snapshot *v) {
         struct pause_suspects suspects = pause_suspects(n->edge->pauses, v->dir);
         uint64_t now = notify_now_ns();
         bool suspect = suspects.since_ns != 0 && suspects.since_ns + SUSPECT_NS <= now;
@@ -207,30 +207,30 @@ static void check_paused(struct notify *n, const struct view *v) {
                 probe_lane(n, v->dir);
         else if (suspect && v->running_ns >= SUSPECT_NS && is_blocked(v->slot))
                 unblock(n, v, suspects, now);
-        if (now - n->request_seen_ns >= PAUSED_MAX_NS && !(v->replays && herald_works(n)))
+        if (now - n->request_seen_ns >= PAUSED_MAX_NS && !(v->replays && herald_is_busy(n)))
                 pause_restart(n->edge->pauses, v->dir, now - PAUSED_MAX_NS, PAUSE_ALL);
 }
 
-/* The lock is held, and released while the kernel and the requests are looked at. Returns whether
+/* The lock is held, and released while the kernel and the requests are examined. Returns whether
  * a directory is locked that a replay needs. */
 static bool check_lanes(struct notify *n) {
         bool blocked = false;
-        g_autoptr(GArray) views = g_array_new(FALSE, FALSE, sizeof(struct view));
+        g_autoptr(GArray) snapshots = g_array_new(FALSE, FALSE, sizeof(struct lane_snapshot));
         uint64_t now = notify_watched_ns(n);
         for (const GList *l = n->lane_order.head; l; l = l->next) {
                 const struct lane *lane = l->data;
-                struct view v = view_of(n, lane, now);
+                struct lane_snapshot v = snapshot_of(n, lane, now);
                 if (v.awaited || v.paused)
-                        g_array_append_val(views, v);
+                        g_array_append_val(snapshots, v);
                 if (!lane->slot && name_is_ready(n, lane->tasks.head))
                         (void)pthread_cond_signal(&n->name_work); /* a replay may have timed out */
         }
         (void)pthread_mutex_unlock(&n->lock);
-        if (views->len > 0 && edge_req_holds(n->edge, 0))
+        if (snapshots->len > 0 && edge_req_holds(n->edge, 0))
                 n->request_seen_ns = notify_now_ns();
-        for (guint i = 0; i < views->len; i++) {
-                const struct view *v = &g_array_index(views, struct view, i);
-                bool held = note_holder(n, v->dir);
+        for (guint i = 0; i < snapshots->len; i++) {
+                const struct lane_snapshot *v = &g_array_index(snapshots, struct lane_snapshot, i);
+                bool held = check_holder(n, v->dir);
                 if (needs_pause(n, v))
                         pause_lane(n, v->dir);
                 if (v->paused && !held)
@@ -242,7 +242,7 @@ static bool check_lanes(struct notify *n) {
 }
 
 /* Nothing counts as late because the whole machine did not run. */
-static uint64_t look(struct notify *n, uint64_t last) {
+static uint64_t sample_clock(struct notify *n, uint64_t last) {
         uint64_t now = notify_now_ns();
         if (last != 0 && now - last > MONITOR_MAX_NS)
                 (void)atomic_fetch_add(&n->lost_ns, now - last - MONITOR_MAX_NS);
@@ -251,7 +251,7 @@ static uint64_t look(struct notify *n, uint64_t last) {
 
 /* Giving a replay up can detach mounts, so one that will come is waited for much longer. */
 static void advance_replay_clock(struct notify *n, uint64_t passed_ns, bool blocked) {
-        n->replay_clock_ns += blocked || herald_works(n) ? passed_ns / REPLAY_SLOWDOWN : passed_ns;
+        n->replay_clock_ns += blocked || herald_is_busy(n) ? passed_ns / REPLAY_SLOWDOWN : passed_ns;
 }
 
 void *notify_monitor_main(void *arg) {
@@ -269,7 +269,7 @@ void *notify_monitor_main(void *arg) {
                         continue;
                 }
                 uint64_t before = last;
-                last = look(n, last);
+                last = sample_clock(n, last);
                 n->monitor_hurries = false;
                 bool blocked = check_lanes(n);
                 if (before != 0 && before < last)

@@ -175,7 +175,7 @@ static bool invalidate(struct notify *n, struct slot *slot, struct task *t) {
             dentry_name_equal(name, dentry_listing(name.dir)))
                 dentries_remove(n->edge->dentries, name, cached.stamp);
         if (moved)
-                dentries_doubt(n->edge->dentries, name, cached.ino);
+                dentries_mark_unsure(n->edge->dentries, name, cached.ino);
         return true;
 }
 

@@ -167,16 +167,16 @@ void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns) {
         (void)pthread_mutex_unlock(&p->lock);
 }
 
-static bool is_chosen(const struct held *h, enum pause_whom whom) {
-        return whom == PAUSE_ALL || (h->suspect && (!is_last_try(h) || whom == PAUSE_SUSPECTS));
+static bool is_chosen(const struct held *h, enum pause_selection selection) {
+        return selection == PAUSE_ALL || (h->suspect && (!is_last_try(h) || selection == PAUSE_SUSPECTS));
 }
 
 /* The least risk among the chosen requests. */
-static enum retry_risk least_risk(const struct paused *d, enum pause_whom whom) {
-        enum retry_risk least = RETRY_NEEDLESS;
+static enum retry_risk least_risk(const struct paused *d, enum pause_selection selection) {
+        enum retry_risk least = RETRY_NOT_HOLDER;
         for (const GList *l = d->held.head; l; l = l->next) {
                 const struct held *h = l->data;
-                if (is_chosen(h, whom) && h->pid != 0)
+                if (is_chosen(h, selection) && h->pid != 0)
                         least = MIN_OF(least, h->risk);
         }
         return least;
@@ -184,20 +184,20 @@ static enum retry_risk least_risk(const struct paused *d, enum pause_whom whom) 
 
 /* A call that the restart may fail is chosen late, and only if no other can be the one that holds
  * the lock. It is never let through: it may be a new path walk, which would use the stale name. */
-static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pause_whom whom,
+static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pause_selection selection,
                  GQueue *ready) {
-        static const uint64_t patience_ns[] = {
-                [RETRY_SECOND] = UINT64_C(100000000), [RETRY_NEEDLESS] = UINT64_C(500000000)};
+        static const uint64_t min_wait_ns[] = {
+                [RETRY_SECOND] = UINT64_C(100000000), [RETRY_NOT_HOLDER] = UINT64_C(500000000)};
         uint64_t now = env_monotonic_ns(env_system()), restarted_ns = d->restarted_ns;
         bool anonymous_due = now - p->anonymous_ns >= ANONYMOUS_NS;
-        enum retry_risk least = least_risk(d, whom);
+        enum retry_risk least = least_risk(d, selection);
         for (GList *l = d->held.head, *next; l; l = next) {
                 struct held *h = l->data;
                 next = l->next;
                 uint64_t waited_ns = now - MAX_OF(h->since_ns, restarted_ns);
                 bool due = h->pid == 0 ? anonymous_due
-                                       : h->risk == least && waited_ns >= patience_ns[least];
-                if (h->since_ns > before_ns || !is_chosen(h, whom) || !due)
+                                       : h->risk == least && waited_ns >= min_wait_ns[least];
+                if (h->since_ns > before_ns || !is_chosen(h, selection) || !due)
                         continue;
                 h->error = -ESTALE;
                 d->restarted_ns = now;
@@ -209,12 +209,12 @@ static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pa
         }
 }
 
-void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_whom whom) {
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_selection selection) {
         GQueue ready = G_QUEUE_INIT;
         (void)pthread_mutex_lock(&p->lock);
         struct paused *d = g_hash_table_lookup(p->dirs, &dir);
         if (d)
-                take(p, d, before_ns, whom, &ready);
+                take(p, d, before_ns, selection, &ready);
         (void)pthread_mutex_unlock(&p->lock);
         answer_all(&ready);
 }

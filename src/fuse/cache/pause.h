@@ -42,7 +42,7 @@ struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir);
 void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns);
 
 /* Each includes the one before. */
-enum pause_whom { PAUSE_FIRST_TRIES, PAUSE_SUSPECTS, PAUSE_ALL };
+enum pause_selection { PAUSE_FIRST_TRIES, PAUSE_SUSPECTS, PAUSE_ALL };
 /* Answers requests that have waited since `before_ns` with ESTALE. The kernel then releases its
  * locks and repeats the call, but only once. */
-void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_whom whom);
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_selection selection);

@@ -52,7 +52,7 @@ enum retry_risk retries_held(struct retries *r, uint64_t dir, int32_t pid, uint6
         (void)pthread_mutex_lock(&r->lock);
         struct retry *t = find(r, pid, now_ns);
         if (t) {
-                risk = t->was_held || t->looked_ns != 0 ? RETRY_SECOND : RETRY_NEEDLESS;
+                risk = t->was_held || t->looked_ns != 0 ? RETRY_SECOND : RETRY_NOT_HOLDER;
                 t->was_held = true;
         }
         for (t = r->all; t < r->all + RETRIES_MAX; t++) /* also one that has expired meanwhile */
@@ -60,7 +60,7 @@ enum retry_risk retries_held(struct retries *r, uint64_t dir, int32_t pid, uint6
                         t->walks_ns = 0;
         const struct opened *o = &r->opened[(uint32_t)pid % OPENED_SLOTS];
         if (pid != 0 && o->pid == pid && o->dir == dir)
-                risk = RETRY_NEEDLESS;
+                risk = RETRY_NOT_HOLDER;
         (void)pthread_mutex_unlock(&r->lock);
         return risk;
 }
@@ -132,7 +132,7 @@ static bool is_walking(const struct retry *t, uint64_t now_ns) {
 /* Before its lookup it is either walking or held in a pause. */
 static bool is_running(const struct retry *t, uint64_t now_ns) {
         if (t->looked_ns != 0)
-                return now_ns < t->looked_ns + RETRY_REST_NS;
+                return now_ns < t->looked_ns + RETRY_FINISH_NS;
         return now_ns < t->restarted_ns + RETRY_NS && (t->walks_ns == 0 || is_walking(t, now_ns));
 }
 

@@ -41,7 +41,7 @@ void difference_begin(struct repl *r) {
         repl_log(r, 6, "catching up with node %u by difference, to %" PRIu64, r->members[c->donor].id.node, c->begin.pos.seq);
         want(c, OBJECT_SESSIONS, 0, 0);
         want(c, OBJECT_CLUSTERLOG, 0, 0);
-        if (r->members[c->donor].claim)
+        if (r->members[c->donor].election_info)
                 want(c, OBJECT_LINEAGE, 0, 0);
         if (c->begin.height == 0)
                 want(c, OBJECT_LEAF, 0, 0);

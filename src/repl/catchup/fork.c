@@ -81,7 +81,7 @@ static void add_mark(struct fork_side *side, const struct lineage_mark *m,
                 side->first_ino = m->first_ino;
         if (shared) { /* the other side has the first of these changes */
                 uint64_t after = MIN_OF(shared->latest_ns + 1, m->latest_ns);
-                span.from_ns = MAX_OF(span.from_ns, after - MIN_OF(after, m->setback_ns));
+                span.from_ns = MAX_OF(span.from_ns, after - MIN_OF(after, m->clock_step_back_ns));
         }
         fork_add_span(side, &span);
 }
@@ -92,7 +92,7 @@ struct stamps {
         uint64_t ahead_ns;              /* the oldest that the other side has not reached */
 };
 
-static bool note_stamp(void *ctx, const struct tree_inode_state *inode) {
+static bool compare_ctime(void *ctx, const struct tree_inode_state *inode) {
         struct stamps *x = ctx;
         uint64_t time = lineage_time_ns(inode->attr.ctime);
         struct attr other;
@@ -114,7 +114,7 @@ static void add_unmarked(struct fork *f, struct fork_side *side, const struct st
         const struct lineage *l = &side->state->lineage;
         struct stamps x = {.other = other, .ahead_ns = UINT64_MAX};
 
-        tree_each_inode(side->state->tree, 0, note_stamp, &x);
+        tree_each_inode(side->state->tree, 0, compare_ctime, &x);
         f->shared_ino = MAX_OF(f->shared_ino, x.shared_ino + 1);
         fork_add_span(side, &(struct fork_span){.from_ns = MIN_OF(x.shared_ns + 1, x.ahead_ns),
                                                 .to_ns = UINT64_MAX,

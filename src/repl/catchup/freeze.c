@@ -84,7 +84,7 @@ bool freeze_copy(struct freeze *f, const struct state *s, uint64_t adopted, uint
 
 void freeze_note(struct freeze *f, const struct tree *t, const struct change_set *changes) {
         if (f->stage == STAGE_WALK)
-                treecopy_note(f->treecopy, t, changes);
+                treecopy_record(f->treecopy, t, changes);
 }
 
 bool freeze_is_current(const struct freeze *f, const struct state *s) {

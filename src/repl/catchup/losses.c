@@ -7,7 +7,7 @@
 #define FIRST_COOKIE 2u /* behind "." and ".." */
 
 /* A path, with what each side has there. */
-struct place {
+struct path_pair {
         size_t parent;    /* index into the walk's directories */
         const char *name; /* borrowed from a tree */
         size_t name_len;
@@ -20,33 +20,33 @@ struct place {
 struct walk {
         const struct fork *fork;
         const struct tree *ours, *theirs;
-        struct place *dirs; /* the root comes first */
+        struct path_pair *dirs; /* the root comes first */
         size_t n_dirs, current;
-        struct place *links; /* every name of our inodes that have several */
+        struct path_pair *links; /* every name of our inodes that have several */
         size_t n_links;
         struct discarded *list;
 };
 
-static void push_place(struct place **places, size_t *count, const struct place *p) {
+static void push_pair(struct path_pair **pairs, size_t *count, const struct path_pair *p) {
         size_t n = (*count)++;
 
         if ((n & (n - 1)) == 0)
-                *places = xrealloc(*places, (n ? 2 * n : 1) * sizeof(**places));
-        (*places)[n] = *p;
+                *pairs = xrealloc(*pairs, (n ? 2 * n : 1) * sizeof(**pairs));
+        (*pairs)[n] = *p;
 }
 
-static void push_dir(struct walk *w, const struct place *p) {
-        push_place(&w->dirs, &w->n_dirs, p);
+static void push_dir(struct walk *w, const struct path_pair *p) {
+        push_pair(&w->dirs, &w->n_dirs, p);
 }
 
-static char *path_of(const struct walk *w, const struct place *p) {
+static char *path_of(const struct walk *w, const struct path_pair *p) {
         size_t len = 0;
 
-        for (const struct place *q = p; q->name; q = &w->dirs[q->parent])
+        for (const struct path_pair *q = p; q->name; q = &w->dirs[q->parent])
                 len += 1 + q->name_len;
         char *path = xcalloc(len + 2, 1);
         path[0] = '/';
-        for (const struct place *q = p; q->name; q = &w->dirs[q->parent]) {
+        for (const struct path_pair *q = p; q->name; q = &w->dirs[q->parent]) {
                 len -= q->name_len;
                 memcpy(path + len, q->name, q->name_len);
                 path[--len] = '/';
@@ -79,12 +79,12 @@ static struct enc xattrs_of(const struct tree *t, const struct attr *attr) {
         return e;
 }
 
-static bool is_contested(const struct walk *w, const struct place *p) {
+static bool is_contested(const struct walk *w, const struct path_pair *p) {
         return p->theirs.ino != 0 && fork_changed(&w->fork->theirs, &p->theirs);
 }
 
 /* The kind of operation that would make their version ours; OP_NOTHING if they are equal. */
-static enum op_kind difference(const struct walk *w, const struct place *p) {
+static enum op_kind difference(const struct walk *w, const struct path_pair *p) {
         const struct attr *a = &p->ours, *b = &p->theirs;
 
         if ((a->mode & S_IFMT) != (b->mode & S_IFMT) || a->rdev != b->rdev)
@@ -122,7 +122,7 @@ static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind,
         return item;
 }
 
-static void add_entry(struct walk *w, struct place *p, enum op_kind operation,
+static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operation,
                       const struct fork_span *span) {
         struct discarded_item *item = add_item(w, DISCARDED_ENTRY, path_of(w, p), operation, span);
         struct enc xattrs = xattrs_of(w->ours, &p->ours);
@@ -156,7 +156,7 @@ static void add_parents(struct walk *w, const struct fork_span *span) {
                 add_entry(w, &w->dirs[missing[--n]], OP_CREATE, span);
 }
 
-static void compare(struct walk *w, struct place *p, const struct fork_span *span) {
+static void compare(struct walk *w, struct path_pair *p, const struct fork_span *span) {
         enum op_kind operation = span || w->fork->ours.estimated ? difference(w, p) : OP_NOTHING;
 
         if (operation == OP_NOTHING)
@@ -165,12 +165,12 @@ static void compare(struct walk *w, struct place *p, const struct fork_span *spa
         add_entry(w, p, operation, span);
 }
 
-static bool name_touched(const struct walk *w, const struct attr *dir, const struct place *p) {
+static bool name_touched(const struct walk *w, const struct attr *dir, const struct path_pair *p) {
         return p->name && fork_touched(w->fork, touch_key_name(dir->ino, p->name, p->name_len));
 }
 
 /* A new ctime alone may come from an entry of the directory, or from another hard link. */
-static const struct fork_span *changed_by(const struct walk *w, const struct place *p) {
+static const struct fork_span *changed_by(const struct walk *w, const struct path_pair *p) {
         const struct fork_span *span = fork_changed(&w->fork->ours, &p->ours);
 
         if (span && fork_tracks(w->fork, &p->ours) &&
@@ -183,8 +183,8 @@ static const struct fork_span *changed_by(const struct walk *w, const struct pla
 static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                        uint32_t mode) {
         struct walk *w = ctx;
-        const struct place *dir = &w->dirs[w->current];
-        struct place p = {.parent = w->current,
+        const struct path_pair *dir = &w->dirs[w->current];
+        struct path_pair p = {.parent = w->current,
                           .name = name,
                           .name_len = len,
                           .ours = attr_of(w->ours, ino),
@@ -200,15 +200,15 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
                 p.moved = span;
         compare(w, &p, span ? span : p.moved);
         if (!S_ISDIR(mode) && p.ours.nlink > 1)
-                push_place(&w->links, &w->n_links, &p);
+                push_pair(&w->links, &w->n_links, &p);
         if (S_ISDIR(mode) || (S_ISDIR(p.theirs.mode) && (p.moved || w->fork->ours.estimated)))
                 push_dir(w, &p);
         return true;
 }
 
 /* A path that only they have: did we remove it, or did they add it? */
-static const struct fork_span *removed_by(const struct walk *w, const struct place *p) {
-        const struct place *dir = &w->dirs[p->parent];
+static const struct fork_span *removed_by(const struct walk *w, const struct path_pair *p) {
+        const struct path_pair *dir = &w->dirs[p->parent];
         struct attr elsewhere = attr_of(w->ours, p->theirs.ino);
         const struct fork_span *span =
                 dir->moved ? dir->moved : fork_changed(&w->fork->ours, &dir->ours);
@@ -232,7 +232,7 @@ static const struct fork_span *removed_by(const struct walk *w, const struct pla
 }
 
 /* Without both lineages, we may have removed any inode whose number we had given out. */
-static bool may_have_removed(const struct walk *w, const struct place *p) {
+static bool may_have_removed(const struct walk *w, const struct path_pair *p) {
         struct tree_usage usage;
 
         tree_usage(w->ours, &usage);
@@ -243,7 +243,7 @@ static bool may_have_removed(const struct walk *w, const struct place *p) {
 static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                          uint32_t mode) {
         struct walk *w = ctx;
-        struct place p = {.parent = w->current,
+        struct path_pair p = {.parent = w->current,
                           .name = name,
                           .name_len = len,
                           .ours = child_of(w->ours, &w->dirs[w->current].ours, name, len),
@@ -266,7 +266,7 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
 
 /* By inode. Names that are not listed come first, led by those that their side still has. */
 static int link_order(const void *x, const void *y) {
-        const struct place *a = x, *b = y;
+        const struct path_pair *a = x, *b = y;
 
         if (a->ours.ino != b->ours.ino)
                 return ORDER(a->ours.ino, b->ours.ino);
@@ -286,7 +286,7 @@ static void name_hard_links(struct walk *w) {
                 return;
         qsort(w->links, w->n_links, sizeof(*w->links), link_order);
         for (size_t i = 0, first = 0; i < w->n_links; i++) {
-                const struct place *p = &w->links[i];
+                const struct path_pair *p = &w->links[i];
                 if (p->ours.ino != w->links[first].ours.ino)
                         first = i;
                 size_t other = i == first ? i + 1 : first;
@@ -325,7 +325,7 @@ struct discarded *losses_find(const struct fork *f) {
                 return w.list;
         for (size_t i = 0; i < settings_count(); i++)
                 compare_setting(&w, settings_info(i));
-        push_dir(&w, &(struct place){.ours = attr_of(w.ours, INO_ROOT),
+        push_dir(&w, &(struct path_pair){.ours = attr_of(w.ours, INO_ROOT),
                                      .theirs = attr_of(w.theirs, INO_ROOT)});
         compare(&w, &w.dirs[0], changed_by(&w, &w.dirs[0]));
         for (; w.current < w.n_dirs; w.current++) {

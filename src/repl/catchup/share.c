@@ -7,26 +7,26 @@
 
 #define GIVEN_PER_WRITTEN  2u    /* writers may send one byte for this many that are given */
 #define BURST_REFILL_MS    4000u /* and burst_bytes in this time */
-#define SETBACKS_MAX       2u    /* each leaves writers a quarter of what they had */
-#define PATIENCE_DOUBLINGS 2u    /* a newcomer may be slow instead of stuck */
-#define REST_DOUBLINGS_MIN 2u    /* a rest is 4, then 8, then 16 times as long as the turn */
-#define REST_DOUBLINGS_MAX 4u
+#define RETRIES_MAX       2u    /* each cuts the writers' rate to a quarter */
+#define TIMEOUT_DOUBLINGS 2u    /* of the timeout: the newcomer may be slow, not stuck */
+#define BACKOFF_DOUBLINGS_MIN 2u    /* the back-off is 4, then 8, then 16 times the period */
+#define BACKOFF_DOUBLINGS_MAX 4u
 
 struct newcomer {
         uint32_t node;     /* 0: the slot is free */
-        bool running;      /* it has its turn, and a transfer in this round */
-        unsigned attempts; /* in this turn */
-        unsigned setbacks; /* those of them after which it was still too far behind */
-        unsigned failures; /* turns since it last joined */
-        uint64_t spent_ms; /* for which this turn has run */
+        bool running;      /* in a throttling period, with a transfer in this round */
+        unsigned attempts; /* in this period */
+        unsigned retries; /* those of them after which it was still too far behind */
+        unsigned failures; /* failed periods since it last joined */
+        uint64_t elapsed_ms; /* length of this period so far */
         uint64_t seq;      /* its own, at its last BEGIN */
-        uint64_t progress_ms, rest_until_ms;
+        uint64_t progress_ms, backoff_until_ms;
 };
 
 struct share {
         struct newcomer newcomers[REPL_MEMBERS_MAX];
         unsigned n_running;
-        /* The rest counts from when n_running rose above 0. */
+        /* The fields below count from when n_running rose above 0. */
         uint64_t clock_ms;               /* up to which time is accounted for */
         int64_t tokens;                  /* bytes; an operation may overdraw them */
         uint64_t sent[REPL_MEMBERS_MAX]; /* bytes of operations, by member */
@@ -54,12 +54,12 @@ static uint64_t count_writers(const struct repl *r) {
 
 /* What is granted to all writers is divided by this for one of them. */
 static uint64_t divisor(const struct repl *r) {
-        unsigned setbacks = 0;
+        unsigned retries = 0;
 
         for (size_t i = 0; i < ARRAY_LEN(r->share->newcomers); i++)
                 if (r->share->newcomers[i].running)
-                        setbacks = MAX_OF(setbacks, r->share->newcomers[i].setbacks);
-        return count_writers(r) << (2 * setbacks);
+                        retries = MAX_OF(retries, r->share->newcomers[i].retries);
+        return count_writers(r) << (2 * retries);
 }
 
 static void grant(struct repl *r, uint64_t bytes_for_all) {
@@ -73,10 +73,10 @@ static uint64_t refill_in(const struct repl *r, uint64_t ms) {
         return r->config.burst_bytes * ms / BURST_REFILL_MS;
 }
 
-/* --- turns */
+/* --- throttling periods */
 
-static uint64_t patience_ms(const struct repl *r, unsigned failures) {
-        return SHARE_PATIENCE * repl_ack_timeout(r) << MIN_OF(failures, PATIENCE_DOUBLINGS);
+static uint64_t timeout_ms(const struct repl *r, unsigned failures) {
+        return SHARE_TIMEOUT_FACTOR * repl_ack_timeout(r) << MIN_OF(failures, TIMEOUT_DOUBLINGS);
 }
 
 static void suspend(struct share *s, struct newcomer *x) {
@@ -84,19 +84,19 @@ static void suspend(struct share *s, struct newcomer *x) {
         x->running = false;
 }
 
-static void fail_turn(struct repl *r, struct newcomer *x) {
-        uint64_t rest_ms = x->spent_ms
-                           << MIN_OF(REST_DOUBLINGS_MIN + x->failures, REST_DOUBLINGS_MAX);
+static void fail_period(struct repl *r, struct newcomer *x) {
+        uint64_t backoff_ms = x->elapsed_ms
+                           << MIN_OF(BACKOFF_DOUBLINGS_MIN + x->failures, BACKOFF_DOUBLINGS_MAX);
 
         suspend(r->share, x);
         *x = (struct newcomer){
-                .node = x->node, .failures = x->failures + 1, .rest_until_ms = r->now + rest_ms};
+                .node = x->node, .failures = x->failures + 1, .backoff_until_ms = r->now + backoff_ms};
         if (r->share->logged)
                 repl_log(
                         r, 4,
                         "node %u is not catching up: writes are no longer slowed down for it for %" PRIu64
                         " s or more; see its log",
-                        x->node, rest_ms / 1000);
+                        x->node, backoff_ms / 1000);
 }
 
 /* Accounts for the time since the last call. */
@@ -108,13 +108,13 @@ static void advance(struct repl *r) {
         grant(r, refill_in(r, r->now - s->clock_ms));
         for (size_t i = 0; i < ARRAY_LEN(s->newcomers); i++) {
                 struct newcomer *x = &s->newcomers[i];
-                uint64_t end_ms = x->progress_ms + patience_ms(r, x->failures);
+                uint64_t end_ms = x->progress_ms + timeout_ms(r, x->failures);
 
                 if (!x->running)
                         continue;
-                x->spent_ms += MIN_OF(r->now, MAX_OF(end_ms, s->clock_ms)) - s->clock_ms;
+                x->elapsed_ms += MIN_OF(r->now, MAX_OF(end_ms, s->clock_ms)) - s->clock_ms;
                 if (r->now >= end_ms)
-                        fail_turn(r, x);
+                        fail_period(r, x);
         }
         s->clock_ms = r->now;
 }
@@ -144,10 +144,10 @@ static void attempt_begins(struct repl *r, uint32_t node, uint64_t seq) {
         struct share *s = r->share;
         struct newcomer *x = find_or_add(s, node);
 
-        if (r->now < x->rest_until_ms)
+        if (r->now < x->backoff_until_ms)
                 return;
         if (++x->attempts > SHARE_ATTEMPTS) {
-                fail_turn(r, x);
+                fail_period(r, x);
                 return;
         }
         if (s->n_running == 0) {
@@ -156,8 +156,8 @@ static void attempt_begins(struct repl *r, uint32_t node, uint64_t seq) {
                 s->logged = false;
                 memset(s->sent, 0, sizeof(s->sent));
         }
-        if (x->running && seq > x->seq && x->setbacks < SETBACKS_MAX)
-                x->setbacks++;
+        if (x->running && seq > x->seq && x->retries < RETRIES_MAX)
+                x->retries++;
         x->seq = seq;
         s->n_running += !x->running;
         x->running = true;
@@ -205,7 +205,7 @@ void share_delivered(struct repl *r, size_t from, enum wire_type type, const voi
                      size_t len) {
         struct dec d;
 
-        /* Version 0.1.0 does not yield, nor does a test's imitation of it. */
+        /* Version 0.1.0 does not throttle, nor does a test's imitation of it. */
         if (r->config.version_max < 2 || repl_variant(VARIANT_NO_SHARE))
                 return;
         advance(r);
@@ -247,7 +247,7 @@ uint64_t share_next_check(const struct repl *r) {
         uint64_t debt = (uint64_t)-r->share->tokens * divisor(r);
         uint64_t wait_ms = debt * BURST_REFILL_MS / r->config.burst_bytes;
 
-        /* The turn may fail before the debt is paid. */
+        /* The period may time out before the debt is paid. */
         return r->now + MIN_OF(wait_ms, repl_ack_timeout(r) / 4) + 1;
 }
 
@@ -259,7 +259,7 @@ uint64_t share_backlog_max(const struct repl *r, const struct share_attempt *att
         if (r->config.version_max < 2 || repl_variant(VARIANT_NO_SHARE))
                 return burst;
         uint64_t until_ms =
-                MIN_OF(r->now, attempt->last_piece_ms + patience_ms(r, PATIENCE_DOUBLINGS));
+                MIN_OF(r->now, attempt->last_piece_ms + timeout_ms(r, TIMEOUT_DOUBLINGS));
         uint64_t granted = (attempt->received / GIVEN_PER_WRITTEN) +
                            refill_in(r, until_ms - attempt->began_ms);
         /* Each writer may have had messages under way, and may overdraw by one operation. */

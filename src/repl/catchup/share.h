@@ -1,19 +1,18 @@
-/* share.h (private to repl): writers yield a share of the ring to nodes that catch up (PROTOCOL,
+/* share.h (private to repl): throttles writers, so that nodes that catch up get a share of the ring (PROTOCOL,
  * rule 21).
  *
  * ASK and GIVE are multicast, so every member can follow every transfer without further messages.
- * While a newcomer has a turn, a member begins an operation only if its token bucket is not empty.
+ * During a newcomer's throttling period, a member begins an operation only if its token bucket is not empty.
  * The bucket fills with the bytes that donors give, and slowly with time. A newcomer keeps all that
  * writers can send under this rule, so one attempt is enough for it.
  *
- * A turn that does not end in JOINED is followed by a longer rest, in which nobody yields to that
- * node. The machine owns the struct. */
+ * A period that times out or runs out of attempts is followed by a back-off, in which nobody is throttled for that node. The machine owns the struct. */
 #pragma once
 
 #include "machine.h"
 
-#define SHARE_ATTEMPTS 4u /* of a newcomer in one turn */
-#define SHARE_PATIENCE 6u /* times ack_timeout without a GIVE: the first turn has failed */
+#define SHARE_ATTEMPTS 4u /* of a newcomer in one period */
+#define SHARE_TIMEOUT_FACTOR 6u /* times ack_timeout without a GIVE: the first period times out */
 
 struct share *share_new(void); /* release with free() */
 /* The round ends, and all transfers with it. Failures of newcomers are remembered. */

@@ -3,7 +3,7 @@
 #include "catchup.h"
 
 #include "fork.h"
-#include "member/standing.h"
+#include "member/election.h"
 
 static const struct recent *recent_nth(const struct repl *r, size_t i) {
         return &r->recent[(r->recent_at + i) & (r->recent_cap - 1)];
@@ -11,7 +11,7 @@ static const struct recent *recent_nth(const struct repl *r, size_t i) {
 
 /* Whether all the changes that the other side lacks are among the operations still in memory. */
 static bool only_recent_differ(const struct repl *r, const struct fork *f) {
-        struct change_id settled = standing_settled(r->standing);
+        struct change_id settled = election_settled(r->election);
 
         for (size_t i = 0; i < r->recent_n; i++)
                 if (!recent_nth(r, i)->op)
@@ -55,7 +55,7 @@ static void narrow_to_recent(const struct repl *r, struct fork *f) {
         }
 }
 
-static void go_ahead(struct repl *r) {
+static void mark_built(struct repl *r) {
         r->catchup->stage = CATCHUP_BUILT;
         catchup_step(r);
 }
@@ -77,7 +77,7 @@ void takeover_begin(struct repl *r) {
                                                      : 0;
         CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
         if (list->n == 0) {
-                go_ahead(r);
+                mark_built(r);
                 return;
         }
         c->stage = CATCHUP_SAVING;
@@ -93,7 +93,7 @@ void catchup_saved(struct repl *r, const struct repl_event *ev) {
                 return;
         c->save_tag = 0;
         if (!ev->saved.error) {
-                go_ahead(r);
+                mark_built(r);
                 return;
         }
         repl_set_reason(r,
@@ -121,7 +121,7 @@ static void replace(struct repl *r) {
         *r->state = c->built;
         c->has_built = false;
         stable_rebase(r, false);
-        if (c->saved_from_seq != UINT64_MAX) /* they would vouch for changes that are gone */
+        if (c->saved_from_seq != UINT64_MAX) /* they would confirm changes that are gone */
                 stable_refuse_barriers(r, -EIO);
         stable_move_barriers(r);
         r->promised = MAX_OF(r->promised, c->begin.adopted);

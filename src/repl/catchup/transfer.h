@@ -19,7 +19,7 @@
  *   LOG       id: sequence: epoch u64, then the operation as in TRAFFIC. Asked: from there on, as many as the donor likes to give
  *   LOG_END   id: the first sequence not given; total 0
  *   CLUSTERLOG  the cluster log, as clusterlog_encode gives
- *   LINEAGE   as lineage_encode gives; asked only of a donor whose STATE had a claim
+ *   LINEAGE   as lineage_encode gives; asked only of a donor whose STATE had election info
  *   SPARSE    only a wish, after BEGIN: pieces of CONTENT may skip holes. An older donor stops reading at it, and sends zeros
  *
  * The digests in NODE, LEAF and INODE have 32 bytes from protocol version 2 on (fingerprint.h). */

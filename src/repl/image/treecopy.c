@@ -252,7 +252,7 @@ static void patch_name(struct treecopy *s, const struct tree *t, const struct ch
         g_tree_replace(s->names, p, p);
 }
 
-void treecopy_note(struct treecopy *s, const struct tree *t, const struct change_set *changes) {
+void treecopy_record(struct treecopy *s, const struct tree *t, const struct change_set *changes) {
         for (size_t i = 0; i < changes->n; i++) {
                 const struct change *c = &changes->items[i];
 

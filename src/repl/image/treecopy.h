@@ -19,9 +19,9 @@ struct treecopy;
 struct treecopy *treecopy_new(const struct tree *t, enum fingerprint_kind kind);
 void treecopy_free(struct treecopy *s);
 
-/* Walks on. True: there is more to walk. Until then, every change must be noted. */
+/* Walks on. True: there is more to walk. Until then, every change must be recorded. */
 bool treecopy_walk(struct treecopy *s, const struct tree *t, uint64_t *budget);
-void treecopy_note(struct treecopy *s, const struct tree *t, const struct change_set *changes);
+void treecopy_record(struct treecopy *s, const struct tree *t, const struct change_set *changes);
 
 /* After the walk; needs no tree. Hands over the inodes in order of number, without hashes, and with
  * zeros for the digest of their content. False: the budget is used up, or else none is left. */

@@ -41,12 +41,12 @@ static bool choose_cluster(const struct member *members, size_t n, const struct 
 }
 
 static bool has_data(const struct member *m) {
-        return m->in_round && !cluster_id_is_none(m->state.cluster_id) && (m->claim ? !m->claim->empty : m->state.seq > 0);
+        return m->in_round && !cluster_id_is_none(m->state.cluster_id) && (m->election_info ? !m->election_info->empty : m->state.seq > 0);
 }
 
 bool choose_yields(const struct member *members, size_t n, size_t i) {
         bool yields = false;
-        if (!members[i].in_round || !members[i].claim || cluster_id_is_none(members[i].state.cluster_id))
+        if (!members[i].in_round || !members[i].election_info || cluster_id_is_none(members[i].state.cluster_id))
                 return false;
         for (size_t j = 0; j < n; j++) {
                 if (has_data(&members[j]) && memcmp(members[i].state.cluster_id, members[j].state.cluster_id, 16) == 0)
@@ -61,9 +61,9 @@ static bool is_candidate(const struct member *members, size_t i, const struct ch
         return members[i].in_round && !c->aside[i] && !cluster_id_is_none(members[i].state.cluster_id);
 }
 
-/* All members must come to the same choice, so claims count only if all of them can read claims. */
-static const struct claim *claim_of(const struct member *members, size_t i, const struct choice *c) {
-        return c->version >= 2 && is_candidate(members, i, c) ? members[i].claim : NULL;
+/* All members must come to the same choice, so election info counts only if all of them can read it. */
+static const struct election_info *info_of(const struct member *members, size_t i, const struct choice *c) {
+        return c->version >= 2 && is_candidate(members, i, c) ? members[i].election_info : NULL;
 }
 
 static bool is_present(const struct member *members, size_t n, const struct choice *c, uint32_t node) {
@@ -80,19 +80,19 @@ static bool may_be_stale(const struct member *members, size_t n, struct choice *
         if (c->version < 2 || c->beginning || repl_variant(VARIANT_STALE_WRITES))
                 return false;
         for (size_t i = 0; i < n; i++) {
-                const struct claim *claim = claim_of(members, i, c);
-                if (claim && claim->survivor)
+                const struct election_info *info = info_of(members, i, c);
+                if (info && info->survivor)
                         return false;
-                if (claim)
+                if (info)
                         newest = MAX_OF(newest, members[i].state.promised);
         }
         for (size_t i = 0; i < n; i++) {
-                const struct claim *claim = claim_of(members, i, c);
-                if (!claim || members[i].state.promised < newest)
+                const struct election_info *info = info_of(members, i, c);
+                if (!info || members[i].state.promised < newest)
                         continue;
-                c->awaited.known |= claim->peers.known;
-                for (size_t k = 0; k < claim->peers.n && c->awaited.n < REPL_MEMBERS_MAX; k++) {
-                        uint32_t node = claim->peers.nodes[k];
+                c->awaited.known |= info->peers.known;
+                for (size_t k = 0; k < info->peers.n && c->awaited.n < REPL_MEMBERS_MAX; k++) {
+                        uint32_t node = info->peers.nodes[k];
                         if (!is_present(members, n, c, node) && !peers_has(&c->awaited, node))
                                 c->awaited.nodes[c->awaited.n++] = node;
                 }
@@ -161,8 +161,8 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
 
 /* A member applies an epoch's operations before it has adopted the epoch. Under a weak quorum it may hold their last copy. */
 static uint64_t newest_epoch(const struct member *members, size_t i, const struct choice *c) {
-        const struct claim *claim = c->weak ? claim_of(members, i, c) : NULL;
-        return MAX_OF(members[i].state.adopted, claim ? lineage_head(&claim->lineage).epoch : 0);
+        const struct election_info *info = c->weak ? info_of(members, i, c) : NULL;
+        return MAX_OF(members[i].state.adopted, info ? lineage_head(&info->lineage).epoch : 0);
 }
 
 static bool better(const struct member *members, size_t a, size_t b, const struct choice *c) {
@@ -174,10 +174,10 @@ static bool better(const struct member *members, size_t a, size_t b, const struc
 
 /* Bit j: member i lacks a change that member j knows to be acknowledged. */
 static uint64_t lacked_changes(const struct member *members, size_t n, size_t i, const struct choice *c) {
-        const struct claim *own = claim_of(members, i, c);
+        const struct election_info *own = info_of(members, i, c);
         uint64_t bits = 0;
         for (size_t j = 0; own && j < n && !repl_variant(VARIANT_IDLE_WINS); j++) {
-                const struct claim *other = claim_of(members, j, c);
+                const struct election_info *other = info_of(members, j, c);
                 if (other && lineage_lookup(&own->lineage, &other->acked) == LINEAGE_LACKS)
                         bits |= UINT64_C(1) << j;
         }
@@ -194,7 +194,7 @@ static size_t choose_best(const struct member *members, size_t n, const struct c
         for (size_t i = 0; i < n; i++) { /* sorted by node id: of equal ones the lowest */
                 bool eligible = is_candidate(members, i, c);
                 for (size_t j = 0; j < n && eligible; j++)
-                        eligible = !claim_of(members, j, c) || lacks[j] == lacks[i] || (lacks[j] & ~lacks[i]) != 0;
+                        eligible = !info_of(members, j, c) || lacks[j] == lacks[i] || (lacks[j] & ~lacks[i]) != 0;
                 if (eligible && (best == n || better(members, i, best, c)))
                         best = i;
         }

@@ -1,6 +1,6 @@
 /* join.c: from the chosen state to an active epoch: catching up, the promise, JOINED from a quorum, the adopted record. And what is
  * persisted: one thing at a time. */
-#include "standing.h"
+#include "election.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -157,7 +157,7 @@ static void promise(struct repl *r) {
                 memcpy(r->config.cluster_id, r->choice.cluster_id, sizeof(none));
                 r->want_id = true;
         }
-        standing_promise(r);
+        election_promise(r);
         if (!repl_variant(VARIANT_NO_PROMISE)) {
                 r->promised = MAX_OF(r->promised, r->choice.epoch);
                 if (!repl_variant(VARIANT_PROMISE_NOT_PERSISTED))
@@ -169,7 +169,7 @@ static void promise(struct repl *r) {
 /* At a cluster's beginning the founder promises first: see is_beginning. So does a node that would otherwise restart believing that we
  * cannot have written after it. */
 static bool follows_best(const struct repl *r) {
-        const struct claim *best = r->members[r->choice.best].claim;
+        const struct election_info *best = r->members[r->choice.best].election_info;
         bool unexpected = r->choice.weak && best && best->peers.known && !peers_has(&best->peers, r->config.node);
         return r->choice.best != r->self && (r->choice.beginning || unexpected);
 }

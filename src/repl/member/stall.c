@@ -4,7 +4,7 @@
 #define PROBES_PER_TIMEOUT 8u
 #define GAPS_PER_TIMEOUT   4u /* a longer gap between two events means that this node did not run */
 
-static const char ring_silent[] =
+static const char ring_stalled[] =
         "stalled: corosync does not deliver this node's messages; run `coterie doctor`";
 static const char view_unsettled[] =
         "stalled: the cluster's membership does not settle; run `coterie doctor`";
@@ -17,7 +17,7 @@ struct stall {
         bool sending;      /* messages of ours are under way */
         uint64_t sent_ms;  /* since when none of them has come back */
         uint64_t quiet_ms; /* when the last one came back, or the last probe was sent */
-        bool heard;        /* one has come back since the stall began */
+        bool echoed;        /* one has come back since the stall began */
 
         bool waiting;         /* a view change or a request is under way */
         uint64_t progress_ms; /* when it last got nearer to its end */
@@ -49,7 +49,7 @@ static bool is_watching(const struct repl *r) {
 }
 
 /* The view change has ended, and has left this node read-only for a reason of its own. */
-static bool is_sidelined(const struct repl *r) {
+static bool is_read_only(const struct repl *r) {
         enum phase p = repl_phase(r);
 
         return p == PHASE_MINORITY || p == PHASE_HOLD || p == PHASE_CATCHUP || p == PHASE_EXPELLED;
@@ -64,7 +64,7 @@ void stall_delivered(struct repl *r, uint32_t sender) {
 
         if (sender == r->config.node) {
                 s->sent_ms = s->quiet_ms = s->clock_ms;
-                s->heard = true;
+                s->echoed = true;
         }
         /* A request may lose one view and go on. After that, only its answer is progress. */
         if (s->active && s->activations <= 1)
@@ -98,7 +98,7 @@ static void track_requests(struct repl *r) {
                 s->progress_ms = s->clock_ms;
         s->active = active;
         s->oldest_ms = oldest_ms;
-        s->waiting = oldest_ms != UINT64_MAX || (!active && !is_sidelined(r));
+        s->waiting = oldest_ms != UINT64_MAX || (!active && !is_read_only(r));
 }
 
 /* Every member has acknowledged in this round, so a new request has a chance. */
@@ -110,12 +110,12 @@ static bool members_answer(const struct repl *r) {
 }
 
 static bool has_recovered(const struct repl *r) {
-        return r->stall->heard && (is_sidelined(r) || (r->stall->active && members_answer(r)));
+        return r->stall->echoed && (is_read_only(r) || (r->stall->active && members_answer(r)));
 }
 
 static void begin_stall(struct repl *r, const char *reason) {
         r->stall->reason = reason;
-        r->stall->heard = false;
+        r->stall->echoed = false;
         request_stalled(r, reason);
 }
 
@@ -159,9 +159,9 @@ void stall_check(struct repl *r) {
                 if (has_recovered(r))
                         end_stall(r);
         } else if (s->sending && s->clock_ms - s->sent_ms >= r->config.stall_timeout_ms) {
-                begin_stall(r, ring_silent);
+                begin_stall(r, ring_stalled);
         } else if (s->waiting && s->clock_ms - s->progress_ms >= view_timeout_ms(r)) {
-                begin_stall(r, s->active && s->activations <= 1 ? ring_silent : view_unsettled);
+                begin_stall(r, s->active && s->activations <= 1 ? ring_stalled : view_unsettled);
         }
 }
 

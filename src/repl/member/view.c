@@ -1,6 +1,6 @@
 /* view.c: views and their rounds, quorum notices, and the way in for messages: which of them belong to this round, in which order. */
 #include "catchup/share.h"
-#include "standing.h"
+#include "election.h"
 
 /* --- quorum notices, kept by ring: they come early, late, again with another verdict, or not at all */
 static bool ring_equal(struct repl_ring a, struct repl_ring b) {
@@ -72,7 +72,7 @@ static void send_state(struct repl *r) {
         enc_init(&e, WIRE_BODY_MAX);
         wire_state_encode(&s, &e);
         if (r->config.version_max >= 2)
-                standing_encode_claim(r, &e);
+                election_encode_info(r, &e);
         PRE(!e.err);
         send_message(r, WIRE_STATE, e.data, e.len, NULL, 0);
 }
@@ -232,7 +232,7 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
                 repl_move(r, PHASE_COLLECT, "a membership change is in progress");
                 send_state(r);
         } else if (!now->quorate && repl_phase(r) == PHASE_MINORITY) {
-                standing_moved(r, PHASE_MINORITY, PHASE_MINORITY); /* this verdict may be the first with figures */
+                election_moved(r, PHASE_MINORITY, PHASE_MINORITY); /* this verdict may be the first with figures */
         } else if (was && !now->quorate) {
                 enum phase p = repl_phase(r);
                 if (p != PHASE_EXPELLED && p != PHASE_MINORITY && p != PHASE_WAITING && p != PHASE_COLLECT)
@@ -281,8 +281,8 @@ static void round_jump(struct repl *r, const struct wire_header *h) {
         view_ask_round(r, ROUND_BEHIND);
 }
 
-static void on_state(struct repl *r, size_t from, const struct wire_header *h, const struct wire_state *s, const void *claim,
-                     size_t claim_len) {
+static void on_state(struct repl *r, size_t from, const struct wire_header *h, const struct wire_state *s, const void *info,
+                     size_t info_len) {
         struct member *m = &r->members[from];
         if (r->round_unsure && s->members != view_round_bits(r)) {
                 round_follow(r, from, h, s);
@@ -298,7 +298,7 @@ static void on_state(struct repl *r, size_t from, const struct wire_header *h, c
         m->state = *s;
         m->state.lowest = h->lowest;
         m->state.highest = h->highest;
-        m->claim = r->config.version_max >= 2 ? standing_take_claim(r->standing, from, claim, claim_len) : NULL;
+        m->election_info = r->config.version_max >= 2 ? election_take_info(r->election, from, info, info_len) : NULL;
         expel_progress(r, from);
         for (size_t i = 0; i < r->n_members; i++)
                 if (r->members[i].in_round && !r->members[i].has_state)

@@ -1,6 +1,6 @@
 /* stable.c: what is applied, written, on the medium and clear of the kernel's caches here; what every member of S has acknowledged, with
  * the same digest; barriers. */
-#include "member/standing.h"
+#include "member/election.h"
 
 #include <inttypes.h>
 
@@ -24,7 +24,7 @@ static void recent_pop(struct repl *r) {
         opbuf_unref(x->op);
         r->base_digest = x->digest;
         r->base_next_ino = x->next_ino;
-        standing_set_settled(r->standing, x->change);
+        election_set_settled(r->election, x->change);
         r->recent_at = (r->recent_at + 1) & (r->recent_cap - 1);
         r->recent_n--;
         r->recent_first++;
@@ -47,7 +47,7 @@ void stable_rebase(struct repl *r, bool same) {
         r->recent_first = seq + 1;
         r->base_digest = r->state->tree ? state_digest(r->state) : (struct hash128){0, 0};
         r->base_next_ino = next_ino(r);
-        standing_set_settled(r->standing, lineage_head(&r->state->lineage));
+        election_set_settled(r->election, lineage_head(&r->state->lineage));
         r->written = r->invalidated = seq; /* it was loaded, or replaced as a whole */
         r->medium = 0;
         r->stable = 0; /* what was stable is not known any more; adopting settles it */
@@ -211,7 +211,7 @@ void stable_update(struct repl *r) {
                                 tell = true;
                         recent_pop(r);
                 }
-                standing_stable(r);
+                election_stable(r);
                 request_stable(r);
         }
         if (tell || (r->stable_due && r->stable_due <= r->stable)) {
@@ -262,7 +262,7 @@ void stable_invalidated(struct repl *r, uint64_t seq) {
 
 /* --- barriers */
 void stable_barrier(struct repl *r, uint64_t seq) {
-        standing_barrier(r, seq);
+        election_barrier(r, seq);
         if (r->medium >= seq || r->flush_wanted >= seq)
                 return;
         r->flush_wanted = seq;

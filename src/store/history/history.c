@@ -72,7 +72,7 @@ void history_reset(struct history *h) {
                 (void)batch_close(h);
                 b = batch_current(h);
         }
-        b->restart = true;
+        b->reset = true;
         b->begin = h->end;
 }
 
@@ -103,7 +103,7 @@ void history_capture(struct history *h, struct position pos) {
         HOLD(&h->lock);
         h->end.pos = pos;
         if (h->batches->len > 1 && batch_current(h)->versions->len == 0 &&
-            !batch_current(h)->restart)
+            !batch_current(h)->reset)
                 ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
                         h->end; /* a retry */
         else
@@ -136,7 +136,7 @@ errint_t history_open(const struct history_config *config, const struct state *s
 
         h->config = *config;
         enc_init(&h->version, HISTORY_VALUE_MAX);
-        enc_init(&h->prelude, HISTORY_VALUE_MAX);
+        enc_init(&h->temp_states, HISTORY_VALUE_MAX);
         (void)pthread_mutex_init(&h->lock, NULL);
         h->settings = *tree_settings(state->tree);
         h->batches = g_ptr_array_new_with_free_func(batch_free);
@@ -167,7 +167,7 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
         enc_done(&h->version);
-        enc_done(&h->prelude);
+        enc_done(&h->temp_states);
         (void)pthread_mutex_destroy(&h->lock);
         free(h);
 }

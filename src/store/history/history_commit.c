@@ -18,7 +18,7 @@ void history_span_begin_at(struct history_span *span, struct history_mark begin)
 }
 
 void history_span_add(struct history_span *span, const struct batch *b) {
-        if (b->restart) {
+        if (b->reset) {
                 span->begin = b->begin;
                 span->n_gaps = 0;
         }
@@ -61,14 +61,14 @@ static void choose(const GPtrArray *sorted, uint64_t versions_max) {
         }
 }
 
-/* The index of the first captured batch that is not void. */
+/* The index of the first captured batch that no later reset has dropped. */
 static guint first_valid(const struct history *h) {
         guint first = 0;
 
         for (guint i = 0; i < h->captured->len; i++)
-                if (((const struct batch *)h->captured->pdata[i])->restart)
+                if (((const struct batch *)h->captured->pdata[i])->reset)
                         first = i;
-        return h->gives_up || !versions_enabled(&h->captured_settings) ? h->captured->len : first;
+        return h->drops_all || !versions_enabled(&h->captured_settings) ? h->captured->len : first;
 }
 
 /* --- contents */
@@ -87,7 +87,7 @@ static errint_t encode_blob(struct pending_content *c) {
         if (e.err < 0)
                 return e.err;
         blob_unref(steal_pointer(&c->blob));
-        c->place = (struct history_place){.kind = holes ? CONTENT_ALONE : CONTENT_PLAIN,
+        c->place = (struct history_place){.kind = holes ? CONTENT_SPARSE : CONTENT_PLAIN,
                                           .raw_len = e.len,
                                           .stored_len = e.len};
         c->data = xrealloc(steal_pointer(&e.data), e.len);
@@ -233,16 +233,16 @@ static errint_t begin(struct history *h, struct pruning *p) {
         return r;
 }
 
-/* Erasing needs more room in the journal, so the last resort on a full disk does without. */
-bool history_is_bulky(const struct history *h) {
-        for (guint i = 0; h && !h->gives_up && i < h->captured->len; i++)
+bool history_has_large_move(const struct history *h) {
+        for (guint i = 0; h && !h->drops_all && i < h->captured->len; i++)
                 if (((const struct batch *)h->captured->pdata[i])->move)
                         return true;
         return false;
 }
 
+/* Erasing needs more room in the journal, so the last resort on a full disk does without. */
 errint_t history_prepare(struct history *h) {
-        for (guint i = 0; h && !h->gives_up && i < h->captured->len; i++)
+        for (guint i = 0; h && !h->drops_all && i < h->captured->len; i++)
                 if (((const struct batch *)h->captured->pdata[i])->forget[0])
                         return history_db_erase(h->config.home);
         return 0;
@@ -260,10 +260,10 @@ errint_t history_put(struct history *h) {
 
         h->shedding = false;
         const struct batch *valid = first < n ? h->captured->pdata[first] : NULL;
-        if (r == 0 && (found < 0 || !valid || (valid->restart && valid->serial > p->meta.serial))) {
+        if (r == 0 && (found < 0 || !valid || (valid->reset && valid->serial > p->meta.serial))) {
                 p->meta.span.end = valid ? valid->begin : last->end;
                 r = clear(h, p, found != -ENOENT, on);
-                if (valid && !valid->restart)
+                if (valid && !valid->reset)
                         r = -EBADMSG; /* the versions before it are lost */
         }
         for (guint i = 0; r == 0 && i < n; i++) {
@@ -283,10 +283,10 @@ errint_t history_put(struct history *h) {
         return r == 0 && on ? history_db_put_meta(p->home, &p->meta) : r;
 }
 
-bool history_give_up(struct history *h) {
-        if (!h || h->gives_up || !versions_enabled(&h->captured_settings))
+bool history_drop_all(struct history *h) {
+        if (!h || h->drops_all || !versions_enabled(&h->captured_settings))
                 return false;
-        h->gives_up = true;
+        h->drops_all = true;
         return true;
 }
 
@@ -306,7 +306,7 @@ errint_t history_shed(struct history *h, bool all) {
         return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
 }
 
-void history_settle(struct history *h, uint64_t tick) {
+void history_committed(struct history *h, uint64_t tick) {
         if (!h)
                 return;
         content_free_at(h->config.content, (void *)h->freed->data, h->freed->len, tick);
@@ -315,7 +315,7 @@ void history_settle(struct history *h, uint64_t tick) {
         atomic_store(&h->stored, h->stored_after);
         if (h->shedding)
                 return;
-        h->unowned = h->gives_up = false;
+        h->unowned = h->drops_all = false;
         HOLD(&h->lock);
         g_ptr_array_remove_range(h->batches, 0, h->captured->len);
         g_ptr_array_set_size(h->captured, 0);

@@ -24,7 +24,7 @@ enum statement {
         DELETE_PLACES,
         STATEMENTS
 };
-static_assert(STATEMENTS <= HOME_HISTORY_STATEMENTS, "the home has a slot for each statement");
+static_assert(STATEMENTS <= HOME_HISTORY_STATEMENTS, "struct home has a slot for each statement");
 
 static const char *const sql[STATEMENTS] = {
         [HAS_TABLES] = "SELECT 1 FROM sqlite_master WHERE name = 'history_paths'",

@@ -1,5 +1,4 @@
-/* history_db.h (private to store): the history's tables in the home. The caller holds the home's
- * lock, and has begun a transaction for whatever writes. */
+/* history_db.h (private to store): the history's tables in the database. The caller holds home_lock, and has begun a transaction for whatever writes. */
 #pragma once
 
 #include "history_format.h"

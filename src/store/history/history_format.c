@@ -54,10 +54,10 @@ struct history_mark history_mark_decode(struct dec *d) {
 }
 
 /* Bits above VERSION_ALL: the field follows. */
-enum { HAS_PRELUDE = VERSION_ALL + 1, HAS_USER = HAS_PRELUDE << 1, HAS_OTHER = HAS_PRELUDE << 2 };
+enum { HAS_TEMP_STATES = VERSION_ALL + 1, HAS_USER = HAS_TEMP_STATES << 1, HAS_OTHER = HAS_TEMP_STATES << 2 };
 
 void history_version_encode(const struct history_version *v, struct enc *e) {
-        unsigned has = (v->prelude_len > 0 ? HAS_PRELUDE : 0u) |
+        unsigned has = (v->temp_states_len > 0 ? HAS_TEMP_STATES : 0u) |
                        (v->other_len > 0 ? HAS_OTHER : 0u) |
                        (v->caller.uid != 0 || v->caller.gid != 0 ? HAS_USER : 0u);
 
@@ -73,8 +73,8 @@ void history_version_encode(const struct history_version *v, struct enc *e) {
         }
         if (has & HAS_OTHER)
                 enc_bytes(e, v->other, v->other_len);
-        if (has & HAS_PRELUDE)
-                enc_bytes(e, v->prelude, v->prelude_len);
+        if (has & HAS_TEMP_STATES)
+                enc_bytes(e, v->temp_states, v->temp_states_len);
 }
 
 struct history_version history_version_decode(struct dec *d) {
@@ -89,26 +89,26 @@ struct history_version history_version_decode(struct dec *d) {
         v.caller.uid = has & HAS_USER ? dec_varint32(d) : 0;
         v.caller.gid = has & HAS_USER ? dec_varint32(d) : 0;
         v.other = has & HAS_OTHER ? (const char *)dec_bytes(d, LIMIT_PATH, &v.other_len) : NULL;
-        v.prelude = has & HAS_PRELUDE ? dec_bytes(d, HISTORY_VALUE_MAX, &v.prelude_len) : NULL;
+        v.temp_states = has & HAS_TEMP_STATES ? dec_bytes(d, HISTORY_VALUE_MAX, &v.temp_states_len) : NULL;
         return v;
 }
 
-void history_prelude_add(const struct history_version *replace, uint64_t seq,
-                         const struct path_state *was, struct enc *prelude) {
+void history_temp_states_add(const struct history_version *replace, uint64_t seq,
+                         const struct path_state *was, struct enc *temp_states) {
         struct path_state state = *was;
 
         state.mtime = (struct timestamp){replace->at.time.sec, 0}; /* which takes no room */
-        enc_varint(prelude, replace->at.pos.seq - seq);
-        history_state_encode(&state, replace->at.time.sec, prelude);
+        enc_varint(temp_states, replace->at.pos.seq - seq);
+        history_state_encode(&state, replace->at.time.sec, temp_states);
 }
 
 bool history_temporary_at(const struct history_version *v, struct position at,
                           struct path_state *ret) {
         struct dec d;
 
-        if (v->prelude_len == 0)
+        if (v->temp_states_len == 0)
                 return false;
-        dec_init(&d, v->prelude, v->prelude_len);
+        dec_init(&d, v->temp_states, v->temp_states_len);
         while (d.err == 0 && dec_left(&d) > 0) {
                 const struct position step = {v->at.pos.epoch, v->at.pos.seq - dec_varint(&d)};
                 const struct path_state was = history_state_decode(&d, v->at.time.sec);

@@ -19,7 +19,7 @@ struct history_meta {
 enum content_kind {
         CONTENT_NONE = 0,
         CONTENT_PLAIN = 1, /* the bytes themselves */
-        CONTENT_ALONE = 2, /* a patch of nothing, for a content with holes */
+        CONTENT_SPARSE = 2, /* a patch of nothing, for a content with holes */
         CONTENT_PATCH = 3, /* a patch of the inode's next content */
 };
 /* Where an old content is: in extents, or else in its version's block. */
@@ -77,8 +77,8 @@ void history_block_encode(const struct history_block *b, struct enc *e); /* it i
 errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret);
 
 /* Appends what the temporary file was before operation `seq`, which is of the replace's epoch. */
-void history_prelude_add(const struct history_version *replace, uint64_t seq,
-                         const struct path_state *was, struct enc *prelude);
+void history_temp_states_add(const struct history_version *replace, uint64_t seq,
+                         const struct path_state *was, struct enc *temp_states);
 
 /* What turns `next` (NULL: nothing) back into `old`. False, with nothing encoded: cutting it off
  * is enough. */

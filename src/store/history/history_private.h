@@ -1,5 +1,5 @@
 /* history_private.h: what the history's files share.
- * Lock order: the home's lock, the store's lock, history.lock. */
+ * Lock order: home_lock, the store's lock, history.lock. */
 #pragma once
 
 #include "history_rows.h"
@@ -10,7 +10,7 @@
 
 #include <stdatomic.h>
 
-/* An old content that waits. Once its operation has ended, the home's lock protects it. */
+/* An old content that no checkpoint has written yet. Once its operation has ended, home_lock protects it. */
 struct pending_content {
         struct history_place place;
         uint8_t *data;           /* the stored form, while it is not in extents */
@@ -50,8 +50,8 @@ struct pending_move {
 /* Versions in the order of their positions, and what happened before and after them. */
 struct batch {
         uint64_t serial;
-        bool restart;              /* all that came before is void */
-        struct history_mark begin; /* of a restart */
+        bool reset;              /* all earlier versions are dropped */
+        struct history_mark begin; /* of a reset */
         GPtrArray *versions;       /* struct pending */
         GHashTable *contents;      /* ino -> the last struct pending with a content */
         struct pending_move *move; /* of its last operation; NULL: none */
@@ -72,16 +72,16 @@ struct history {
         struct settings settings;
         struct history_mark end;
         GPtrArray *batches;          /* oldest first; the last one is open */
-        struct enc version, prelude; /* buffers, kept between operations */
+        struct enc version, temp_states; /* buffers, kept between operations */
         bool urgent;                 /* a setting changed */
         bool fresh;                  /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
 
-        /* protected by the home's lock: */
+        /* protected by home_lock: */
         bool unowned;          /* the tables' extents are not marked as used */
-        bool gives_up;         /* see history_give_up */
+        bool drops_all;         /* see history_drop_all */
         bool shedding;         /* the transaction is that of history_shed */
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */

@@ -7,7 +7,7 @@
 #define ENTRY_BYTES 40u /* what a path's row counts, besides the path */
 
 /* What a sweep removes. Zeros remove nothing. */
-struct rule {
+struct criteria {
         uint64_t versions_max;
         uint64_t up_to_id;
         uint64_t share;  /* bytes that a path may keep, besides the last version of a deleted one */
@@ -59,34 +59,34 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
         return r < 0 ? r : history_db_put_entry(p->home, path, x);
 }
 
-static size_t count_to_remove(const struct pruning *p, const char *path, struct rule *rule) {
+static size_t count_to_remove(const struct pruning *p, const char *path, struct criteria *criteria) {
         const struct history_entry *x = &p->entry;
-        size_t count = rule->versions_max > 0 ? x->n - MIN_OF(x->n, rule->versions_max) : 0;
+        size_t count = criteria->versions_max > 0 ? x->n - MIN_OF(x->n, criteria->versions_max) : 0;
         size_t prunable = x->n - (x->deleted && x->n > 0);
         uint64_t bytes = 0, total = p->meta.bytes;
 
-        if (rule->forget && history_forget_covers(rule->forget, path))
+        if (criteria->forget && history_forget_covers(criteria->forget, path))
                 return x->n;
-        while (count < x->n && x->refs[count].id <= rule->up_to_id)
+        while (count < x->n && x->refs[count].id <= criteria->up_to_id)
                 count++;
         for (size_t i = count; i < prunable; i++)
                 bytes += x->refs[i].bytes;
-        for (; rule->target > 0 && bytes > rule->share && total > rule->target; count++) {
+        for (; criteria->target > 0 && bytes > criteria->share && total > criteria->target; count++) {
                 bytes -= x->refs[count].bytes;
                 total -= MIN_OF(total, x->refs[count].bytes);
         }
-        rule->largest = MAX_OF(rule->largest, bytes);
+        criteria->largest = MAX_OF(criteria->largest, bytes);
         return count;
 }
 
-static errint_t sweep(struct pruning *p, struct rule *rule) {
+static errint_t sweep(struct pruning *p, struct criteria *criteria) {
         struct history_entry *x = &p->entry;
         char path[LIMIT_PATH + 1] = "";
         errint_t r = 0;
 
-        rule->largest = 0;
+        criteria->largest = 0;
         while (r == 0 && (r = history_db_next_entry(p->home, path, path, x)) == 0) {
-                size_t count = count_to_remove(p, path, rule);
+                size_t count = count_to_remove(p, path, criteria);
                 r = remove_oldest(p, x, count);
                 if (r < 0)
                         return r;
@@ -101,26 +101,26 @@ static errint_t sweep(struct pruning *p, struct rule *rule) {
 }
 
 errint_t prune_forget(struct pruning *p, const char *request) {
-        return sweep(p, &(struct rule){.forget = request});
+        return sweep(p, &(struct criteria){.forget = request});
 }
 
 /* The history begins at this version from now on. */
 static errint_t prune_up_to(struct pruning *p, uint64_t id, struct history_mark mark) {
         history_span_begin_at(&p->meta.span, mark);
-        return sweep(p, &(struct rule){.up_to_id = id});
+        return sweep(p, &(struct criteria){.up_to_id = id});
 }
 
 /* The paths that hold most lose first, so a busy file cannot push out the others' versions. When
  * only the last versions of deleted paths are left, the oldest of those go. */
 errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
-        struct rule rule = {.share = UINT64_MAX, .target = MAX_OF(target, UINT64_C(1))};
+        struct criteria criteria = {.share = UINT64_MAX, .target = MAX_OF(target, UINT64_C(1))};
         errint_t r = 0;
 
-        while (r == 0 && p->meta.bytes > target && rule.share > 0) {
-                r = sweep(p, &rule);
-                rule.share = rule.largest - MIN_OF(rule.largest, rule.largest / 4 + 1);
-                if (r == 0 && rule.share == 0 && p->meta.bytes > target)
-                        r = sweep(p, &rule);
+        while (r == 0 && p->meta.bytes > target && criteria.share > 0) {
+                r = sweep(p, &criteria);
+                criteria.share = criteria.largest - MIN_OF(criteria.largest, criteria.largest / 4 + 1);
+                if (r == 0 && criteria.share == 0 && p->meta.bytes > target)
+                        r = sweep(p, &criteria);
         }
         while (r == 0 && p->meta.bytes > target) {
                 struct history_mark mark = p->meta.span.end;
@@ -157,7 +157,7 @@ errint_t prune_to_settings(struct pruning *p, const struct settings *s) {
         errint_t r = prune_by_age(p, s->history_age_max);
 
         if (r == 0 && s->history_versions_max < p->meta.versions_max)
-                r = sweep(p, &(struct rule){.versions_max = s->history_versions_max});
+                r = sweep(p, &(struct criteria){.versions_max = s->history_versions_max});
         p->meta.versions_max = s->history_versions_max;
         if (r == 0 && p->meta.bytes > s->history_bytes_max)
                 r = prune_to_bytes(p, s->history_bytes_max - s->history_bytes_max / 8);

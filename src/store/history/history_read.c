@@ -1,5 +1,4 @@
-/* history_read.c: reads the tables and the versions that wait in memory as one history. The home's
- * lock is held for one path or one content at a time. */
+/* history_read.c: reads the tables and the versions that wait in memory as one history. home_lock is held for one path or one content at a time. */
 #include "history_private.h"
 
 #include <unistd.h>
@@ -16,8 +15,8 @@ struct history_view {
         char *top;
         struct history_span span;
         uint64_t versions_max;
-        uint64_t end_id;    /* stored versions from here on are in `waiting`, or came later */
-        GPtrArray *waiting; /* copies of struct pending, by path */
+        uint64_t end_id;    /* stored versions from here on are in `pending`, or came later */
+        GPtrArray *pending; /* copies of struct pending, by path */
         GArray *marks;      /* of all that wait, in order, with one per position */
         GArray *forgets;
         /* The current path: */
@@ -41,7 +40,7 @@ static errint_t wait_for(struct history *h, struct position live) {
 }
 
 /* The index of the first batch that counts and that the tables lack. Under both locks. */
-static guint first_waiting(const struct history *h, uint64_t serial, bool *ret_tables_count) {
+static guint first_pending(const struct history *h, uint64_t serial, bool *ret_tables_count) {
         guint first = 0;
 
         *ret_tables_count = true;
@@ -49,7 +48,7 @@ static guint first_waiting(const struct history *h, uint64_t serial, bool *ret_t
                 const struct batch *b = h->batches->pdata[i];
                 if (b->serial <= serial) {
                         first = i + 1;
-                } else if (b->restart) {
+                } else if (b->reset) {
                         first = i;
                         *ret_tables_count = false;
                 }
@@ -75,7 +74,7 @@ static errint_t copy_version(void *view, struct pending *p) {
         struct pending *copy = xmalloc(sizeof(*p) + p->path_len + 1 + p->len);
         *copy = (struct pending){.at = p->at, .len = p->len, .path_len = p->path_len};
         memcpy(copy->path, p->path, p->path_len + 1u + p->len);
-        g_ptr_array_add(v->waiting, copy);
+        g_ptr_array_add(v->pending, copy);
         return 0;
 }
 
@@ -122,7 +121,7 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
                 return r;
         HOLD(&h->lock);
         v->span = meta.span;
-        for (guint i = first_waiting(h, meta.serial, &tables_count); i < h->batches->len; i++)
+        for (guint i = first_pending(h, meta.serial, &tables_count); i < h->batches->len; i++)
                 copy_batch(v, h->batches->pdata[i]);
         v->span.end = h->end;
         v->end_id = tables_count ? meta.next_id : 0;
@@ -146,7 +145,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         v->history = h;
         v->stored.home = h->config.home;
         v->top = xstrdup(top);
-        v->waiting = g_ptr_array_new_with_free_func(free);
+        v->pending = g_ptr_array_new_with_free_func(free);
         v->marks = g_array_new(FALSE, FALSE, sizeof(struct history_mark));
         v->forgets = g_array_new(FALSE, FALSE, sizeof(struct forget));
         v->rows = g_array_new(FALSE, FALSE, sizeof(struct history_row));
@@ -155,7 +154,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         r = take_snapshot(v, &age);
         if (r < 0)
                 return r;
-        g_ptr_array_sort(v->waiting, by_path); /* stable */
+        g_ptr_array_sort(v->pending, by_path); /* stable */
 
         struct history_mark oldest = {.time = history_now()};
         oldest.time.sec -= (int64_t)age;
@@ -171,7 +170,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
 void history_view_close(struct history_view *v) {
         if (!v)
                 return;
-        g_ptr_array_unref(v->waiting);
+        g_ptr_array_unref(v->pending);
         g_array_unref(v->marks);
         g_array_unref(v->forgets);
         g_array_unref(v->rows);
@@ -280,12 +279,12 @@ static errint_t next_stored(struct history_view *v, const char *cursor) {
         return r == 0 && !history_path_within(v->path, v->top) ? -ENOENT : r;
 }
 
-static guint waiting_above(const struct history_view *v, const char *cursor) {
-        guint low = 0, high = v->waiting->len;
+static guint pending_above(const struct history_view *v, const char *cursor) {
+        guint low = 0, high = v->pending->len;
 
         while (low < high) {
                 guint middle = low + (high - low) / 2;
-                if (strcmp(((struct pending *)v->waiting->pdata[middle])->path, cursor) <= 0)
+                if (strcmp(((struct pending *)v->pending->pdata[middle])->path, cursor) <= 0)
                         low = middle + 1;
                 else
                         high = middle;
@@ -319,7 +318,7 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
         struct history_view *v = c->view;
 
         while (to-- > from) {
-                const struct history_version version = pending_version(v->waiting->pdata[to]);
+                const struct history_version version = pending_version(v->pending->pdata[to]);
                 if (!collect(c, &version))
                         return 0;
         }
@@ -339,18 +338,18 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
 
 errint_t history_view_next(struct history_view *v, const char *cursor, struct position after,
                            struct history_path *ret) {
-        const guint from = waiting_above(v, cursor);
-        const struct pending *waiting = from < v->waiting->len ? v->waiting->pdata[from] : NULL;
+        const guint from = pending_above(v, cursor);
+        const struct pending *pending = from < v->pending->len ? v->pending->pdata[from] : NULL;
         g_autofree char *copy = g_strdup(cursor);
 
         g_array_set_size(v->rows, 0);
         g_array_set_size(v->versions, 0);
         HOLD(v->history->config.home_lock);
         errint_t r = next_stored(v, copy);
-        if (r < 0 && (r != -ENOENT || !waiting))
+        if (r < 0 && (r != -ENOENT || !pending))
                 return r;
-        if (waiting && (r < 0 || strcmp(waiting->path, v->path) < 0)) {
-                (void)g_strlcpy(v->path, waiting->path, sizeof(v->path));
+        if (pending && (r < 0 || strcmp(pending->path, v->path) < 0)) {
+                (void)g_strlcpy(v->path, pending->path, sizeof(v->path));
                 v->entry.floor = (struct history_mark){0};
                 v->entry.n = 0;
         }
@@ -362,7 +361,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                 if (history_forget_covers(f->request, v->path))
                         c.forgotten = f->pos;
         }
-        r = collect_all(&c, from, waiting_above(v, v->path));
+        r = collect_all(&c, from, pending_above(v, v->path));
         if (position_cmp(c.floor.pos, v->span.begin.pos) <= 0)
                 c.floor = (struct history_mark){0};
         *ret = (struct history_path){.path = v->path,
@@ -377,7 +376,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
 /* One step back in an inode's contents: a stored version or one that waits. */
 struct step {
         uint64_t id;
-        const struct pending_content *waiting;
+        const struct pending_content *pending;
 };
 
 struct chain {
@@ -412,7 +411,7 @@ static errint_t chain_add_stored(struct chain *c) {
 
 static errint_t chain_find(struct chain *c) {
         struct history *h = c->history;
-        g_autoptr(GPtrArray) waiting = g_ptr_array_new(); /* newest first */
+        g_autoptr(GPtrArray) pending = g_ptr_array_new(); /* newest first */
         struct history_meta meta;
         bool tables_count = false;
         errint_t r = read_meta(h, &meta);
@@ -421,19 +420,19 @@ static errint_t chain_find(struct chain *c) {
                 return r;
         {
                 HOLD(&h->lock);
-                guint first = first_waiting(h, meta.serial, &tables_count);
+                guint first = first_pending(h, meta.serial, &tables_count);
                 for (guint i = h->batches->len; i-- > first;) {
                         const struct batch *b = h->batches->pdata[i];
                         struct pending *p = g_hash_table_lookup(b->contents, &c->ino);
                         for (; p; p = p->content->earlier)
                                 if (position_cmp(p->at.pos, h->end.pos) <= 0)
-                                        g_ptr_array_add(waiting, p);
+                                        g_ptr_array_add(pending, p);
                 }
         }
         r = tables_count && meta.next_id > 0 ? chain_add_stored(c) : 0;
-        for (guint i = waiting->len; i-- > 0;) {
-                const struct pending *p = waiting->pdata[i];
-                chain_add(c, p->at.pos, (struct step){.waiting = p->content},
+        for (guint i = pending->len; i-- > 0;) {
+                const struct pending *p = pending->pdata[i];
+                chain_add(c, p->at.pos, (struct step){.pending = p->content},
                           p->content->place.kind == CONTENT_PATCH);
         }
         return r;
@@ -466,12 +465,12 @@ static errint_t step_back(const struct chain *c, struct step step, struct blob *
         struct history *h = c->history;
         CLEANUP(history_row_done) struct history_row row = {0};
 
-        if (step.waiting && step.waiting->blob) {
-                *ret = blob_ref(step.waiting->blob);
+        if (step.pending && step.pending->blob) {
+                *ret = blob_ref(step.pending->blob);
                 return 0;
         }
-        if (step.waiting)
-                return restore(h, &step.waiting->place, step.waiting->data, next, ret);
+        if (step.pending)
+                return restore(h, &step.pending->place, step.pending->data, next, ret);
         errint_t r = history_rows_get(c->stored, step.id, &row);
         return r < 0 ? r : restore(h, &row.place, row.inlined, next, ret);
 }

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 
 #define ALLOCATION   24u  /* malloc's overhead, and a pointer in an array */
-#define TEMP_REACH   256u /* versions of other paths that may lie within a replace */
+#define TEMP_LOOKBACK   256u /* versions of other paths that may lie within a replace */
 #define TEMP_SECONDS 60
 #define TEMP_BYTES   (16 * KIB) /* of a temporary file's versions */
 
@@ -37,12 +37,12 @@ static struct pending *content_of_now(const struct batch *b, uint64_t ino, struc
         return p && position_cmp(p->at.pos, now) == 0 ? p : NULL;
 }
 
-static void add(struct history *h, const struct version_note *n, struct history_version v) {
+static void add(struct history *h, const struct path_change *n, struct history_version v) {
         struct batch *b = batch_current(h);
 
         v.what |= n->what;
         v.was = n->was;
-        v.other = n->other && v.prelude_len > 0 ? strrchr(n->other, '/') + 1 : n->other;
+        v.other = n->other && v.temp_states_len > 0 ? strrchr(n->other, '/') + 1 : n->other;
         v.other_len = v.other ? strlen(v.other) : 0;
         struct pending *p = pending_new(n->path, &v, &h->version);
         g_ptr_array_add(b->versions, p);
@@ -67,7 +67,7 @@ static bool find_creation(const struct batch *b, const char *path, struct histor
                           guint *ret) {
         size_t bytes = 0;
 
-        for (guint back = 1; back <= MIN_OF(b->versions->len, TEMP_REACH); back++) {
+        for (guint back = 1; back <= MIN_OF(b->versions->len, TEMP_LOOKBACK); back++) {
                 const guint i = b->versions->len - back;
                 const struct pending *p = b->versions->pdata[i];
                 if (strcmp(p->path, path) != 0)
@@ -84,21 +84,21 @@ static bool find_creation(const struct batch *b, const char *path, struct histor
         return false;
 }
 
-/* A new file is renamed over its neighbor: its versions become the prelude of the target's. */
+/* A new file is renamed over its neighbor: its versions become part of the target's. */
 static bool add_replace(struct history *h, const struct version_list *l, struct history_version v) {
         struct batch *b = batch_current(h);
         guint at = 0;
 
         if (l->n != 2)
                 return false;
-        bool first_moves = (l->notes[0].what & VERSION_MOVED_OUT) != 0;
-        const struct version_note *temp = &l->notes[!first_moves], *target = &l->notes[first_moves];
+        bool first_moves = (l->items[0].what & VERSION_MOVED_OUT) != 0;
+        const struct path_change *temp = &l->items[!first_moves], *target = &l->items[first_moves];
         if (!(temp->what & VERSION_MOVED_OUT) || !(target->what & VERSION_REPLACED) ||
             S_ISDIR(temp->was.mode) || !same_directory(temp->path, target->path) ||
             history_excludes(h->settings.history_exclude, target->path) ||
             !find_creation(b, temp->path, v.at, &at))
                 return false;
-        enc_reset(&h->prelude);
+        enc_reset(&h->temp_states);
         while (at < b->versions->len) {
                 const struct pending *p = b->versions->pdata[at];
                 if (strcmp(p->path, temp->path) != 0) {
@@ -106,22 +106,22 @@ static bool add_replace(struct history *h, const struct version_list *l, struct 
                         continue;
                 }
                 const struct history_version step = pending_version(p);
-                history_prelude_add(&v, step.at.pos.seq, &step.was, &h->prelude);
+                history_temp_states_add(&v, step.at.pos.seq, &step.was, &h->temp_states);
                 b->memory -= pending_memory(p);
                 g_ptr_array_remove_index(b->versions, at);
         }
-        history_prelude_add(&v, v.at.pos.seq, &temp->was, &h->prelude);
-        POST(h->prelude.err == 0);
-        v.prelude = h->prelude.data;
-        v.prelude_len = h->prelude.len;
+        history_temp_states_add(&v, v.at.pos.seq, &temp->was, &h->temp_states);
+        POST(h->temp_states.err == 0);
+        v.temp_states = h->temp_states.data;
+        v.temp_states_len = h->temp_states.len;
         add(h, target, v);
         return true;
 }
 
 static void add_all(struct history *h, const struct version_list *l, struct history_version v) {
         for (size_t i = 0; i < l->n; i++)
-                if (!history_excludes(h->settings.history_exclude, l->notes[i].path))
-                        add(h, &l->notes[i], v);
+                if (!history_excludes(h->settings.history_exclude, l->items[i].path))
+                        add(h, &l->items[i], v);
 }
 
 struct expansion {
@@ -131,7 +131,7 @@ struct expansion {
         struct enc buffer;
 };
 
-static errint_t expand(void *ctx, const struct version_note *n) {
+static errint_t expand(void *ctx, const struct path_change *n) {
         struct expansion *x = ctx;
         struct history_version v = x->move->common;
 
@@ -190,7 +190,7 @@ static bool make_patch(struct pending_content *c, const struct blob *next) {
 /* For the contents whose extents were not kept. */
 static void finish_contents(struct batch *b, const struct version_list *l, struct position now) {
         for (size_t i = 0; i < l->n; i++) {
-                const struct version_note *n = &l->notes[i];
+                const struct path_change *n = &l->items[i];
                 struct pending *p = content_of_now(b, n->was.ino, now);
                 if (!p || strcmp(p->path, n->path) != 0)
                         continue;
@@ -253,7 +253,7 @@ static void take_settings(struct history *h, const struct settings *next) {
 /* --- operations */
 
 void history_record_begin(struct history *h, const struct store_record *r,
-                          struct moved_paths **moved, bool stuck) {
+                          struct moved_paths **moved, bool checkpoints_fail) {
         if (!h)
                 return;
         HOLD(&h->lock);
@@ -262,7 +262,7 @@ void history_record_begin(struct history *h, const struct store_record *r,
         struct batch *b = batch_current(h);
         if (r->changes->versions.n == 0)
                 return;
-        if (stuck && history_backlog_locked(h).full) {
+        if (checkpoints_fail && history_backlog_locked(h).full) {
                 h->end = v.at;
                 history_reset(h);
                 return;

@@ -1,5 +1,5 @@
 /* history_rows.h (private to store): versions by id. They are stored in compressed blocks, as
- * neighbors have most of their bytes in common. The caller holds the home's lock. */
+ * neighbors have most of their bytes in common. The caller holds home_lock. */
 #pragma once
 
 #include "history_db.h"

@@ -1,7 +1,7 @@
 /* history_store.h (private to store): what the store tells its history.
  *
  * New versions wait in memory, where replay rebuilds them after a crash. A checkpoint writes them
- * in its own transaction, so the tables always end at the home's position. An old content that is
+ * in its own transaction, so the tables always end at the database's position. An old content that is
  * one piece of the content file stays where it is, and the history becomes the owner of its
  * extents. Of any other, the history writes what differs from the next content.
  *
@@ -20,7 +20,7 @@ struct history_config {
                           size_t *ret_n);
         void *ctx;
 };
-/* After the home was loaded into `state`, before replay. Marks the history's extents as used.
+/* After the database was loaded into `state`, before replay. Marks the history's extents as used.
  * Tables that are damaged, or end elsewhere, are dropped by the next checkpoint. */
 errint_t history_open(const struct history_config *config, const struct state *state,
                       struct history **ret);
@@ -29,9 +29,9 @@ void history_close(struct history *h);
 /* --- an operation: begin, any number of offers, end. One thread at a time. */
 
 /* `moved` points to that field of the record's version list; the history may take it over.
- * `stuck`: checkpoints fail. The history then starts anew rather than outgrow its memory. */
+ * While checkpoints fail, the history starts anew rather than outgrow its memory. */
 void history_record_begin(struct history *h, const struct store_record *r,
-                          struct moved_paths **moved, bool stuck);
+                          struct moved_paths **moved, bool checkpoints_fail);
 /* The inode's old content is superseded. True: the history has taken place->extents. */
 bool history_offer(struct history *h, uint64_t ino, const struct history_place *place);
 void history_record_end(struct history *h, const struct store_record *r);
@@ -44,18 +44,18 @@ struct history_backlog {
 };
 struct history_backlog history_backlog(struct history *h);
 
-/* --- a checkpoint: capture, then under the home's lock write_contents, put and settle */
+/* --- a checkpoint: capture, then under home_lock write_contents, put and committed */
 void history_capture(struct history *h, struct position pos);
 errint_t history_write_contents(struct history *h); /* before the flushes and the transaction */
-bool history_is_bulky(const struct history *h);     /* its rows take far more memory than it does */
+bool history_has_large_move(const struct history *h);     /* its rows take far more memory than it does */
 errint_t history_prepare(struct history *h);        /* first in the transaction */
 errint_t history_put(struct history *h);            /* in the transaction; may be repeated */
 /* From now on `put` drops all versions. False: that would gain nothing. */
-bool history_give_up(struct history *h);
+bool history_drop_all(struct history *h);
 /* After the commit of `put` or `shed`. What they freed is superseded at `tick`. */
-void history_settle(struct history *h, uint64_t tick);
+void history_committed(struct history *h, uint64_t tick);
 
-/* --- a full disk; under the home's lock */
+/* --- a full disk; under home_lock */
 bool history_has_stored(struct history *h); /* also without the lock */
 /* In a transaction of its own: prunes a quarter of the stored versions, or all. */
 errint_t history_shed(struct history *h, bool all);

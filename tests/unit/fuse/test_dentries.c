@@ -176,7 +176,7 @@ START_TEST(a_directory_without_a_lifetime_is_recorded_as_unsure) {
         dentries_withhold(table, dentry_name(DIR, "d"), directory);
         ck_assert(dentries_get(table, dentry_name(DIR, "d"), &value) && !value.unsure);
         since = dentries_clock(table);
-        dentries_doubt(table, dentry_name(DIR, "d"), 7);
+        dentries_mark_unsure(table, dentry_name(DIR, "d"), 7);
         ck_assert(!dentries_grant(table, dentry_name(DIR, "d"), directory, since));
         ck_assert(dentries_get(table, dentry_name(DIR, "d"), &value) && value.unsure);
 }
@@ -233,7 +233,7 @@ START_TEST(a_placed_directory_has_left_its_older_names) {
         grant_directory("here", 9);
         grant_directory("later", 9);
         ck_assert(value_of("here").unsure);
-        dentries_placed(table, dentry_name(DIR, "here"), 9, stamp);
+        dentries_confirm(table, dentry_name(DIR, "here"), 9, stamp);
         ck_assert(value_of("old").ino == 0 && value_of("old").unsure);
         ck_assert(value_of("here").ino == 9 && !value_of("here").unsure);
         ck_assert(value_of("later").ino == 9 && value_of("other").ino == 8);

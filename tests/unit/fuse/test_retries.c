@@ -20,7 +20,7 @@ static void teardown(void) {
 START_TEST(a_second_try_may_hold_the_lock_after_its_path_walk) {
         ck_assert_int_eq(retries_held(r, DIR, PID, T0), RETRY_SAFE);
         retries_restarted(r, DIR, PID, T0);
-        ck_assert_int_eq(retries_held(r, DIR, PID, T0 + 1), RETRY_NEEDLESS);
+        ck_assert_int_eq(retries_held(r, DIR, PID, T0 + 1), RETRY_NOT_HOLDER);
         ck_assert_int_eq(retries_held(r, DIR, PID, T0 + 2), RETRY_SECOND);
         ck_assert_int_eq(retries_held(r, DIR, PID + 1, T0 + 2), RETRY_SAFE);
         ck_assert_int_eq(retries_held(r, DIR, PID, T0 + RETRY_NS), RETRY_SAFE);
@@ -35,7 +35,7 @@ END_TEST
 
 START_TEST(a_thread_with_the_directory_open_comes_last) {
         retries_opendir(r, DIR, PID, 9);
-        ck_assert_int_eq(retries_held(r, DIR, PID, T0), RETRY_NEEDLESS);
+        ck_assert_int_eq(retries_held(r, DIR, PID, T0), RETRY_NOT_HOLDER);
         ck_assert_int_eq(retries_held(r, OTHER, PID, T0), RETRY_SAFE);
         retries_releasedir(r, 9);
         ck_assert_int_eq(retries_held(r, DIR, PID, T0), RETRY_SAFE);
@@ -55,7 +55,7 @@ START_TEST(a_second_try_is_waited_for_until_its_lookup) {
         ck_assert(retries_walking(r, DIR, T0 + 4));
         retries_looked_up(r, DIR, PID, T0 + 5);
         ck_assert(!retries_walking(r, DIR, T0 + 6) && retries_running(r, DIR, T0 + 6));
-        ck_assert(!retries_running(r, DIR, T0 + 5 + RETRY_REST_NS));
+        ck_assert(!retries_running(r, DIR, T0 + 5 + RETRY_FINISH_NS));
 }
 END_TEST
 

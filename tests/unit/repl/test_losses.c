@@ -1,7 +1,7 @@
 /* test_losses.c: random forks. The list of losses, which is made without the tree at the fork, is
  * compared with a three-way comparison that has that tree. */
 #include "catchup/fork.h"
-#include "member/claim.h"
+#include "member/election_info.h"
 #include "opgen.h"
 #include "suites.h"
 
@@ -217,11 +217,11 @@ START_TEST(hard_links_name_another_path) {
 }
 END_TEST
 
-START_TEST(lineages_and_claims_survive_encoding) {
+START_TEST(lineages_and_election_info_survive_encoding) {
         CLEANUP(side_done) struct side s;
         CLEANUP(lineage_done) struct lineage back = {0};
         CLEANUP(enc_done) struct enc e;
-        struct claim claim;
+        struct election_info info;
 
         side_begin(&s, (uint64_t)_i, true);
         for (unsigned writer = 2; writer < 30u * (unsigned)_i; writer++)
@@ -234,19 +234,19 @@ START_TEST(lineages_and_claims_survive_encoding) {
         ck_assert_int_eq(lineage_decode(e.data, e.len, (struct hash128){0}, &back), -ESTALE);
         ck_assert_int_eq(lineage_decode(e.data, e.len, s.state.history, &back), 0);
         enc_reset(&e);
-        claim_encode(&(struct claim){.lineage = *l, .acked = lineage_head(l)}, &e);
+        election_info_encode(&(struct election_info){.lineage = *l, .acked = lineage_head(l)}, &e);
         for (size_t n = 0; n < e.len; n++)
-                POST(claim_decode(e.data, n, &claim) == -EBADMSG);
-        ck_assert_int_eq(claim_decode(e.data, e.len, &claim), 0);
-        ck_assert_uint_eq(claim.acked.seq, lineage_head(l).seq);
+                POST(election_info_decode(e.data, n, &info) == -EBADMSG);
+        ck_assert_int_eq(election_info_decode(e.data, e.len, &info), 0);
+        ck_assert_uint_eq(info.acked.seq, lineage_head(l).seq);
         ck_assert_uint_eq(back.n, l->n);
         for (size_t i = 0; i < l->n; i++) {
-                ck_assert_uint_eq(back.marks[i].setback_ns, l->marks[i].setback_ns);
+                ck_assert_uint_eq(back.marks[i].clock_step_back_ns, l->marks[i].clock_step_back_ns);
                 ck_assert_int_eq(lineage_lookup(&back, &l->marks[i].last), LINEAGE_HAS);
-                ck_assert_int_eq(lineage_lookup(&claim.lineage, &l->marks[i].last),
+                ck_assert_int_eq(lineage_lookup(&info.lineage, &l->marks[i].last),
                                  i + LINEAGE_BRIEF_MARKS < l->n ? LINEAGE_UNKNOWN : LINEAGE_HAS);
         }
-        lineage_done(&claim.lineage);
+        lineage_done(&info.lineage);
 }
 END_TEST
 
@@ -257,7 +257,7 @@ Suite *suite_losses(void) {
         tcase_add_loop_test(t, every_change_is_recoverable, 0, MODES);
         tcase_add_test(t, a_fork_without_shared_marks_is_recoverable);
         tcase_add_test(t, hard_links_name_another_path);
-        tcase_add_loop_test(t, lineages_and_claims_survive_encoding, 0, 6);
+        tcase_add_loop_test(t, lineages_and_election_info_survive_encoding, 0, 6);
         suite_add_tcase(s, t);
         return s;
 }

@@ -11,7 +11,7 @@
 #define SIZE        (128 * KIB) /* of a file, and of a write */
 #define FILES       24U
 #define TREE        (FILES * SIZE)
-#define PATIENCE_MS (SHARE_PATIENCE * UINT64_C(400)) /* the harness's ack_timeout */
+#define TIMEOUT_MS (SHARE_TIMEOUT_FACTOR * UINT64_C(400)) /* the harness's ack_timeout */
 
 struct rig {
         struct hcluster c;
@@ -121,7 +121,7 @@ START_TEST(one_attempt_is_enough) {
 END_TEST
 
 /* Version 0.1.0 keeps only BURST of what it misses, and has to come back for the rest. */
-START_TEST(an_old_newcomer_arrives_within_its_turn) {
+START_TEST(an_old_newcomer_arrives_in_one_period) {
         struct rig g;
 
         setup(&g);
@@ -163,7 +163,7 @@ START_TEST(writers_get_a_minimum_and_then_all) {
         setup(&g);
         third_gets_stuck(&g);
         ck_assert(writers_yield(&g));
-        for (uint64_t ms = 0; ms + 200 < PATIENCE_MS; ms += 100) {
+        for (uint64_t ms = 0; ms + 200 < TIMEOUT_MS; ms += 100) {
                 hc_tick(&g.c, 100);
                 writes += writes_at_once(&g, 3);
         }
@@ -173,7 +173,7 @@ START_TEST(writers_get_a_minimum_and_then_all) {
         hc_ok(&g.c, 0, g.token); /* the timer released it */
         for (unsigned k = 0; k < 20; k++) {
                 ck_assert(!writers_yield(&g));
-                hc_tick(&g.c, PATIENCE_MS);
+                hc_tick(&g.c, TIMEOUT_MS);
         }
         ck_assert(!g.c.nodes[2].primary);
         ck_assert_uint_le(g.c.nodes[2].r->late.bytes, 3 * TREE / 2);
@@ -237,7 +237,7 @@ Suite *suite_share(void) {
 
         tcase_set_timeout(t, 300);
         tcase_add_loop_test(t, one_attempt_is_enough, 0, 2);
-        tcase_add_test(t, an_old_newcomer_arrives_within_its_turn);
+        tcase_add_test(t, an_old_newcomer_arrives_in_one_period);
         tcase_add_test(t, nobody_yields_before_or_after);
         tcase_add_test(t, writers_get_a_minimum_and_then_all);
         tcase_add_test(t, small_writers_on_other_nodes_are_not_held_back);

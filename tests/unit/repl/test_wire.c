@@ -235,19 +235,19 @@ END_TEST
 START_TEST(version_2_is_pinned) {
         struct lineage_mark mark = {{11, 345, 0xabcdef, 17}, 2, 99, 1000, 2000, 5, 8, 90};
         struct touch touches[] = {{touch_key_inode(7), 300}, {touch_key_name(1, "name", 4), 345}};
-        struct claim claim = {
+        struct election_info info = {
                 .survivor = true, .peers = {true, 2, {1, 3}}, .acked = mark.last, .lineage = {4, 20, digest, &mark, 1, {touches, 2, 30}}};
         CLEANUP(blob_unrefp) struct blob *sparse = NULL;
         CLEANUP(enc_done) struct enc e;
         struct fingerprint list = {0};
         enc_init(&e, WIRE_BODY_MAX);
-        claim_encode(&claim, &e);
-        golden(2, "claim", &e);
+        election_info_encode(&info, &e);
+        golden(2, "election_info", &e);
         enc_reset(&e);
-        lineage_encode(&claim.lineage, digest, &e);
+        lineage_encode(&info.lineage, digest, &e);
         golden(2, "lineage", &e);
         enc_reset(&e);
-        claim_note_encode(&(struct claim_note){12, claim.peers, claim.acked}, enc_space(&e, REPL_NOTE_SIZE));
+        epoch_note_encode(&(struct epoch_note){12, info.peers, info.acked}, enc_space(&e, REPL_NOTE_SIZE));
         golden(2, "note", &e);
         enc_reset(&e);
         ck_assert_int_eq(blob_edit(NULL, 0, &(struct extent){.offset = 20000, .length = 3}, 1, "abc", 3, 50000, &sparse), 0);

@@ -29,7 +29,7 @@ struct lineage_mark {
         uint64_t next_ino; /* of the tree after the last change */
         /* Each change stamps its time on the inodes that it touches, so these times find them. */
         uint64_t earliest_ns, latest_ns;
-        uint64_t setback_ns; /* no change was stamped earlier than latest_ns + 1 - this, then */
+        uint64_t clock_step_back_ns; /* the most that a time was behind latest_ns + 1 */
         uint64_t unstamped;  /* bit ino % 64: written through a mapping, which leaves no stamp */
         uint64_t first_ino;  /* next_ino before the first change of its epoch */
 };

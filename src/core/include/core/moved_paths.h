@@ -1,6 +1,6 @@
 /* moved_paths.h: what was below a renamed directory, packed.
  *
- * Each entry stands for two notes (core/versions.h): its old path was deleted, and its new path was
+ * Each entry stands for two items (core/versions.h): its old path was deleted, and its new path was
  * created. It takes about 35 bytes, plus its xattrs and the part of its path that differs from the
  * previous entry's. The bytes are never stored. Once it is filled, any thread may read it. Pure. */
 #pragma once
@@ -22,7 +22,7 @@ errint_t moved_paths_add(struct moved_paths *m, const char *below, size_t len,
 size_t moved_paths_count(const struct moved_paths *m);
 size_t moved_paths_memory(const struct moved_paths *m); /* in bytes */
 
-/* Calls `fn` for all notes of one side, then of the other, and returns its first error. A note is
+/* Calls `fn` for all items of one side, then of the other, and returns its first error. An item is
  * valid during the call, and has no contents, as a rename changes none. */
-typedef errint_t (*moved_note_fn)(void *ctx, const struct version_note *n);
-errint_t moved_paths_each(const struct moved_paths *m, moved_note_fn fn, void *ctx);
+typedef errint_t (*moved_change_fn)(void *ctx, const struct path_change *n);
+errint_t moved_paths_each(const struct moved_paths *m, moved_change_fn fn, void *ctx);

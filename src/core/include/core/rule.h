@@ -55,7 +55,7 @@ void rule_each(const struct tree *t, rule_fn fn, void *ctx); /* in byte order of
 /* Gives an OP_CREATE the owner, mode and ACLs that apply will give it. */
 void rule_shape_create(const struct tree *t, struct op *op);
 /* Whether this name must be unique, which only apply can decide. */
-bool rule_claims_name(const struct tree *t, uint64_t dir, struct op_name name);
+bool rule_name_is_unique(const struct tree *t, uint64_t dir, struct op_name name);
 /* Whether the orphan could have this name as it is. */
 bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct op_name name);
 /* Checks and adjusts an edit of an orphan as if the orphan had this name. */

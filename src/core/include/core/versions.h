@@ -38,7 +38,7 @@ struct path_state {
         size_t xattrs_len;
 };
 
-struct version_note {
+struct path_change {
         char *path;
         const char *other; /* of a move; else NULL */
         unsigned what;
@@ -51,12 +51,12 @@ struct version_note {
         bool placeholder_;
 };
 
-/* Sorted by path. All zeros is an empty list; it owns everything that its notes point to. */
+/* Sorted by path. All zeros is an empty list; it owns everything that its items point to. */
 struct version_list {
-        struct version_note *notes;
+        struct path_change *items;
         size_t n, cap;
         struct moved_paths
-                *moved; /* more notes, of other paths, if a large directory was renamed */
+                *moved; /* more items, if a large directory was renamed */
 };
 void version_list_done(struct version_list *l);
 
@@ -69,5 +69,5 @@ void history_state_encode(const struct path_state *s, int64_t near_sec, struct e
 struct path_state history_state_decode(struct dec *d, int64_t near_sec);
 /* `path` is absolute within the tree. The xattrs are valid until the next apply. */
 void tree_path_state(const struct tree *t, const char *path, struct path_state *ret);
-/* The notes of a change from one whole tree to another. */
+/* The items of a change from one whole tree to another. */
 void versions_between(const struct tree *old, const struct tree *now, struct version_list *ret);

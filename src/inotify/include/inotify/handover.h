@@ -1,4 +1,4 @@
-/* handover.h: passes the changes that watchers have not heard of yet to the next daemon.
+/* handover.h: passes the changes that were not reported to watchers yet to the next daemon.
  *
  * For the thread that carries out the restart. Every function accepts a NULL herald. */
 #pragma once

@@ -30,8 +30,8 @@ struct history_version {
         struct path_state was;
         /* If the path was replaced through a temporary file beside it: the states of that file.
          * `other` is then its name alone. */
-        const uint8_t *prelude;
-        size_t prelude_len;
+        const uint8_t *temp_states;
+        size_t temp_states_len;
 };
 
 /* Changes between two marks that were not recorded one by one. */

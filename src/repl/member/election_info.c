@@ -1,11 +1,11 @@
-/* claim.c: see claim.h. */
-#include "claim.h"
+/* election_info.c: see election_info.h. */
+#include "election_info.h"
 
 #define NOTE_MAGIC   "CoterieN"
 #define NOTE_VERSION 1u
 #define NOTE_BODY    (REPL_NOTE_SIZE - 4u)
 
-enum { CLAIM_SURVIVOR = 1, CLAIM_EMPTY = 2, CLAIM_RESTARTED = 128 };
+enum { INFO_SURVIVOR = 1, INFO_EMPTY = 2, INFO_RESTARTED = 128 };
 
 bool peers_has(const struct peers *p, uint32_t node) {
         for (size_t i = 0; i < p->n; i++)
@@ -31,21 +31,21 @@ static struct peers peers_decode(struct dec *d) {
         return p;
 }
 
-void claim_encode(const struct claim *c, struct enc *e) {
-        enc_u8(e, (uint8_t)((c->survivor ? CLAIM_SURVIVOR : 0) | (c->empty ? CLAIM_EMPTY : 0) |
-                            (c->restarted ? CLAIM_RESTARTED : 0)));
+void election_info_encode(const struct election_info *c, struct enc *e) {
+        enc_u8(e, (uint8_t)((c->survivor ? INFO_SURVIVOR : 0) | (c->empty ? INFO_EMPTY : 0) |
+                            (c->restarted ? INFO_RESTARTED : 0)));
         peers_encode(&c->peers, e);
         change_id_encode(&c->acked, e);
         lineage_encode_brief(&c->lineage, e);
 }
 
-errint_t claim_decode(const void *p, size_t n, struct claim *ret) {
+errint_t election_info_decode(const void *p, size_t n, struct election_info *ret) {
         struct dec d;
 
         dec_init(&d, p, n);
         unsigned flags = dec_u8(&d);
-        struct claim c = {.survivor = flags & CLAIM_SURVIVOR, .empty = flags & CLAIM_EMPTY};
-        c.restarted = flags & CLAIM_RESTARTED;
+        struct election_info c = {.survivor = flags & INFO_SURVIVOR, .empty = flags & INFO_EMPTY};
+        c.restarted = flags & INFO_RESTARTED;
         c.peers = peers_decode(&d);
         c.acked = change_id_decode(&d);
         errint_t r = lineage_decode_brief(&d, &c.lineage);
@@ -54,7 +54,7 @@ errint_t claim_decode(const void *p, size_t n, struct claim *ret) {
         return r;
 }
 
-void claim_note_encode(const struct claim_note *note, uint8_t ret[REPL_NOTE_SIZE]) {
+void epoch_note_encode(const struct epoch_note *note, uint8_t ret[REPL_NOTE_SIZE]) {
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, NOTE_BODY);
@@ -69,7 +69,7 @@ void claim_note_encode(const struct claim_note *note, uint8_t ret[REPL_NOTE_SIZE
         le_put(ret + NOTE_BODY, crc32c(0, ret, NOTE_BODY), 4);
 }
 
-errint_t claim_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct claim_note *ret) {
+errint_t epoch_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct epoch_note *ret) {
         const size_t magic = strlen(NOTE_MAGIC);
         struct dec d, crc;
 
@@ -78,7 +78,7 @@ errint_t claim_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct claim_note *r
         if (memcmp(p, NOTE_MAGIC, magic) != 0 || dec_u32(&d) != NOTE_VERSION ||
             dec_u32(&crc) != crc32c(0, p, NOTE_BODY))
                 return -EBADMSG;
-        struct claim_note note = {.promised = dec_u64(&d)};
+        struct epoch_note note = {.promised = dec_u64(&d)};
         note.peers = peers_decode(&d);
         note.acked = change_id_decode(&d);
         if (d.err == 0)

@@ -1,4 +1,4 @@
-/* claim.h (private to repl): what protocol version 2 appends to STATE, so that a round can choose
+/* election_info.h (private to repl): what protocol version 2 appends to STATE, so that a round can choose
  * well where two quorums need not share a node; and the part of it that a node keeps over a
  * restart. docs/PROTOCOL.md and docs/FORMAT.md have the bytes. Pure. */
 #pragma once
@@ -13,7 +13,7 @@ struct peers {
 };
 bool peers_has(const struct peers *p, uint32_t node);
 
-struct claim {
+struct election_info {
         bool survivor;  /* was primary, and has not been cut off since */
         bool empty;     /* no file was ever created in its tree */
         bool restarted; /* its kernel still serves cached data: no epoch without it */
@@ -21,14 +21,14 @@ struct claim {
         struct change_id acked; /* the newest change that it knows to be acknowledged */
         struct lineage lineage; /* brief */
 };
-void claim_encode(const struct claim *c, struct enc *e);
+void election_info_encode(const struct election_info *c, struct enc *e);
 /* Ignores what later versions append. The caller owns ret->lineage. */
-errint_t claim_decode(const void *p, size_t n, struct claim *ret);
+errint_t election_info_decode(const void *p, size_t n, struct election_info *ret);
 
-struct claim_note {
+struct epoch_note {
         uint64_t promised; /* the peers are valid only while this is the node's promise */
         struct peers peers;
         struct change_id acked;
 };
-void claim_note_encode(const struct claim_note *note, uint8_t ret[REPL_NOTE_SIZE]);
-errint_t claim_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct claim_note *ret);
+void epoch_note_encode(const struct epoch_note *note, uint8_t ret[REPL_NOTE_SIZE]);
+errint_t epoch_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct epoch_note *ret);

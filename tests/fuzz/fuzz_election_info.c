@@ -1,6 +1,6 @@
-/* fuzz_claim.c: any bytes as a stored lineage, as a claim and as a note. What decodes must encode
+/* fuzz_election_info.c: any bytes as a stored lineage, as election info and as a note. What decodes must encode
  * to the same bytes. */
-#include "member/claim.h"
+#include "member/election_info.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -18,12 +18,12 @@ static void as_lineage(const uint8_t *data, size_t size, struct enc *e) {
         POST(e->len == size && memcmp(e->data, data, size) == 0);
 }
 
-static void as_claim(const uint8_t *data, size_t size, struct enc *e) {
-        struct claim c;
+static void as_election_info(const uint8_t *data, size_t size, struct enc *e) {
+        struct election_info c;
 
-        if (claim_decode(data, size, &c) < 0)
+        if (election_info_decode(data, size, &c) < 0)
                 return;
-        claim_encode(&c, e);
+        election_info_encode(&c, e);
         /* Unknown flags and trailing bytes belong to later versions. */
         POST(e->len <= size && memcmp(e->data + 1, data + 1, e->len - 1) == 0);
         lineage_done(&c.lineage);
@@ -31,13 +31,13 @@ static void as_claim(const uint8_t *data, size_t size, struct enc *e) {
 
 static void as_note(const uint8_t *data, size_t size) {
         uint8_t bytes[REPL_NOTE_SIZE] = {0}, again[REPL_NOTE_SIZE];
-        struct claim_note note;
+        struct epoch_note note;
 
         memcpy(bytes, data, MIN_OF(size, sizeof(bytes)));
         le_put(bytes + sizeof(bytes) - 4, crc32c(0, bytes, sizeof(bytes) - 4), 4);
-        if (claim_note_decode(bytes, &note) < 0)
+        if (epoch_note_decode(bytes, &note) < 0)
                 return;
-        claim_note_encode(&note, again);
+        epoch_note_encode(&note, again);
         POST(memcmp(bytes, again, 32 + 4 * note.peers.n) == 0); /* the shortest such note */
 }
 
@@ -47,7 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         enc_init(&e, LINEAGE_ENCODED_MAX);
         as_lineage(data, size, &e);
         enc_reset(&e);
-        as_claim(data, size, &e);
+        as_election_info(data, size, &e);
         if (size > 0)
                 as_note(data, size);
         return 0;

@@ -1,13 +1,13 @@
-/* standing.c: see standing.h. */
-#include "standing.h"
+/* election.c: see election.h. */
+#include "election.h"
 
-struct standing {
-        struct claim_note note;
-        struct change_id noted; /* note.acked as it was last written */
+struct election {
+        struct epoch_note note;
+        struct change_id written; /* note.acked as it was last written */
         struct change_id settled;
         bool survivor;
-        uint64_t synced_seq; /* a caller asked to flush up to here; 0: that is noted */
-        struct claim claims[REPL_MEMBERS_MAX];
+        uint64_t synced_seq; /* a caller asked to flush up to here; 0: that is in the note */
+        struct election_info infos[REPL_MEMBERS_MAX];
 };
 
 /* The note may be ahead of a log that lost its tail, or belong to a discarded history. */
@@ -19,31 +19,31 @@ static struct change_id acked_and_held(const struct change_id *acked, const stru
         return m && m->last.number < acked->number ? m->last : (struct change_id){0};
 }
 
-struct standing *standing_new(const struct repl_config *config, const struct state *state) {
-        struct standing *s = NEW(struct standing);
+struct election *election_new(const struct repl_config *config, const struct state *state) {
+        struct election *s = NEW(struct election);
 
         s->survivor = config->continuation.in_place;
-        if (claim_note_decode(config->note, &s->note) < 0)
+        if (epoch_note_decode(config->note, &s->note) < 0)
                 return s;
         /* A node that is alone in its epoch acknowledges whatever it has written. */
         if (s->note.peers.known && s->note.peers.n == 0 && s->note.promised == config->adopted)
                 s->note.acked = lineage_head(&state->lineage);
-        s->noted = s->note.acked;
+        s->written = s->note.acked;
         return s;
 }
 
-void standing_free(struct standing *s) {
-        for (size_t i = 0; s && i < ARRAY_LEN(s->claims); i++)
-                lineage_done(&s->claims[i].lineage);
+void election_free(struct election *s) {
+        for (size_t i = 0; s && i < ARRAY_LEN(s->infos); i++)
+                lineage_done(&s->infos[i].lineage);
         free(s);
 }
 
 static void write_note(struct repl *r, bool flush) {
-        struct standing *s = r->standing;
+        struct election *s = r->election;
         uint8_t *data = repl_scrap(r, REPL_NOTE_SIZE);
 
-        claim_note_encode(&s->note, data);
-        s->noted = s->note.acked;
+        epoch_note_encode(&s->note, data);
+        s->written = s->note.acked;
         struct repl_effect *e = repl_effect(r, EFFECT_NOTE);
         e->note.data = data;
         e->note.flush = flush;
@@ -51,7 +51,7 @@ static void write_note(struct repl *r, bool flush) {
 
 /* Without a quorum here, a peer that is elsewhere may have one. */
 static bool is_cut_off(const struct repl *r) {
-        const struct peers *peers = &r->standing->note.peers;
+        const struct peers *peers = &r->election->note.peers;
         const struct quorum_notice *q = view_notice(r);
         size_t present = 0;
 
@@ -62,8 +62,8 @@ static bool is_cut_off(const struct repl *r) {
         return present < peers->n;
 }
 
-void standing_moved(struct repl *r, enum phase from, enum phase to) {
-        struct standing *s = r->standing;
+void election_moved(struct repl *r, enum phase from, enum phase to) {
+        struct election *s = r->election;
 
         if (to == PHASE_ACTIVE) {
                 s->survivor = true;
@@ -72,12 +72,12 @@ void standing_moved(struct repl *r, enum phase from, enum phase to) {
                 /* In each of these, others may acknowledge changes that we do not apply. */
                 s->survivor = false;
         }
-        if (from == PHASE_ACTIVE && s->noted.seq != s->note.acked.seq)
+        if (from == PHASE_ACTIVE && s->written.seq != s->note.acked.seq)
                 write_note(r, false);
 }
 
-void standing_promise(struct repl *r) {
-        struct claim_note *note = &r->standing->note;
+void election_promise(struct repl *r) {
+        struct epoch_note *note = &r->election->note;
 
         note->promised = r->choice.epoch;
         note->peers = (struct peers){.known = true};
@@ -87,57 +87,57 @@ void standing_promise(struct repl *r) {
         write_note(r, r->choice.weak);
 }
 
-void standing_set_settled(struct standing *s, struct change_id id) {
+void election_set_settled(struct election *s, struct change_id id) {
         s->settled = id;
 }
 
-struct change_id standing_settled(const struct standing *s) {
+struct change_id election_settled(const struct election *s) {
         return s->settled;
 }
 
-void standing_stable(struct repl *r) {
-        struct standing *s = r->standing;
+void election_stable(struct repl *r) {
+        struct election *s = r->election;
 
         if (s->settled.seq > r->stable)
                 return;
         s->note.acked = s->settled;
-        /* Noting every change would cost a write each. The first one shows that the epoch was not
+        /* Writing the note for every change would be costly. The first one shows that the epoch was not
          * idle. */
         bool synced = s->synced_seq > 0 && s->synced_seq <= r->stable;
-        if (s->noted.epoch != s->settled.epoch)
+        if (s->written.epoch != s->settled.epoch)
                 write_note(r, r->choice.weak);
-        else if (synced && s->noted.seq != s->settled.seq && s->note.peers.n > 0)
+        else if (synced && s->written.seq != s->settled.seq && s->note.peers.n > 0)
                 write_note(r, false);
         if (synced)
                 s->synced_seq = 0;
 }
 
-void standing_barrier(struct repl *r, uint64_t seq) {
-        r->standing->synced_seq = seq;
-        standing_stable(r);
+void election_barrier(struct repl *r, uint64_t seq) {
+        r->election->synced_seq = seq;
+        election_stable(r);
 }
 
-void standing_encode_claim(const struct repl *r, struct enc *e) {
-        const struct standing *s = r->standing;
+void election_encode_info(const struct repl *r, struct enc *e) {
+        const struct election *s = r->election;
         struct tree_usage usage;
 
         tree_usage(r->state->tree, &usage);
-        struct claim c = {.survivor = s->survivor,
+        struct election_info c = {.survivor = s->survivor,
                           .restarted = r->config.continuation.in_place,
                           .empty = usage.next_ino == INO_ROOT + 1,
                           .acked = acked_and_held(&s->note.acked, &r->state->lineage),
                           .lineage = r->state->lineage};
         if (s->note.promised == r->promised)
                 c.peers = s->note.peers;
-        claim_encode(&c, e);
+        election_info_encode(&c, e);
 }
 
-const struct claim *standing_take_claim(struct standing *s, size_t member, const void *p,
+const struct election_info *election_take_info(struct election *s, size_t member, const void *p,
                                         size_t n) {
-        struct claim *c = &s->claims[member];
+        struct election_info *c = &s->infos[member];
 
         lineage_done(&c->lineage);
-        return claim_decode(p, n, c) == 0 ? c : NULL;
+        return election_info_decode(p, n, c) == 0 ? c : NULL;
 }
 
 /* --- after a restart with a handed-over mount */
@@ -149,7 +149,7 @@ struct repl_continuation repl_continuation(const struct repl *r) {
         return (struct repl_continuation){.next_number =
                                                   MAX_OF(r->next_number, before->next_number),
                                           .instance = MAX_OF(r->instance, before->instance),
-                                          .in_place = r->standing->survivor};
+                                          .in_place = r->election->survivor};
 }
 
 void continuation_start(struct repl *r) {
@@ -170,7 +170,7 @@ bool continuation_is_awaited(const struct repl *r) {
                 return false;
         for (size_t i = 0; i < r->n_members; i++) {
                 const struct member *m = &r->members[i];
-                if (m->in_round && m->aside == ASIDE_NO && m->claim && m->claim->restarted &&
+                if (m->in_round && m->aside == ASIDE_NO && m->election_info && m->election_info->restarted &&
                     !m->synced)
                         return true;
         }

@@ -1,0 +1,28 @@
+/* election.h (private to repl): tracks this node's input to the choice of a state in a round (election_info.h), and holds that of the other members.
+ *
+ * What must outlast a restart leaves as EFFECT_NOTE. A note that is lost, old or damaged only makes the node report less, so nothing waits for it to be written. */
+#pragma once
+
+#include "machine.h"
+
+struct election *election_new(const struct repl_config *config, const struct state *state);
+void election_free(struct election *s);
+
+void election_moved(struct repl *r, enum phase from, enum phase to);
+void election_promise(struct repl *r); /* the epoch of this round is about to be promised */
+
+/* The newest change that is older than the machine's recent operations. */
+void election_set_settled(struct election *s, struct change_id id);
+struct change_id election_settled(const struct election *s);
+void election_stable(struct repl *r);                /* the stable position moved */
+void election_barrier(struct repl *r, uint64_t seq); /* a caller on some node asked for a flush */
+
+void election_encode_info(const struct repl *r, struct enc *e);
+/* Keeps a member's info until its next one. NULL if there is none in these bytes. */
+const struct election_info *election_take_info(struct election *s, size_t member, const void *p, size_t n);
+
+/* A machine that carries on for its predecessor after a restart (docs/PROTOCOL.md, rule 20). */
+void continuation_start(struct repl *r);
+void continuation_moved(struct repl *r, enum phase to);
+/* True while the epoch has to wait for the JOINED of a member that has just restarted. */
+bool continuation_is_awaited(const struct repl *r);
