@@ -12,7 +12,7 @@
 
 #define TAG     "coteried-conflicts"
 #define TICK_MS 1000
-#define IDLE_MS                                                                                   \
+#define IDLE_MS                                                                                    \
         5000 /* while no node holds records; a node status or a change of role ends the wait */
 /* Also of the entry that ends an alarm: within one severity the log drops older entries first. */
 #define SEVERITY LOG_LEVEL_WARNING
@@ -166,7 +166,7 @@ static void add_failing_members(const struct conflict_alarm *a, struct conflict_
 
 /* What the log says, and what it should say. */
 static void compare_with_log(struct conflict_alarm *a, struct conflict_holders *ret_logged,
-                   struct conflict_holders *ret_actual) {
+                             struct conflict_holders *ret_actual) {
         struct conflicts_count count;
         size_t unsaved = atomic_load(&a->unsaved);
 

@@ -92,7 +92,7 @@ void herald_parking_place(const struct herald_parking *p, uint64_t ino, struct h
 
 /* Returns whether the directory is no longer of interest. */
 static bool retry_one(struct herald *h, uint64_t ino, const struct parked *parked,
-                       uint64_t now_ms) {
+                      uint64_t now_ms) {
         struct herald_place place;
         if (fuse_replay_old_name(h->config.edge, ino, &place.dir, place.name))
                 return false;

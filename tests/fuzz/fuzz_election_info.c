@@ -1,5 +1,5 @@
-/* fuzz_election_info.c: any bytes as a stored lineage, as election info and as a note. What decodes must encode
- * to the same bytes. */
+/* fuzz_election_info.c: any bytes as a stored lineage, as election info and as a note. What decodes
+ * must encode to the same bytes. */
 #include "member/election_info.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -124,16 +124,16 @@ void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struc
 /* Marks have a fixed size, so that a checkpoint rewrites only the pages of those that changed. */
 static void mark_encode(const struct lineage_mark *m, struct enc *e) {
         const uint64_t values[] = {
-                m->last.epoch,  m->last.seq,  m->last.incarnation, m->last.number, m->next_ino,
-                m->earliest_ns, m->latest_ns, m->clock_step_back_ns,       m->unstamped,   m->first_ino};
+                m->last.epoch,  m->last.seq,  m->last.incarnation,   m->last.number, m->next_ino,
+                m->earliest_ns, m->latest_ns, m->clock_step_back_ns, m->unstamped,   m->first_ino};
         for (size_t i = 0; i < ARRAY_LEN(values); i++)
                 enc_u64(e, values[i]);
         enc_u32(e, m->node);
 }
 
 static void mark_decode(struct dec *d, struct lineage_mark *m) {
-        uint64_t *const values[] = {&m->last.epoch,  &m->last.seq,   &m->last.incarnation,
-                                    &m->last.number, &m->next_ino,   &m->earliest_ns,
+        uint64_t *const values[] = {&m->last.epoch,  &m->last.seq,           &m->last.incarnation,
+                                    &m->last.number, &m->next_ino,           &m->earliest_ns,
                                     &m->latest_ns,   &m->clock_step_back_ns, &m->unstamped,
                                     &m->first_ino};
         for (size_t i = 0; i < ARRAY_LEN(values); i++)

@@ -98,9 +98,9 @@ static errint_t each_of_side(const struct moved_paths *m, bool old, moved_change
         char from[LIMIT_PATH + 1], to[LIMIT_PATH + 1];
         const size_t from_len = strlen(m->from), to_len = strlen(m->to);
         struct path_change n = {.path = old ? from : to,
-                                 .other = old ? to : from,
-                                 .what = old ? VERSION_DELETED | VERSION_MOVED_OUT
-                                             : VERSION_CREATED | VERSION_MOVED_IN};
+                                .other = old ? to : from,
+                                .what = old ? VERSION_DELETED | VERSION_MOVED_OUT
+                                            : VERSION_CREATED | VERSION_MOVED_IN};
         errint_t r = 0;
 
         memcpy(from, m->from, from_len + 1);

@@ -298,7 +298,7 @@ void versions_record_inode(struct apply *a, const struct inode *in) {
 }
 
 void versions_record_entry(struct apply *a, const struct inode *parent, const struct op_name *name,
-                         const struct inode *child, bool existed) {
+                           const struct inode *child, bool existed) {
         struct walk w;
 
         if (!walk_begin(&w, a) || !walk_to(&w, parent) || !descend(&w, name->text, name->len))
@@ -410,7 +410,7 @@ static const struct inode *child_named(const struct tree *t, const struct inode 
 }
 
 static void record_differences(struct walk *w, const struct trees *t, const struct inode *old,
-                             const struct inode *now) {
+                               const struct inode *now) {
         const struct path_state a = state_of(old), b = state_of(now);
         size_t len = w->len;
         uint32_t at = 0;
@@ -431,6 +431,6 @@ void versions_between(const struct tree *old, const struct tree *now, struct ver
 
         *ret = (struct version_list){0};
         record_differences(&w, &(struct trees){old, now}, inode_find(old, INO_ROOT),
-                         inode_find(now, INO_ROOT));
+                           inode_find(now, INO_ROOT));
         finish(ret, now);
 }

@@ -8,6 +8,6 @@
 void versions_record_inode(struct apply *a, const struct inode *in);
 /* Before a name is removed (`existed`), or after one was added. Includes what is below it. */
 void versions_record_entry(struct apply *a, const struct inode *parent, const struct op_name *name,
-                         const struct inode *child, bool existed);
+                           const struct inode *child, bool existed);
 /* After the operation: keeps the paths that differ now. */
 void versions_finish(struct apply *a);

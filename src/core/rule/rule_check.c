@@ -61,7 +61,7 @@ static void report(struct rule_check *c, const struct entry *e, const char *prob
 }
 
 static void add_unique_name(struct rule_check *c, const struct rule_place *p, uint32_t mode,
-                  struct unique_name what) {
+                            struct unique_name what) {
         for (what.line = 0; what.line < c->set->n_lines; what.line++) {
                 uint32_t type = c->set->lines[what.line].type;
                 if (rule_bit(&p->unique, what.line) && (type == 0 || type == (mode & S_IFMT)))
@@ -268,7 +268,8 @@ static void check_against_dir(struct rule_check *c, const struct rule_pattern *p
         uint32_t type = c->set->lines[p->line].type;
 
         for (unsigned i = 0; i < c->unique_names->len; i++) {
-                const struct unique_name *w = &g_array_index(c->unique_names, struct unique_name, i);
+                const struct unique_name *w =
+                        &g_array_index(c->unique_names, struct unique_name, i);
                 if (w->line != p->line)
                         continue;
                 const struct entry *e =

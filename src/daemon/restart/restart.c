@@ -1,10 +1,33 @@
 /* restart.c: the old daemon's half of `coterie restart`; resume.c is the new one's.
  *
- * 1. The installed program is asked whether it could take over. The mount is served meanwhile.
- * 2. The daemon gets quiet (quiesce.h) and starts a standby (standby.h). Up to here, a failure is
- *    undone in place.
- * 3. It closes the store, saves its state (handover.h) and executes the installed program. After a
- *    failure from here on, the old program is executed with that same state. */
+ * A mount is tied to one FUSE connection, so the daemon executes the new program in the same
+ * process, and passes it the connection and all state that the kernel and clients rely on.
+ *
+ * The ordinary path:
+ * 1. While it serves the mount, the daemon checkpoints, lets other commands finish, and asks the
+ *    installed program whether it could take over (successor.h).
+ * 2. It holds new requests that could start an operation, waits until no operation or notification
+ *    is under way, and stops taking the cluster's messages (quiesce.h).
+ * 3. It starts a standby, a process of the old program that shares the descriptors (standby.h). In
+ *    a cluster, that joins the process group, so that peers wait and the node keeps its locks.
+ * 4. It closes the store, saves its state to a memory file (handover.h), arms the standby and
+ *    executes the installed program.
+ * 5. The successor opens the store and loads the state. So far it has read no request and has not
+ *    joined the cluster, so the saved state is still valid.
+ * 6. It commits by telling the standby, starts the engine and handles the held requests. It answers
+ *    the client once the node is writable again, if it was before, or at the time limit.
+ *
+ * What can fail:
+ * - Up to step 3, a failure is undone in place and the client gets the reason: the database cannot
+ *   be written, the ring is stalled, a backup runs, the program refuses, or a step times out.
+ * - If the daemon dies or cannot save its state before the standby is armed, the mount ends.
+ * - If execve(2) or step 5 fails, the old program is executed with the same state and its old
+ *   options. It resumes as a successor would, and reports the failure.
+ * - If the successor dies, or has not committed within the time limit, the standby kills what is
+ *   left of it and executes the old program itself.
+ * - If the pause outlasts the peers' ack_timeout, they go on without this node and release its
+ *   locks. It then rejoins as after a partition.
+ * - After the commit there is no fallback: a failure stops the daemon. */
 #include "wiring.h"
 
 #include "base/env.h"
@@ -110,8 +133,8 @@ static errint_t probe(struct restart *r, struct fault *f) {
         handover_put(&r->state, SECTION_ORIGIN);
         if (r->state.error < 0)
                 return cannot_save(r->state.error, f);
-        return successor_probe(d->origin->program, r->state.file, d->restart.timeout_ms, heartbeat, d,
-                               f);
+        return successor_probe(d->origin->program, r->state.file, d->restart.timeout_ms, heartbeat,
+                               d, f);
 }
 
 /* --- when the daemon is quiesced */

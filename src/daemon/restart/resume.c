@@ -1,7 +1,4 @@
-/* resume.c: the new daemon's half of `coterie restart`; restart.c is the old one's.
- *
- * Until it commits, the daemon reads no request and does not join the cluster, so the handed-over
- * state stays valid, and any failure executes the old program with it. */
+/* resume.c: the new daemon's half of `coterie restart`. restart.c has an overview. */
 #include "wiring.h"
 
 #include "base/env.h"

@@ -15,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define READY_MS 10000
-#define HEARTBEAT_MS  250
+#define READY_MS     10000
+#define HEARTBEAT_MS 250
 
 /* Messages are one byte. */
 enum standby_message {

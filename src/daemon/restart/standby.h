@@ -1,11 +1,6 @@
 /* standby.h: a process of the old program that keeps the mount alive during a restart.
- *
- * It shares the handed-over descriptors, so the connection outlives the daemon. In a cluster it is
- * the node's placeholder (net/placeholder.h). If the successor dies or hangs before it has taken
- * over, the standby becomes the daemon. Meanwhile it is the main process for a service manager,
- * which would otherwise regard the service as failed.
- *
- * Main thread only. */
+ * It is the node's placeholder (net/placeholder.h), and the main process for a service manager,
+ * which would otherwise regard the service as failed if the successor died. Main thread only. */
 #pragma once
 
 #include "successor.h"

@@ -1,10 +1,6 @@
 /* successor.h: how one coteried starts another in a restart. This is an interface between
  * versions, like the handed-over state itself.
- *
- * The successor replaces the daemon by execve(2), so the process id stays for whoever supervises
- * it. It gets the same arguments; the environment tells it that it is a successor.
- *
- * Main thread only. */
+ * The successor gets the same arguments; its environment tells it apart. Main thread only. */
 #pragma once
 
 #include "base/fdlist.h"

@@ -52,7 +52,8 @@ static struct outcome conclude(struct flight *f, struct state *s, errint_t error
                 o.newly_refused = is_refusal(error) && error != e->failure;
                 e->failure = error;
                 e->not_before_ms = now_ms + ((uint64_t)TEMP_RETRY_MS << e->refusals);
-                e->refusals = is_refusal(error) ? MIN_OF(e->refusals + 1, TEMP_BACKOFF_DOUBLINGS) : 0;
+                e->refusals =
+                        is_refusal(error) ? MIN_OF(e->refusals + 1, TEMP_BACKOFF_DOUBLINGS) : 0;
         }
         if (o.set_aside)
                 e->not_before_ms = now_ms + TEMP_ASIDE_MS;

@@ -104,7 +104,7 @@ static bool is_unsettled(const struct temp *e) {
 }
 
 static bool record_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
-                       uint32_t mode) {
+                         uint32_t mode) {
         (void)cookie, (void)name, (void)len, (void)ino, (void)mode;
         *(bool *)ctx = true;
         return false;

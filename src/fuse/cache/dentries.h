@@ -1,15 +1,32 @@
-/* dentries.h: the names that the kernel may use without asking, and which names it may cache.
+/* dentries.h: the name cache: which names the kernel may use without asking.
  *
- * The kernel caches a name, or its absence, until it is invalidated. Invalidation takes the
- * directory's lock, so it is sent only for names in this table. Every reply with a lifetime goes
- * through dentries_grant, and every change by another node through dentries_changed. One lock
- * orders the two: either the change finds the name here, or the reply gets no lifetime.
+ * The kernel caches a name, or its absence, until the daemon invalidates it. Another node's change
+ * is acknowledged only when no new path walk on this node can see the old name.
  *
- * In a contended directory, where local and remote changes collide, only established
- * subdirectories are cached. They need it: revalidating a directory that is being renamed makes
- * the kernel detach the mounts below it.
+ * The ordinary path:
+ * 1. Every reply that gives a name a lifetime goes through dentries_grant, which enters it here.
+ * 2. Every change by another node goes through dentries_changed. One lock orders the two: either
+ *    the change finds the name here, or the reply gets no lifetime.
+ * 3. notify_plan.c queues a task for each name that was found. Other names cost nothing.
+ * 4. A thread of notify_name.c invalidates the name, for which the kernel takes the directory's
+ *    lock. When all its tasks are done, the change is acknowledged.
  *
- * Private to src/fuse. Any thread; the lock is a leaf. */
+ * What can fail:
+ * - A local call holds that lock while its answer waits for the acknowledgement: a deadlock.
+ *   notify_monitor.c then pauses path walks through the directory (pause.h), and the change is
+ *   acknowledged with the name still cached. The pause ends when the name has been invalidated.
+ * - A paused request may itself hold the lock. The daemon then makes the kernel revalidate the name
+ *   without it (revalidate.h), or else answers the request with ESTALE. The kernel repeats the call
+ *   only once (retries.h), so a program can see the second ESTALE.
+ * - A directory in which local and remote changes collide is contended for a while: only its
+ *   established (older) subdirectories are cached, which keeps pauses rare.
+ * - Invalidating or revalidating the old name of a moved directory would detach the mounts below
+ *   it. So both parents are paused until the herald has repeated the move in this kernel (moved.h).
+ *   If the herald does not do so in time, the name is invalidated anyway.
+ * - When the table is full, the oldest names other than directories are invalidated and evicted.
+ *
+ * docs/decisions/0015-name-cache.md has the argument. Private to src/fuse. Any thread; the lock is
+ * a leaf. */
 #pragma once
 
 #include "base/codec.h"
@@ -17,8 +34,7 @@
 
 #include <string.h>
 
-/* Names other than directories are evicted, oldest first, when they take more memory than this. */
-#define DENTRIES_BYTES_MAX ((size_t)16 * MIB)
+#define DENTRIES_BYTES_MAX ((size_t)16 * MIB) /* of names other than directories */
 /* How long after the last collision a directory counts as contended. */
 #define DENTRIES_CONTENDED_MS 2000u
 

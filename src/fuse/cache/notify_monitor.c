@@ -8,12 +8,14 @@
 
 #include <signal.h>
 
-#define MONITOR_NS      UINT64_C(2000000)
-#define MONITOR_MAX_NS  UINT64_C(50000000)  /* a longer gap between two checks counts as this much */
+#define MONITOR_NS UINT64_C(2000000)
+#define MONITOR_MAX_NS                                                                             \
+        UINT64_C(50000000)                  /* a longer gap between two checks counts as this much \
+                                             */
 #define SUSPECT_NS      UINT64_C(10000000)  /* a paused request may be what blocks the directory */
 #define FIRST_NS        UINT64_C(100000000) /* the same, where nodes have not collided */
 #define APPLIED_NS      UINT64_C(1000000000) /* a reply is taken as applied by then */
-#define HERALD_BUSY_NS      UINT64_C(500000000)  /* after a request, the herald counts as busy */
+#define HERALD_BUSY_NS  UINT64_C(500000000)  /* after a request, the herald counts as busy */
 #define REPLAY_SLOWDOWN 10u
 #define PAUSED_MAX_NS   UINT64_C(5000000000) /* any paused request is restarted after this */
 
@@ -27,15 +29,16 @@ struct lane_snapshot {
         bool awaited, paused, wants_pause, replays;
 };
 
-static struct lane_snapshot snapshot_of(const struct notify *n, const struct lane *lane, uint64_t now) {
+static struct lane_snapshot snapshot_of(const struct notify *n, const struct lane *lane,
+                                        uint64_t now) {
         const struct task *first = lane->tasks.head;
         struct lane_snapshot v = {.dir = lane->dir,
-                         .slot = lane->slot,
-                         .running_ns = lane->slot ? now - lane->slot->started_ns : 0,
-                         .awaited = lane->awaited > 0,
-                         .paused = lane->paused > 0,
-                         .wants_pause = lane->wants_pause,
-                         .replays = first && !name_is_ready(n, first)};
+                                  .slot = lane->slot,
+                                  .running_ns = lane->slot ? now - lane->slot->started_ns : 0,
+                                  .awaited = lane->awaited > 0,
+                                  .paused = lane->paused > 0,
+                                  .wants_pause = lane->wants_pause,
+                                  .replays = first && !name_is_ready(n, first)};
         if (first && now > first->queued_ns)
                 v.age_ns = now - first->queued_ns;
         const struct task *t = v.awaited ? lane->tasks.head : NULL;
@@ -251,7 +254,8 @@ static uint64_t sample_clock(struct notify *n, uint64_t last) {
 
 /* Giving a replay up can detach mounts, so one that will come is waited for much longer. */
 static void advance_replay_clock(struct notify *n, uint64_t passed_ns, bool blocked) {
-        n->replay_clock_ns += blocked || herald_is_busy(n) ? passed_ns / REPLAY_SLOWDOWN : passed_ns;
+        n->replay_clock_ns +=
+                blocked || herald_is_busy(n) ? passed_ns / REPLAY_SLOWDOWN : passed_ns;
 }
 
 void *notify_monitor_main(void *arg) {

@@ -168,7 +168,8 @@ void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns) {
 }
 
 static bool is_chosen(const struct held *h, enum pause_selection selection) {
-        return selection == PAUSE_ALL || (h->suspect && (!is_last_try(h) || selection == PAUSE_SUSPECTS));
+        return selection == PAUSE_ALL ||
+               (h->suspect && (!is_last_try(h) || selection == PAUSE_SUSPECTS));
 }
 
 /* The least risk among the chosen requests. */
@@ -184,8 +185,8 @@ static enum retry_risk least_risk(const struct paused *d, enum pause_selection s
 
 /* A call that the restart may fail is chosen late, and only if no other can be the one that holds
  * the lock. It is never let through: it may be a new path walk, which would use the stale name. */
-static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pause_selection selection,
-                 GQueue *ready) {
+static void take(struct pauses *p, struct paused *d, uint64_t before_ns,
+                 enum pause_selection selection, GQueue *ready) {
         static const uint64_t min_wait_ns[] = {
                 [RETRY_SECOND] = UINT64_C(100000000), [RETRY_NOT_HOLDER] = UINT64_C(500000000)};
         uint64_t now = env_monotonic_ns(env_system()), restarted_ns = d->restarted_ns;
@@ -209,7 +210,8 @@ static void take(struct pauses *p, struct paused *d, uint64_t before_ns, enum pa
         }
 }
 
-void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_selection selection) {
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns,
+                   enum pause_selection selection) {
         GQueue ready = G_QUEUE_INIT;
         (void)pthread_mutex_lock(&p->lock);
         struct paused *d = g_hash_table_lookup(p->dirs, &dir);

@@ -3,8 +3,7 @@
  * The kernel checks a directory's permissions before it uses a cached name in it. If the
  * directory's attributes are invalid, that check is a GETATTR request. Invalidating attributes
  * takes no lock. So after pause_begin and that invalidation, every new path walk through the
- * directory waits here, and the change can be acknowledged although the names are still cached.
- * docs/decisions/0015-name-cache.md has the argument.
+ * directory waits here.
  *
  * Private to src/fuse. Any thread. The lock is not held while replying. */
 #pragma once
@@ -45,4 +44,5 @@ void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns);
 enum pause_selection { PAUSE_FIRST_TRIES, PAUSE_SUSPECTS, PAUSE_ALL };
 /* Answers requests that have waited since `before_ns` with ESTALE. The kernel then releases its
  * locks and repeats the call, but only once. */
-void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns, enum pause_selection selection);
+void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns,
+                   enum pause_selection selection);

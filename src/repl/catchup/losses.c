@@ -185,11 +185,11 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
         struct walk *w = ctx;
         const struct path_pair *dir = &w->dirs[w->current];
         struct path_pair p = {.parent = w->current,
-                          .name = name,
-                          .name_len = len,
-                          .ours = attr_of(w->ours, ino),
-                          .theirs = child_of(w->theirs, &dir->theirs, name, len),
-                          .moved = dir->moved};
+                              .name = name,
+                              .name_len = len,
+                              .ours = attr_of(w->ours, ino),
+                              .theirs = child_of(w->theirs, &dir->theirs, name, len),
+                              .moved = dir->moved};
         const struct fork_span *span = changed_by(w, &p);
 
         (void)cookie;
@@ -244,10 +244,10 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
                          uint32_t mode) {
         struct walk *w = ctx;
         struct path_pair p = {.parent = w->current,
-                          .name = name,
-                          .name_len = len,
-                          .ours = child_of(w->ours, &w->dirs[w->current].ours, name, len),
-                          .theirs = attr_of(w->theirs, ino)};
+                              .name = name,
+                              .name_len = len,
+                              .ours = child_of(w->ours, &w->dirs[w->current].ours, name, len),
+                              .theirs = attr_of(w->theirs, ino)};
 
         (void)cookie;
         p.moved = p.ours.ino == 0 ? removed_by(w, &p) : NULL;
@@ -326,7 +326,7 @@ struct discarded *losses_find(const struct fork *f) {
         for (size_t i = 0; i < settings_count(); i++)
                 compare_setting(&w, settings_info(i));
         push_dir(&w, &(struct path_pair){.ours = attr_of(w.ours, INO_ROOT),
-                                     .theirs = attr_of(w.theirs, INO_ROOT)});
+                                         .theirs = attr_of(w.theirs, INO_ROOT)});
         compare(&w, &w.dirs[0], changed_by(&w, &w.dirs[0]));
         for (; w.current < w.n_dirs; w.current++) {
                 /* One side may have no directory here, and then has nothing to visit. */

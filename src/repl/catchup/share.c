@@ -5,21 +5,21 @@
 
 #include <inttypes.h>
 
-#define GIVEN_PER_WRITTEN  2u    /* writers may send one byte for this many that are given */
-#define BURST_REFILL_MS    4000u /* and burst_bytes in this time */
-#define RETRIES_MAX       2u    /* each cuts the writers' rate to a quarter */
-#define TIMEOUT_DOUBLINGS 2u    /* of the timeout: the newcomer may be slow, not stuck */
+#define GIVEN_PER_WRITTEN     2u    /* writers may send one byte for this many that are given */
+#define BURST_REFILL_MS       4000u /* and burst_bytes in this time */
+#define RETRIES_MAX           2u    /* each cuts the writers' rate to a quarter */
+#define TIMEOUT_DOUBLINGS     2u    /* of the timeout: the newcomer may be slow, not stuck */
 #define BACKOFF_DOUBLINGS_MIN 2u    /* the back-off is 4, then 8, then 16 times the period */
 #define BACKOFF_DOUBLINGS_MAX 4u
 
 struct newcomer {
-        uint32_t node;     /* 0: the slot is free */
-        bool running;      /* in a throttling period, with a transfer in this round */
-        unsigned attempts; /* in this period */
-        unsigned retries; /* those of them after which it was still too far behind */
-        unsigned failures; /* failed periods since it last joined */
+        uint32_t node;       /* 0: the slot is free */
+        bool running;        /* in a throttling period, with a transfer in this round */
+        unsigned attempts;   /* in this period */
+        unsigned retries;    /* those of them after which it was still too far behind */
+        unsigned failures;   /* failed periods since it last joined */
         uint64_t elapsed_ms; /* length of this period so far */
-        uint64_t seq;      /* its own, at its last BEGIN */
+        uint64_t seq;        /* its own, at its last BEGIN */
         uint64_t progress_ms, backoff_until_ms;
 };
 
@@ -86,11 +86,12 @@ static void suspend(struct share *s, struct newcomer *x) {
 
 static void fail_period(struct repl *r, struct newcomer *x) {
         uint64_t backoff_ms = x->elapsed_ms
-                           << MIN_OF(BACKOFF_DOUBLINGS_MIN + x->failures, BACKOFF_DOUBLINGS_MAX);
+                              << MIN_OF(BACKOFF_DOUBLINGS_MIN + x->failures, BACKOFF_DOUBLINGS_MAX);
 
         suspend(r->share, x);
-        *x = (struct newcomer){
-                .node = x->node, .failures = x->failures + 1, .backoff_until_ms = r->now + backoff_ms};
+        *x = (struct newcomer){.node = x->node,
+                               .failures = x->failures + 1,
+                               .backoff_until_ms = r->now + backoff_ms};
         if (r->share->logged)
                 repl_log(
                         r, 4,

@@ -1,17 +1,18 @@
-/* share.h (private to repl): throttles writers, so that nodes that catch up get a share of the ring (PROTOCOL,
- * rule 21).
+/* share.h (private to repl): throttles writers, so that nodes that catch up get a share of the ring
+ * (PROTOCOL, rule 21).
  *
  * ASK and GIVE are multicast, so every member can follow every transfer without further messages.
- * During a newcomer's throttling period, a member begins an operation only if its token bucket is not empty.
- * The bucket fills with the bytes that donors give, and slowly with time. A newcomer keeps all that
- * writers can send under this rule, so one attempt is enough for it.
+ * During a newcomer's throttling period, a member begins an operation only if its token bucket is
+ * not empty. The bucket fills with the bytes that donors give, and slowly with time. A newcomer
+ * keeps all that writers can send under this rule, so one attempt is enough for it.
  *
- * A period that times out or runs out of attempts is followed by a back-off, in which nobody is throttled for that node. The machine owns the struct. */
+ * A period that times out or runs out of attempts is followed by a back-off, in which nobody is
+ * throttled for that node. The machine owns the struct. */
 #pragma once
 
 #include "machine.h"
 
-#define SHARE_ATTEMPTS 4u /* of a newcomer in one period */
+#define SHARE_ATTEMPTS       4u /* of a newcomer in one period */
 #define SHARE_TIMEOUT_FACTOR 6u /* times ack_timeout without a GIVE: the first period times out */
 
 struct share *share_new(void); /* release with free() */

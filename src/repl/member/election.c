@@ -101,8 +101,8 @@ void election_stable(struct repl *r) {
         if (s->settled.seq > r->stable)
                 return;
         s->note.acked = s->settled;
-        /* Writing the note for every change would be costly. The first one shows that the epoch was not
-         * idle. */
+        /* Writing the note for every change would be costly. The first one shows that the epoch was
+         * not idle. */
         bool synced = s->synced_seq > 0 && s->synced_seq <= r->stable;
         if (s->written.epoch != s->settled.epoch)
                 write_note(r, r->choice.weak);
@@ -123,17 +123,17 @@ void election_encode_info(const struct repl *r, struct enc *e) {
 
         tree_usage(r->state->tree, &usage);
         struct election_info c = {.survivor = s->survivor,
-                          .restarted = r->config.continuation.in_place,
-                          .empty = usage.next_ino == INO_ROOT + 1,
-                          .acked = acked_and_held(&s->note.acked, &r->state->lineage),
-                          .lineage = r->state->lineage};
+                                  .restarted = r->config.continuation.in_place,
+                                  .empty = usage.next_ino == INO_ROOT + 1,
+                                  .acked = acked_and_held(&s->note.acked, &r->state->lineage),
+                                  .lineage = r->state->lineage};
         if (s->note.promised == r->promised)
                 c.peers = s->note.peers;
         election_info_encode(&c, e);
 }
 
 const struct election_info *election_take_info(struct election *s, size_t member, const void *p,
-                                        size_t n) {
+                                               size_t n) {
         struct election_info *c = &s->infos[member];
 
         lineage_done(&c->lineage);
@@ -170,8 +170,8 @@ bool continuation_is_awaited(const struct repl *r) {
                 return false;
         for (size_t i = 0; i < r->n_members; i++) {
                 const struct member *m = &r->members[i];
-                if (m->in_round && m->aside == ASIDE_NO && m->election_info && m->election_info->restarted &&
-                    !m->synced)
+                if (m->in_round && m->aside == ASIDE_NO && m->election_info &&
+                    m->election_info->restarted && !m->synced)
                         return true;
         }
         return false;

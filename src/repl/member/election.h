@@ -1,6 +1,8 @@
-/* election.h (private to repl): tracks this node's input to the choice of a state in a round (election_info.h), and holds that of the other members.
+/* election.h (private to repl): tracks this node's input to the choice of a state in a round
+ * (election_info.h), and holds that of the other members.
  *
- * What must outlast a restart leaves as EFFECT_NOTE. A note that is lost, old or damaged only makes the node report less, so nothing waits for it to be written. */
+ * What must outlast a restart leaves as EFFECT_NOTE. A note that is lost, old or damaged only makes
+ * the node report less, so nothing waits for it to be written. */
 #pragma once
 
 #include "machine.h"
@@ -19,7 +21,8 @@ void election_barrier(struct repl *r, uint64_t seq); /* a caller on some node as
 
 void election_encode_info(const struct repl *r, struct enc *e);
 /* Keeps a member's info until its next one. NULL if there is none in these bytes. */
-const struct election_info *election_take_info(struct election *s, size_t member, const void *p, size_t n);
+const struct election_info *election_take_info(struct election *s, size_t member, const void *p,
+                                               size_t n);
 
 /* A machine that carries on for its predecessor after a restart (docs/PROTOCOL.md, rule 20). */
 void continuation_start(struct repl *r);

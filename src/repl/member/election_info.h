@@ -1,5 +1,5 @@
-/* election_info.h (private to repl): what protocol version 2 appends to STATE, so that a round can choose
- * well where two quorums need not share a node; and the part of it that a node keeps over a
+/* election_info.h (private to repl): what protocol version 2 appends to STATE, so that a round can
+ * choose well where two quorums need not share a node; and the part of it that a node keeps over a
  * restart. docs/PROTOCOL.md and docs/FORMAT.md have the bytes. Pure. */
 #pragma once
 

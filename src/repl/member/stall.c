@@ -17,7 +17,7 @@ struct stall {
         bool sending;      /* messages of ours are under way */
         uint64_t sent_ms;  /* since when none of them has come back */
         uint64_t quiet_ms; /* when the last one came back, or the last probe was sent */
-        bool echoed;        /* one has come back since the stall began */
+        bool echoed;       /* one has come back since the stall began */
 
         bool waiting;         /* a view change or a request is under way */
         uint64_t progress_ms; /* when it last got nearer to its end */

@@ -1,4 +1,31 @@
-/* history.c: opening the history, and its batches of pending versions. */
+/* history.c: opening the history, and its batches of pending versions.
+ *
+ * The history is an undo log by path, local to the node. A version says who changed a path and what
+ * the path was before. So the state of a path at a position is that in its first version after the
+ * position, or the present one if there is none. Contents are found by inode number.
+ *
+ * The ordinary path:
+ * 1. Apply lists the paths that an operation changed (core/versions.h).
+ * 2. history_record.c appends them to the current batch, in memory. An old content that is one
+ *    piece of the content file stays there, and the history takes over its extents. Any other is
+ *    kept whole or as a patch against the inode's next content; an append needs neither.
+ * 3. A checkpoint closes the batch. history_commit.c writes its contents, then its rows within the
+ *    checkpoint's transaction, so the tables always end at the database's position.
+ * 4. In that transaction, history_prune.c removes the versions beyond the limits.
+ * 5. history_read.c presents the tables and the pending batches as one history.
+ *
+ * What can fail:
+ * - After a crash, replay of the log rebuilds the pending versions.
+ * - A checkpoint that fails keeps its batches for the next one. Batches are numbered, so none is
+ *   written twice if the commit took effect after all.
+ * - Above MEMORY_FULL, operations wait for the running checkpoint. If a full disk prevents
+ *   checkpoints, the history starts anew instead.
+ * - On a full disk, a content that does not fit is left out. If the commit does not fit, stored
+ *   versions are pruned a quarter at a time, and at last all versions are dropped.
+ * - Tables that are damaged, or end at another position, are dropped by the next checkpoint.
+ * - A node that catches up by state transfer records a gap, with one version per path that differs.
+ *   If its position does not advance, or it has missed a request to forget, it starts anew.
+ * - A content whose chain of patches has lost a step fails its digest, and counts as pruned. */
 #include "history_private.h"
 
 #include "base/env.h"
@@ -102,8 +129,7 @@ void history_capture(struct history *h, struct position pos) {
                 return;
         HOLD(&h->lock);
         h->end.pos = pos;
-        if (h->batches->len > 1 && batch_current(h)->versions->len == 0 &&
-            !batch_current(h)->reset)
+        if (h->batches->len > 1 && batch_current(h)->versions->len == 0 && !batch_current(h)->reset)
                 ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
                         h->end; /* a retry */
         else

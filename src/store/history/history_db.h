@@ -1,4 +1,5 @@
-/* history_db.h (private to store): the history's tables in the database. The caller holds home_lock, and has begun a transaction for whatever writes. */
+/* history_db.h (private to store): the history's tables in the database. The caller holds
+ * home_lock, and has begun a transaction for whatever writes. */
 #pragma once
 
 #include "history_format.h"

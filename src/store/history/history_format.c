@@ -54,7 +54,11 @@ struct history_mark history_mark_decode(struct dec *d) {
 }
 
 /* Bits above VERSION_ALL: the field follows. */
-enum { HAS_TEMP_STATES = VERSION_ALL + 1, HAS_USER = HAS_TEMP_STATES << 1, HAS_OTHER = HAS_TEMP_STATES << 2 };
+enum {
+        HAS_TEMP_STATES = VERSION_ALL + 1,
+        HAS_USER = HAS_TEMP_STATES << 1,
+        HAS_OTHER = HAS_TEMP_STATES << 2
+};
 
 void history_version_encode(const struct history_version *v, struct enc *e) {
         unsigned has = (v->temp_states_len > 0 ? HAS_TEMP_STATES : 0u) |
@@ -89,12 +93,13 @@ struct history_version history_version_decode(struct dec *d) {
         v.caller.uid = has & HAS_USER ? dec_varint32(d) : 0;
         v.caller.gid = has & HAS_USER ? dec_varint32(d) : 0;
         v.other = has & HAS_OTHER ? (const char *)dec_bytes(d, LIMIT_PATH, &v.other_len) : NULL;
-        v.temp_states = has & HAS_TEMP_STATES ? dec_bytes(d, HISTORY_VALUE_MAX, &v.temp_states_len) : NULL;
+        v.temp_states =
+                has & HAS_TEMP_STATES ? dec_bytes(d, HISTORY_VALUE_MAX, &v.temp_states_len) : NULL;
         return v;
 }
 
 void history_temp_states_add(const struct history_version *replace, uint64_t seq,
-                         const struct path_state *was, struct enc *temp_states) {
+                             const struct path_state *was, struct enc *temp_states) {
         struct path_state state = *was;
 
         state.mtime = (struct timestamp){replace->at.time.sec, 0}; /* which takes no room */

@@ -18,9 +18,9 @@ struct history_meta {
 
 enum content_kind {
         CONTENT_NONE = 0,
-        CONTENT_PLAIN = 1, /* the bytes themselves */
+        CONTENT_PLAIN = 1,  /* the bytes themselves */
         CONTENT_SPARSE = 2, /* a patch of nothing, for a content with holes */
-        CONTENT_PATCH = 3, /* a patch of the inode's next content */
+        CONTENT_PATCH = 3,  /* a patch of the inode's next content */
 };
 /* Where an old content is: in extents, or else in its version's block. */
 struct history_place {
@@ -78,7 +78,7 @@ errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct hist
 
 /* Appends what the temporary file was before operation `seq`, which is of the replace's epoch. */
 void history_temp_states_add(const struct history_version *replace, uint64_t seq,
-                         const struct path_state *was, struct enc *temp_states);
+                             const struct path_state *was, struct enc *temp_states);
 
 /* What turns `next` (NULL: nothing) back into `old`. False, with nothing encoded: cutting it off
  * is enough. */

@@ -10,7 +10,8 @@
 
 #include <stdatomic.h>
 
-/* An old content that no checkpoint has written yet. Once its operation has ended, home_lock protects it. */
+/* An old content that no checkpoint has written yet. Once its operation has ended, home_lock
+ * protects it. */
 struct pending_content {
         struct history_place place;
         uint8_t *data;           /* the stored form, while it is not in extents */
@@ -50,7 +51,7 @@ struct pending_move {
 /* Versions in the order of their positions, and what happened before and after them. */
 struct batch {
         uint64_t serial;
-        bool reset;              /* all earlier versions are dropped */
+        bool reset;                /* all earlier versions are dropped */
         struct history_mark begin; /* of a reset */
         GPtrArray *versions;       /* struct pending */
         GHashTable *contents;      /* ino -> the last struct pending with a content */
@@ -71,17 +72,17 @@ struct history {
         /* protected by lock: */
         struct settings settings;
         struct history_mark end;
-        GPtrArray *batches;          /* oldest first; the last one is open */
+        GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
-        bool urgent;                 /* a setting changed */
-        bool fresh;                  /* nothing was recorded or stored yet */
+        bool urgent;                     /* a setting changed */
+        bool fresh;                      /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
 
         /* protected by home_lock: */
         bool unowned;          /* the tables' extents are not marked as used */
-        bool drops_all;         /* see history_drop_all */
+        bool drops_all;        /* see history_drop_all */
         bool shedding;         /* the transaction is that of history_shed */
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */

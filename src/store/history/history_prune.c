@@ -59,7 +59,8 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
         return r < 0 ? r : history_db_put_entry(p->home, path, x);
 }
 
-static size_t count_to_remove(const struct pruning *p, const char *path, struct criteria *criteria) {
+static size_t count_to_remove(const struct pruning *p, const char *path,
+                              struct criteria *criteria) {
         const struct history_entry *x = &p->entry;
         size_t count = criteria->versions_max > 0 ? x->n - MIN_OF(x->n, criteria->versions_max) : 0;
         size_t prunable = x->n - (x->deleted && x->n > 0);
@@ -71,7 +72,8 @@ static size_t count_to_remove(const struct pruning *p, const char *path, struct 
                 count++;
         for (size_t i = count; i < prunable; i++)
                 bytes += x->refs[i].bytes;
-        for (; criteria->target > 0 && bytes > criteria->share && total > criteria->target; count++) {
+        for (; criteria->target > 0 && bytes > criteria->share && total > criteria->target;
+             count++) {
                 bytes -= x->refs[count].bytes;
                 total -= MIN_OF(total, x->refs[count].bytes);
         }
@@ -118,7 +120,8 @@ errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
 
         while (r == 0 && p->meta.bytes > target && criteria.share > 0) {
                 r = sweep(p, &criteria);
-                criteria.share = criteria.largest - MIN_OF(criteria.largest, criteria.largest / 4 + 1);
+                criteria.share =
+                        criteria.largest - MIN_OF(criteria.largest, criteria.largest / 4 + 1);
                 if (r == 0 && criteria.share == 0 && p->meta.bytes > target)
                         r = sweep(p, &criteria);
         }

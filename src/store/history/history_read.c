@@ -1,4 +1,4 @@
-/* history_read.c: reads the tables and the versions that wait in memory as one history. home_lock is held for one path or one content at a time. */
+/* history_read.c: views of the history. Holds home_lock for one path or content at a time. */
 #include "history_private.h"
 
 #include <unistd.h>

@@ -3,10 +3,10 @@
 
 #include <sys/stat.h>
 
-#define ALLOCATION   24u  /* malloc's overhead, and a pointer in an array */
-#define TEMP_LOOKBACK   256u /* versions of other paths that may lie within a replace */
-#define TEMP_SECONDS 60
-#define TEMP_BYTES   (16 * KIB) /* of a temporary file's versions */
+#define ALLOCATION    24u  /* malloc's overhead, and a pointer in an array */
+#define TEMP_LOOKBACK 256u /* versions of other paths that may lie within a replace */
+#define TEMP_SECONDS  60
+#define TEMP_BYTES    (16 * KIB) /* of a temporary file's versions */
 
 /* --- versions */
 

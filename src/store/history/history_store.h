@@ -1,11 +1,5 @@
-/* history_store.h (private to store): what the store tells its history.
- *
- * New versions wait in memory, where replay rebuilds them after a crash. A checkpoint writes them
- * in its own transaction, so the tables always end at the database's position. An old content that is
- * one piece of the content file stays where it is, and the history becomes the owner of its
- * extents. Of any other, the history writes what differs from the next content.
- *
- * All functions accept NULL, for a store without a history. */
+/* history_store.h (private to store): what the store tells its history (see history.c). All
+ * functions accept NULL, for a store without a history. */
 #pragma once
 
 #include "history_format.h"
@@ -21,15 +15,14 @@ struct history_config {
         void *ctx;
 };
 /* After the database was loaded into `state`, before replay. Marks the history's extents as used.
- * Tables that are damaged, or end elsewhere, are dropped by the next checkpoint. */
+ */
 errint_t history_open(const struct history_config *config, const struct state *state,
                       struct history **ret);
 void history_close(struct history *h);
 
 /* --- an operation: begin, any number of offers, end. One thread at a time. */
 
-/* `moved` points to that field of the record's version list; the history may take it over.
- * While checkpoints fail, the history starts anew rather than outgrow its memory. */
+/* `moved` points to that field of the record's version list; the history may take it over. */
 void history_record_begin(struct history *h, const struct store_record *r,
                           struct moved_paths **moved, bool checkpoints_fail);
 /* The inode's old content is superseded. True: the history has taken place->extents. */
@@ -47,9 +40,10 @@ struct history_backlog history_backlog(struct history *h);
 /* --- a checkpoint: capture, then under home_lock write_contents, put and committed */
 void history_capture(struct history *h, struct position pos);
 errint_t history_write_contents(struct history *h); /* before the flushes and the transaction */
-bool history_has_large_move(const struct history *h);     /* its rows take far more memory than it does */
-errint_t history_prepare(struct history *h);        /* first in the transaction */
-errint_t history_put(struct history *h);            /* in the transaction; may be repeated */
+bool history_has_large_move(
+        const struct history *h);            /* its rows take far more memory than it does */
+errint_t history_prepare(struct history *h); /* first in the transaction */
+errint_t history_put(struct history *h);     /* in the transaction; may be repeated */
 /* From now on `put` drops all versions. False: that would gain nothing. */
 bool history_drop_all(struct history *h);
 /* After the commit of `put` or `shed`. What they freed is superseded at `tick`. */

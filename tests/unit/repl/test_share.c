@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-#define BURST       (256 * KIB)
-#define SIZE        (128 * KIB) /* of a file, and of a write */
-#define FILES       24U
-#define TREE        (FILES * SIZE)
+#define BURST      (256 * KIB)
+#define SIZE       (128 * KIB) /* of a file, and of a write */
+#define FILES      24U
+#define TREE       (FILES * SIZE)
 #define TIMEOUT_MS (SHARE_TIMEOUT_FACTOR * UINT64_C(400)) /* the harness's ack_timeout */
 
 struct rig {

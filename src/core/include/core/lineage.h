@@ -30,8 +30,8 @@ struct lineage_mark {
         /* Each change stamps its time on the inodes that it touches, so these times find them. */
         uint64_t earliest_ns, latest_ns;
         uint64_t clock_step_back_ns; /* the most that a time was behind latest_ns + 1 */
-        uint64_t unstamped;  /* bit ino % 64: written through a mapping, which leaves no stamp */
-        uint64_t first_ino;  /* next_ino before the first change of its epoch */
+        uint64_t unstamped; /* bit ino % 64: written through a mapping, which leaves no stamp */
+        uint64_t first_ino; /* next_ino before the first change of its epoch */
 };
 
 /* All zeros is the lineage of an empty history. */

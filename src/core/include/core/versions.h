@@ -55,8 +55,7 @@ struct path_change {
 struct version_list {
         struct path_change *items;
         size_t n, cap;
-        struct moved_paths
-                *moved; /* more items, if a large directory was renamed */
+        struct moved_paths *moved; /* more items, if a large directory was renamed */
 };
 void version_list_done(struct version_list *l);
 

@@ -1,11 +1,8 @@
 /* history.h: the old versions that a node keeps on its disk (docs/HISTORY.md).
  *
- * A version says who changed a path and what the path was before. So the state of a path at a
- * position is that in its first version after the position, or the present one if there is none.
- * Contents are found by inode number: a rename or chmod copies nothing.
- *
- * The SQLite store owns the history and records into it. Any thread may read; a read waits for a
- * running checkpoint, so the caller must not hold the state's lock. */
+ * The SQLite store owns the history and records into it; history/history.c has an overview. Any
+ * thread may read; a read waits for a running checkpoint, so the caller must not hold the state's
+ * lock. */
 #pragma once
 
 #include "core/state.h"
