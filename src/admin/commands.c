@@ -6,8 +6,6 @@
 #include "base/text.h"
 #include "base/utc.h"
 #include "report_locks.h"
-#include "rules.h"
-#include "txn.h"
 
 #include <jansson.h>
 #include <stdio.h>

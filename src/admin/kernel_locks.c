@@ -4,7 +4,7 @@
  *
  * `->`: waits for the one above. Major and minor are hexadecimal. The process of an OFDLCK is -1. Shown are those of processes that this
  * one's /proc knows. */
-#include "kernel_locks.h"
+#include "report_locks.h"
 
 #include "admin/caller.h"
 #include <inttypes.h>

@@ -2,7 +2,6 @@
 #include "admin/report.h"
 
 #include "config/small_vm.h"
-#include "fs/restrictions.h"
 #include "report_locks.h"
 #include "report_metrics.h"
 #include <jansson.h>

@@ -6,7 +6,6 @@
 #include "core/mapping_claim.h"
 #include "base/log.h"
 #include "fuse/replay.h"
-#include "kernel_locks.h"
 
 #include <inttypes.h>
 #include <jansson.h>

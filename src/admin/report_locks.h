@@ -3,6 +3,8 @@
  * Called by commands and reports, from any thread. The caller frees the returned strings. */
 #pragma once
 
+#include "base/base.h"
+#include "core/limits.h"
 #include "fuse/fuse.h"
 #include "net/net.h"
 
@@ -12,3 +14,15 @@ char *report_locks(struct shared_state *state, struct net *net, struct fuse_edge
 /* Appends the content of .coterie/locks, which is always public. Stops when e is full. */
 errint_t report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge,
                             struct enc *e);
+
+/* kernel_locks.c: the locks that the kernel manages itself on the mount: all locks with
+ * posix_locks=local, otherwise flock(2) on directories. */
+struct kernel_lock {
+        bool flock, write, waits;
+        int32_t pid; /* 0 if unknown, as for open file description locks */
+        uint64_t ino, start, end;
+        char program[LIMIT_PROGRAM]; /* see caller_program */
+};
+
+/* device is major << 20 | minor. The list is empty if /proc is not mounted. */
+void kernel_locks_read(uint32_t device, struct kernel_lock **ret, size_t *ret_n);

@@ -1,5 +1,5 @@
-/* rules.c: see rules.h. */
-#include "rules.h"
+/* rules.c: the control command `rule`. */
+#include "admin/commands.h"
 
 #include "admin/caller.h"
 #include "base/log.h"

@@ -1,10 +1,9 @@
-/* txn.c: see txn.h. */
-#include "txn.h"
+/* txn.c: the control command `txn` (admin/commands.h). */
+#include "admin/commands.h"
 
 #include "admin/caller.h"
 #include "base/log.h"
 #include "core/txn.h"
-#include "fs/restrictions.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -3,7 +3,6 @@
 #include "lock/rule_locks.h"
 
 #include "base/log.h"
-#include "fs/restrictions.h"
 
 struct fs *fs_new(const struct fs_config *config) {
         struct fs *fs = NEW(struct fs);

@@ -198,7 +198,7 @@ struct flight {
         struct lock_request *lock;
         struct temp *temp;   /* ADOPT of a file with a temporary name */
         struct flight *then; /* RESERVE_INO: the create that needs the numbers */
-        struct lock_reservation ticket; /* UNLOCK */
+        struct lock_reservation reservation; /* UNLOCK */
         uint64_t error_seq;  /* FENCE, with_size: of the node; later errors count */
         errint_t (*prepare)(struct flight *f);                                          /* right before it is launched */
         void (*applied_fn)(struct flight *f, struct state *s, const struct op_result *r); /* under the state's write lock */

@@ -3,8 +3,6 @@
 #include "create_race.h"
 #include "internal.h"
 
-#include "fs/restrictions.h"
-
 #include <fcntl.h>
 
 void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, struct fs_reply *r) {

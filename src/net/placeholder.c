@@ -127,10 +127,6 @@ errint_t placeholder_start(const char *group, int network, struct placeholder **
         return 0;
 }
 
-int placeholder_fd(const struct placeholder *p) {
-        return p->left;
-}
-
 void placeholder_stop(struct placeholder *p) {
         if (!p)
                 return;

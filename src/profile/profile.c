@@ -2,7 +2,6 @@
 #include "profile.h"
 
 #include "base/waker.h"
-#include "fs/restrictions.h"
 #include "host_config.h"
 #include "ipc.h"
 #include "json.h"

@@ -43,6 +43,10 @@ static void clone_log(const struct tree *from, struct tree *to) {
                 (void)tree_restore_log_entry(to, clusterlog_at(tree_log(from), i)); /* was there once */
 }
 
+static void *duplicate(const void *p, size_t size) {
+        return size > 0 ? memcpy(xmalloc(size), p, size) : NULL;
+}
+
 void memory_state_clone(const struct state *from, struct state *to, uint64_t hash_seed) {
         struct cloning c = {from->tree, tree_restore_begin()};
         struct tree_usage usage;
@@ -74,7 +78,10 @@ void memory_state_clone(const struct state *from, struct state *to, uint64_t has
         POST(r == 0);
         enc_done(&e);
         *to = (struct state){.tree = c.to, .sessions = sessions, .locks = locks, .pos = from->pos, .history = from->history};
-        lineage_copy(&from->lineage, &to->lineage);
+        const struct lineage *l = &from->lineage;
+        to->lineage = *l;
+        to->lineage.marks = duplicate(l->marks, l->n * sizeof(*l->marks));
+        to->lineage.touches.items = duplicate(l->touches.items, l->touches.n * sizeof(*l->touches.items));
 }
 
 /* --- backings --- */

@@ -1,6 +1,8 @@
 /* discarded.c: see core/discarded.h. */
 #include "core/discarded.h"
 
+#include "core/conflict_record.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,12 +37,8 @@ void discarded_value_text(const struct discarded_item *item, char ret[SETTING_TE
 void discarded_free(struct discarded *d) {
         if (!d)
                 return;
-        for (size_t i = 0; i < d->n; i++) {
-                free(d->items[i].path);
-                free(d->items[i].xattrs);
-                free(d->items[i].hard_link);
-                blob_unref(d->items[i].content);
-        }
+        for (size_t i = 0; i < d->n; i++)
+                conflict_item_done(&d->items[i]);
         free(d->items);
         free(d);
 }

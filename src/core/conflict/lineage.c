@@ -30,14 +30,6 @@ void lineage_done(struct lineage *l) {
         *l = (struct lineage){0};
 }
 
-void lineage_copy(const struct lineage *l, struct lineage *ret) {
-        size_t size = l->n * sizeof(*l->marks);
-
-        *ret = *l;
-        ret->marks = size > 0 ? memcpy(xmalloc(size), l->marks, size) : NULL;
-        touches_copy(&l->touches, &ret->touches);
-}
-
 uint64_t lineage_time_ns(struct timestamp t) {
         return t.sec < 0 ? 0 : (uint64_t)MIN_OF(t.sec, SECONDS_MAX) * 1000000000u + t.nsec;
 }

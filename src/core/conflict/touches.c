@@ -10,13 +10,6 @@ void touches_done(struct touches *t) {
         *t = (struct touches){0};
 }
 
-void touches_copy(const struct touches *t, struct touches *ret) {
-        size_t size = t->n * sizeof(*t->items);
-
-        *ret = *t;
-        ret->items = size > 0 ? memcpy(xmalloc(size), t->items, size) : NULL;
-}
-
 uint64_t touch_key_name(uint64_t parent, const char *name, size_t len) {
         return hash128_chain((struct hash128){.lo = parent}, name, len).lo | UINT64_C(1) << 63;
 }

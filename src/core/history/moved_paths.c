@@ -94,13 +94,13 @@ size_t moved_paths_memory(const struct moved_paths *m) {
         return bytes;
 }
 
-static errint_t each_of_side(const struct moved_paths *m, bool old, moved_change_fn fn, void *ctx) {
+static errint_t each_of_side(const struct moved_paths *m, bool old, moved_item_fn fn, void *ctx) {
         char from[LIMIT_PATH + 1], to[LIMIT_PATH + 1];
         const size_t from_len = strlen(m->from), to_len = strlen(m->to);
-        struct path_change n = {.path = old ? from : to,
-                                .other = old ? to : from,
-                                .what = old ? VERSION_DELETED | VERSION_MOVED_OUT
-                                            : VERSION_CREATED | VERSION_MOVED_IN};
+        struct version_item n = {.path = old ? from : to,
+                                 .other = old ? to : from,
+                                 .what = old ? VERSION_DELETED | VERSION_MOVED_OUT
+                                             : VERSION_CREATED | VERSION_MOVED_IN};
         errint_t r = 0;
 
         memcpy(from, m->from, from_len + 1);
@@ -123,7 +123,7 @@ static errint_t each_of_side(const struct moved_paths *m, bool old, moved_change
         return r;
 }
 
-errint_t moved_paths_each(const struct moved_paths *m, moved_change_fn fn, void *ctx) {
+errint_t moved_paths_each(const struct moved_paths *m, moved_item_fn fn, void *ctx) {
         const bool old_first = strcmp(m->from, m->to) < 0;
         errint_t r = each_of_side(m, old_first, fn, ctx);
 

@@ -100,7 +100,7 @@ void tree_path_state(const struct tree *t, const char *path, struct path_state *
 
 /* --- items */
 
-static void item_done(struct path_change *n) {
+static void item_done(struct version_item *n) {
         free(n->path); /* the xattrs are in the same allocation */
         blob_unref(n->content);
         blob_unref(n->after);
@@ -114,7 +114,7 @@ void version_list_done(struct version_list *l) {
         *l = (struct version_list){0};
 }
 
-static struct path_change *record(struct walk *w, const struct inode *was) {
+static struct version_item *record(struct walk *w, const struct inode *was) {
         struct version_list *l = w->list;
         size_t len = MAX_OF(w->len, (size_t)1);
 
@@ -122,8 +122,8 @@ static struct path_change *record(struct walk *w, const struct inode *was) {
                 l->cap = l->cap > 0 ? l->cap + l->cap / 2 : 4;
                 l->items = xrealloc(l->items, l->cap * sizeof(*l->items));
         }
-        struct path_change *n = &l->items[l->n];
-        *n = (struct path_change){
+        struct version_item *n = &l->items[l->n];
+        *n = (struct version_item){
                 .was = state_of(was), .content = blob_ref(content_of(was)), .order_ = l->n};
         l->n++;
         n->path = xmalloc(len + 1 + n->was.xattrs_len);
@@ -316,7 +316,7 @@ void versions_record_entry(struct apply *a, const struct inode *parent, const st
 /* --- finishing */
 
 static int by_path(const void *a, const void *b) {
-        const struct path_change *x = a, *y = b;
+        const struct version_item *x = a, *y = b;
         int order = strcmp(x->path, y->path);
 
         if (order != 0)
@@ -327,15 +327,15 @@ static int by_path(const void *a, const void *b) {
 }
 
 static int by_old_ino(const void *a, const void *b) {
-        uint64_t x = (*(struct path_change *const *)a)->was.ino;
-        uint64_t y = (*(struct path_change *const *)b)->was.ino;
+        uint64_t x = (*(struct version_item *const *)a)->was.ino;
+        uint64_t y = (*(struct version_item *const *)b)->was.ino;
 
         return x < y ? -1 : x > y;
 }
 
 /* An inode that left one path and came to another has moved. */
 static void pair_moves(struct version_list *l) {
-        cleanup_free struct path_change **left = xcalloc(l->n, sizeof(*left));
+        cleanup_free struct version_item **left = xcalloc(l->n, sizeof(*left));
         size_t n = 0;
 
         for (size_t i = 0; i < l->n; i++)
@@ -343,11 +343,11 @@ static void pair_moves(struct version_list *l) {
                         left[n++] = &l->items[i];
         qsort(left, n, sizeof(*left), by_old_ino);
         for (size_t i = 0; i < l->n; i++) {
-                struct path_change *to = &l->items[i];
-                const struct path_change wanted = {.was.ino = to->ino_now_}, *key = &wanted;
+                struct version_item *to = &l->items[i];
+                const struct version_item wanted = {.was.ino = to->ino_now_}, *key = &wanted;
                 if (!(to->what & (VERSION_CREATED | VERSION_REPLACED)))
                         continue;
-                struct path_change **from = bsearch(&key, left, n, sizeof(*left), by_old_ino);
+                struct version_item **from = bsearch(&key, left, n, sizeof(*left), by_old_ino);
                 if (!from)
                         continue;
                 to->what |= VERSION_MOVED_IN;
@@ -359,7 +359,7 @@ static void pair_moves(struct version_list *l) {
         }
 }
 
-static void compare_with_tree(struct path_change *n, const struct tree *t) {
+static void compare_with_tree(struct version_item *n, const struct tree *t) {
         const struct path_state now = state_of(find_path(t, n->path));
 
         if (n->placeholder_) {
@@ -377,7 +377,7 @@ static void finish(struct version_list *l, const struct tree *t) {
         if (l->n > 1)
                 qsort(l->items, l->n, sizeof(*l->items), by_path);
         for (size_t i = 0; i < l->n;) {
-                struct path_change first = l->items[i++];
+                struct version_item first = l->items[i++];
                 for (; i < l->n && strcmp(l->items[i].path, first.path) == 0; i++) {
                         first.what |= l->items[i].placeholder_ ? VERSION_TOO_DEEP : 0u;
                         item_done(&l->items[i]);

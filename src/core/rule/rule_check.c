@@ -3,7 +3,6 @@
 
 #include "history/tree_versions.h"
 #include "rule_apply.h"
-#include "rule_pattern.h"
 
 #include <stdio.h>
 

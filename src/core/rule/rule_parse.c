@@ -2,7 +2,6 @@
  * key or pattern element needs a new feature level.
  *
  *   line = [ KIND ( PATTERN | KEY=VALUE )... ] [ #comment ]      words are separated by blanks */
-#include "rule_pattern.h"
 #include "rule_set.h"
 
 #include <stdio.h>

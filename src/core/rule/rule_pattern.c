@@ -1,5 +1,5 @@
-/* rule_pattern.c: see rule_pattern.h. */
-#include "rule_pattern.h"
+/* rule_pattern.c: see rule_set.h. */
+#include "rule_set.h"
 
 #include <string.h>
 

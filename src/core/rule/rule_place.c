@@ -1,6 +1,5 @@
 /* rule_place.c: what the rules say about a path, worked out one name at a time from the root.
  * A deeper match overrides a shallower one, key by key; at the same depth the later line wins. */
-#include "rule_pattern.h"
 #include "rule_set.h"
 
 #include <glib.h>

@@ -40,6 +40,19 @@ struct rule_set {
  * none. -EINVAL, -E2BIG. */
 errint_t rule_set_parse(const struct xattrs *x, struct rule_set **ret);
 
+/* --- rule_pattern.c: patterns for one name.
+ *
+ *   *  ?  [a-z]  [!a-z]   as in the shell, by bytes; a leading dot is not special
+ *   {a,b}                 alternatives, which may hold patterns but no further braces
+ *   <number>  <u32>       a positive decimal without leading zeros; the second below 2^32
+ *   <label>               letters, digits and inner hyphens, as in a host name
+ *   \xNN  \c              the byte NN; the punctuation character c
+ *
+ * Matching follows all alternatives at once, so no pattern takes exponential time. */
+const char *pattern_fault(struct op_name pattern);               /* NULL: it is valid */
+bool pattern_match(struct op_name pattern, struct op_name name); /* the pattern must be valid */
+bool pattern_is_literal(struct op_name pattern);                 /* it matches only its own text */
+
 /* --- rule_place.c */
 
 struct rule_bits {

@@ -1,15 +1,85 @@
 /* mapping.c: see mapping.h. */
 #include "mapping.h"
 
+#include "base/hash.h"
+#include "base/log.h"
 #include "core/mapping_claim.h"
 #include "internal.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 
 /* The holder learns of its last close only after close(2) has returned. Each try waits for the
  * holder's acknowledgement, which gives its release time to arrive. */
 #define CLAIM_TRIES    3u
 #define PROBED_UNLOCKS 8u /* so many unlocks look for stores, then only each power of two */
+
+/* --- logging refusals --- */
+
+#define LOG_INTERVAL_MS 60000u
+
+enum mapping_refusal {
+        REFUSED_MMAP,
+        REFUSED_LOCKED,
+        REFUSED_ACCESS,
+        REFUSED_NO_CLAIM,
+        REFUSED_LOST,
+        REFUSED_BLOCKED
+};
+
+static bool logged_lately(struct fs *fs, uint64_t ino, enum mapping_refusal why) {
+        uint64_t period = backend_of(fs)->monotonic_ms(backend_of(fs)->ctx) / LOG_INTERVAL_MS;
+        const uint64_t event[] = {ino, why, period};
+        uint64_t key = hash128_of(event, sizeof(event)).lo;
+        size_t slot = key % ARRAY_LEN(fs->mapping_log.recent);
+        return atomic_exchange(&fs->mapping_log.recent[slot], key) == key;
+}
+
+/* About once a minute per file and reason. holder: the other node, if the reason has one. */
+static void log_refusal(struct fs *fs, uint64_t ino, enum mapping_refusal why, uint32_t holder) {
+        char path[LIMIT_PATH] = "";
+        char name[512];
+        if (logged_lately(fs, ino, why))
+                return;
+        (void)tree_path(shared_state_read(fs->config.state)->tree, ino, path, sizeof(path));
+        shared_state_done_read(fs->config.state);
+        if (path[0] == '\0')
+                (void)snprintf(name, sizeof(name), "removed inode %llu", (unsigned long long)ino);
+        else
+                (void)log_quote(path, strlen(path), name, sizeof(name));
+        switch (why) {
+        case REFUSED_MMAP:
+                log_notice("%s is open for reading and writing on node %u: shared mappings of it "
+                           "fail here with ENODEV; use mmap or SQLite's WAL mode on one node only",
+                           name, holder);
+                break;
+        case REFUSED_LOCKED:
+                log_notice("%s is locked on node %u: shared mappings of it fail here with ENODEV; "
+                           "use mmap or SQLite's WAL mode on one node only",
+                           name, holder);
+                break;
+        case REFUSED_ACCESS:
+                log_warning("%s has a shared writable mapping on node %u: writes and locks are "
+                            "refused here; use mmap or SQLite's WAL mode on one node only",
+                            name, holder);
+                break;
+        case REFUSED_NO_CLAIM:
+                log_warning("%s could not be claimed for shared mappings, which fail with ENODEV: "
+                            "check the quorum and locks_max, then open it again",
+                            name);
+                break;
+        case REFUSED_LOST:
+                log_warning("%s is mapped here, but this node has lost its claim on it: stores and "
+                            "locks are refused until every process here has closed it",
+                            name);
+                break;
+        case REFUSED_BLOCKED:
+                log_warning("%s was mapped on a node that has left: it cannot be opened for "
+                            "writing until the processes here that were refused have closed it",
+                            name);
+                break;
+        }
+}
 
 /* --- the lock table --- */
 
@@ -194,7 +264,7 @@ static void reply_opened(struct handle *h, enum open_kind kind, errint_t error,
                          struct fs_reply *r) {
         struct fs_entry entry = {0};
         if (error == 0 && handle_writes(h) && mapping_of(h->node).blocked) {
-                mapping_log_refusal(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
+                log_refusal(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
                 error = -EBUSY;
         }
         if (error == 0 && kind != OPEN_PLAIN)
@@ -220,12 +290,12 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
 static errint_t open_unclaimed(struct handle *h, struct claim c) {
         struct node *n = h->node;
         if (is_foreign(c) && c.stored) {
-                mapping_log_refusal(n->fs, n->ino, REFUSED_ACCESS, c.holder);
+                log_refusal(n->fs, n->ino, REFUSED_ACCESS, c.holder);
                 return -EBUSY;
         }
         if (h->mapping == MAPPING_MODE_CLAIMED) {
-                mapping_log_refusal(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
-                                    c.holder);
+                log_refusal(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
+                            c.holder);
                 set_mode(h, MAPPING_MODE_DIRECT);
         }
         return 0;
@@ -255,7 +325,7 @@ static void open_decided(struct flight *f, const struct op_result *r) {
                 n->mapping.granted = n->mapping.granted || (error == 0 && locker == 0);
                 (void)pthread_mutex_unlock(&n->lock);
                 if (locker != 0) {
-                        mapping_log_refusal(f->fs, n->ino, REFUSED_LOCKED, locker);
+                        log_refusal(f->fs, n->ino, REFUSED_LOCKED, locker);
                         set_mode(h, MAPPING_MODE_DIRECT);
                 }
         } else if (claims && error == -ENOENT) { /* unlinked: no other node shares its content */
@@ -367,7 +437,7 @@ errint_t mapping_write_back(struct handle *h) {
         node_pump(n);
         if (!is_lost(n))
                 return 0;
-        mapping_log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
+        log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
         return -EIO;
 }
 
@@ -375,7 +445,7 @@ static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {
         struct claim c = claim_of(fs, ino);
         if (!is_foreign(c) || !c.stored)
                 return false;
-        mapping_log_refusal(fs, ino, REFUSED_ACCESS, c.holder);
+        log_refusal(fs, ino, REFUSED_ACCESS, c.holder);
         return true;
 }
 
@@ -417,7 +487,7 @@ errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
         bool blocked = n && mapping_of(n).blocked;
         if (!blocked && !(n && is_lost(n)))
                 return 0;
-        mapping_log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
+        log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
         return -ENOLCK;
 }
 

@@ -71,19 +71,7 @@ void mapping_load(struct handle *h, uint8_t saved);
 /* Another node's operation, or the end of a member, was applied. */
 void mapping_changed(struct fs *fs, const struct change_set *changes);
 
-enum mapping_refusal {
-        REFUSED_MMAP,
-        REFUSED_LOCKED,
-        REFUSED_ACCESS,
-        REFUSED_NO_CLAIM,
-        REFUSED_LOST,
-        REFUSED_BLOCKED
-};
-
 /* Remembers what was logged lately. */
 struct mapping_log {
         _Atomic uint64_t recent[32];
 };
-
-/* Logs about once a minute per file and reason. holder: the other node, if the reason has one. */
-void mapping_log_refusal(struct fs *fs, uint64_t ino, enum mapping_refusal why, uint32_t holder);

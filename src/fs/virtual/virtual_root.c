@@ -1,7 +1,6 @@
 /* virtual_root.c: see virtual_root.h. */
 #include "virtual/virtual_root.h"
 
-#include "fs/restrictions.h"
 #include "internal.h"
 
 #define INO_FIRST    (INO_RESERVED + 0x2000)

@@ -1,4 +1,4 @@
-/* virtual_root.h: serves fs_config.root_files (fs/root_files.h). Call with no lock held, except for
+/* virtual_root.h: serves fs_config.root_files (fs/extension.h). Call with no lock held, except for
  * the first two functions. */
 #pragma once
 

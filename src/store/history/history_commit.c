@@ -31,7 +31,7 @@ void history_span_add(struct history_span *span, const struct batch *b) {
 
 /* --- the versions of a batch, by path */
 
-static gint by_path(gconstpointer a, gconstpointer b) {
+gint pending_by_path(gconstpointer a, gconstpointer b) {
         return strcmp((*(struct pending *const *)a)->path, (*(struct pending *const *)b)->path);
 }
 
@@ -39,7 +39,7 @@ static const GPtrArray *sorted_by_path(struct batch *b) {
         if (!b->by_path) {
                 b->by_path = g_ptr_array_sized_new(b->versions->len);
                 g_ptr_array_extend(b->by_path, b->versions, NULL, NULL);
-                g_ptr_array_sort(b->by_path, by_path); /* stable */
+                g_ptr_array_sort(b->by_path, pending_by_path); /* stable */
         }
         return b->by_path;
 }
@@ -47,7 +47,7 @@ static const GPtrArray *sorted_by_path(struct batch *b) {
 static guint end_of_path(const GPtrArray *sorted, guint from) {
         guint to = from + 1;
 
-        while (to < sorted->len && by_path(&sorted->pdata[from], &sorted->pdata[to]) == 0)
+        while (to < sorted->len && pending_by_path(&sorted->pdata[from], &sorted->pdata[to]) == 0)
                 to++;
         return to;
 }

@@ -104,6 +104,7 @@ errint_t pending_move_each(const struct pending_move *m, pending_fn fn, void *ct
 /* history_commit.c. Adds what a batch says of the span, and drops gaps that are before it. */
 void history_span_add(struct history_span *span, const struct batch *b);
 void history_span_begin_at(struct history_span *span, struct history_mark begin);
+gint pending_by_path(gconstpointer a, gconstpointer b); /* for g_ptr_array_sort */
 
 /* history_prune.c: one transaction on the tables. */
 struct pruning {

@@ -106,10 +106,6 @@ static void copy_batch(struct history_view *v, const struct batch *b) {
         }
 }
 
-static gint by_path(gconstpointer a, gconstpointer b) {
-        return strcmp((*(struct pending *const *)a)->path, (*(struct pending *const *)b)->path);
-}
-
 static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         struct history *h = v->history;
         struct history_meta meta;
@@ -154,7 +150,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         r = take_snapshot(v, &age);
         if (r < 0)
                 return r;
-        g_ptr_array_sort(v->pending, by_path); /* stable */
+        g_ptr_array_sort(v->pending, pending_by_path); /* stable */
 
         struct history_mark oldest = {.time = history_now()};
         oldest.time.sec -= (int64_t)age;

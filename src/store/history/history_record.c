@@ -37,7 +37,7 @@ static struct pending *content_of_now(const struct batch *b, uint64_t ino, struc
         return p && position_cmp(p->at.pos, now) == 0 ? p : NULL;
 }
 
-static void add(struct history *h, const struct path_change *n, struct history_version v) {
+static void add(struct history *h, const struct version_item *n, struct history_version v) {
         struct batch *b = batch_current(h);
 
         v.what |= n->what;
@@ -92,7 +92,7 @@ static bool add_replace(struct history *h, const struct version_list *l, struct 
         if (l->n != 2)
                 return false;
         bool first_moves = (l->items[0].what & VERSION_MOVED_OUT) != 0;
-        const struct path_change *temp = &l->items[!first_moves], *target = &l->items[first_moves];
+        const struct version_item *temp = &l->items[!first_moves], *target = &l->items[first_moves];
         if (!(temp->what & VERSION_MOVED_OUT) || !(target->what & VERSION_REPLACED) ||
             S_ISDIR(temp->was.mode) || !same_directory(temp->path, target->path) ||
             history_excludes(h->settings.history_exclude, target->path) ||
@@ -131,7 +131,7 @@ struct expansion {
         struct enc buffer;
 };
 
-static errint_t expand(void *ctx, const struct path_change *n) {
+static errint_t expand(void *ctx, const struct version_item *n) {
         struct expansion *x = ctx;
         struct history_version v = x->move->common;
 
@@ -190,7 +190,7 @@ static bool make_patch(struct pending_content *c, const struct blob *next) {
 /* For the contents whose extents were not kept. */
 static void finish_contents(struct batch *b, const struct version_list *l, struct position now) {
         for (size_t i = 0; i < l->n; i++) {
-                const struct path_change *n = &l->items[i];
+                const struct version_item *n = &l->items[i];
                 struct pending *p = content_of_now(b, n->was.ino, now);
                 if (!p || strcmp(p->path, n->path) != 0)
                         continue;

@@ -37,3 +37,12 @@ struct command_targets {
 
 extern const struct ctl_command daemon_commands[];
 extern const size_t daemon_commands_n;
+
+#define RULE_USAGE "rule add NAME TEXT [replace] [fix] | remove NAME [fix] | list"
+
+void rules_command(const struct command_targets *t, struct ctl_call *c);
+
+/* `txn TABLE-LENGTH` comes with a memfd, sealed against writing and shrinking, that holds the
+ * contents and the table of a transaction (core/txn.h). The answer comes when that is stable or
+ * refused; its body is the number of steps, in decimal. */
+void txn_command(const struct cluster *cluster, struct fs *fs, struct ctl_call *c);

@@ -43,7 +43,6 @@ struct lineage {
         struct touches touches;
 };
 void lineage_done(struct lineage *l);
-void lineage_copy(const struct lineage *l, struct lineage *ret);
 
 /* Follows an operation that was applied at (epoch, seq). */
 void lineage_record(struct lineage *l, uint64_t epoch, uint64_t seq, const struct op *op,

@@ -24,5 +24,5 @@ size_t moved_paths_memory(const struct moved_paths *m); /* in bytes */
 
 /* Calls `fn` for all items of one side, then of the other, and returns its first error. An item is
  * valid during the call, and has no contents, as a rename changes none. */
-typedef errint_t (*moved_change_fn)(void *ctx, const struct path_change *n);
-errint_t moved_paths_each(const struct moved_paths *m, moved_change_fn fn, void *ctx);
+typedef errint_t (*moved_item_fn)(void *ctx, const struct version_item *n);
+errint_t moved_paths_each(const struct moved_paths *m, moved_item_fn fn, void *ctx);

@@ -22,7 +22,6 @@ struct touches {
         uint64_t dropped_seq; /* older ones, up to here, made room */
 };
 void touches_done(struct touches *t);
-void touches_copy(const struct touches *t, struct touches *ret);
 
 /* The name was added or removed. */
 uint64_t touch_key_name(uint64_t parent, const char *name, size_t len);

@@ -38,7 +38,7 @@ struct path_state {
         size_t xattrs_len;
 };
 
-struct path_change {
+struct version_item {
         char *path;
         const char *other; /* of a move; else NULL */
         unsigned what;
@@ -53,7 +53,7 @@ struct path_change {
 
 /* Sorted by path. All zeros is an empty list; it owns everything that its items point to. */
 struct version_list {
-        struct path_change *items;
+        struct version_item *items;
         size_t n, cap;
         struct moved_paths *moved; /* more items, if a large directory was renamed */
 };

@@ -19,7 +19,7 @@
 #include "core/close_notice.h"
 #include "core/state.h"
 #include "fs/feed.h"
-#include "fs/root_files.h"
+#include "fs/extension.h"
 #include <sys/uio.h>
 #include <sys/statvfs.h>
 

@@ -15,8 +15,7 @@ struct placeholder;
 /* Returns when it is a member. network: as in net_corosync_config, but borrowed. -ENOTCONN:
  * corosync cannot be reached, or has not admitted it in time. */
 errint_t placeholder_start(const char *group, int network, struct placeholder **ret);
-int placeholder_fd(const struct placeholder *p); /* readable once it has left */
-void placeholder_stop(struct placeholder *p);    /* NULL is fine */
+void placeholder_stop(struct placeholder *p); /* NULL is fine */
 
 /* In the restarted daemon, before the transport starts: this process is not a second daemon of the
  * node. */
