@@ -25,7 +25,7 @@ static errint_t admit(struct fs *fs, const struct op *op, struct lock_reservatio
         return r;
 }
 
-static void return_ticket(struct fs *fs, const struct op *op, const struct lock_reservation *reservation) {
+static void release_reservation(struct fs *fs, const struct op *op, const struct lock_reservation *reservation) {
         lock_budget_finish(fs->lock_budget, shared_state_read(fs->config.state), op, reservation);
         shared_state_done_read(fs->config.state);
 }
@@ -41,7 +41,7 @@ static void doubt(struct fs *fs) {
 static void unlock_done(struct flight *f, const struct op_result *r) {
         uint64_t ino = f->op.unlock.ino, owner = f->op.unlock.owner;
         bool flock = f->op.unlock.flags & LOCK_WHOLE;
-        return_ticket(f->fs, &f->op, &f->reservation);
+        release_reservation(f->fs, &f->op, &f->reservation);
         if (r->error < 0 && r->error != -ENOLCK)
                 doubt(f->fs);
         if (!held_here(f->fs, ino, owner, flock))
@@ -187,7 +187,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
         if (!request_take(q, error))
                 return;
         waiting_remove(q->fs, &q->w);
-        return_ticket(q->fs, &q->op, &q->reservation);
+        release_reservation(q->fs, &q->op, &q->reservation);
         if (error == -EAGAIN && q->reservation.must_not_wait)
                 error = fs_refuse(q->fs, q->reservation.exhausted, q->op.caller.uid);
         if (error == 0)
