@@ -1,5 +1,5 @@
-/* pong.c: see admin/pong.h. */
-#include "admin/pong.h"
+/* pong.c: the daemon's answer to the pings of `coterie doctor` (ctl/ping.h). */
+#include "admin/nodekeys.h"
 
 #include "core/nodestatus.h"
 #include "ctl/ping.h"

@@ -10,7 +10,6 @@
 #include "guardian/crash.h"
 #include "service.h"
 #include "restart/standby.h"
-#include "admin/pong.h"
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>

@@ -25,8 +25,8 @@
  *   options. It resumes as a successor would, and reports the failure.
  * - If the successor dies, or has not committed within the time limit, the standby kills what is
  *   left of it and executes the old program itself.
- * - If the pause outlasts the peers' ack_timeout, they go on without this node and release its
- *   locks. It then rejoins as after a partition.
+ * - If the pause reaches two thirds of ack_timeout, the peers go on without this node and release
+ *   its locks. It then rejoins as after a partition.
  * - After the commit there is no fallback: a failure stops the daemon. */
 #include "wiring.h"
 

@@ -1,6 +1,6 @@
 /* page_merge.h: keeps a page that is written back from undoing another node's write.
  *
- * When it hears of a change, the kernel first writes back its dirty pages, whole and without that
+ * When notified of a change, the kernel first writes back its dirty pages, whole and without that
  * change. Bytes that were not stored to are therefore taken from the current content.
  *
  * Until all nodes know that the file is mapped, their writes may still be under way. Meanwhile

@@ -63,7 +63,7 @@ static bool is_being_invalidated(const struct notify *n, struct dentry_name name
         return false;
 }
 
-/* With the lock held. The tree changes a moment before the notifier hears of it, and before the
+/* With the lock held. The tree changes a moment before the notifier learns of it, and before the
  * kernel gets the reply to its own rename. Nothing is acknowledged meanwhile. */
 static bool has_just_moved(const struct notify *n, struct dentry_name name, const struct attr *a) {
         struct dentries *d = n->edge->dentries;

@@ -18,6 +18,8 @@ errint_t nodekeys_set(struct nodekeys *k, const char *key, const void *value, si
 errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e);
 /* Lists the members, this node first, and returns their number: 0 until the node id is known. */
 size_t nodekeys_members(struct nodekeys *k, struct fs_member list[FS_MEMBERS_MAX]);
+/* For the main thread, when a node status arrives: answers pings (ctl/ping.h). */
+void pong_answer(struct nodekeys *nodekeys);
 void nodekeys_command(struct nodekeys *k, struct ctl_call *c);
 /* This node's pairs, for a restart. Load them before the engine starts. */
 void nodekeys_save(struct nodekeys *k, struct enc *e);

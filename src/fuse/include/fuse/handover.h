@@ -1,7 +1,5 @@
 /* handover.h: passes a mounted FUSE connection to the next daemon. docs/FORMAT.md has the layout.
- *
- * The old daemon holds requests until nothing is under way, then detaches and saves. The new one
- * adopts and serves. All of this is for the one thread that carries out the restart. */
+ * For the one thread that carries out the restart (src/daemon/restart/restart.c). */
 #pragma once
 
 #include "fuse/fuse.h"
