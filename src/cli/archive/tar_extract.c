@@ -85,7 +85,8 @@ static int open_parent(const struct extraction *x, const char *path, bool create
         const int flags = O_PATH | O_DIRECTORY;
         int fd = inode_open(AT_FDCWD, ".", flags, INODE_ANY);
 
-        for (const char *end = strchr(path, '/'); fd >= 0 && end && (end = strchr(end + 1, '/'));) {
+        for (const char *end = path + strcspn(path, "/");
+             fd >= 0 && *end && (end = strchr(end + 1, '/'));) {
                 g_autofree char *above = g_strndup(path, (size_t)(end - path));
                 const char *name = last_name(above);
                 cleanup_fd int parent = fd;
