@@ -221,7 +221,7 @@ static void begin_page(struct query *q) {
         history_span_encode(history_view_span(q->view), &q->page);
         history_mark_encode(q->from.at, &q->page);
         history_mark_encode(q->to.at, &q->page);
-        enc_bytes(&q->page, q->settings.history_exclude, strlen(q->settings.history_exclude));
+        enc_text(&q->page, q->settings.history_exclude);
 }
 
 static void send_page(struct query *q, errint_t error) {

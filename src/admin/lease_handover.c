@@ -11,7 +11,7 @@ enum {
 static void save_lease(const struct lease *l, struct enc *e, struct fdlist *fds) {
         PRE(l->asked == l->answered);
         enc_fd(e, fds, l->fd);
-        enc_bytes(e, l->name, strlen(l->name));
+        enc_text(e, l->name);
         enc_u8(e, (uint8_t)l->phase);
         enc_u8(e, (uint8_t)((l->fresh ? SAVED_FRESH : 0) | (l->leaving ? SAVED_LEAVING : 0) |
                             (l->keep_wanted ? SAVED_KEEP_WANTED : 0) |

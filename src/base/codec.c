@@ -112,6 +112,10 @@ void enc_bytes(struct enc *e, const void *p, size_t n) {
         enc_raw(e, p, n);
 }
 
+void enc_text(struct enc *e, const char *text) {
+        enc_bytes(e, text ? text : "", text ? strlen(text) : 0);
+}
+
 void enc_patch_u32(struct enc *e, size_t at, uint32_t v) {
         if (e->err)
                 return;
@@ -215,13 +219,19 @@ int64_t dec_svarint(struct dec *d) {
 }
 
 const uint8_t *dec_bytes(struct dec *d, size_t max, size_t *ret) {
-        uint64_t n = dec_varint(d);
-
-        if (!d->err && n > max)
-                dec_fail(d);
+        uint64_t n = dec_at_most(d, max);
         const uint8_t *at = d->err ? NULL : dec_raw(d, (size_t)n);
         *ret = at ? (size_t)n : 0;
         return at;
+}
+
+char *dec_text(struct dec *d, size_t max) {
+        size_t n = 0;
+        const uint8_t *p = dec_bytes(d, max, &n);
+
+        if (n > 0 && memchr(p, '\0', n))
+                dec_fail(d);
+        return d->err || n == 0 ? xstrdup("") : memcpy(xcalloc(n + 1, 1), p, n);
 }
 
 errint_t dec_finish(struct dec *d) {

@@ -129,7 +129,7 @@ errint_t setting_change_encode(const struct setting_change *c, struct enc *e) {
         enc_varint(e, c->uid);
         enc_varint(e, c->gid);
         enc_svarint(e, c->pid);
-        enc_bytes(e, c->program, strlen(c->program));
+        enc_text(e, c->program);
         return e->err;
 }
 

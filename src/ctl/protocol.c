@@ -44,7 +44,7 @@ errint_t ctl_request_encode(struct enc *e, size_t n, const char *const *words) {
                 return -E2BIG;
         enc_varint(e, n);
         for (size_t i = 0; i < n; i++)
-                enc_bytes(e, words[i], strlen(words[i]));
+                enc_text(e, words[i]);
         return frame_end(e, at, CTL_REQUEST_MAX);
 }
 

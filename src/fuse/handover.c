@@ -63,7 +63,7 @@ void fuse_edge_detach(struct fuse_edge *e) {
 }
 
 void fuse_edge_save(struct fuse_edge *e, struct enc *out) {
-        enc_bytes(out, e->mountpoint, strlen(e->mountpoint));
+        enc_text(out, e->mountpoint);
         enc_u32(out, e->mount.dev_major);
         enc_u32(out, e->mount.dev_minor);
         enc_bytes(out, e->init.data, e->init.len);

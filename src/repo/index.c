@@ -46,7 +46,7 @@ errint_t index_encode(const struct index *x, struct enc *e) {
         enc_raw(e, MAGIC, strlen(MAGIC));
         enc_u32(e, VERSION);
         enc_timestamp(e, x->info.time);
-        enc_bytes(e, x->info.host, strlen(x->info.host));
+        enc_text(e, x->info.host);
         enc_u64(e, x->info.pos.epoch);
         enc_u64(e, x->info.pos.seq);
         enc_hash128(e, x->info.digest);

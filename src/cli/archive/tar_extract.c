@@ -164,7 +164,7 @@ static struct inode_spec spec_of(struct member *m) {
         enc_init(&m->xattrs, SSIZE_MAX);
         for (int n = archive_entry_xattr_reset(e); n > 0; n--) {
                 (void)archive_entry_xattr_next(e, &key, &value, &len); /* counted above */
-                enc_bytes(&m->xattrs, key, strlen(key));
+                enc_text(&m->xattrs, key);
                 enc_bytes(&m->xattrs, value, len);
         }
         if (m->xattrs.err)

@@ -95,7 +95,7 @@ static errint_t read_original(const struct derivation *d, const char *path,
 static void add_xattr(struct enc *e, const char *name, const void *value, size_t len) {
         if (len == 0)
                 return;
-        enc_bytes(e, name, strlen(name));
+        enc_text(e, name);
         enc_bytes(e, value, len);
 }
 

@@ -96,7 +96,7 @@ static errint_t read_xattrs(int fd, struct discarded_item *x) {
                 ssize_t n = getxattr(fd_path(fd, path), names->pdata[i], value, LIMIT_XATTR_VALUE);
                 if (n < 0)
                         return -errno;
-                enc_bytes(&e, names->pdata[i], strlen(names->pdata[i]));
+                enc_text(&e, names->pdata[i]);
                 enc_bytes(&e, value, (size_t)n);
         }
         x->xattrs = g_memdup2(e.data, e.len);

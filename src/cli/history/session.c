@@ -205,19 +205,12 @@ void session_warn_if_behind(struct session *s) {
                                "this node is read-only, so its history may be behind: %s", reason);
 }
 
-static char *dec_string(struct dec *d, size_t max) {
-        size_t n = 0;
-        const uint8_t *p = dec_bytes(d, max, &n);
-
-        return g_strndup(p ? (const char *)p : "", n);
-}
-
 static void decode_header(struct session *s, struct dec *d, bool first) {
         struct history_span span;
 
         history_span_decode(d, &span);
         const struct history_mark from = history_mark_decode(d), to = history_mark_decode(d);
-        g_autofree char *exclude = dec_string(d, SETTING_TEXT_MAX - 1);
+        g_autofree char *exclude = dec_text(d, SETTING_TEXT_MAX - 1);
         if (!first) {
                 s->span.begin = span.begin; /* pruning goes on */
                 return;
@@ -248,7 +241,7 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
                 decode_header(s, &d, first);
                 while (d.err == 0 && !cursor && dec_left(&d) > 0) {
                         enum history_item kind = dec_u8(&d);
-                        g_autofree char *path = dec_string(&d, LIMIT_PATH);
+                        g_autofree char *path = dec_text(&d, LIMIT_PATH);
                         if (path[0] != '/')
                                 dec_fail(&d);
                         else if (kind == HISTORY_MORE)

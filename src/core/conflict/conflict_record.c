@@ -57,10 +57,6 @@ enum conflict_status conflict_status_decode(uint8_t byte) {
 
 /* --- index entries */
 
-static void enc_text(struct enc *e, const char *text) {
-        enc_bytes(e, text ? text : "", text ? strlen(text) : 0);
-}
-
 /* A zero-terminated copy, or NULL if the field is empty. */
 static void *dec_copy(struct dec *d, size_t *ret_len) {
         const uint8_t *p = dec_bytes(d, dec_left(d), ret_len);
@@ -68,13 +64,10 @@ static void *dec_copy(struct dec *d, size_t *ret_len) {
         return d->err || *ret_len == 0 ? NULL : memcpy(xcalloc(*ret_len + 1, 1), p, *ret_len);
 }
 
-static char *dec_text(struct dec *d) {
-        size_t n = 0;
-        char *text = dec_copy(d, &n);
+static char *dec_text_or_null(struct dec *d) {
+        cleanup_free char *text = dec_text(d, dec_left(d));
 
-        if (text && strlen(text) != n)
-                dec_fail(d);
-        return text;
+        return text[0] ? steal_pointer(&text) : NULL;
 }
 
 static void encode_entry(const struct conflict_record *r, struct enc *e) {
@@ -129,9 +122,9 @@ static errint_t decode_entry(struct dec *d, struct conflict_record *r) {
         x->caller.uid = dec_varint32(d);
         x->caller.gid = dec_varint32(d);
         x->caller.pid = (int32_t)dec_varint32(d);
-        x->path = dec_text(d);
-        x->hard_link = dec_text(d);
-        r->sources = dec_text(d);
+        x->path = dec_text_or_null(d);
+        x->hard_link = dec_text_or_null(d);
+        r->sources = dec_text_or_null(d);
         x->attr.ino = dec_varint(d);
         x->attr.mode = dec_varint32(d);
         x->attr.uid = dec_varint32(d);

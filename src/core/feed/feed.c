@@ -213,7 +213,7 @@ bool feed_event_of(const struct op *op, const struct op_result *result, const st
 
 enum { FLAG_DIR = 1, FLAG_REPLACED = 2, FLAG_PART = 4 };
 
-static void enc_text(struct enc *e, struct feed_text t) {
+static void enc_feed_text(struct enc *e, struct feed_text t) {
         enc_bytes(e, t.text, t.len);
 }
 
@@ -230,32 +230,25 @@ void feed_event_encode(const struct feed_event *ev, struct enc *e) {
         enc_varint(e, ev->uid);
         enc_varint(e, ev->gid);
         enc_svarint(e, ev->pid);
-        enc_bytes(e, ev->program, strlen(ev->program));
+        enc_text(e, ev->program);
         enc_varint(e, ev->ino);
         enc_varint(e, ev->size);
         enc_varint(e, ev->links);
-        enc_text(e, ev->name);
-        enc_text(e, ev->from);
+        enc_feed_text(e, ev->name);
+        enc_feed_text(e, ev->from);
         enc_varint(e, ev->n_paths);
         for (size_t i = 0; i < ev->n_paths; i++)
-                enc_text(e, ev->paths[i]);
+                enc_feed_text(e, ev->paths[i]);
         if (ev->parts == 0)
                 return;
         enc_varint(e, ev->part);
         enc_varint(e, ev->parts);
 }
 
-static struct feed_text dec_text(struct dec *d, size_t max) {
+static struct feed_text dec_feed_text(struct dec *d, size_t max) {
         struct feed_text t;
         t.text = (const char *)dec_bytes(d, max, &t.len);
         return t;
-}
-
-static uint32_t dec_u32v(struct dec *d) {
-        uint64_t v = dec_varint(d);
-        if (v > UINT32_MAX)
-                dec_fail(d);
-        return (uint32_t)v;
 }
 
 errint_t feed_event_decode(const void *p, size_t n, struct feed_event *ret) {
@@ -271,25 +264,25 @@ errint_t feed_event_decode(const void *p, size_t n, struct feed_event *ret) {
         ev.prev.epoch = dec_varint(&d);
         ev.prev.seq = dec_varint(&d);
         ev.time.sec = dec_svarint(&d);
-        ev.time.nsec = dec_u32v(&d);
-        ev.node = dec_u32v(&d);
-        ev.uid = dec_u32v(&d);
-        ev.gid = dec_u32v(&d);
+        ev.time.nsec = dec_varint32(&d);
+        ev.node = dec_varint32(&d);
+        ev.uid = dec_varint32(&d);
+        ev.gid = dec_varint32(&d);
         ev.pid = (int32_t)dec_svarint(&d);
-        struct feed_text program = dec_text(&d, LIMIT_PROGRAM);
+        struct feed_text program = dec_feed_text(&d, LIMIT_PROGRAM);
         ev.ino = dec_varint(&d);
         ev.size = dec_varint(&d);
-        ev.links = dec_u32v(&d);
-        ev.name = dec_text(&d, LIMIT_NAME);
-        ev.from = dec_text(&d, FEED_PATH_BYTES);
+        ev.links = dec_varint32(&d);
+        ev.name = dec_feed_text(&d, LIMIT_NAME);
+        ev.from = dec_feed_text(&d, FEED_PATH_BYTES);
         uint64_t paths = dec_varint(&d);
         if (paths > FEED_PATHS_MAX || ev.kind >= FEED_KIND_COUNT)
                 dec_fail(&d);
         for (; d.err == 0 && ev.n_paths < paths; ev.n_paths++)
-                ev.paths[ev.n_paths] = dec_text(&d, FEED_PATH_BYTES);
+                ev.paths[ev.n_paths] = dec_feed_text(&d, FEED_PATH_BYTES);
         if (flags & FLAG_PART) {
-                ev.part = dec_u32v(&d);
-                ev.parts = dec_u32v(&d);
+                ev.part = dec_varint32(&d);
+                ev.parts = dec_varint32(&d);
                 if (ev.part == 0 || ev.part > ev.parts)
                         dec_fail(&d);
         }

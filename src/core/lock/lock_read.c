@@ -177,7 +177,7 @@ static bool encode_claim(void *ctx, const struct place *p, const struct claim *c
         enc_u8(e, (uint8_t)((c->write ? BIT_WRITE : 0) | (c->flock ? BIT_FLOCK : 0) | (p->name ? BIT_LEASE : 0) |
                             (c->number ? BIT_WAITS : 0) | (c->polite ? BIT_POLITE : 0) | (c->orphaned ? BIT_ORPHANED : 0)));
         if (p->name) {
-                enc_bytes(e, p->name, strlen(p->name));
+                enc_text(e, p->name);
                 enc_varint(e, c->ttl_ms);
                 enc_varint(e, c->kept);
         } else {

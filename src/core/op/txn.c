@@ -125,7 +125,7 @@ static errint_t encode_entry(struct txn_builder *b, const struct txn_entry *e) {
         struct enc *t = &b->table;
 
         enc_varint(t, shared);
-        enc_bytes(t, e->path + shared, strlen(e->path + shared));
+        enc_text(t, e->path + shared);
         enc_u8(t, (uint8_t)e->action);
         enc_u8(t, (uint8_t)e->condition);
         if (e->condition == TXN_IF_SHA256)

@@ -68,21 +68,8 @@ void origin_make_absolute(const struct origin *o, struct options *options) {
 
 /* --- encoding. An empty text stands for NULL where the field may be NULL. */
 
-static void enc_text(struct enc *e, const char *text) {
-        enc_bytes(e, text, text ? strlen(text) : 0);
-}
-
-static char *dec_text(struct dec *d) {
-        size_t len = 0;
-        const uint8_t *p = dec_bytes(d, TEXT_MAX, &len);
-
-        if (d->err || len == 0)
-                return xstrdup("");
-        return memcpy(xcalloc(len + 1, 1), p, len);
-}
-
 static char *dec_optional_text(struct dec *d) {
-        cleanup_free char *text = dec_text(d);
+        cleanup_free char *text = dec_text(d, TEXT_MAX);
 
         return text[0] ? steal_pointer(&text) : NULL;
 }
@@ -112,14 +99,14 @@ static void dec_pairs(struct dec *d, struct option_late **pairs, size_t *n) {
         for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
                 *pairs = xrealloc(*pairs, (*n + 1) * sizeof(**pairs));
                 (*pairs)[*n].name = dec_optional_text(d);
-                (*pairs)[(*n)++].value = dec_text(d);
+                (*pairs)[(*n)++].value = dec_text(d, TEXT_MAX);
         }
 }
 
 void origin_decode(struct origin *o, struct dec *d) {
-        *o = (struct origin){.program = dec_text(d)};
-        o->directory = dec_text(d);
-        o->given.mountpoint = dec_text(d);
+        *o = (struct origin){.program = dec_text(d, TEXT_MAX)};
+        o->directory = dec_text(d, TEXT_MAX);
+        o->given.mountpoint = dec_text(d, TEXT_MAX);
         o->given.config_file = dec_optional_text(d);
         o->given.foreground = dec_u8(d) != 0;
         dec_pairs(d, &o->given.late, &o->given.n_late);

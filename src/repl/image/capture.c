@@ -207,8 +207,8 @@ static void object_setting(const struct capture *c, size_t i, struct enc *e) {
         const struct setting_info *info = settings_info(i);
         char text[SETTING_TEXT_MAX];
         settings_text(&c->settings, info, text);
-        enc_bytes(e, info->name, strlen(info->name));
-        enc_bytes(e, text, strlen(text));
+        enc_text(e, info->name);
+        enc_text(e, text);
         CLEANUP(enc_done) struct enc who;
         enc_init(&who, SETTING_CHANGE_MAX);
         if (c->setting_changes && c->setting_changes[i].seq > 0)           /* who goes by the log gets the operations themselves */

@@ -30,7 +30,7 @@ bool history_excludes(const char *patterns, const char *path) {
 }
 
 /* Into `size` bytes, padded with zeros. */
-static void dec_text(struct dec *d, char *out, size_t most, size_t size) {
+static void dec_padded(struct dec *d, char *out, size_t most, size_t size) {
         size_t n = 0;
         const uint8_t *p = dec_bytes(d, most, &n);
 
@@ -88,7 +88,7 @@ struct history_version history_version_decode(struct dec *d) {
         v.at = history_mark_decode(d);
         v.node = dec_varint32(d);
         v.caller.pid = (int32_t)dec_varint32(d);
-        dec_text(d, v.caller.program, LIMIT_PROGRAM, LIMIT_PROGRAM);
+        dec_padded(d, v.caller.program, LIMIT_PROGRAM, LIMIT_PROGRAM);
         v.was = history_state_decode(d, v.at.time.sec);
         v.caller.uid = has & HAS_USER ? dec_varint32(d) : 0;
         v.caller.gid = has & HAS_USER ? dec_varint32(d) : 0;
@@ -132,7 +132,7 @@ void history_span_encode(const struct history_span *s, struct enc *e) {
         for (size_t i = 0; i < s->n_gaps; i++) {
                 history_mark_encode(s->gaps[i].from, e);
                 history_mark_encode(s->gaps[i].to, e);
-                enc_bytes(e, s->gaps[i].patterns, strlen(s->gaps[i].patterns));
+                enc_text(e, s->gaps[i].patterns);
         }
 }
 
@@ -143,7 +143,7 @@ void history_span_decode(struct dec *d, struct history_span *ret) {
         for (size_t i = 0; i < ret->n_gaps; i++) {
                 ret->gaps[i].from = history_mark_decode(d);
                 ret->gaps[i].to = history_mark_decode(d);
-                dec_text(d, ret->gaps[i].patterns, SETTING_TEXT_MAX - 1, SETTING_TEXT_MAX);
+                dec_padded(d, ret->gaps[i].patterns, SETTING_TEXT_MAX - 1, SETTING_TEXT_MAX);
         }
 }
 

@@ -266,6 +266,31 @@ START_TEST(bytes_beyond_the_callers_limit_are_refused) {
 }
 END_TEST
 
+START_TEST(text_and_bounded_numbers) {
+        CLEANUP(enc_done) struct enc e;
+        struct dec d;
+
+        enc_init(&e, 64);
+        enc_text(&e, "ab");
+        enc_text(&e, NULL);
+        enc_varint(&e, UINT32_MAX);
+        enc_varint(&e, UINT32_MAX + UINT64_C(1));
+        ck_assert_mem_eq(e.data, "\2ab\0", 4);
+        dec_init(&d, e.data, e.len);
+        cleanup_free char *first = dec_text(&d, 2), *second = dec_text(&d, 2);
+        ck_assert_str_eq(first, "ab");
+        ck_assert_str_eq(second, "");
+        ck_assert_uint_eq(dec_varint32(&d), UINT32_MAX);
+        ck_assert_int_eq(d.err, 0);
+        ck_assert_uint_eq(dec_varint32(&d), 0);
+        ck_assert_int_eq(d.err, -EBADMSG);
+        dec_init(&d, "\2a\0", 3);
+        cleanup_free char *with_nul = dec_text(&d, 2);
+        ck_assert_str_eq(with_nul, "");
+        ck_assert_int_eq(d.err, -EBADMSG);
+}
+END_TEST
+
 START_TEST(empty_input_is_empty) {
         struct dec d;
         dec_init(&d, NULL, 0);
@@ -296,6 +321,7 @@ static Suite *suite_codec(void) {
                 patch_overwrites_what_was_reserved,
                 memory_that_cannot_be_had_is_an_error,
                 bytes_beyond_the_callers_limit_are_refused,
+                text_and_bounded_numbers,
                 empty_input_is_empty,
         };
         return suite_of("codec", tests, ARRAY_LEN(tests));

@@ -32,6 +32,7 @@ void enc_svarint(struct enc *e, int64_t v);  /* zigzag */
 void enc_hash128(struct enc *e, struct hash128 h); /* lo, hi */
 void enc_raw(struct enc *e, const void *p, size_t n);
 void enc_bytes(struct enc *e, const void *p, size_t n); /* varint length, then the bytes */
+void enc_text(struct enc *e, const char *text);         /* as enc_bytes, without the NUL; NULL is "" */
 uint8_t *enc_space(struct enc *e, size_t n);            /* n bytes to fill in; NULL after an error */
 void enc_patch_u32(struct enc *e, size_t at, uint32_t v); /* overwrite 4 bytes written before */
 
@@ -53,5 +54,6 @@ int64_t dec_svarint(struct dec *d);
 struct hash128 dec_hash128(struct dec *d);
 const uint8_t *dec_raw(struct dec *d, size_t n);                  /* points into the input; NULL after an error */
 const uint8_t *dec_bytes(struct dec *d, size_t max, size_t *ret); /* varint length <= max, then the bytes */
+char *dec_text(struct dec *d, size_t max);                        /* likewise, but no NUL; malloc'ed, "" after an error */
 errint_t dec_finish(struct dec *d);                               /* -EBADMSG also when bytes are left over */
 void dec_fail(struct dec *d);                                     /* mark bad by the caller's own rule */
