@@ -31,7 +31,7 @@ def bash_completes(t):
     eq(complete('conflicts', 'ap'), ['apply'])
     eq(complete('backup', '--r'), ['--replace'])
     eq(complete('sync', '--c'), ['--checkpoint'])
-    eq(complete('cluster', '--'), ['--address', '--name', '--ssh', '--dry-run', '--force', '--db', '--help'])  # not what the help names of other programs
+    eq(complete('cluster', '--'), ['--address', '--name', '--dry-run', '--ssh', '--force', '--db', '--help'])  # not what the help names of other programs
     eq(complete('lock', 'x', '--'), ['--ttl', '--wait', '--help'])
     (t.dir / 'some-file').write_text('')
     eq(complete('check', 'some'), ['some-file'])

@@ -91,7 +91,7 @@ def options_in_every_form(t):
     eq(len(d.coterie('top', '--count=2', '--interval=0.1', '--json').stdout.splitlines()), 2)
     eq(d.coterie('dump', t.dir / 'x.tar', '--json').returncode, 0)
     for words, says in (
-            (['sync', '--chekpoint'], 'unknown option "--chekpoint"; did you mean "--checkpoint"?'), (['status', '--frobnicate'], 'coterie status --help lists them'),
+            (['sync', '--chekpoint'], 'unknown option "--chekpoint"; did you mean "--checkpoint"?'), (['status', '--frobnicate'], 'see coterie status --help'),
             (['top', '--count', '0'], '--count: bad value "0"; valid: 1 or more'), (['top', '--interval=x'], '--interval: bad value "x"; valid: 100ms to 1h'),
             (['watch', '--since', 'x'], '--since: bad value "x"; valid: EPOCH.SEQUENCE'), (['load', '--into'], '--into needs a value; usage: coterie load'),
             (['help', 'statsu'], 'did you mean "status"?'), (['--timeout'], '--timeout needs a value'), (['--run-dir'], '--run-dir needs a value'),

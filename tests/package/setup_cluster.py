@@ -158,7 +158,7 @@ def add_checks_first(one, two, three):
     refused(one, ['add', address('two')], 'hostnamectl')
     refused(one, ['add', address('two'), '--name', 'two'], 'would start as node 1', 'hostnamectl')
     two.sh('hostname two.example')
-    refused(one, ['add', ''], 'HOST to add is missing', status=2)
+    refused(one, ['add', ''], 'an argument is empty', status=2)
     assert 'name: two' in cluster(one, 'add', address('two'), '--dry-run').stdout
     assert [snapshot(m) for m in (one, two)] == before
 

@@ -1,4 +1,5 @@
 /* backup.c: `coterie backup` and `coterie restore`: the whole state in one file, and a database from it. */
+#include "commands.h"
 #include "check.h"
 #include "image.h"
 #include "common/progress.h"
@@ -79,21 +80,11 @@ static int make_backup(const struct cli *cli, const char *partial, const char *p
         return exit;
 }
 
-int cli_backup(struct cli *cli, int argc, char **argv) {
-        const char *path = NULL;
-        bool replace = false;
+static int cli_backup(struct cli *cli) {
+        const char *path = cli->args.words[0];
+        bool replace = arg_given(&cli->args, "--replace");
         struct image_told told;
 
-        for (int i = 0; i < argc; i++) {
-                if (strcmp(argv[i], "--replace") == 0)
-                        replace = true;
-                else if (argv[i][0] == '-' || path)
-                        return cli_usage(cli);
-                else
-                        path = argv[i];
-        }
-        if (!path)
-                return cli_missing(cli, "FILE");
         if (!replace && access(path, F_OK) == 0)
                 return cli_fail(cli, CTL_FAILED, "%s already exists; choose another name, or use --replace", path);
         cleanup_free char *partial = xmalloc(strlen(path) + sizeof(PARTIAL));
@@ -194,37 +185,16 @@ int restore_database(struct cli *cli, const char *db, struct state *state, uint6
         return exit;
 }
 
-int restore_arguments(const struct cli *cli, int argc, char **argv, const char *flag, struct restore_arguments *ret) {
-        struct restore_arguments a = {0};
-
-        for (int i = 0; i < argc; i++) {
-                const char *value = cli_value("--db", argc, argv, &i);
-                if (value)
-                        a.db = value;
-                else if (flag && strcmp(argv[i], flag) == 0)
-                        a.flag = true;
-                else if (argv[i][0] == '-' || a.file)
-                        return cli_unexpected(cli, argv[i]);
-                else
-                        a.file = argv[i];
-        }
-        if (!a.file || !a.db)
-                return cli_missing(cli, a.file ? "--db DATABASE" : "FILE");
-        *ret = a;
-        return restore_check_absent(cli, a.db);
-}
-
-int cli_restore(struct cli *cli, int argc, char **argv) {
-        struct restore_arguments a = {0};
+static int cli_restore(struct cli *cli) {
+        const char *file = cli->args.words[0], *db = arg_text(&cli->args, "--db");
         struct image_told told;
         struct state state;
         uint64_t adopted;
         char fault[256];
 
-        int exit = restore_arguments(cli, argc, argv, NULL, &a);
+        int exit = restore_check_absent(cli, db);
         if (exit != 0)
                 return exit;
-        const char *file = a.file, *db = a.db;
         errint_t r = backup_read(cli, "reading the backup", file, &state, &adopted, &told, fault, sizeof(fault));
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s%s%s", file, fault, r == -EBADMSG || r == -ENOTSUP ? "" : ": ",
@@ -235,3 +205,29 @@ int cli_restore(struct cli *cli, int argc, char **argv) {
                 print_result(cli, "database", db, &told, size_of(db));
         return exit;
 }
+
+const struct cli_command command_backup = {
+        .name = "backup",
+        .operands = "FILE",
+        .summary = "save a snapshot of the running tree to one file",
+        .help = "Saves a consistent snapshot of the tree, the settings and the results of requests. The file has mode 0600 and "
+                "appears under its name only after it has been verified.",
+        .examples = "coterie backup /var/backups/coterie.backup\n"
+                    "coterie backup /var/backups/coterie.backup --replace",
+        .options = OPTIONS(OPTION("--replace", "overwrite FILE if it exists"),
+                           OPTION_JSON),
+        .run = cli_backup,
+};
+
+const struct cli_command command_restore = {
+        .name = "restore",
+        .operands = "FILE",
+        .summary = "create a database from a backup",
+        .help = "The database and its companion files must not exist. The new database belongs to no cluster. Use it with coteried "
+                "--standalone, or start a new cluster from it with `coterie cluster init --db`. If it joins an existing cluster, it "
+                "receives that cluster's tree.",
+        .examples = "coterie restore /var/backups/coterie.backup --db /var/lib/coterie/tree.db",
+        .options = OPTIONS(OPTION("--db DATABASE", "the database to create", .required = true),
+                           OPTION_JSON),
+        .run = cli_restore,
+};

@@ -1,4 +1,5 @@
 /* check.c: `coterie check DB`: offline, through the store's own checker; the daemon is not asked. */
+#include "commands.h"
 #include "check.h"
 #include "common/progress.h"
 
@@ -82,23 +83,32 @@ static void print_result(const struct cli *cli, const char *path, const struct s
                 (void)printf("%" PRIu64 " error%s\n", r->faults, r->faults == 1 ? "" : "s");
 }
 
-int cli_check(struct cli *cli, int argc, char **argv) {
+static int cli_check(struct cli *cli) {
         struct store_check_result r = {0};
         struct faults f = {.cli = cli};
+        const char *db = cli->args.words[0];
 
-        if (argc != 1 || argv[0][0] == '-')
-                return argc == 0 ? cli_missing(cli, "DATABASE") : cli_usage(cli);
         f.list = json_array();
-        errint_t error = check_database(cli, argv[0], fault, &f, &r);
+        errint_t error = check_database(cli, db, fault, &f, &r);
         progress_end();
         if (error == 0)
-                print_result(cli, argv[0], &r, f.list);
+                print_result(cli, db, &r, f.list);
         json_decref(f.list);
         if (error == -ENOENT)
-                return cli_fail(cli, CTL_FAILED, "%s: no such database", argv[0]);
+                return cli_fail(cli, CTL_FAILED, "%s: no such database", db);
         if (error == -EBUSY)
-                return cli_fail(cli, CTL_FAILED, "%s is in use by a running coteried; stop it first", argv[0]);
+                return cli_fail(cli, CTL_FAILED, "%s is in use by a running coteried; stop it first", db);
         if (error < 0)
                 return cli_fail(cli, CTL_FAILED, "%s", r.reason); /* it names the file */
         return r.faults == 0 ? 0 : CTL_FAILED;
 }
+
+const struct cli_command command_check = {
+        .name = "check",
+        .operands = "DATABASE",
+        .summary = "check a database that is not in use",
+        .help = "Prints one line per error. The exit status is 1 if there are errors or the database cannot be checked.",
+        .examples = "coterie check /var/lib/coterie/tree.db",
+        .options = OPTIONS(OPTION_JSON),
+        .run = cli_check,
+};

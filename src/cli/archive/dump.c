@@ -1,4 +1,5 @@
 /* dump.c: `coterie dump` and `coterie load`: the tree as a tar stream, and back. */
+#include "commands.h"
 #include "image.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
@@ -58,22 +59,13 @@ static int open_output(const struct cli *cli, const char *file, int *ret) {
         return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(errno));
 }
 
-int cli_dump(struct cli *cli, int argc, char **argv) {
-        const char *file = NULL, *from = NULL;
+static int cli_dump(struct cli *cli) {
+        const char *file = cli->args.words[0], *from = arg_text(&cli->args, "--from");
         struct tar_counts counts = {0};
         struct state state;
         char fault[256];
         int fd = -1;
 
-        for (int i = 0; i < argc; i++) {
-                const char *value = cli_value("--from", argc, argv, &i);
-                if (value)
-                        from = value;
-                else if ((argv[i][0] == '-' && argv[i][1]) || file)
-                        return cli_usage(cli);
-                else
-                        file = argv[i];
-        }
         int exit = open_output(cli, file, &fd);
         if (exit != 0)
                 return exit;
@@ -168,23 +160,12 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         return problems == 0 ? 0 : cli_fail(cli, CTL_FAILED, "%s, see above", counted(problems, "problem", "problems").text);
 }
 
-int cli_load(struct cli *cli, int argc, char **argv) {
-        const char *file = NULL, *into = NULL;
+static int cli_load(struct cli *cli) {
+        const char *file = cli->args.words[0], *into = arg_text(&cli->args, "--into");
         char mount[PATH_MAX];
-        bool merge = false;
+        bool merge = arg_given(&cli->args, "--merge");
         cleanup_fd int fd = -1;
 
-        for (int i = 0; i < argc; i++) {
-                const char *value = cli_value("--into", argc, argv, &i);
-                if (value)
-                        into = value;
-                else if (strcmp(argv[i], "--merge") == 0)
-                        merge = true;
-                else if ((argv[i][0] == '-' && argv[i][1]) || file)
-                        return cli_usage(cli);
-                else
-                        file = argv[i];
-        }
         if (!file || strcmp(file, "-") == 0) {
                 file = "standard input";
                 fd = dup(STDIN_FILENO);
@@ -205,3 +186,33 @@ int cli_load(struct cli *cli, int argc, char **argv) {
                 return cli_fail(cli, CTL_FAILED, "%s is not empty; use --merge to load the archive over its contents", into);
         return load(cli, fd, file, into, merge);
 }
+
+const struct cli_command command_dump = {
+        .name = "dump",
+        .operands = "[FILE]",
+        .summary = "write the tree as a tar archive",
+        .help = "Writes a consistent snapshot in pax format to FILE or standard output, with owners, modes, times, hard links, holes, "
+                "extended attributes and ACLs. Sockets are skipped.",
+        .examples = "coterie dump | zstd > tree.tar.zst\n"
+                    "coterie dump /var/backups/tree.tar\n"
+                    "coterie dump --from coterie.backup | tar -t",
+        .options = OPTIONS(OPTION("--from BACKUP", "read a backup instead of the running daemon"),
+                           OPTION_JSON),
+        .syntax = SYNTAX_DASH,
+        .run = cli_dump,
+};
+
+const struct cli_command command_load = {
+        .name = "load",
+        .operands = "[FILE]",
+        .summary = "extract a tar archive into the tree",
+        .help = "Extracts FILE or standard input, which may be compressed, into the mounted tree or another directory. The target "
+                "must be empty unless --merge is given. Loading is not atomic: other processes see the files appear one by one.",
+        .examples = "coterie load /var/backups/tree.tar\n"
+                    "coterie load tree.tar.zst --into /mnt/coterie/old",
+        .options = OPTIONS(OPTION("--into DIRECTORY", "extract here instead of into the root of the tree"),
+                           OPTION("--merge", "overwrite files that are in the archive, and keep the rest"),
+                           OPTION_JSON),
+        .syntax = SYNTAX_DASH,
+        .run = cli_load,
+};

@@ -18,12 +18,6 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
 int image_fetch_state(const struct cli *cli, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told);
 int image_get_state(const struct cli *cli, const char *from, struct state *ret); /* from a backup file; NULL: from the daemon */
 
-/* Parses FILE --db DATABASE and the option `flag` (NULL: none), and checks that DATABASE is absent. Returns 0 or the exit code. */
-struct restore_arguments {
-        const char *file, *db;
-        bool flag;
-};
-int restore_arguments(const struct cli *cli, int argc, char **argv, const char *flag, struct restore_arguments *ret);
 /* A new database from a state. Both return 0, or the exit code after the line was printed. */
 int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);

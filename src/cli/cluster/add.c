@@ -22,7 +22,7 @@
 
 struct adding {
         struct cli *cli;
-        const struct cluster_arguments *arguments;
+        const struct arguments *arguments;
         struct where where;
         struct conf_file *file; /* the newest; from plan() on, with the new node */
         struct remote *remote;
@@ -89,9 +89,9 @@ static json_t *links_of(const struct adding *a) {
                 g_autofree char *peer = conf_span_text(&a->file->conf, own->address[link]);
                 size_t n = json_array_size(links);
                 if (peer[0])
-                        (void)json_array_append_new(links,
-                                                    json_pack("{ssss*}", "peer", peer, "address",
-                                                              a->arguments->addresses[n]));
+                        (void)json_array_append_new(
+                                links, json_pack("{ssss*}", "peer", peer, "address",
+                                                 arg_nth(a->arguments, "--address", n)));
         }
         return links;
 }
@@ -105,13 +105,13 @@ static int meet(struct adding *a) {
 
         if (n == 0)
                 return cli_fail(a->cli, CTL_FAILED, "this node has no ring0_addr in corosync.conf");
-        if (a->arguments->n_addresses > n)
+        if (arg_count(a->arguments, "--address") > n)
                 return cli_fail(a->cli, CTL_USAGE,
                                 "too many --address options: the cluster has %zu link%s", n,
                                 n == 1 ? "" : "s");
         if (!g_file_get_contents(COROSYNC_KEY, &key, &len, &error))
                 return cli_fail(a->cli, CTL_FAILED, "%s", error->message);
-        a->remote = remote_open(a->cli, a->arguments->ssh ?: "ssh", a->arguments->words[0]);
+        a->remote = remote_open(a->cli, arg_text(a->arguments, "--ssh"), a->arguments->words[0]);
         if (!a->remote)
                 return CTL_FAILED;
         g_autofree char *encoded = g_base64_encode((const uint8_t *)key, len);
@@ -154,9 +154,10 @@ static int plan(struct adding *a) {
         const struct conf_node *holder = take_addresses(a, addresses);
         bool enrolled = json_is_true(json_object_get(a->machine, "enrolled"));
 
-        a->name = holder && !a->arguments->name
+        a->name = holder && !arg_text(a->arguments, "--name")
                           ? conf_span_text(c, holder->name)
-                          : g_strdup(a->arguments->name ?: cli_text(a->machine, "name"));
+                          : g_strdup(arg_text(a->arguments, "--name")
+                                             ?: cli_text(a->machine, "name"));
         const struct conf_node *namesake = conf_node_by(c, a->name);
         if (holder && (namesake != holder || (!enrolled && where_member(&a->where, holder->id))))
                 return cli_fail(a->cli, CTL_FAILED, "node %u already has that address", holder->id);
@@ -166,7 +167,7 @@ static int plan(struct adding *a) {
         if (!holder && namesake)
                 return cli_fail(a->cli, CTL_FAILED, "node %u is named %s already; %s", namesake->id,
                                 a->name,
-                                a->arguments->name
+                                arg_text(a->arguments, "--name")
                                         ? "choose another name"
                                         : "change the new node's host name with hostnamectl");
         if (holder) {
@@ -207,12 +208,13 @@ static int send_conf(struct adding *a, const char *request) {
 static int distribute(struct adding *a, const struct conf_file *draft) {
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
         CLEANUP(conf_file_freep) struct conf_file *installed = NULL;
-        struct apply_options options = {
-                .quiet = true, .dry_run = a->arguments->dry_run, .ret_installed = &installed};
+        struct apply_options options = {.quiet = true,
+                                        .dry_run = arg_given(a->arguments, "--dry-run"),
+                                        .ret_installed = &installed};
 
         (void)conf_copies_read(a->cli, &a->where, false, &copies); /* only warns */
         int exit = conf_apply(a->cli, &a->where, &copies, draft, options);
-        if (exit != 0 || a->arguments->dry_run)
+        if (exit != 0 || arg_given(a->arguments, "--dry-run"))
                 return exit;
         conf_file_free(a->file);
         a->file = steal_pointer(&installed);
@@ -312,7 +314,7 @@ static int join(struct adding *a) {
                 return cli_done(a->cli, "%s is already node %u; nothing was changed", a->name,
                                 a->id);
         int exit = send_conf(a, "check");
-        if (exit == 0 && a->arguments->dry_run)
+        if (exit == 0 && arg_given(a->arguments, "--dry-run"))
                 return rehearse(a);
         if (exit == 0 && !member)
                 exit = start(a);
@@ -324,8 +326,8 @@ static int join(struct adding *a) {
                         n == 2 ? ". It needs both to be writable, so add a third" : "");
 }
 
-int cluster_add(struct cli *cli, const struct cluster_arguments *arguments) {
-        CLEANUP(adding_done) struct adding a = {.cli = cli, .arguments = arguments};
+int cluster_add(struct cli *cli) {
+        CLEANUP(adding_done) struct adding a = {.cli = cli, .arguments = &cli->args};
         int exit = check_cluster(&a);
 
         if (exit == 0)

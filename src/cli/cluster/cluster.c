@@ -1,16 +1,12 @@
-/* cluster.c: `coterie cluster`: its arguments and subcommands; init and join. */
+/* cluster.c: `coterie cluster`: its subcommands; init and join. */
+#include "commands.h"
 #include "cluster_conf.h"
-#include "cluster_control.h"
 #include "conf_files.h"
 #include "database.h"
 #include "setup.h"
 
-#include "base/nearest.h"
 #include <glib.h>
 #include <string.h>
-
-enum { DB = 1, FORCE = 2, DRY_RUN = 4, ADDRESS = 8, NAME = 16, SSH = 32 };
-static const char *const option_names[] = {"--db", "--force", "--dry-run", "--address", "--name", "--ssh"}; /* by bit */
 
 static int init_offline(const struct cli *cli, const char *path) {
         bool used = false;
@@ -24,11 +20,12 @@ static int init_offline(const struct cli *cli, const char *path) {
         return cli_done(cli, "%s is ready to found a cluster; start coteried with it", path);
 }
 
-static int run_init(struct cli *cli, const struct cluster_arguments *a) {
+static int run_init(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
 
-        if (a->db)
-                return a->n == 0 ? init_offline(cli, a->db) : cli_usage(cli);
+        if (arg_given(a, "--db"))
+                return a->n == 0 ? init_offline(cli, arg_text(a, "--db")) : cli_usage(cli, "give either NAME or --db");
         int exit = cli_ask(cli, 2 + a->n, (const char *const[]){"cluster", "init", a->words[0]}, &r);
         if (exit == 0 && conf_is_example_installed())
                 (void)cli_fail(cli, 0, "warning: corosync has Debian's example configuration, so no other node can join; "
@@ -36,132 +33,73 @@ static int run_init(struct cli *cli, const struct cluster_arguments *a) {
         return exit ? exit : cli_done(cli, "this node has founded the cluster");
 }
 
-static int run_join(struct cli *cli, const struct cluster_arguments *a) {
+static int run_join(struct cli *cli) {
+        const char *db = arg_text(&cli->args, "--db");
         bool used = false;
         uint64_t files = 0;
 
-        if (!a->db)
-                return cli_missing(cli, "--db FILE");
-        g_autofree char *problem = database_inspect(a->db, &used, &files);
+        g_autofree char *problem = database_inspect(db, &used, &files);
         if (used)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s holds a tree of its own. If it is this cluster's, just start coteried. Otherwise move %s* away: "
                                 "a node that joins must be empty",
-                                a->db, a->db);
-        if (problem || (problem = database_create(a->db)))
+                                db, db);
+        if (problem || (problem = database_create(db)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
-        return cli_done(cli, "%s is empty and ready to receive the cluster's tree", a->db);
+        return cli_done(cli, "%s is empty and ready to receive the cluster's tree", db);
 }
 
-static int run_upgrade(struct cli *cli, const struct cluster_arguments *a) {
-        (void)a;
-        return cli_cluster_upgrade(cli);
+static int run_setup(struct cli *cli) {
+        const struct arguments *a = &cli->args;
+        const size_t n = arg_count(a, "--address");
+
+        if (n > CONF_LINKS_MAX)
+                return cli_usage(cli, "there are more addresses than corosync has links");
+        for (size_t i = 0; i < n; i++)
+                for (size_t j = 0; j < i; j++)
+                        if (strcmp(arg_nth(a, "--address", i), arg_nth(a, "--address", j)) == 0)
+                                return cli_fail(cli, CTL_USAGE, "an --address is given twice; each link needs its own");
+        return strcmp(a->command->name, "add") == 0 ? cluster_add(cli) : cluster_create(cli);
 }
 
-static int run_force_quorum(struct cli *cli, const struct cluster_arguments *a) {
-        (void)a;
-        return cli_cluster_force_quorum(cli);
-}
+#define SETUP_OPTIONS \
+        OPTION("--address IP", "the node's address, if it has several; once per link"), \
+        OPTION("--name NAME", "the node's name, instead of its host name"), OPTION("--dry-run", "check, and show what would be done")
 
-static const struct subcommand {
-        const char *name, *second; /* its one or two words */
-        const char *needs[2];      /* the arguments that must follow */
-        size_t max;
-        unsigned options;
-        int (*run)(struct cli *cli, const struct cluster_arguments *a);
-} subcommands[] = {
-        {"create", NULL, {"the cluster's NAME"}, 1, ADDRESS | NAME | DRY_RUN, cluster_create},
-        {"add", NULL, {"the HOST to add"}, 1, ADDRESS | NAME | SSH | DRY_RUN, cluster_add},
-        {"enroll", NULL, {NULL}, 0, 0, cluster_enroll},
-        {"init", NULL, {NULL}, 1, DB, run_init},
-        {"join", NULL, {NULL}, 0, DB, run_join},
-        {"leave", NULL, {NULL}, 0, FORCE, cluster_leave},
-        {"remove", NULL, {"the NODE to remove"}, 1, 0, cluster_remove},
-        {"rename", NULL, {"the NODE to rename", "the new NAME"}, 2, 0, cluster_rename},
-        {"conf", "apply", {NULL}, 1, FORCE | DRY_RUN, cluster_conf_apply},
-        {"conf", "put", {"the FILE"}, 1, 0, cluster_conf_put},
-        {"conf", "install", {NULL}, 0, 0, cluster_conf_install},
-        {"conf", "reload", {NULL}, 0, 0, cluster_conf_reload},
-        {"upgrade", NULL, {NULL}, 0, 0, run_upgrade},
-        {"force-quorum", NULL, {NULL}, 0, 0, run_force_quorum},
+static const struct cli_command conf_subcommands[] = {
+        {.name = "apply", .operands = "[FILE]", .summary = "check a corosync.conf, install it on all members and reload it; by default the newest one",
+         .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
+                            OPTION("--force", "even if the file is older, or the members lose their quorum")), .run = cluster_conf_apply},
+        {.name = "put", .operands = "FILE", .summary = "the same step by step: put it into the tree, then", .run = cluster_conf_put},
+        {.name = "install", .summary = "install it, on each node, then", .run = cluster_conf_install},
+        {.name = "reload", .summary = "reload it, on one", .run = cluster_conf_reload},
+        {0},
 };
 
-/* Returns the bit of the option at argv[*i], or 0. */
-static unsigned take_option(struct cluster_arguments *a, int argc, char **argv, int *i) {
-        const char *value;
-
-        if ((value = cli_value("--db", argc, argv, i)))
-                return a->db = value, DB;
-        if ((value = cli_value("--name", argc, argv, i)))
-                return a->name = value, NAME;
-        if ((value = cli_value("--ssh", argc, argv, i)))
-                return a->ssh = value, SSH;
-        if (a->n_addresses < CONF_LINKS_MAX && (value = cli_value("--address", argc, argv, i)))
-                return a->addresses[a->n_addresses++] = value, ADDRESS;
-        if (strcmp(argv[*i], "--force") == 0)
-                return a->force = true, FORCE;
-        if (strcmp(argv[*i], "--dry-run") == 0)
-                return a->dry_run = true, DRY_RUN;
-        return 0;
-}
-
-/* first: NULL for the first word of a subcommand; else the word before this one. */
-static int unknown_subcommand(const struct cli *cli, const char *first, const char *word) {
-        struct nearest near;
-        char quoted[96];
-
-        nearest_begin(&near, word);
-        for (const struct subcommand *s = subcommands; s < subcommands + ARRAY_LEN(subcommands); s++)
-                if (!first || strcmp(first, s->name) == 0)
-                        nearest_offer(&near, word, first ? s->second : s->name);
-        (void)log_quote(word, strlen(word), quoted, sizeof(quoted));
-        if (near.name)
-                return cli_fail(cli, CTL_USAGE, "unknown subcommand %s; did you mean \"%s\"? See coterie cluster --help", quoted, near.name);
-        return cli_fail(cli, CTL_USAGE, "unknown subcommand %s; coterie cluster --help shows the usage", quoted);
-}
-
-static int run(struct cli *cli, const struct subcommand *s, const struct cluster_arguments *a, unsigned given) {
-        for (size_t i = 0; i < ARRAY_LEN(s->needs) && s->needs[i]; i++)
-                if (i >= a->n || !a->words[0][0])
-                        return cli_missing(cli, s->needs[i]);
-        if (a->n > s->max)
-                return cli_unexpected(cli, a->words[s->max]);
-        for (size_t i = 0; i < ARRAY_LEN(option_names); i++)
-                if (given & ~s->options & 1u << i)
-                        return cli_fail(cli, CTL_USAGE, "%s does not take %s; coterie cluster --help shows the usage",
-                                        s->second ?: s->name, option_names[i]);
-        for (size_t i = 0; i < a->n_addresses; i++)
-                for (size_t j = 0; j < i; j++)
-                        if (strcmp(a->addresses[i], a->addresses[j]) == 0)
-                                return cli_fail(cli, CTL_USAGE, "an --address is given twice; each link needs its own");
-        return s->run(cli, a);
-}
-
-int cli_cluster(struct cli *cli, int argc, char **argv) {
-        struct cluster_arguments a = {0};
-        const char *words[5] = {NULL};
-        unsigned given = 0;
-        size_t n = 0;
-
-        for (int i = 0; i < argc; i++) {
-                unsigned option = take_option(&a, argc, argv, &i);
-                if (!option && (argv[i][0] == '-' || n + 1 == ARRAY_LEN(words)))
-                        return cli_unexpected(cli, argv[i]);
-                if (!option)
-                        words[n++] = argv[i];
-                given |= option;
-        }
-        if (n == 0)
-                return cli_missing(cli, "a subcommand, such as create or add,");
-        bool conf = strcmp(words[0], "conf") == 0;
-        if (n == 1 && conf)
-                return cli_missing(cli, "apply, put, install or reload");
-        for (const struct subcommand *s = subcommands; s < subcommands + ARRAY_LEN(subcommands); s++) {
-                if (strcmp(words[0], s->name) != 0 || (s->second && strcmp(words[1], s->second) != 0))
-                        continue;
-                a.words = words + (s->second ? 2 : 1);
-                a.n = n - (s->second ? 2 : 1);
-                return run(cli, s, &a, given);
-        }
-        return unknown_subcommand(cli, conf ? words[0] : NULL, words[conf]);
-}
+const struct cli_command command_cluster = {
+        .name = "cluster",
+        .summary = "create a cluster, add and remove nodes, change corosync.conf",
+        .examples = "coterie cluster create example\n"
+                    "coterie cluster add two.example.org\n"
+                    "coterie cluster conf apply corosync.conf --dry-run\n"
+                    "coterie cluster init --db /var/lib/coterie/tree.db\n"
+                    "coterie cluster join --db /var/lib/coterie/tree.db",
+        .subcommands = SUBCOMMANDS(
+                {.name = "create", .operands = "NAME", .summary = "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",
+                 .options = OPTIONS(SETUP_OPTIONS), .run = run_setup},
+                {.name = "add", .operands = "HOST", .summary = "add a machine that has the packages, over ssh; HOST may be USER@HOST",
+                 .options = OPTIONS(SETUP_OPTIONS,
+                                    OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh")), .run = run_setup},
+                {.name = "enroll", .run = cluster_enroll},
+                {.name = "leave", .summary = "stop this node's daemon, unless the others would lose their quorum",
+                 .options = OPTIONS(OPTION("--force", "even if they would")), .run = cluster_leave},
+                {.name = "remove", .operands = "NODE", .summary = "remove a node (id or name) from corosync.conf; then run conf apply", .run = cluster_remove},
+                {.name = "rename", .operands = "NODE NAME", .summary = "rename a node in corosync.conf; then run conf apply", .run = cluster_rename},
+                {.name = "conf", .summary = "distribute corosync.conf", .subcommands = conf_subcommands},
+                {.name = "upgrade", .summary = "raise the feature level once all nodes support it; this cannot be undone", .run = cluster_upgrade},
+                {.name = "force-quorum", .summary = "make this node writable without the nodes that it waits for; switch those off first", .run = cluster_force_quorum},
+                {.name = "init", .operands = "[NAME]", .summary = "without systemd: make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
+                 .options = OPTIONS(OPTION("--db FILE", "the same for a database that is not in use; one that was used standalone needs no init")), .syntax = SYNTAX_EMPTY, .run = run_init},
+                {.name = "join", .summary = "without systemd: check that a database is empty, or create an empty one",
+                 .options = OPTIONS(OPTION("--db FILE", "the database", .required = true)), .run = run_join}),
+};

@@ -2,6 +2,7 @@
  * has the new file before any of them reads it. Who has it is told by an attribute of the file in the tree, which a new file does not have.
  */
 #include "cluster_conf.h"
+#include "commands.h"
 
 #include "conf_apply.h"
 #include "config/conf_rollout.h"
@@ -24,7 +25,8 @@ static int put(const struct cli *cli, const struct where *w, const struct conf_c
         return 0;
 }
 
-int cluster_conf_put(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_conf_put(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         CLEANUP(where_done) struct where w = {0};
         CLEANUP(conf_file_freep) struct conf_file *file = NULL;
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
@@ -35,7 +37,8 @@ int cluster_conf_put(struct cli *cli, const struct cluster_arguments *a) {
         return conf_copies_read(cli, &w, false, &copies) ?: put(cli, &w, &copies, file, "");
 }
 
-int cluster_conf_apply(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_conf_apply(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         CLEANUP(where_done) struct where w = {0};
         CLEANUP(conf_file_freep) struct conf_file *file = NULL;
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
@@ -44,7 +47,7 @@ int cluster_conf_apply(struct cli *cli, const struct cluster_arguments *a) {
         if (exit || (exit = conf_copies_read(cli, &w, a->n == 0, &copies)))
                 return exit;
         exit = a->n > 0 ? conf_file_load(cli, a->words[0], &file) : conf_copies_need_one(cli, &copies);
-        return exit ? exit : conf_apply(cli, &w, &copies, file ?: copies.newest, (struct apply_options){.dry_run = a->dry_run, .force = a->force});
+        return exit ? exit : conf_apply(cli, &w, &copies, file ?: copies.newest, (struct apply_options){.dry_run = arg_given(a, "--dry-run"), .force = arg_given(a, "--force")});
 }
 
 static int install(const struct cli *cli, const struct where *w, const struct conf_file *file) {
@@ -73,19 +76,18 @@ static int install(const struct cli *cli, const struct where *w, const struct co
         return cli_done(cli, "installed version %" PRIu64 " as %s", file->conf.version, COROSYNC_CONF);
 }
 
-int cluster_conf_install(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_conf_install(struct cli *cli) {
         CLEANUP(where_done) struct where w = {0};
         CLEANUP(conf_file_freep) struct conf_file *file = NULL;
         int exit = where_find(cli, &w);
 
-        (void)a;
         if (exit == 0)
                 exit = conf_shared_load(cli, &w, &file);
         return exit ? exit : install(cli, &w, file);
 }
 
 /* Corosync reloads on all nodes at once: who has no new file would read its old one. */
-int cluster_conf_reload(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_conf_reload(struct cli *cli) {
         CLEANUP(where_done) struct where w = {0};
         CLEANUP(conf_file_freep) struct conf_file *file = NULL;
         int exit = where_find(cli, &w);
@@ -93,7 +95,6 @@ int cluster_conf_reload(struct cli *cli, const struct cluster_arguments *a) {
         char missing[512] = "";
         size_t used = 0, n = json_array_size(members);
 
-        (void)a;
         if (exit)
                 return exit;
         for (size_t i = 0; i < n; i++) {
@@ -140,11 +141,13 @@ static int edit(const struct cli *cli, const char *node, const char *name) {
         return put(cli, &w, &copies, draft, change);
 }
 
-int cluster_remove(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_remove(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         return edit(cli, a->words[0], NULL);
 }
 
-int cluster_rename(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_rename(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         return edit(cli, a->words[0], a->words[1]);
 }
 
@@ -166,12 +169,13 @@ static int leave(struct cli *cli, const struct where *w, bool force) {
                                 "without this node %" PRId64 " member%s left and %" PRId64
                                 " %s needed: the others would be read-only; use --force to leave anyway",
                                 others, others == 1 ? " is" : "s are", needed, needed == 1 ? "is" : "are");
-        return cli_stop(cli, 0, NULL);
+        return command_stop.run(cli);
 }
 
-int cluster_leave(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_leave(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         CLEANUP(where_done) struct where w = {0};
         int exit = where_find(cli, &w);
 
-        return exit ? exit : leave(cli, &w, a->force);
+        return exit ? exit : leave(cli, &w, arg_given(a, "--force"));
 }

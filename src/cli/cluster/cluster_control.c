@@ -1,5 +1,5 @@
 /* cluster_control.c: see cluster_control.h. */
-#include "cluster_control.h"
+#include "cluster_conf.h"
 
 #include "base/env.h"
 #include <inttypes.h>
@@ -7,7 +7,7 @@
 
 #define FORCE_POLL_US 100000u
 
-int cli_cluster_upgrade(const struct cli *cli) {
+int cluster_upgrade(struct cli *cli) {
         json_auto_t *answer = NULL;
         int status = cli_ask_json(cli, 2, (const char *[]){"cluster", "upgrade"}, &answer);
 
@@ -55,7 +55,7 @@ static int report_writable(const struct cli *cli, const json_t *forced) {
         return 0;
 }
 
-int cli_cluster_force_quorum(const struct cli *cli) {
+int cluster_force_quorum(struct cli *cli) {
         uint64_t began = env_monotonic_ms(env_system());
         json_auto_t *forced = NULL;
 

@@ -47,13 +47,13 @@ static GBytes *find_key(void) {
         return g_bytes_new_take(key, KEY_BYTES);
 }
 
-static char *choose_addresses(const struct cluster_arguments *a, GPtrArray *ret) {
+static char *choose_addresses(const struct arguments *a, GPtrArray *ret) {
         char *problem = NULL;
 
-        if (a->n_addresses == 0)
+        if (arg_count(a, "--address") == 0)
                 g_ptr_array_add(ret, address_choose(NULL, &problem));
-        for (size_t i = 0; i < a->n_addresses && !problem; i++)
-                g_ptr_array_add(ret, address_verify(a->addresses[i], &problem));
+        for (size_t i = 0; i < arg_count(a, "--address") && !problem; i++)
+                g_ptr_array_add(ret, address_verify(arg_nth(a, "--address", i), &problem));
         return problem;
 }
 
@@ -119,14 +119,15 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
 }
 
 /* An earlier run has written the file. Only the same cluster of one node may be completed. */
-static int resume(const struct host *h, const struct cluster_arguments *a) {
+static int resume(const struct host *h, const struct arguments *a) {
         const struct conf *c = &h->corosync->conf;
         const char *cluster = a->words[0];
         bool same = conf_span_is(c, c->cluster_name, cluster) && c->n == 1 &&
-                    (!a->name || conf_span_is(c, c->nodes[0].name, a->name));
+                    (!arg_text(a, "--name") ||
+                     conf_span_is(c, c->nodes[0].name, arg_text(a, "--name")));
 
-        for (size_t i = 0; i < a->n_addresses; i++)
-                same = same && conf_span_is(c, c->nodes[0].address[i], a->addresses[i]);
+        for (size_t i = 0; i < arg_count(a, "--address"); i++)
+                same = same && conf_span_is(c, c->nodes[0].address[i], arg_nth(a, "--address", i));
         if (!same) {
                 g_autofree char *name = conf_span_text(c, c->cluster_name);
                 return cli_fail(h->cli, CTL_FAILED,
@@ -137,12 +138,14 @@ static int resume(const struct host *h, const struct cluster_arguments *a) {
         if (is_writable_in(h->status, cluster))
                 return cli_done(h->cli, "the cluster %s already exists; nothing was changed",
                                 cluster);
-        return found(h, cluster, h->corosync->text, a->dry_run);
+        return found(h, cluster, h->corosync->text, arg_given(a, "--dry-run"));
 }
 
-int cluster_create(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_create(struct cli *cli) {
+        const struct arguments *a = &cli->args;
         const char *cluster = a->words[0];
-        g_autofree char *node = a->name ? g_strdup(a->name) : host_node_name();
+        g_autofree char *node =
+                arg_text(a, "--name") ? g_strdup(arg_text(a, "--name")) : host_node_name();
         g_autoptr(GPtrArray) addresses = g_ptr_array_new_with_free_func(g_free);
 
         if (!conf_name_is_plain(cluster) || !conf_name_is_plain(node))
@@ -156,5 +159,5 @@ int cluster_create(struct cli *cli, const struct cluster_arguments *a) {
         if (problem || (problem = choose_addresses(a, addresses)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
         g_autofree char *conf = first_conf(cluster, node, addresses);
-        return found(&h, cluster, conf, a->dry_run);
+        return found(&h, cluster, conf, arg_given(a, "--dry-run"));
 }

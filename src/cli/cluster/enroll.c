@@ -98,12 +98,11 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
         return NULL;
 }
 
-int cluster_enroll(struct cli *cli, const struct cluster_arguments *a) {
+int cluster_enroll(struct cli *cli) {
         struct enrollment e = {.cli = cli};
         cleanup_free char *line = NULL;
         size_t size = 0;
 
-        (void)a;
         if (isatty(STDIN_FILENO))
                 return cli_fail(cli, CTL_USAGE,
                                 "enroll is what `coterie cluster add` runs on a new node");

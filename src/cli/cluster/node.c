@@ -1,5 +1,5 @@
 /* node.c: `coterie node`: what this node says of itself, and what the others do. */
-#include "cli.h"
+#include "commands.h"
 
 #include <string.h>
 
@@ -18,8 +18,8 @@ static void print_rows(struct table *t, const json_t *member) {
         }
 }
 
-static int get(const struct cli *cli, int argc, char **argv) {
-        const char *node = argc > 0 ? argv[0] : "", *key = argc > 1 ? argv[1] : NULL;
+static int get(struct cli *cli) {
+        const char *node = cli->args.words[0] ?: "", *key = cli->args.n > 1 ? cli->args.words[1] : NULL;
         json_t *list = NULL;
         const json_t *m;
         size_t i;
@@ -49,22 +49,26 @@ static int get(const struct cli *cli, int argc, char **argv) {
         return exit;
 }
 
-/* value: NULL removes the key. */
-static int change(const struct cli *cli, const char *key, const char *value) {
+static int change(struct cli *cli) {
+        const char *key = cli->args.words[0], *value = cli->args.words[1]; /* NULL removes the key */
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
         int exit = cli_ask(cli, value ? 4 : 3, (const char *const[]){"node", value ? "set" : "unset", key, value}, &r);
 
         return exit != 0 ? exit : cli_done(cli, "%s %s on this node", value ? "set" : "removed", key);
 }
 
-int cli_node(struct cli *cli, int argc, char **argv) {
-        if (argc == 0)
-                return cli_missing(cli, "set, unset or get");
-        if (argc <= 3 && strcmp(argv[0], "get") == 0)
-                return get(cli, argc - 1, argv + 1);
-        if (argc <= 3 && strcmp(argv[0], "set") == 0)
-                return argc == 3 ? change(cli, argv[1], argv[2]) : cli_missing(cli, argc == 1 ? "KEY" : "VALUE");
-        if (argc <= 2 && strcmp(argv[0], "unset") == 0)
-                return argc == 2 ? change(cli, argv[1], NULL) : cli_missing(cli, "KEY");
-        return cli_usage(cli);
-}
+const struct cli_command command_node = {
+        .name = "node",
+        .summary = "publish and read per-node status values",
+        .help = "Each node can publish short values that all nodes see. They are held in memory and disappear when the node leaves or "
+                "its daemon stops. NODE is a name, an id, or self. The values are also files: .coterie/nodes/NODE/KEY.",
+        .examples = "coterie node set role standby\n"
+                    "coterie node get\n"
+                    "coterie node get self role",
+        .options = OPTIONS(OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                {.name = "set", .operands = "KEY VALUE", .summary = "publish a value on this node", .run = change},
+                {.name = "unset", .operands = "KEY", .summary = "remove it", .run = change},
+                {.name = "get", .operands = "[NODE [KEY]]", .summary = "show the values of all nodes, or of one", .run = get}),
+        .syntax = SYNTAX_DASH_WORDS | SYNTAX_EMPTY,
+};

@@ -14,11 +14,11 @@
  * "problem" if the request has failed. */
 #pragma once
 
-#include "cluster_arguments.h"
+#include "cli.h"
 
 #define ENROLL_VERSION 1
 #define SETUP_POLL_US  200000u
 
-int cluster_create(struct cli *cli, const struct cluster_arguments *a);
-int cluster_add(struct cli *cli, const struct cluster_arguments *a);
-int cluster_enroll(struct cli *cli, const struct cluster_arguments *a);
+int cluster_create(struct cli *cli);
+int cluster_add(struct cli *cli);
+int cluster_enroll(struct cli *cli);

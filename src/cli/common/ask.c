@@ -24,70 +24,15 @@ int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) {
         return exit;
 }
 
-static int unknown_option(const struct cli *cli, const char *option, size_t n, const char *near) {
-        char quoted[96];
-
-        (void)log_quote(option, n, quoted, sizeof(quoted));
-        if (near[0])
-                return cli_fail(cli, CTL_USAGE, "unknown option %s; did you mean \"%s\"? See coterie %s --help", quoted, near,
-                                cli->command);
-        return cli_fail(cli, CTL_USAGE, "unknown option %s; coterie %s --help lists them", quoted, cli->command);
-}
-
-/* Whether the usage or the help shows the option with a value, as in "--db FILE". */
-static bool takes_value(const struct cli_command *c, const char *option, size_t n) {
-        g_autofree char *text = g_strconcat(c->arguments, "\n", c->help, NULL);
-        g_autofree char *shown = g_strdup_printf("%.*s ", (int)n, option);
-
-        for (const char *p = text; (p = strstr(p, shown)); p++)
-                if (g_ascii_isupper(p[n + 1]))
-                        return true;
-        return false;
-}
-
-static const struct cli_command *running(const struct cli *cli) {
-        const struct cli_command *c = cli_commands;
-
-        while (strcmp(c->name, cli->command) != 0)
-                c++; /* it is there: it runs */
-        return c;
-}
-
-int cli_usage(const struct cli *cli) {
-        const struct cli_command *c = running(cli);
-        char near[64];
-
-        for (int i = 0; i < cli->argc && strcmp(cli->argv[i], "--") != 0; i++) {
-                size_t n = strcspn(cli->argv[i], "=");
-                if (strncmp(cli->argv[i], "--", 2) == 0 && !cli_knows_option(c, cli->argv[i], n, near))
-                        return unknown_option(cli, cli->argv[i], n, near);
-                const char *value = cli->argv[i][n] ? cli->argv[i] + n + 1 : i + 1 < cli->argc ? cli->argv[i + 1] : "";
-                if (cli->argv[i][0] == '-' && n > 1 && !value[0] && takes_value(c, cli->argv[i], n))
-                        return cli_fail(cli, CTL_USAGE, "%.*s needs a value; usage: coterie %s %s; see coterie %s --help", (int)n,
-                                        cli->argv[i], c->name, c->arguments, c->name);
-        }
-        return cli_fail(cli, CTL_USAGE, "usage: coterie %s%s%s; see coterie %s --help", c->name, c->arguments[0] ? " " : "",
-                        c->arguments, c->name);
-}
-
-int cli_unexpected(const struct cli *cli, const char *word) {
-        const struct cli_command *c = running(cli);
-        char quoted[96];
-
-        if (word[0] == '-')
-                return cli_usage(cli);
-        return cli_fail(cli, CTL_USAGE, "unexpected argument %s; usage: coterie %s %s; see coterie %s --help",
-                        log_quote(word, strlen(word), quoted, sizeof(quoted)), c->name, c->arguments, c->name);
+int cli_usage(const struct cli *cli, const char *problem) {
+        g_autofree char *error = usage_error(&cli->args, "%s", problem);
+        return cli_fail(cli, CTL_USAGE, "%s", error);
 }
 
 struct counted counted(uint64_t n, const char *one, const char *several) {
         struct counted c;
         (void)snprintf(c.text, sizeof(c.text), "%" PRIu64 " %s", n, n == 1 ? one : several);
         return c;
-}
-
-int cli_missing(const struct cli *cli, const char *what) {
-        return cli_fail(cli, CTL_USAGE, "%s is missing; coterie %s --help shows the usage", what, cli->command);
 }
 
 int cli_done(const struct cli *cli, const char *fmt, ...) {
@@ -106,18 +51,8 @@ int cli_done(const struct cli *cli, const char *fmt, ...) {
 }
 
 int cli_bad_value(const struct cli *cli, const char *option, const char *value, const char *valid) {
-        char quoted[96];
-        return cli_fail(cli, CTL_USAGE, "%s: bad value %s; valid: %s", option, log_quote(value, strlen(value), quoted, sizeof(quoted)),
-                        valid);
-}
-
-/* An empty one is none: a variable of a shell that is not set. */
-const char *cli_value(const char *name, int argc, char **argv, int *i) {
-        size_t n = strlen(name);
-
-        if (strcmp(argv[*i], name) == 0)
-                return *i + 1 < argc && argv[*i + 1][0] ? argv[++*i] : NULL;
-        return strncmp(argv[*i], name, n) == 0 && argv[*i][n] == '=' && argv[*i][n + 1] ? argv[*i] + n + 1 : NULL;
+        g_autofree char *error = bad_value_error(option, value, valid);
+        return cli_fail(cli, CTL_USAGE, "%s", error);
 }
 
 int cli_fail_asking(const struct cli *cli, errint_t error) {

@@ -14,7 +14,7 @@
 #define REDRAW_MS UINT64_C(100)
 #define TELL_MS   UINT64_C(1000)
 #define CELLS     20u
-#define LINE_MAX  512u
+#define LINE_BYTES  512u
 
 static struct {
         pthread_mutex_t lock; /* all that is not atomic */
@@ -22,7 +22,7 @@ static struct {
         pthread_t thread;
         bool active, ending;
         const char *command;
-        char doing[96], told[PROGRESS_TOLD], drawn[LINE_MAX]; /* drawn: what stands there; "": nothing */
+        char doing[96], told[PROGRESS_TOLD], drawn[LINE_BYTES]; /* drawn: what stands there; "": nothing */
         enum progress_unit unit;
         uint64_t began_ms, told_ms;
         progress_tell_fn tell;
@@ -62,7 +62,7 @@ static void bytes_text(char *buf, size_t size, uint64_t done, uint64_t total) {
 }
 
 static void draw(uint64_t now) {
-        char line[LINE_MAX], bar[64] = "", bytes[80] = "";
+        char line[LINE_BYTES], bar[64] = "", bytes[80] = "";
         uint64_t total = atomic_load(&p.total), done = atomic_load(&p.done);
 
         if (total > 0)

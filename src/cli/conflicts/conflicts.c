@@ -1,5 +1,6 @@
 /* conflicts.c: `coterie conflicts`: the command line and its subcommands. */
 #include "apply.h"
+#include "commands.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
 #include "legacy.h"
@@ -11,7 +12,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-enum verb { LIST, SHOW, DIFF, APPLY, DROP, FORGET, VERBS };
+enum verb { LIST, SHOW, DIFF, APPLY, DROP, FORGET };
 
 struct command {
         const struct cli *cli;
@@ -34,43 +35,29 @@ static void command_done(struct command *c) {
         conflict_dir_free(c->dir);
         cleanup_fdp_(&c->target.root);
         json_decref(c->status);
-        free(c->selection.words);
 }
 
-static bool parse(struct command *c, int argc, char **argv) {
-        static const char *const verbs[VERBS] = {"list", "show", "diff", "apply", "drop", "forget"};
-        struct selection *s = &c->selection;
-        bool has_verb = argc > 0 && argv[0][0] != '-';
-
-        while (has_verb && c->verb < VERBS && strcmp(argv[0], verbs[c->verb]) != 0)
-                c->verb++;
-        *s = (struct selection){.words = xcalloc((size_t)argc + 1, sizeof(*s->words)),
-                                .mount = "",
-                                .subtrees = c->verb == DIFF || c->verb == APPLY,
-                                .implied = c->verb != SHOW,
-                                .newest = c->verb != LIST && c->verb != DROP};
-        for (int i = has_verb; i < argc; i++) {
-                const char *db = cli_value("--db", argc, argv, &i);
-                if (db)
-                        c->target.db = db;
-                else if (strcmp(argv[i], "--all") == 0)
-                        c->all = true;
-                else if (strcmp(argv[i], "--kept") == 0)
-                        s->kept = true;
-                else if (strcmp(argv[i], "--keep") == 0 && c->verb == APPLY)
-                        c->keep = true;
-                else if (strcmp(argv[i], "--content") == 0 && c->verb == SHOW)
-                        c->content = true;
-                else if (argv[i][0] == '-')
-                        return false;
-                else
-                        s->words[s->n++] = argv[i];
-        }
-        if (c->verb == LIST)
-                return !c->all && s->n == 0;
+/* Returns the usage error, or NULL. */
+static const char *take_arguments(struct command *c, const struct arguments *a) {
+        c->verb = (enum verb)a->command->id;
+        c->all = arg_given(a, "--all");
+        c->keep = arg_given(a, "--keep");
+        c->content = arg_given(a, "--content");
+        c->target.db = arg_text(a, "--db");
+        c->selection = (struct selection){.words = a->words,
+                                          .n = a->n,
+                                          .mount = "",
+                                          .kept = arg_given(a, "--kept"),
+                                          .subtrees = c->verb == DIFF || c->verb == APPLY,
+                                          .implied = c->verb != SHOW,
+                                          .newest = c->verb != LIST && c->verb != DROP};
         if (c->verb == FORGET)
-                return argc == 2 && s->n == 1;
-        return c->verb != VERBS && c->all != (s->n > 0);
+                return a->given->len > 0 ? "forget takes no options" : NULL;
+        if (c->verb == LIST)
+                return c->all ? "list does not take --all" : NULL;
+        if (c->all == (a->n > 0))
+                return c->all ? "give either records or --all" : "ID, PATH or --all is missing";
+        return NULL;
 }
 
 /* --- opening */
@@ -310,15 +297,14 @@ static int forget(const struct cli *cli, const char *node) {
         return exit != 0 ? exit : cli_done(cli, "cleared the conflict alarm for node %s", node);
 }
 
-int cli_conflicts(struct cli *cli, int argc, char **argv) {
+static int cli_conflicts(struct cli *cli) {
         CLEANUP(command_done) struct command c = {.cli = cli, .target = {.cli = cli, .root = -1}};
+        const char *problem = take_arguments(&c, &cli->args);
 
-        if (!parse(&c, argc, argv))
-                return argc == 1 && c.verb != LIST && c.verb != VERBS
-                               ? cli_missing(cli, c.verb == FORGET ? "NODE" : "ID, PATH or --all")
-                               : cli_usage(cli);
+        if (problem)
+                return cli_usage(cli, problem);
         if (c.verb == FORGET)
-                return forget(cli, argv[1]);
+                return forget(cli, cli->args.words[0]);
         if (c.verb == APPLY && c.all && c.selection.kept)
                 return cli_fail(cli, CTL_USAGE,
                                 "kept versions are applied by id or path, not with --all");
@@ -342,3 +328,59 @@ int cli_conflicts(struct cli *cli, int argc, char **argv) {
                         exit = CTL_FAILED;
         return exit;
 }
+
+const struct cli_command command_conflicts = {
+        .name = "conflicts",
+        .summary = "list and restore changes discarded after a partition",
+        .help = "Before a node takes over another history, it saves the final state of each "
+                "path that it would lose in DATABASE-conflicts. Name a RECORD by its ID "
+                "(EPOCH-SEQUENCE is enough if it is unique) or its PATH. For diff and apply, "
+                "a PATH includes what is below it. The NODE column of the list is the node "
+                "that made the change, or - if that is unknown.",
+        .examples = "coterie conflicts\n"
+                    "coterie conflicts diff /app/config\n"
+                    "coterie conflicts apply --all\n"
+                    "coterie conflicts --kept\n"
+                    "coterie conflicts drop --all --kept",
+        .options = OPTIONS(
+                OPTION("--all", "every record, instead of those named", .inherited = true),
+                OPTION("--kept",
+                       "use the versions that raise no alarm: replaced, superseded, or saved as a precaution",
+                       .inherited = true),
+                OPTION("--db DATABASE", "use this database's records, without a daemon",
+                       .inherited = true),
+                OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                {.name = "list",
+                 .summary =
+                         "the open records of this node, and other nodes that hold some (the default)",
+                 .run = cli_conflicts},
+                {.name = "show",
+                 .operands = "[RECORD…]",
+                 .summary = "details of the saved version",
+                 .options = OPTIONS(OPTION("--content", "print its content instead")),
+                 .id = SHOW,
+                 .run = cli_conflicts},
+                {.name = "diff",
+                 .operands = "[RECORD…]",
+                 .summary = "what apply would change",
+                 .id = DIFF,
+                 .run = cli_conflicts},
+                {.name = "apply",
+                 .operands = "[RECORD…]",
+                 .summary = "restore the saved version, keep the replaced one, and drop the record",
+                 .options = OPTIONS(OPTION("--keep", "keep the record")),
+                 .id = APPLY,
+                 .run = cli_conflicts},
+                {.name = "drop",
+                 .operands = "[RECORD…]",
+                 .summary = "delete the record",
+                 .id = DROP,
+                 .run = cli_conflicts},
+                {.name = "forget",
+                 .operands = "NODE",
+                 .summary = "end the alarm about a node that is gone for good; NODE is its id",
+                 .id = FORGET,
+                 .run = cli_conflicts}),
+        .run = cli_conflicts,
+};

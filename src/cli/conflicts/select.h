@@ -4,7 +4,7 @@
 #include "print.h"
 
 struct selection {
-        const char **words; /* ids and paths; none: every record */
+        char **words; /* ids and paths; none: every record */
         size_t n;
         const char *mount; /* a path may begin with it */
         bool kept;         /* paths and "every" mean kept records instead of open ones */

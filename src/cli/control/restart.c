@@ -1,16 +1,13 @@
-/* restart.c: `coterie restart`. The connection outlives the daemon that accepted it: whichever
- * daemon serves the mount in the end sends the reply. */
-#include "cli.h"
+/* restart.c: `coterie restart` and `coterie stop`. */
+#include "commands.h"
 #include "common/progress.h"
-
-#include "base/units.h"
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
-#define WITHIN_MS     30000u
-#define WITHIN_MAX_MS 3600000u
-#define PHASES        4u /* that may each take the whole time limit, the fallback included */
+#define STOP_MAX_MS 60000u /* a stop has timeouts of its own, which add up to less */
+#define PHASES      4u     /* that may each take the whole time limit, the fallback included */
 
 static int ask(struct cli *cli, uint64_t within_ms) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
@@ -32,18 +29,53 @@ static int ask(struct cli *cli, uint64_t within_ms) {
                                   : cli_fail(cli, (int)r.status, "%s", r.message);
 }
 
-int cli_restart(struct cli *cli, int argc, char **argv) {
-        uint64_t within_ms = WITHIN_MS;
-
-        for (int i = 0; i < argc; i++) {
-                const char *value = cli_value("--within", argc, argv, &i);
-                if (!value)
-                        return cli_usage(cli);
-                if (parse_duration_within(value, 1000, WITHIN_MAX_MS, &within_ms) < 0)
-                        return cli_bad_value(cli, "--within", value, "1s to 1h");
-        }
+static int cli_restart(struct cli *cli) {
         /* A daemon that is stopped or hangs is reported within the usual time. */
         CLEANUP(ctl_result_done) struct ctl_result alive = {0};
         int exit = cli_ask(cli, 1, (const char *const[]){"status"}, &alive);
-        return exit != 0 ? exit : ask(cli, within_ms);
+        return exit != 0 ? exit : ask(cli, arg_number(&cli->args, "--within"));
 }
+
+/* The daemon closes the connection when it exits. */
+static int cli_stop(struct cli *cli) {
+        cleanup_fd int fd = -1;
+        CLEANUP(ctl_result_done) struct ctl_result r = {0};
+        char byte;
+
+        progress_step(cli, "waiting for the daemon to exit", 0, PROGRESS_SHARE);
+        errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
+        if (error < 0)
+                return cli_ask(cli, 1, (const char *const[]){"stop"}, &r); /* says why */
+        if ((error = ctl_ask(fd, 1, (const char *const[]){"stop"}, &r)) < 0)
+                return cli_fail_asking(cli, error);
+        if (r.status != CTL_OK)
+                return cli_fail(cli, (int)r.status, "%s", r.message);
+        for (uint64_t waited_ms = 0; waited_ms < STOP_MAX_MS; waited_ms += cli->timeout_ms) {
+                ssize_t got = read(fd, &byte, 1);
+                if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
+                        progress_end();
+                        return cli_done(cli, "stopped the daemon");
+                }
+        }
+        return cli_fail(cli, CTL_FAILED,
+                        "the daemon is still stopping; its log shows what it is waiting for");
+}
+
+const struct cli_command command_restart = {
+        .name = "restart",
+        .summary = "replace the daemon with the installed binary, without unmounting",
+        .help = "Open files, mounts, watches and locks survive, after a short pause. The "
+                "configuration file is reloaded. If the new daemon cannot start or has not "
+                "taken over in time, the old one keeps running.",
+        .examples = "coterie restart",
+        .options = OPTIONS(OPTION("--within SECONDS", "how long the new daemon may take",
+                                  .fallback = "30", DURATION(1000, 3600000, "1s to 1h"))),
+        .run = cli_restart,
+};
+
+const struct cli_command command_stop = {
+        .name = "stop",
+        .summary = "stop the daemon and wait for it to exit",
+        .examples = "coterie stop",
+        .run = cli_stop,
+};

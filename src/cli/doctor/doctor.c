@@ -1,5 +1,6 @@
 /* doctor.c: `coterie doctor`: what is wrong or about to be, and what to do about it. With a daemon or without: what only it could tell is
  * then said not to be seen. */
+#include "commands.h"
 #include "doctor.h"
 #include "common/progress.h"
 
@@ -130,32 +131,15 @@ static void learn(struct doctor *d) {
         read_corosync(d);
 }
 
-static bool parse(struct doctor *d, int argc, char **argv) {
-        d->corosync = COROSYNC_CONF;
-        for (int i = 0; i < argc; i++) {
-                const char *value;
-                if ((value = cli_value("--config", argc, argv, &i)))
-                        d->config = value;
-                else if ((value = cli_value("--corosync-conf", argc, argv, &i)))
-                        d->corosync = value;
-                else
-                        return false;
-        }
-        return true;
-}
-
-int cli_doctor(struct cli *cli, int argc, char **argv) {
+static int cli_doctor(struct cli *cli) {
         static void (*const checks[])(struct doctor * d) = {
                 check_daemon, check_crash,    check_version, check_writable,  check_mount, check_corosync, check_ring,
                 check_quorum, check_timeouts, check_network, check_members,   check_peers, check_space,    check_filesystem,
                 check_files,  check_usage,    check_level,   check_conflicts, check_clock, check_kernel};
         struct doctor d = {.cli = cli, .findings = json_array(), .table = table_new(cli_terminal_width() > 0 ? 3 : 4)};
 
-        if (!parse(&d, argc, argv)) {
-                table_free(d.table);
-                json_decref(d.findings);
-                return cli_usage(cli);
-        }
+        d.config = arg_text(&cli->args, "--config");
+        d.corosync = arg_text(&cli->args, "--corosync-conf");
         progress_step(cli, "waiting for the daemon", 0, PROGRESS_SHARE);
         json_t *status = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"}); /* if not, check_daemon says why */
         d.status = status;
@@ -178,3 +162,17 @@ int cli_doctor(struct cli *cli, int argc, char **argv) {
         free(d.text);
         return d.faults > 0 ? CTL_FAILED : 0;
 }
+
+const struct cli_command command_doctor = {
+        .name = "doctor",
+        .summary = "diagnose problems and suggest remedies",
+        .help = "Checks the daemon, its mount, the database and its disk, crash reports, corosync's quorum settings, timeouts, MTU, "
+                "ring and links, the members, the clocks and the kernel. Without a daemon it checks what it can and lists what it "
+                "skipped. The exit status is 1 if there is a fault; advice does not count.",
+        .examples = "coterie doctor\n"
+                    "coterie doctor --json | jq -r '.[].finding'",
+        .options = OPTIONS(OPTION("--config FILE", "coteried's configuration, used if no daemon is running (/etc/coterie/coterie.conf)"),
+                           OPTION("--corosync-conf FILE", "corosync's configuration", .fallback = COROSYNC_CONF),
+                           OPTION_JSON),
+        .run = cli_doctor,
+};

@@ -1,4 +1,5 @@
 /* list.c: `coterie history` and `coterie history forget`. */
+#include "commands.h"
 #include "session.h"
 
 #include "base/text.h"
@@ -300,21 +301,19 @@ static int forget(struct listing *l) {
         return 0;
 }
 
-int cli_history(struct cli *cli, int argc, char **argv) {
+static int cli_history(struct cli *cli) {
         SESSION(s, cli);
         g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
         g_autoptr(GArray) versions = g_array_new(FALSE, FALSE, sizeof(struct row));
         g_autoptr(GArray) pruned = g_array_new(FALSE, FALSE, sizeof(struct row));
         struct listing l = {&s, paths, versions, pruned};
-        char since[WHEN_TEXT] = "";
-        const struct session_option option = {"--since", since, NULL};
-        const bool forgets = argc > 0 && strcmp(argv[0], "forget") == 0;
-        const char *path = NULL;
+        char since[WHEN_TEXT];
+        const bool forgets = cli->args.command != &command_history;
 
         s.forgets = forgets;
-        int exit = session_parse(&s, argc - forgets, argv + forgets, &option, !forgets, &path);
+        int exit = session_when(cli, "--since", since);
         if (exit == 0)
-                exit = forgets && !path ? cli_missing(cli, "PATH") : session_open(&s, path);
+                exit = session_open(&s, cli->args.words[0]);
         if (exit != 0 || forgets)
                 return exit != 0 ? exit : forget(&l);
         exit = session_ask(&s, (const char *const[]){"list", s.path, since}, 3, false, take_item,
@@ -326,3 +325,24 @@ int cli_history(struct cli *cli, int argc, char **argv) {
         session_warn_if_behind(&s);
         return 0;
 }
+
+const struct cli_command command_history = {
+        .name = "history",
+        .operands = "[PATH]",
+        .summary = "list who changed what, also for deleted paths",
+        .help = "Lists the versions that this node keeps of PATH and everything below it, or "
+                "of the whole tree, oldest first. PATH need not exist any more. WHEN is a "
+                "position (3.1042), a time (2026-11-30 18:05), or a duration (10m ago). Only "
+                "root and the daemon's user can read the history.",
+        .examples = "coterie history /mnt/coterie/app --since '2h ago'\n"
+                    "coterie history forget /mnt/coterie/app/password",
+        .options = OPTIONS(OPTION("--since WHEN", "only later changes", .ago = true),
+                           OPTION_NO_FOLLOW, OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                {.name = "forget",
+                 .operands = "PATH",
+                 .summary =
+                         "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
+                 .run = cli_history}),
+        .run = cli_history,
+};

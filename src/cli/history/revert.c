@@ -1,5 +1,6 @@
 /* revert.c: `coterie revert`. The old states come from this node's history and travel in a
  * transaction, so no other node needs to have them. */
+#include "commands.h"
 #include "session.h"
 
 #include "conflicts/mounted.h"
@@ -217,19 +218,16 @@ static void print_result(const struct revert *r, bool dry_run, bool complete) {
                              before);
 }
 
-int cli_revert(struct cli *cli, int argc, char **argv) {
+static int cli_revert(struct cli *cli) {
         SESSION(s, cli);
         g_autoptr(GTree) changes = NULL;
-        char to[WHEN_TEXT] = "";
-        bool dry_run = false, partial = false;
-        const struct session_option options[] = {
-                {"--to", to, NULL}, {"--dry-run", NULL, &dry_run}, {"--partial", NULL, &partial}};
-        const char *path = NULL;
+        const bool dry_run = arg_given(&cli->args, "--dry-run");
+        const bool partial = arg_given(&cli->args, "--partial");
+        char to[WHEN_TEXT];
 
-        int exit = session_parse(&s, argc, argv, options, ARRAY_LEN(options), &path);
+        int exit = session_when(cli, "--to", to);
         if (exit == 0)
-                exit = path && to[0] ? session_open(&s, path)
-                                     : cli_missing(cli, path ? "--to WHEN" : "PATH");
+                exit = session_open(&s, cli->args.words[0]);
         if (exit != 0 || (exit = session_compare(&s, to, "", &changes)) != 0)
                 return exit;
 
@@ -259,3 +257,23 @@ int cli_revert(struct cli *cli, int argc, char **argv) {
                 session_warn_if_behind(&s);
         return incomplete ? CTL_FAILED : 0;
 }
+
+const struct cli_command command_revert = {
+        .name = "revert",
+        .operands = "PATH",
+        .summary = "bring a file, a directory or the tree back to an earlier state",
+        .help = "Restores what was changed or deleted since WHEN, and deletes what was "
+                "created, in one transaction. Above the size limit of a transaction it uses "
+                "several and says so. A revert can itself be reverted. If a version is "
+                "missing, nothing is changed.",
+        .examples = "coterie revert /mnt/coterie/app --to '10m ago' --dry-run\n"
+                    "coterie revert /mnt/coterie --to 3.1042",
+        .options = OPTIONS(
+                OPTION("--to WHEN", "the point in time, as for coterie history", .ago = true,
+                       .required = true),
+                OPTION("--dry-run", "only list what would change"),
+                OPTION("--partial",
+                       "if versions are missing, restore the rest; the exit status is still 1"),
+                OPTION_NO_FOLLOW, OPTION_JSON),
+        .run = cli_revert,
+};

@@ -54,71 +54,28 @@ char *session_shown(const struct session *s, const char *path) {
         return cli_shown(whole);
 }
 
-/* --- arguments */
-
-static int parse_when(const struct cli *cli, const struct session_option *o, const char *value) {
+int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT]) {
+        const char *value = arg_text(&cli->args, option);
         struct timestamp now;
         struct when w;
         char quoted[96];
 
+        ret[0] = '\0';
+        if (!value)
+                return 0;
         env_system()->realtime(NULL, &now.sec, &now.nsec);
         const char *fault = when_parse(value, now.sec, now.nsec, &w);
         if (fault)
-                return cli_fail(cli, CTL_USAGE, "%s: bad value %s: %s", o->name,
+                return cli_fail(cli, CTL_USAGE, "%s: bad value %s: %s", option,
                                 log_quote(value, strlen(value), quoted, sizeof(quoted)), fault);
         /* `history` prints times without a fraction. Such a time includes the changes that show it.
          */
-        if (strchr(value, '-') && !strchr(value, '.') && strcmp(o->name, "--since") != 0)
+        if (strchr(value, '-') && !strchr(value, '.') && strcmp(option, "--since") != 0)
                 w.nsec = LAST_NSEC;
         if (w.kind == WHEN_POSITION)
-                position_text((struct position){w.epoch, w.seq}, o->when);
+                position_text((struct position){w.epoch, w.seq}, ret);
         else
-                (void)exact_time_text((struct timestamp){MAX_OF(w.sec, 1), w.nsec}, o->when);
-        return 0;
-}
-
-/* -1: argv[*i] is not this option. */
-static int parse_option(const struct cli *cli, int argc, char **argv, int *i,
-                        const struct session_option *o) {
-        if (o->flag) {
-                if (strcmp(argv[*i], o->name) != 0)
-                        return -1;
-                *o->flag = true;
-                return 0;
-        }
-        const char *value = cli_value(o->name, argc, argv, i);
-        if (!value)
-                return -1;
-        bool ago = *i + 1 < argc && strcmp(argv[*i + 1], "ago") == 0; /* without quotes */
-        g_autofree char *text = g_strconcat(value, ago ? " ago" : "", NULL);
-        *i += ago;
-        return parse_when(cli, o, text);
-}
-
-int session_parse(struct session *s, int argc, char **argv, const struct session_option *options,
-                  size_t n, const char **ret_path) {
-        const struct cli *cli = s->cli;
-        bool only_paths = false;
-
-        *ret_path = NULL;
-        for (int i = 0; i < argc; i++) {
-                int exit = -1;
-                if (only_paths || argv[i][0] != '-') {
-                        exit = *ret_path || !argv[i][0] ? -1 : 0;
-                        *ret_path = argv[i];
-                } else if (strcmp(argv[i], "--") == 0) {
-                        only_paths = true;
-                        exit = 0;
-                } else if (strcmp(argv[i], "--no-follow") == 0) {
-                        s->no_follow = true;
-                        exit = 0;
-                } else {
-                        for (size_t k = 0; exit < 0 && k < n; k++)
-                                exit = parse_option(cli, argc, argv, &i, &options[k]);
-                }
-                if (exit != 0)
-                        return exit < 0 ? cli_usage(cli) : exit;
-        }
+                (void)exact_time_text((struct timestamp){MAX_OF(w.sec, 1), w.nsec}, ret);
         return 0;
 }
 
@@ -150,7 +107,8 @@ static int refuse_ambiguous(struct session *s, const char *literal) {
 
 int session_open(struct session *s, const char *argument) {
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
-        int exit = plan_locate_past(s->cli, argument, s->no_follow, unfollowed, &s->root, &s->path);
+        int exit = plan_locate_past(s->cli, argument, arg_given(&s->cli->args, "--no-follow"),
+                                    unfollowed, &s->root, &s->path);
 
         if (exit != 0)
                 return exit;

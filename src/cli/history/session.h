@@ -1,4 +1,4 @@
-/* session.h: what `history`, `show`, `diff` and `revert` share: their arguments, and asking the
+/* session.h: what `history`, `show`, `diff` and `revert` share: asking the
  * daemon (ctl/history_protocol.h). Functions that return int return an exit status, after printing
  * one line if it is not 0. */
 #pragma once
@@ -18,7 +18,6 @@ struct session {
         int root, socket; /* the mount, and the connection to the daemon */
         char *mountpoint;
         char *path;       /* in the tree */
-        bool no_follow;   /* the option */
         bool quiet;       /* failed requests print nothing */
         bool forgets;     /* it acts on the history of other nodes too */
         GPtrArray *pages; /* decoded items point into them */
@@ -31,14 +30,11 @@ struct session {
         CLEANUP(session_done) struct session name = {.cli = (c), .root = -1, .socket = -1}
 void session_done(struct session *s);
 
-struct session_option {
-        const char *name;
-        char *when; /* WHEN_TEXT bytes for its value as the daemon takes it; or NULL, and: */
-        bool *flag;
-};
-/* Parses the options and at most one PATH, which defaults to the root unless it is required. */
-int session_parse(struct session *s, int argc, char **argv, const struct session_option *options,
-                  size_t n, const char **ret_path);
+#define OPTION_NO_FOLLOW                                                                           \
+        OPTION("--no-follow", "take PATH as written, even if a directory in it is now a symlink",  \
+               .inherited = true)
+/* The value of a WHEN option as the daemon takes it; "" if the option was not given. */
+int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT]);
 /* NULL: the root. Refuses a path that has a history of its own but now leads through a symlink. */
 int session_open(struct session *s, const char *argument);
 /* NULL unless this is a read-only member of a cluster. g_free it. Ask nothing else afterwards. */

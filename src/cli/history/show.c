@@ -1,4 +1,5 @@
 /* show.c: `coterie show` and `coterie diff`. */
+#include "commands.h"
 #include "session.h"
 
 #include "common/unified.h"
@@ -21,20 +22,17 @@ static int say_unknown(const struct session *s, const char *path) {
                 shown, session_excluded_since(s, path) ? "not recorded" : "pruned or forgotten");
 }
 
-int cli_show(struct cli *cli, int argc, char **argv) {
+static int cli_show(struct cli *cli) {
         SESSION(s, cli);
         CLEANUP(blob_unrefp) struct blob *content = NULL;
         struct path_change change;
-        char at[WHEN_TEXT] = "";
-        const char *path = NULL;
+        char at[WHEN_TEXT];
         bool kept = false;
 
-        int exit =
-                session_parse(&s, argc, argv, &(struct session_option){"--at", at, NULL}, 1, &path);
-        if (exit == 0 && (!path || !at[0]))
-                exit = cli_missing(cli, path ? "--at WHEN" : "PATH");
+        int exit = session_when(cli, "--at", at);
         if (exit == 0)
-                exit = !cli->json ? session_open(&s, path) : cli_usage(cli);
+                exit = !cli->json ? session_open(&s, cli->args.words[0])
+                                  : cli_usage(cli, "there is no JSON output");
         if (exit != 0 || (exit = session_state(&s, s.path, at, &change)) != 0 ||
             (exit = refuse_away(&s, s.from)) != 0 ||
             (exit = session_content(&s, &change.from, &content, &kept)) != 0)
@@ -138,19 +136,16 @@ static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
         return d->exit != 0;
 }
 
-int cli_diff(struct cli *cli, int argc, char **argv) {
+static int cli_diff(struct cli *cli) {
         SESSION(s, cli);
         g_autoptr(GTree) changes = NULL;
         char from[WHEN_TEXT] = "", to[WHEN_TEXT] = "", mark[MARK_TEXT];
-        const struct session_option options[] = {{"--from", from, NULL}, {"--to", to, NULL}};
         struct differ d = {.session = &s};
-        const char *path = NULL;
 
-        int exit = session_parse(&s, argc, argv, options, ARRAY_LEN(options), &path);
-        if (exit == 0 && !path)
-                exit = cli_missing(cli, "PATH");
+        int exit = session_when(cli, "--from", from) ?: session_when(cli, "--to", to);
         if (exit == 0)
-                exit = !cli->json ? session_open(&s, path) : cli_usage(cli);
+                exit = !cli->json ? session_open(&s, cli->args.words[0])
+                                  : cli_usage(cli, "there is no JSON output");
         if (exit != 0 || (exit = session_compare(&s, from, to, &changes)) != 0 ||
             (from[0] && (exit = refuse_away(&s, s.from)) != 0) ||
             (exit = refuse_away(&s, s.to)) != 0)
@@ -170,3 +165,31 @@ int cli_diff(struct cli *cli, int argc, char **argv) {
                                 mark_text(gap->to, mark), gap->patterns);
         return d.exit != 0 ? d.exit : d.incomplete ? CTL_FAILED : 0;
 }
+
+const struct cli_command command_show = {
+        .name = "show",
+        .operands = "PATH",
+        .summary = "print a file as it was",
+        .help = "Prints the content that a file had, or the target of a symlink. WHEN is as "
+                "for coterie history.",
+        .examples = "coterie show /mnt/coterie/app/app.conf --at '10m ago'",
+        .options =
+                OPTIONS(OPTION("--at WHEN", "the point in time; a position includes its own change",
+                               .ago = true, .required = true),
+                        OPTION_NO_FOLLOW),
+        .run = cli_show,
+};
+
+const struct cli_command command_diff = {
+        .name = "diff",
+        .operands = "PATH",
+        .summary = "show how a file or directory changed",
+        .help = "Prints a unified diff, and changes of type, mode, owner and xattrs. WHEN is "
+                "as for coterie history.",
+        .examples = "coterie diff /mnt/coterie/app/app.conf\n"
+                    "coterie diff /mnt/coterie/app --from '1d ago'",
+        .options = OPTIONS(
+                OPTION("--from WHEN", "the old state (just before the last change)", .ago = true),
+                OPTION("--to WHEN", "the new state (now)", .ago = true), OPTION_NO_FOLLOW),
+        .run = cli_diff,
+};

@@ -3,7 +3,7 @@
  *
  * The command inherits the connection: if we are killed, the kernel kills the command as well, and the daemon, which gives a lease up when
  * its connection is closed, does so when that is done. */
-#include "cli.h"
+#include "commands.h"
 #include "common/progress.h"
 
 #include "base/units.h"
@@ -19,7 +19,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TTL_MS       30000u
 #define TTL_MIN_MS   1000u
 #define TTL_MAX_MS   (24u * 3600u * 1000u)
 #define WAIT_MAX_MS  (UINT64_C(365) * 24u * 3600u * 1000u)
@@ -49,36 +48,6 @@ static uint64_t now_ms(void) {
         struct timespec ts;
         (void)clock_gettime(CLOCK_BOOTTIME, &ts); /* cannot fail for this clock */
         return (uint64_t)ts.tv_sec * 1000u + (uint64_t)ts.tv_nsec / 1000000u;
-}
-
-/* --- options */
-
-static int parse(struct lock *k, int argc, char **argv) {
-        uint64_t wait_ms;
-        int i = 0;
-
-        for (; i < argc && strcmp(argv[i], "--") != 0; i++) {
-                const char *ttl = cli_value("--ttl", argc, argv, &i);
-                if (ttl && parse_duration_within(ttl, TTL_MIN_MS, TTL_MAX_MS, &k->ttl_ms) < 0)
-                        return cli_bad_value(k->cli, "--ttl", ttl, "1s to 24h, like 500ms, 30s, 5min, 1h");
-                if (ttl)
-                        continue;
-                if (strcmp(argv[i], "--wait") == 0) {
-                        k->wait = "forever";
-                } else if (strncmp(argv[i], "--wait=", 7) == 0) {
-                        if (parse_duration_within(argv[i] + 7, 1, WAIT_MAX_MS, &wait_ms) < 0)
-                                return cli_bad_value(k->cli, "--wait", argv[i] + 7, "1ms to a year, like 500ms, 30s, 5min, 1h");
-                        (void)snprintf(k->wait_text, sizeof(k->wait_text), "%" PRIu64, wait_ms);
-                        k->wait = k->wait_text;
-                } else if (argv[i][0] == '-' || k->name) {
-                        return cli_usage(k->cli);
-                } else {
-                        k->name = argv[i];
-                }
-        }
-        k->command = argv + i + 1;
-        k->grace_ms = MIN_OF(k->ttl_ms / 4, (uint64_t)GRACE_MAX_MS);
-        return k->name && i + 1 < argc ? 0 : cli_missing(k->cli, k->name ? "\"-- COMMAND\"" : "NAME");
 }
 
 /* --- the lease */
@@ -293,16 +262,18 @@ static void watch_over(struct lock *k) {
                 lose(k, "the daemon did not respond");
 }
 
-int cli_lock(struct cli *cli, int argc, char **argv) {
-        struct lock k = {.cli = cli, .ttl_ms = TTL_MS, .wait = "0", .fd = -1, .signals = -1};
+static int cli_lock(struct cli *cli) {
+        struct lock k = {.cli = cli, .name = cli->args.words[0], .command = cli->args.rest, .fd = -1, .signals = -1};
+        const uint64_t wait_ms = arg_number(&cli->args, "--wait");
         char quoted[1024];
-        int exit = parse(&k, argc, argv);
 
-        if (exit != 0)
-                return exit;
+        (void)snprintf(k.wait_text, sizeof(k.wait_text), "%" PRIu64, wait_ms);
+        k.wait = wait_ms == 0 && arg_given(&cli->args, "--wait") ? "forever" : k.wait_text;
+        k.ttl_ms = arg_number(&cli->args, "--ttl");
+        k.grace_ms = MIN_OF(k.ttl_ms / 4, (uint64_t)GRACE_MAX_MS);
         progress_step(cli, "waiting for the lease", 0, PROGRESS_SHARE);
         progress_ask(tell_holder, &k);
-        exit = take(&k);
+        int exit = take(&k);
         progress_end();
         if (exit != 0 || (exit = catch_signals(&k)) != 0 || (exit = start(&k)) != 0)
                 return exit;
@@ -316,3 +287,25 @@ int cli_lock(struct cli *cli, int argc, char **argv) {
                                 log_quote(k.name, strlen(k.name), quoted, sizeof(quoted)), k.why);
         return WIFSIGNALED(k.status) ? 128 + WTERMSIG(k.status) : WEXITSTATUS(k.status);
 }
+
+const struct cli_command command_lock = {
+        .name = "lock",
+        .operands = "NAME",
+        .summary = "run a command under a cluster-wide lock (a lease)",
+        .help = "The lease is renewed while COMMAND runs and released when it exits. coterie exits with COMMAND's status, or 128 plus "
+                "the signal number. If the lease cannot be renewed (no quorum for too long, or the daemon exited), COMMAND gets "
+                "SIGTERM before the lease expires and SIGKILL when it does, and the exit status is 1. COMMAND's environment has "
+                "COTERIE_LOCK_NAME and COTERIE_LOCK_TOKEN, a fencing token that increases with each grant, so that other systems can "
+                "reject an earlier holder. SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 are forwarded to all processes of "
+                "COMMAND, or only to COMMAND if standard input is a terminal. If coterie is killed with SIGKILL, processes of COMMAND "
+                "that still have its connection open keep the lease, at most for the time to live.\n\n"
+                "Examples of a DURATION: 500ms, 30s, 5min, 1h.",
+        .examples = "coterie lock backup -- /usr/local/sbin/backup --full\n"
+                    "coterie lock deploy --ttl 10s --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'",
+        .options = OPTIONS(OPTION("--ttl DURATION", "how long the lease lasts without renewal, 1s to 24h; others can take it at most an eighth later",
+                                  .fallback = "30s", DURATION(TTL_MIN_MS, TTL_MAX_MS, "1s to 24h, like 500ms, 30s, 5min, 1h")),
+                           OPTION("--wait[=DURATION]", "wait in line for the lease, instead of failing with exit status 1 if it is held",
+                                  DURATION(1, WAIT_MAX_MS, "1ms to a year, like 500ms, 30s, 5min, 1h"))),
+        .rest = "COMMAND",
+        .run = cli_lock,
+};

@@ -1,5 +1,5 @@
 /* locks.c: `coterie locks`: who holds a lock or waits for one, on all nodes. */
-#include "cli.h"
+#include "commands.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -38,11 +38,8 @@ static void print_locks(const json_t *list) {
         table_free(t);
 }
 
-int cli_locks(struct cli *cli, int argc, char **argv) {
+static int cli_locks(struct cli *cli) {
         json_t *list = NULL;
-        (void)argv;
-        if (argc > 0)
-                return cli_usage(cli);
         int exit = cli_ask_json(cli, 1, (const char *const[]){"locks"}, &list);
         if (exit != 0)
                 return exit;
@@ -53,3 +50,14 @@ int cli_locks(struct cli *cli, int argc, char **argv) {
         json_decref(list);
         return 0;
 }
+
+const struct cli_command command_locks = {
+        .name = "locks",
+        .summary = "list held and awaited locks on all nodes",
+        .help = "Lists flock(2) and fcntl(2) locks, and leases. Locks that the kernel manages itself (all with posix_locks=local, "
+                "otherwise flock(2) on directories) are shown for this node only, as in /proc/locks: without an age, and for "
+                "F_OFD_SETLK without a process.",
+        .examples = "coterie locks",
+        .options = OPTIONS(OPTION_JSON),
+        .run = cli_locks,
+};

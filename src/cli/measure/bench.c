@@ -3,7 +3,8 @@
  *
  * Bytes to disk are counted at the block device under the database of the daemon that serves the directory, or under the directory
  * itself when no daemon does; where no block device can be found, by write_bytes of the daemon's /proc/PID/io, labelled so. */
-#include "cli.h"
+#include "commands.h"
+#include "repo/session.h"
 #include "common/interrupt.h"
 
 #include "base/units.h"
@@ -332,75 +333,61 @@ static int run_bench(struct bench *b) {
 
 /* --- arguments */
 
-static bool parse_number(const char *text, uint64_t *ret) {
-        return parse_bytes(text, ret) == 0;
-}
-
 static bool parse_range(const char *text, uint64_t *min, uint64_t *max) {
         const char *dots = strstr(text, "..");
         cleanup_free char *first = xstrdup(text);
 
         if (dots)
                 first[dots - text] = '\0';
-        return parse_number(first, min) && parse_number(dots ? dots + 2 : text, max) && *max >= *min;
+        return parse_bytes(first, min) == 0 && parse_bytes(dots ? dots + 2 : text, max) == 0 && *max >= *min;
 }
 
-static bool take_value(struct bench *b, const char *name, const char *value) {
-        if (strcmp(name, "--size") == 0)
-                return parse_range(value, &b->size_min, &b->size_max) && b->size_min >= BENCH_SIZE_MIN && b->size_max <= BENCH_SIZE_MAX;
-        if (strcmp(name, "--max-bytes") == 0)
-                return parse_number(value, &b->max_bytes) && b->max_bytes > 0;
-        if (strcmp(name, "--max-time") == 0)
-                return parse_duration_within(value, 1000, 86400000, &b->max_time_ms) == 0;
-        if (strcmp(name, "--interval") == 0)
-                return parse_duration_within(value, 1000, 3600000, &b->interval_ms) == 0;
-        if (strcmp(name, "--threads") == 0)
-                return parse_number(value, &b->threads) && b->threads > 0 && b->threads <= BENCH_THREADS_MAX;
-        if (strcmp(name, "--files") == 0)
-                return parse_number(value, &b->files) && b->files > 0 && b->files <= 1000000;
-        return false;
-}
-
-int cli_bench(struct cli *cli, int argc, char **argv) {
+static int cli_bench(struct cli *cli) {
         struct bench b = {.cli = cli,
-                          .size_min = 65536,
-                          .size_max = 65536,
-                          .max_bytes = 64u << 20,
-                          .max_time_ms = 30000,
-                          .interval_ms = 1000,
-                          .threads = 1,
-                          .files = 16};
+                          .dir = cli->args.words[0],
+                          .max_bytes = arg_number(&cli->args, "--max-bytes"),
+                          .max_time_ms = arg_number(&cli->args, "--max-time"),
+                          .interval_ms = arg_number(&cli->args, "--interval"),
+                          .threads = arg_number(&cli->args, "--threads"),
+                          .files = arg_number(&cli->args, "--files"),
+                          .fsync = arg_given(&cli->args, "--fsync"),
+                          .text = arg_given(&cli->args, "--text")};
+        const char *size = arg_text(&cli->args, "--size");
         struct stat st;
 
-        if (argc > 0 && strcmp(argv[0], "stream") == 0)
-                return cli_bench_stream(cli, argc, argv);
-        if (argc == 0 || strcmp(argv[0], "write") != 0)
-                return argc == 0 ? cli_missing(cli, "write or stream") : cli_usage(cli);
-        for (int i = 1; i < argc; i++) {
-                char *value = strncmp(argv[i], "--", 2) == 0 ? strchr(argv[i], '=') : NULL;
-                if (strcmp(argv[i], "--fsync") == 0)
-                        b.fsync = true;
-                else if (strcmp(argv[i], "--text") == 0)
-                        b.text = true;
-                else if (strncmp(argv[i], "--", 2) != 0 && !b.dir)
-                        b.dir = argv[i];
-                else if (value || i + 1 < argc) {
-                        const char *name = argv[i];
-                        if (value)
-                                *value++ = '\0';
-                        else
-                                value = argv[++i];
-                        if (!take_value(&b, name, value))
-                                return cli_fail(cli, CTL_USAGE, "invalid value for %s: %s; see coterie bench --help", name,
-                                                value);
-                } else
-                        return cli_usage(cli);
-        }
-        if (!b.dir)
-                return cli_missing(cli, "DIRECTORY");
+        if (!parse_range(size, &b.size_min, &b.size_max) || b.size_min < BENCH_SIZE_MIN || b.size_max > BENCH_SIZE_MAX)
+                return cli_bad_value(cli, "--size", size, "a size from 1 to 64M, or a range such as 1K..64K");
         if (stat(b.dir, &st) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", b.dir, strerror(errno));
         if (!S_ISDIR(st.st_mode))
                 return cli_fail(cli, CTL_FAILED, "%s is not a directory", b.dir);
         return run_bench(&b);
 }
+
+const struct cli_command command_bench = {
+        .name = "bench",
+        .summary = "measure writes to a directory, or to a tape or pipe",
+        .examples = "coterie bench write /mnt/coterie/tmp --size 64K --max-time 10\n"
+                    "coterie bench stream /dev/null --max-bytes 1G",
+        .options = OPTIONS(OPTION_JSON_LINES),
+        .subcommands = SUBCOMMANDS(
+                {.name = "write", .operands = "DIRECTORY", .summary = "replace files, and count the bytes that reach the disk",
+                 .options = OPTIONS(OPTION("--size SIZE|MIN..MAX", "size of each file, up to 64M", .fallback = "64K"),
+                                    OPTION("--max-bytes SIZE", "stop after writing SIZE", .fallback = "64M",
+                                           .parse = parse_bytes, .min = 1, .valid = BYTES_SYNTAX),
+                                    OPTION("--max-time SECONDS", "time limit", .fallback = "30", DURATION(1000, 86400000, "1s to 24h")),
+                                    OPTION("--interval SECONDS", "time between output lines", .fallback = "1",
+                                           DURATION(1000, 3600000, "1s to 1h")),
+                                    OPTION("--threads N", "number of writers", .fallback = "1",
+                                           .parse = parse_bytes, .min = 1, .max = BENCH_THREADS_MAX, .valid = "1 to 64"),
+                                    OPTION("--files N", "files per writer, rewritten in turn", .fallback = "16",
+                                           .parse = parse_bytes, .min = 1, .max = 1000000, .valid = "1 to 1000000"),
+                                    OPTION("--fsync", "fsync each file before it is closed"),
+                                    OPTION("--text", "write compressible text instead of pseudo-random bytes")), .syntax = SYNTAX_DASH_WORDS, .run = cli_bench},
+                {.name = "stream", .operands = "TARGET", .summary = "write random 4 MiB chunks as coterie repo export would: to a temporary file of that name, to - for standard output, or to a device, whose content is lost",
+                 .options = OPTIONS(OPTION("--max-bytes SIZE", "stop after writing SIZE", .fallback = "4G",
+                                           .parse = parse_bytes, .min = 1, .valid = BYTES_SYNTAX),
+                                    OPTION("--max-time SECONDS", "time limit", .fallback = "30", DURATION(1, 0, DURATION_SYNTAX)),
+                                    OPTION("--interval SECONDS", "time between output lines", .fallback = "1", DURATION(1, 0, DURATION_SYNTAX)),
+                                    OPTION_COMMIT_BYTES, OPTION_OVERWRITE_DEVICE), .syntax = SYNTAX_DASH, .run = bench_stream}),
+};

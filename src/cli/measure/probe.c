@@ -1,6 +1,6 @@
 /* probe.c: `coterie probe-sync`: measures what making a record durable costs on a volume (store/probe.h), shows it, and writes what it
  * recommends to a configuration file. */
-#include "cli.h"
+#include "commands.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
 
@@ -248,34 +248,12 @@ static errint_t apply_end(struct apply *a, const struct probe_report *r) {
 
 /* --- */
 
-static int take_arguments(struct cli *cli, struct probe_arguments *a, int argc, char **argv) {
-        for (int i = 0; i < argc; i++) {
-                const char *value;
-                if ((value = cli_value("--seconds", argc, argv, &i))) {
-                        uint64_t ms = 0;
-                        if (parse_duration_within(value, 1000, 3600000, &ms) < 0)
-                                return cli_bad_value(cli, "--seconds", value, "1s to 1h");
-                        a->seconds = (double)ms / 1000;
-                } else if ((value = cli_value("--apply", argc, argv, &i))) {
-                        a->apply = value;
-                } else if (argv[i][0] == '-' || a->dir) {
-                        return cli_usage(cli);
-                } else {
-                        a->dir = argv[i];
-                }
-        }
-        return a->dir ? 0 : cli_missing(cli, "DIRECTORY");
-}
-
-int cli_probe_sync(struct cli *cli, int argc, char **argv) {
-        struct probe_arguments a = {.seconds = 30};
+static int cli_probe_sync(struct cli *cli) {
+        struct probe_arguments a = {cli->args.words[0], arg_text(&cli->args, "--apply"), (double)arg_number(&cli->args, "--seconds") / 1000};
         CLEANUP(probe_report_freep) struct probe_report *r = NULL;
         CLEANUP(apply_done) struct apply apply = {0};
-        int exit = take_arguments(cli, &a, argc, argv);
         errint_t error = 0;
 
-        if (exit != 0)
-                return exit;
         interrupt_catch();
         if (a.apply && (error = apply_begin(&apply, a.apply)) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", a.apply, strerror(-error));
@@ -296,3 +274,15 @@ int cli_probe_sync(struct cli *cli, int argc, char **argv) {
                 (void)printf("written to %s\n", a.apply);
         return 0;
 }
+
+const struct cli_command command_probe_sync = {
+        .name = "probe-sync",
+        .operands = "DIRECTORY",
+        .summary = "measure the cost of durable writes and recommend settings",
+        .examples = "coterie probe-sync /var/lib/coterie\n"
+                    "coterie probe-sync /var/lib/coterie --seconds 60 --apply /etc/coterie/coterie.conf",
+        .options = OPTIONS(OPTION("--seconds N", "total duration", .fallback = "30", DURATION(1000, 3600000, "1s to 1h")),
+                           OPTION("--apply FILE", "write the recommended settings to a configuration file, keeping its other lines"),
+                           OPTION_JSON),
+        .run = cli_probe_sync,
+};

@@ -1,5 +1,5 @@
 /* log.c: `coterie log`: the cluster log, read and added to. */
-#include "cli.h"
+#include "commands.h"
 #include "common/interrupt.h"
 
 #include "core/clusterlog.h"
@@ -12,6 +12,7 @@
 
 #define FOLLOW_MS  500
 #define LINE_BYTES 8192u
+#define SEVERITIES "emerg, alert, crit, err, warning, notice, info, debug"
 
 struct log_options {
         bool append, follow;
@@ -23,56 +24,21 @@ struct log_options {
 
 /* --- options */
 
-static bool number(const char *text, uint64_t *ret) {
-        char *end;
-        errno = 0;
-        *ret = strtoull(text, &end, 10);
-        return errno == 0 && text[0] >= '0' && text[0] <= '9' && *end == '\0';
-}
-
-static bool since_time(const char *text, uint64_t *ret) {
+static errint_t since_time(const char *text, uint64_t *ret) {
         int64_t ms = 0;
 
         if (parse_time(text, (int64_t)time(NULL) * 1000, &ms) == -EINVAL) /* of two readings, the earlier one shows more */
-                return false;
+                return -EINVAL;
         *ret = (uint64_t)MAX_OF(ms / 1000, 1);
-        return true;
+        return 0;
 }
 
-static int parse(const struct cli *cli, int argc, char **argv, struct log_options *o) {
-        const char *value;
-        int i = 0;
-        for (; i < argc && argv[i][0] == '-' && argv[i][1] != '\0'; i++) {
-                if (strcmp(argv[i], "--") == 0) {
-                        i++;
-                        break;
-                }
-                if (strcmp(argv[i], "--append") == 0)
-                        o->append = true;
-                else if (strcmp(argv[i], "--follow") == 0 || strcmp(argv[i], "-f") == 0)
-                        o->follow = true;
-                else if ((value = cli_value("--severity", argc, argv, &i))) {
-                        uint8_t severity;
-                        if (clusterlog_severity(value, &severity) < 0)
-                                return cli_bad_value(cli, "--severity", value, "emerg, alert, crit, err, warning, notice, info, debug");
-                        o->severity = clusterlog_severity_text(severity);
-                } else if ((value = cli_value("--tag", argc, argv, &i)))
-                        o->tag = value;
-                else if ((value = cli_value("-n", argc, argv, &i))) {
-                        if (!number(value, &o->count) || o->count == 0)
-                                return cli_bad_value(cli, "-n", value, "1 or more");
-                } else if ((value = cli_value("--since", argc, argv, &i))) {
-                        if (!since_time(value, &o->since))
-                                return cli_bad_value(cli, "--since", value, TIME_SYNTAX);
-                } else
-                        return cli_usage(cli);
-        }
-        o->words = argv + i;
-        o->n_words = argc - i;
-        bool reads = o->follow || o->count || o->since;
-        if (o->append ? reads : o->n_words > 0 || o->tag)
-                return cli_usage(cli);
-        return 0;
+static errint_t severity_number(const char *text, uint64_t *ret) {
+        uint8_t severity = 0;
+        errint_t r = clusterlog_severity(text, &severity);
+
+        *ret = severity;
+        return r;
 }
 
 /* --- adding */
@@ -175,19 +141,26 @@ static int follow(const struct cli *cli, const struct log_options *o, uint64_t l
         return 0;
 }
 
-int cli_log(struct cli *cli, int argc, char **argv) {
-        struct log_options o = {0};
+static int cli_log(struct cli *cli) {
+        struct log_options o = {.append = arg_given(&cli->args, "--append"),
+                                .follow = arg_given(&cli->args, "--follow"),
+                                .tag = arg_text(&cli->args, "--tag"),
+                                .count = arg_number(&cli->args, "-n"),
+                                .since = arg_number(&cli->args, "--since"),
+                                .words = cli->args.words,
+                                .n_words = (int)cli->args.n};
         json_t *root = NULL, *e;
         size_t i;
-        int exit = parse(cli, argc, argv, &o);
 
-        if (exit != 0)
-                return exit;
+        if (arg_given(&cli->args, "--severity"))
+                o.severity = clusterlog_severity_text((uint8_t)arg_number(&cli->args, "--severity"));
+        if (o.append ? o.follow || o.count || o.since : o.n_words > 0 || o.tag)
+                return cli_usage(cli, o.append ? "--append does not take --since, -n or --follow" : "a MESSAGE or --tag needs --append");
         if (o.append)
                 return append(cli, &o);
         if (o.follow)
                 interrupt_catch();
-        exit = ask(cli, &o, 0, &root);
+        int exit = ask(cli, &o, 0, &root);
         if (exit != 0)
                 return exit;
         json_t *list = json_object_get(root, "entries");
@@ -210,3 +183,25 @@ int cli_log(struct cli *cli, int argc, char **argv) {
         (void)fflush(stdout); /* told by the next one */
         return follow(cli, &o, last);
 }
+
+const struct cli_command command_log = {
+        .name = "log",
+        .operands = "[MESSAGE…]",
+        .summary = "read or append to the cluster log",
+        .help = "Every node stores the messages of all nodes in the same order, up to log_entries_max and log_bytes_max. Repeated "
+                "messages are counted. The daemons log members joining and leaving, periods without a quorum, and conflicts.",
+        .examples = "coterie log --append --severity warning --tag backup the backup is slow\n"
+                    "coterie log -n 20 --severity warning\n"
+                    "coterie log --since 2h --json",
+        .options = OPTIONS(OPTION("--append", "add MESSAGE, or each line of standard input"),
+                           OPTION("--tag TAG", "with --append, the source (your user name)"),
+                           OPTION("--severity SEVERITY", "with --append, the message's severity (info); otherwise show only this one and worse: " SEVERITIES,
+                                  .parse = severity_number, .valid = SEVERITIES),
+                           OPTION("--since TIME", "show messages since TIME: 90s, 10m, 2h or 3d ago, 2026-11-30, '2026-11-30 18:05' (append Z for UTC)",
+                                  .parse = since_time, .valid = TIME_SYNTAX),
+                           OPTION("-n N", "show the newest N", POSITIVE_COUNT),
+                           OPTION("--follow", "keep printing new messages until interrupted", .alias = "-f"),
+                           OPTION("--json", "print an array; with --follow one object per line")),
+        .syntax = SYNTAX_OPTIONS_FIRST | SYNTAX_DASH | SYNTAX_EMPTY,
+        .run = cli_log,
+};

@@ -1,5 +1,5 @@
-/* status.c: `coterie status` and `coterie members`. */
-#include "cli.h"
+/* status.c: `coterie status`, `members` and `metrics`: the state of the daemon. */
+#include "commands.h"
 #include "cluster/conf_files.h"
 #include "config/options.h"
 
@@ -162,14 +162,12 @@ static void add_configured(json_t *list) {
         }
 }
 
-int cli_members(struct cli *cli, int argc, char **argv) {
+static int cli_members(struct cli *cli) {
         json_auto_t *s = NULL, *list = json_array();
-        bool all = argc == 1 && strcmp(argv[0], "--all") == 0;
+        bool all = arg_given(&cli->args, "--all");
         json_t *m;
         size_t i;
 
-        if (argc > 0 && !all)
-                return cli_usage(cli);
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
         if (exit != 0)
                 return exit;
@@ -199,14 +197,50 @@ int cli_members(struct cli *cli, int argc, char **argv) {
         return blind ? cli_done(cli, "this node is not connected to its corosync, so it cannot see the others: %s", cli_text(c, "problem")) : 0;
 }
 
-int cli_status(struct cli *cli, int argc, char **argv) {
+static int cli_status(struct cli *cli) {
         json_auto_t *s = NULL;
 
-        (void)argv;
-        if (argc > 0)
-                return cli_usage(cli);
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
         if (exit == 0)
                 (cli->json ? cli_print_json : print_status)(s);
         return exit;
 }
+
+static int cli_metrics(struct cli *cli) {
+        CLEANUP(ctl_result_done) struct ctl_result r = {0};
+        json_auto_t *s = NULL;
+        int exit = cli->json ? cli_ask_json(cli, 1, (const char *const[]){"status"}, &s) : cli_ask(cli, 1, (const char *const[]){"metrics"}, &r);
+
+        if (exit == 0 && cli->json)
+                cli_print_json(json_object_get(s, "counters"));
+        else if (exit == 0)
+                (void)fwrite(r.body, 1, r.len, stdout);
+        return exit;
+}
+
+const struct cli_command command_status = {
+        .name = "status",
+        .summary = "show the state of this node",
+        .examples = "coterie status\n"
+                    "coterie status --json | jq .counters.log_bytes",
+        .options = OPTIONS(OPTION_JSON),
+        .run = cli_status,
+};
+
+const struct cli_command command_members = {
+        .name = "members",
+        .summary = "list the nodes of the cluster and their state",
+        .help = "STATE is synced, joining, no-quorum, expelled (too slow, and no longer waited for) or offline.",
+        .examples = "coterie members",
+        .options = OPTIONS(OPTION("--json", "print JSON, with only the nodes that are online"),
+                           OPTION("--all", "with --json, include the nodes that are offline")),
+        .run = cli_members,
+};
+
+const struct cli_command command_metrics = {
+        .name = "metrics",
+        .summary = "print metrics in the Prometheus text format",
+        .examples = "coterie metrics",
+        .options = OPTIONS(OPTION("--json", "print the counters as JSON")),
+        .run = cli_metrics,
+};

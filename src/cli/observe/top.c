@@ -1,6 +1,6 @@
 /* top.c: `coterie top`: what the daemon does now: rates between two looks at its counters. On a terminal it draws over what it drew, line
  * by line, so that nothing flickers; else it prints one line per look. */
-#include "cli.h"
+#include "commands.h"
 
 #include "base/units.h"
 #include "base/metrics.h"
@@ -13,7 +13,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define INTERVAL_MAX    3600.0
 #define ROWS_DEFAULT    24
 #define COLUMNS_DEFAULT 80
 
@@ -357,37 +356,35 @@ static int run(struct top *t) {
         return ended ? 0 : exit;
 }
 
-static bool parse_number(const char *s, double min, double max, double *ret) {
+/* As strtod(3) reads it, so that 1e3 is a count. */
+static errint_t parse_number(const char *s, uint64_t *ret) {
         char *end;
         double v = strtod(s, &end);
-        if (end == s || *end || !(v >= min) || !(v <= max))
-                return false;
-        *ret = v;
-        return true;
+        if (end == s || *end || !(v >= 1) || !(v <= 1e9))
+                return -EINVAL;
+        *ret = (uint64_t)v;
+        return 0;
 }
 
-int cli_top(struct cli *cli, int argc, char **argv) {
-        struct top t = {.cli = cli, .interval_s = 1};
-        double count = 0;
+static int cli_top(struct cli *cli) {
+        struct top t = {.cli = cli, .interval_s = (double)arg_number(&cli->args, "--interval") / 1000, .count = arg_number(&cli->args, "--count")};
 
-        for (int i = 0; i < argc; i++) {
-                const char *value;
-                if ((value = cli_value("--interval", argc, argv, &i))) {
-                        uint64_t ms = 0;
-                        if (parse_duration_within(value, 100, (uint64_t)INTERVAL_MAX * 1000, &ms) < 0)
-                                return cli_bad_value(cli, "--interval", value, "100ms to 1h");
-                        t.interval_s = (double)ms / 1000;
-                } else if ((value = cli_value("--count", argc, argv, &i))) {
-                        if (!parse_number(value, 1, 1e9, &count))
-                                return cli_bad_value(cli, "--count", value, "1 or more");
-                } else {
-                        return cli_usage(cli);
-                }
-        }
-        t.count = (uint64_t)count;
         terminal_begin(&t);
         int exit = run(&t);
         if (t.terminal)
                 screen_leave();
         return exit;
 }
+
+const struct cli_command command_top = {
+        .name = "top",
+        .summary = "show live activity",
+        .help = "Shows rates, members, and the latency of requests, flushes and replication. Press q to quit. If standard output is "
+                "not a terminal, prints one line per interval.",
+        .examples = "coterie top\n"
+                    "coterie top --count 3 --interval 0.5",
+        .options = OPTIONS(OPTION("--interval SECONDS", "time between updates", .fallback = "1", DURATION(100, 3600000, "100ms to 1h")),
+                           OPTION("--count N", "exit after N updates", .parse = parse_number, .valid = "1 or more"),
+                           OPTION_JSON_LINES),
+        .run = cli_top,
+};

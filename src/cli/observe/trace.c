@@ -1,5 +1,5 @@
 /* trace.c: `coterie trace`: the trace ring of the daemon that runs, or what one that crashed has left in its run directory. */
-#include "cli.h"
+#include "commands.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -30,8 +30,16 @@ static int print_crash(const struct cli *cli) {
         return n < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno)) : 0;
 }
 
-int cli_trace(struct cli *cli, int argc, char **argv) {
-        if (argc == 1 && strcmp(argv[0], "--crash") == 0)
-                return print_crash(cli);
-        return argc > 0 ? cli_usage(cli) : print_live(cli);
+static int cli_trace(struct cli *cli) {
+        return arg_given(&cli->args, "--crash") ? print_crash(cli) : print_live(cli);
 }
+
+const struct cli_command command_trace = {
+        .name = "trace",
+        .summary = "show the daemon's recent internal events",
+        .help = "Each line has a time, in seconds of the monotonic clock, and an event.",
+        .examples = "coterie trace | tail\n"
+                    "coterie trace --crash",
+        .options = OPTIONS(OPTION("--crash", "show the report that a crashed daemon left in its run directory: the cause and its last events")),
+        .run = cli_trace,
+};

@@ -1,5 +1,5 @@
 /* usage.c: `coterie usage`: who owns how much of the tree, and how much he may. */
-#include "cli.h"
+#include "commands.h"
 
 #include <inttypes.h>
 #include <pwd.h>
@@ -31,11 +31,8 @@ static void print_usage(const json_t *usage) {
                 (void)printf("and %" PRIu64 " more with lower usage\n", cli_number(usage, "left_out"));
 }
 
-int cli_usage_by_user(struct cli *cli, int argc, char **argv) {
+static int cli_usage_by_user(struct cli *cli) {
         json_t *usage = NULL;
-        (void)argv;
-        if (argc > 0)
-                return cli_usage(cli);
         int exit = cli_ask_json(cli, 1, (const char *const[]){"usage"}, &usage);
         if (exit != 0)
                 return exit;
@@ -46,3 +43,15 @@ int cli_usage_by_user(struct cli *cli, int argc, char **argv) {
         json_decref(usage);
         return 0;
 }
+
+const struct cli_command command_usage = {
+        .name = "usage",
+        .summary = "show disk usage and quotas per user",
+        .help = "Lists owners, largest first, with sizes as df counts them. The settings user_size_max and user_inodes_max are the "
+                "quotas for each user other than root. A user at the limit gets EDQUOT (\"Disk quota exceeded\"), but can still remove "
+                "and truncate files.",
+        .examples = "coterie usage\n"
+                    "coterie set user_size_max=100M user_inodes_max=10000",
+        .options = OPTIONS(OPTION_JSON),
+        .run = cli_usage_by_user,
+};

@@ -1,6 +1,6 @@
 /* watch.c: `coterie watch`: what changes, as it changes. The daemon sends lines of events, and with them the position up to which all was
  * told; when it goes away, watching goes on from there as soon as one is back. */
-#include "cli.h"
+#include "commands.h"
 
 #include "core/feed.h"
 #include "common/interrupt.h"
@@ -323,49 +323,35 @@ static int find_mountpoint(struct watch *w) {
         return 0;
 }
 
-static bool parse_count(const char *text, uint64_t *ret) {
-        char *end;
-        unsigned long long n = strtoull(text, &end, 10);
-
-        *ret = n;
-        return text[0] >= '1' && text[0] <= '9' && !*end;
-}
-
-static int parse(struct watch *w, int argc, char **argv) {
+static int cli_watch(struct cli *cli) {
+        CLEANUP(watch_done) struct watch w = {.cli = cli, .since = arg_text(&cli->args, "--since"), .exec = arg_text(&cli->args, "--exec")};
         struct position since;
-        int exit = 0;
-        bool only_paths = false;
 
-        for (int i = 0; i < argc && exit == 0; i++) {
-                const char *value;
-                if (only_paths || argv[i][0] != '-')
-                        exit = argv[i][0] ? add_filter(w, argv[i]) : cli_usage(w->cli);
-                else if (strcmp(argv[i], "--") == 0)
-                        only_paths = true;
-                else if ((value = cli_value("--since", argc, argv, &i))) {
-                        w->since = value;
-                        if (position_parse(value, &since) < 0)
-                                exit = cli_bad_value(w->cli, "--since", value, "EPOCH.SEQUENCE, as printed by watch");
-                } else if ((value = cli_value("--exec", argc, argv, &i)) && value[0])
-                        w->exec = value;
-                else if ((value = cli_value("--count", argc, argv, &i))) {
-                        if (!parse_count(value, &w->count))
-                                exit = cli_bad_value(w->cli, "--count", value, "1 or more");
-                } else
-                        exit = cli_usage(w->cli);
-        }
-        w->left = w->count;
-        return exit;
-}
-
-int cli_watch(struct cli *cli, int argc, char **argv) {
-        CLEANUP(watch_done) struct watch w = {.cli = cli};
+        if (w.since && position_parse(w.since, &since) < 0)
+                return cli_bad_value(cli, "--since", w.since, "EPOCH.SEQUENCE, as printed by watch");
+        w.left = w.count = arg_number(&cli->args, "--count");
         int exit = find_mountpoint(&w);
-
-        if (exit == 0)
-                exit = parse(&w, argc, argv);
+        for (size_t i = 0; i < cli->args.n && exit == 0; i++)
+                exit = add_filter(&w, cli->args.words[i]);
         if (exit != 0)
                 return exit;
         interrupt_catch();
         return watch(&w);
 }
+
+const struct cli_command command_watch = {
+        .name = "watch",
+        .operands = "[PATH…]",
+        .summary = "follow changes to the tree and show who made them",
+        .help = "Prints a line for each change on any node until interrupted: in the given files and directories, or in the whole "
+                "tree. A PATH is either below the mount point or relative to the root of the tree, as printed. A gap line means that "
+                "changes are missing up to the position that it shows.",
+        .examples = "coterie watch /mnt/coterie/app\n"
+                    "coterie watch --since 3.1042 --json | jq -r .path\n"
+                    "coterie watch /haproxy --exec 'systemctl reload haproxy'",
+        .options = OPTIONS(OPTION("--since POSITION", "begin after this position (EPOCH.SEQUENCE, from an earlier line) instead of now"),
+                           OPTION("--exec COMMAND", "run COMMAND in a shell for each line, one at a time, with COTERIE_PATH, COTERIE_KIND, COTERIE_POSITION and others set"),
+                           OPTION("--count N", "exit after N lines", POSITIVE_COUNT),
+                           OPTION_JSON_LINES),
+        .run = cli_watch,
+};

@@ -1,93 +1,39 @@
 /* completion.c: `coterie completion SHELL`: a script for the shell, made from the table of commands. */
-#include "cli.h"
+#include "commands.h"
 
-#include "base/nearest.h"
 #include <string.h>
 
-/* The words that a command knows: options of its usage and help, and alternatives of its usage. */
-struct words {
-        char *items[64];
-        size_t n;
-};
-
-static void words_done(struct words *w) {
-        for (size_t i = 0; i < w->n; i++)
-                free(w->items[i]);
+static void add(GPtrArray *words, char *word) {
+        if (g_ptr_array_find_with_equal_func(words, word, g_str_equal, NULL))
+                g_free(word);
+        else
+                g_ptr_array_add(words, word);
 }
 
-static void add(struct words *w, const char *p, size_t n) {
-        char *word;
-
-        for (size_t i = 0; i < w->n; i++)
-                if (strncmp(w->items[i], p, n) == 0 && w->items[i][n] == '\0')
-                        return;
-        if (w->n == ARRAY_LEN(w->items))
-                return;
-        word = xmalloc(n + 1);
-        memcpy(word, p, n);
-        word[n] = '\0';
-        w->items[w->n++] = word;
-}
-
-static bool is_small(char c) {
-        return (c >= 'a' && c <= 'z') || c == '-';
-}
-
-/* Words of small letters that stand alone between blanks, bars and brackets; only those that begin with "--" if `options`. */
-static void scan(struct words *w, const char *text, size_t len, bool options) {
-        static const char between[] = " |[]\n";
-
-        for (const char *p = text; p < text + len;) {
-                size_t n = strcspn(p, between);
-                size_t small = 0;
-                while (small < n && is_small(p[small]))
-                        small++;
-                if (small > 0 && small == n && (p[0] != '-' ? !options : n > 2 && p[1] == '-'))
-                        add(w, p, n);
-                p += n;
-                p += strspn(p, between);
+static void add_words(GPtrArray *words, const struct cli_command *c) {
+        FOR_OPTIONS (o, c)
+                add(words, option_name(o));
+        FOR_SUBCOMMANDS (s, c) {
+                if (s->summary)
+                        add(words, g_strdup(s->name));
+                add_words(words, s);
         }
 }
 
-/* The help explains options in lines that are indented; what else it names is another program's, or an example. */
-static void words_of(const struct cli_command *c, struct words *w) {
-        *w = (struct words){0};
-        scan(w, c->arguments, strlen(c->arguments), false);
-        for (const char *line = c->help; *line;) {
-                size_t n = strcspn(line, "\n");
-                if (strncmp(line, "  ", 2) == 0 && strncmp(line, "  coterie ", 10) != 0)
-                        scan(w, line, n, true);
-                line += n + (line[n] == '\n');
-        }
-        add(w, "--help", 6);
+/* The options and subcommands of a command, at any depth. */
+static GPtrArray *words_of(const struct cli_command *c) {
+        GPtrArray *words = g_ptr_array_new_with_free_func(g_free);
+
+        add_words(words, c);
+        add(words, g_strdup("--help"));
+        return words;
 }
 
-bool cli_knows_option(const struct cli_command *c, const char *option, size_t n, char ret_near[64]) {
-        cleanup_free char *given = strndup(option, n);
-        CLEANUP(words_done) struct words w;
-        struct nearest near;
-        bool known = false;
+static void print_words(const struct cli_command *c) {
+        g_autoptr(GPtrArray) words = words_of(c);
 
-        POST(given != NULL);
-        words_of(c, &w);
-        nearest_begin(&near, given);
-        for (size_t i = 0; i < w.n; i++) {
-                known = known || strcmp(w.items[i], given) == 0;
-                if (w.items[i][0] == '-')
-                        nearest_offer(&near, given, w.items[i]);
-        }
-        (void)snprintf(ret_near, 64, "%s", near.name ? near.name : "");
-        return known;
-}
-
-static void print_words(const struct words *w) {
-        for (size_t i = 0; i < w->n; i++)
-                (void)printf("%s%s", i ? " " : "", w->items[i]);
-}
-
-static void print_names(void) {
-        for (size_t i = 0; i < cli_commands_n; i++)
-                (void)printf("%s%s", i ? " " : "", cli_commands[i].name);
+        for (size_t i = 0; i < words->len; i++)
+                (void)printf("%s%s", i ? " " : "", (char *)words->pdata[i]);
 }
 
 static void print_quoted(const char *s) { /* between single quotes, for zsh and fish */
@@ -98,7 +44,8 @@ static void print_quoted(const char *s) { /* between single quotes, for zsh and 
                         (void)putchar(*s);
 }
 
-static void bash(void) {
+static int bash(struct cli *cli) {
+        (void)cli;
         (void)printf("# bash completion of coterie\n"
                      "_coterie() {\n"
                      "        local current=${COMP_WORDS[COMP_CWORD]} command= i words\n"
@@ -111,13 +58,13 @@ static void bash(void) {
                      "        done\n"
                      "        case $command in\n"
                      "        '') words='");
-        print_names();
-        (void)printf(" --run-dir --timeout --json --help --version' ;;\n");
-        for (size_t i = 0; i < cli_commands_n; i++) {
-                CLEANUP(words_done) struct words w;
-                words_of(&cli_commands[i], &w);
-                (void)printf("        %s) words='", cli_commands[i].name);
-                print_words(&w);
+        FOR_COMMANDS (c)
+                (void)printf("%s ", c->name);
+        print_words(&command_coterie);
+        (void)printf("' ;;\n");
+        FOR_COMMANDS (c) {
+                (void)printf("        %s) words='", c->name);
+                print_words(c);
                 (void)printf("' ;;\n");
         }
         (void)printf("        *) words= ;;\n"
@@ -129,16 +76,18 @@ static void bash(void) {
                      "        [ ${#COMPREPLY[@]} -gt 0 ] || mapfile -t COMPREPLY < <(compgen -f -- \"$current\")\n"
                      "}\n"
                      "complete -o filenames -F _coterie coterie\n");
+        return 0;
 }
 
-static void zsh(void) {
+static int zsh(struct cli *cli) {
+        (void)cli;
         (void)printf("#compdef coterie\n"
                      "_coterie() {\n"
                      "        local -a commands\n"
                      "        commands=(\n");
-        for (size_t i = 0; i < cli_commands_n; i++) {
-                (void)printf("                '%s:", cli_commands[i].name);
-                print_quoted(cli_commands[i].summary);
+        FOR_COMMANDS (c) {
+                (void)printf("                '%s:", c->name);
+                print_quoted(c->summary);
                 (void)printf("'\n");
         }
         (void)printf("        )\n"
@@ -147,11 +96,9 @@ static void zsh(void) {
                      "                return\n"
                      "        fi\n"
                      "        case $words[2] in\n");
-        for (size_t i = 0; i < cli_commands_n; i++) {
-                CLEANUP(words_done) struct words w;
-                words_of(&cli_commands[i], &w);
-                (void)printf("        %s) compadd -- ", cli_commands[i].name);
-                print_words(&w);
+        FOR_COMMANDS (c) {
+                (void)printf("        %s) compadd -- ", c->name);
+                print_words(c);
                 (void)printf(" ;;\n");
         }
         (void)printf("        esac\n"
@@ -165,40 +112,42 @@ static void zsh(void) {
                      "else # source <(coterie completion zsh)\n"
                      "        compdef _coterie coterie\n"
                      "fi\n");
+        return 0;
 }
 
-static void fish(void) {
-        (void)printf("# fish completion of coterie\n"
-                     "complete -c coterie -n __fish_use_subcommand -l run-dir -r -d 'run directory of the daemon'\n"
-                     "complete -c coterie -n __fish_use_subcommand -l timeout -x -d 'seconds to wait for the daemon'\n"
-                     "complete -c coterie -l json -d 'print JSON'\n"
-                     "complete -c coterie -l help -d 'show help'\n");
-        for (size_t i = 0; i < cli_commands_n; i++) {
-                CLEANUP(words_done) struct words w;
-                const char *name = cli_commands[i].name;
-                words_of(&cli_commands[i], &w);
-                (void)printf("complete -c coterie -n __fish_use_subcommand -a %s -d '", name);
-                print_quoted(cli_commands[i].summary);
+static int fish(struct cli *cli) {
+        (void)cli;
+        (void)printf("# fish completion of coterie\n");
+        FOR_OPTIONS (o, &command_coterie) {
+                g_autofree char *name = option_name(o);
+                (void)printf("complete -c coterie -n __fish_use_subcommand -l %s%s -d '", name + 2, strchr(o->spec, ' ') ? " -r" : "");
+                print_quoted(o->help);
                 (void)printf("'\n");
-                for (size_t k = 0; k < w.n; k++)
-                        if (strcmp(w.items[k], "--help") != 0 && strcmp(w.items[k], "--json") != 0)
-                                (void)printf("complete -c coterie -n '__fish_seen_subcommand_from %s' %s %s\n", name,
-                                             w.items[k][0] == '-' ? "-l" : "-a", w.items[k] + (w.items[k][0] == '-' ? 2 : 0));
+        }
+        FOR_COMMANDS (c) {
+                g_autoptr(GPtrArray) words = words_of(c);
+                (void)printf("complete -c coterie -n __fish_use_subcommand -a %s -d '", c->name);
+                print_quoted(c->summary);
+                (void)printf("'\n");
+                for (size_t i = 0; i < words->len; i++) {
+                        const char *word = words->pdata[i];
+                        size_t dashes = strspn(word, "-");
+                        (void)printf("complete -c coterie -n '__fish_seen_subcommand_from %s' -%c %s\n", c->name, "asl"[dashes],
+                                     word + dashes);
+                }
         }
         (void)printf(
                 "complete -c coterie -n '__fish_seen_subcommand_from get set' -a \"(coterie --timeout 1 get 2>/dev/null | sed -e 1d -e 's/ .*//')\"\n");
+        return 0;
 }
 
-int cli_completion(struct cli *cli, int argc, char **argv) {
-        static const struct {
-                const char *shell;
-                void (*print)(void);
-        } shells[] = {{"bash", bash}, {"zsh", zsh}, {"fish", fish}};
-
-        for (size_t i = 0; argc == 1 && i < ARRAY_LEN(shells); i++)
-                if (strcmp(argv[0], shells[i].shell) == 0) {
-                        shells[i].print();
-                        return 0;
-                }
-        return argc == 0 ? cli_missing(cli, "the shell (bash, zsh or fish)") : cli_usage(cli);
-}
+const struct cli_command command_completion = {
+        .name = "completion",
+        .summary = "print a shell completion script",
+        .examples = "source <(coterie completion bash)\n"
+                    "coterie completion fish > coterie.fish",
+        .subcommands = SUBCOMMANDS(
+                {.name = "bash", .summary = "for bash", .run = bash},
+                {.name = "zsh", .summary = "for zsh", .run = zsh},
+                {.name = "fish", .summary = "for fish", .run = fish}),
+};

@@ -1,5 +1,6 @@
 /* export.c: `coterie export pmxcfs`: the tree as a config.db. rows.h describes the table. */
 #include "archive/image.h"
+#include "commands.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
 #include "pmxcfs_rules.h"
@@ -237,25 +238,13 @@ static int check_absent(const struct cli *cli, const char *file) {
         return 0;
 }
 
-int cli_export(struct cli *cli, int argc, char **argv) {
-        struct exporter x = {.problems.out = stderr};
-        const char *file = NULL, *from = NULL;
+static int cli_export(struct cli *cli) {
+        struct exporter x = {.problems.out = stderr,
+                             .reset_modes = arg_given(&cli->args, "--reset-modes")};
+        const char *file = cli->args.words[0], *from = arg_text(&cli->args, "--from");
         struct state state;
 
-        if (argc == 0 || strcmp(argv[0], "pmxcfs") != 0)
-                return argc == 0 ? cli_missing(cli, "the format (pmxcfs)") : cli_usage(cli);
-        for (int i = 1; i < argc; i++) {
-                const char *value = cli_value("--from", argc, argv, &i);
-                if (value)
-                        from = value;
-                else if (strcmp(argv[i], "--reset-modes") == 0)
-                        x.reset_modes = true;
-                else if (argv[i][0] == '-' || file)
-                        return cli_usage(cli);
-                else
-                        file = argv[i];
-        }
-        int exit = file ? check_absent(cli, file) : cli_missing(cli, "FILE");
+        int exit = check_absent(cli, file);
         if (exit == 0)
                 exit = image_get_state(cli, from, &state);
         progress_end();
@@ -266,3 +255,23 @@ int cli_export(struct cli *cli, int argc, char **argv) {
         state_done(&state);
         return exit;
 }
+
+const struct cli_command command_export = {
+        .name = "export",
+        .summary = "write the tree as a pmxcfs database",
+        .help = "FILE becomes a config.db with mode 0600, and must not exist. If the tree has "
+                "anything that pmxcfs cannot hold, the paths are listed and nothing is "
+                "written.",
+        .examples = "coterie export pmxcfs exported.db",
+        .options = OPTIONS(OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                {.name = "pmxcfs",
+                 .operands = "FILE",
+                 .summary = "write FILE",
+                 .options = OPTIONS(
+                         OPTION("--from BACKUP",
+                                "export a file made by coterie backup instead of the running daemon's tree"),
+                         OPTION("--reset-modes",
+                                "accept that pmxcfs shows its own owners and modes, and drops ACLs")),
+                 .run = cli_export}),
+};

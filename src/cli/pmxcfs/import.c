@@ -1,5 +1,6 @@
 /* import.c: `coterie import pmxcfs`: a new database from a config.db or a backup of one. */
 #include "archive/image.h"
+#include "commands.h"
 #include "convert.h"
 #include "source.h"
 #include "summary.h"
@@ -50,11 +51,31 @@ static int import(struct cli *cli, const char *file, const char *db, bool with_r
         return exit;
 }
 
-int cli_import(struct cli *cli, int argc, char **argv) {
-        struct restore_arguments a = {0};
+static int cli_import(struct cli *cli) {
+        const char *db = arg_text(&cli->args, "--db");
+        int exit = restore_check_absent(cli, db);
 
-        if (argc == 0 || strcmp(argv[0], "pmxcfs") != 0)
-                return argc == 0 ? cli_missing(cli, "the format (pmxcfs)") : cli_usage(cli);
-        int exit = restore_arguments(cli, argc - 1, argv + 1, "--no-rules", &a);
-        return exit != 0 ? exit : import(cli, a.file, a.db, !a.flag);
+        return exit != 0
+                       ? exit
+                       : import(cli, cli->args.words[0], db, !arg_given(&cli->args, "--no-rules"));
 }
+
+const struct cli_command command_import = {
+        .name = "import",
+        .summary = "create a database from a pmxcfs database",
+        .help = "FILE is a config.db, with its config.db-wal if there is one, or a backup "
+                "(config-TIME.sql.gz). It is never changed. The new database has the "
+                "contents, names, times, modes and owners that pmxcfs showed, and belongs to "
+                "no cluster, as after restore.",
+        .examples = "coterie import pmxcfs config.db --db /var/lib/coterie/tree.db",
+        .options = OPTIONS(OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                {.name = "pmxcfs",
+                 .operands = "FILE",
+                 .summary = "convert FILE",
+                 .options = OPTIONS(
+                         OPTION("--db DATABASE", "the database to create", .required = true),
+                         OPTION("--no-rules",
+                                "leave out the path rule named pmxcfs, which keeps enforcing its modes, guest ids and locks")),
+                 .run = cli_import}),
+};

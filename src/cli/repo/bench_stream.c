@@ -85,54 +85,19 @@ static errint_t write_chunks(const struct stream_bench *b, int fd) {
         return r;
 }
 
-static int parse(struct stream_bench *b, int argc, char **argv) {
-        const struct {
-                const char *name;
-                errint_t (*parse)(const char *text, uint64_t *ret);
-                uint64_t *value, min;
-                const char *valid;
-        } options[] = {
-                {"--max-bytes", parse_bytes, &b->max_bytes, 1, "a size, such as 10G"},
-                {"--commit-bytes", parse_bytes, &b->commit_bytes, STREAM_BLOCK,
-                 "a size of 256K or more"},
-                {"--max-time", parse_duration, &b->max_ms, 1, "a duration, such as 30s"},
-                {"--interval", parse_duration, &b->interval_ms, 1, "a duration, such as 1s"},
-        };
-        for (int i = 1; i < argc; i++) {
-                if (strcmp(argv[i], "--overwrite") == 0) {
-                        b->overwrite = true;
-                        continue;
-                }
-                const char *value = NULL;
-                size_t k = 0;
-                while (k < ARRAY_LEN(options) &&
-                       !(value = cli_value(options[k].name, argc, argv, &i)))
-                        k++;
-                if (value && (options[k].parse(value, options[k].value) < 0 ||
-                              *options[k].value < options[k].min))
-                        return cli_bad_value(b->cli, options[k].name, value, options[k].valid);
-                if (value)
-                        continue;
-                if (b->target || (argv[i][0] == '-' && argv[i][1]))
-                        return cli_usage(b->cli);
-                b->target = argv[i];
-        }
-        return b->target ? 0 : cli_missing(b->cli, "TARGET");
-}
-
-int cli_bench_stream(struct cli *cli, int argc, char **argv) {
+int bench_stream(struct cli *cli) {
         struct stream_bench b = {.cli = cli,
-                                 .max_bytes = UINT64_C(4) << 30,
-                                 .max_ms = 30000,
-                                 .interval_ms = 1000,
-                                 .commit_bytes = STREAM_COMMIT_BYTES};
+                                 .target = cli->args.words[0],
+                                 .max_bytes = arg_number(&cli->args, "--max-bytes"),
+                                 .max_ms = arg_number(&cli->args, "--max-time"),
+                                 .interval_ms = arg_number(&cli->args, "--interval"),
+                                 .commit_bytes = arg_number(&cli->args, "--commit-bytes"),
+                                 .overwrite = arg_given(&cli->args, "--overwrite")};
         cleanup_fd int fd = -1;
         bool created = false;
-        int exit = parse(&b, argc, argv);
-        if (exit != 0 || !b.target)
-                return exit;
+
         interrupt_catch();
-        exit = stream_target_open(cli, b.target, b.overwrite, &fd, &created);
+        int exit = stream_target_open(cli, b.target, b.overwrite, &fd, &created);
         if (exit != 0)
                 return exit;
         if (created)

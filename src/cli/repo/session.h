@@ -4,11 +4,12 @@
 
 #include "cli.h"
 #include "repo/prune.h"
+#include "repo/stream.h"
 #include "repo/verify.h"
 
 struct repo_arguments {
         const char *directory;
-        const char **words; /* those after the directory that are not options */
+        const char *const *words; /* those after the directory that are not options */
         size_t n_words;
         const char *to, *database;
         enum repo_sync sync;
@@ -52,3 +53,10 @@ int repo_command_import(struct repo_session *s);
 /* Opens the target of a stream: "-", a device, or a new file (then *ret_created). */
 int stream_target_open(const struct cli *cli, const char *target, bool overwrite, int *ret,
                        bool *ret_created);
+
+#define OPTION_COMMIT_BYTES                                                                        \
+        OPTION("--commit-bytes SIZE", "flush the data and write a catalog after every SIZE",       \
+               .fallback = "128G", .parse = parse_bytes, .min = STREAM_BLOCK,                      \
+               .valid = "a size of 256K or more, such as 128G")
+#define OPTION_OVERWRITE_DEVICE OPTION("--overwrite", "write to a block device that is not blank")
+int bench_stream(struct cli *cli);

@@ -1,5 +1,5 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
-#include "cli.h"
+#include "commands.h"
 #include "common/progress.h"
 #include "pmxcfs_rules.h"
 
@@ -12,13 +12,7 @@
 #include <pwd.h>
 #include <string.h>
 
-struct arguments {
-        const char *file;
-        bool replace, fix;
-        GPtrArray *words; /* the verb, the name and the rule's own words */
-};
-
-static int list(const struct cli *cli) {
+static int list(struct cli *cli) {
         json_t *rules = NULL, *rule = NULL, *line = NULL;
         size_t i = 0, j = 0;
         int width = 0;
@@ -128,13 +122,14 @@ static int append_file(const struct cli *cli, GString *text, const char *file) {
         return exit;
 }
 
-static int make_text(const struct cli *cli, const struct arguments *a, GString *text) {
+static int make_text(const struct cli *cli, GString *text) {
+        const char *file = arg_text(&cli->args, "--file");
         char fault[RULE_FAULT_MAX];
-        int exit = a->file ? append_file(cli, text, a->file) : 0;
+        int exit = file ? append_file(cli, text, file) : 0;
 
-        for (unsigned i = 2; exit == 0 && i < a->words->len; i++)
-                exit = append_word(cli, text, a->words->pdata[i]);
-        if (!a->file)
+        for (size_t i = 1; exit == 0 && i < cli->args.n; i++)
+                exit = append_word(cli, text, cli->args.words[i]);
+        if (!file)
                 g_string_append_c(text, '\n');
         if (exit == 0 && rule_text_check(text->str, text->len, fault) < 0)
                 return cli_fail(cli, CTL_USAGE, "%s", fault);
@@ -203,57 +198,82 @@ static int ask(const struct cli *cli, size_t n, const char *const *words) {
                                   : cli_fail(cli, (int)r.status, "%s", r.message);
 }
 
-static int change(const struct cli *cli, const struct arguments *a, bool adds) {
-        const char *name = a->words->pdata[1];
-        const char *words[6] = {"rule", a->words->pdata[0], name};
+static int change(const struct cli *cli, bool adds) {
+        const char *name = cli->args.words[0];
+        const char *words[6] = {"rule", cli->args.command->name, name};
         g_autoptr(GString) text = g_string_new("");
         size_t n = 3;
 
         if (!rule_name_valid(name, strlen(name)))
                 return cli_bad_value(cli, "NAME", name, "up to 64 letters, digits, '.', '_', '-'");
-        int exit = adds ? make_text(cli, a, text) : check_removal(cli, name);
+        int exit = adds ? make_text(cli, text) : check_removal(cli, name);
         if (exit == 0 && adds)
                 exit = check_patterns(cli, text->str);
         if (exit != 0)
                 return exit;
         if (adds)
                 words[n++] = text->str;
-        if (a->replace)
+        if (arg_given(&cli->args, "--replace"))
                 words[n++] = "replace";
-        if (a->fix)
+        if (arg_given(&cli->args, "--fix"))
                 words[n++] = "fix";
         return ask(cli, n, words);
 }
 
-int cli_rule(struct cli *cli, int argc, char **argv) {
-        g_autoptr(GPtrArray) words = g_ptr_array_new();
-        struct arguments a = {.words = words};
+static int add(struct cli *cli) {
+        const size_t n = cli->args.n;
 
-        for (int i = 0; i < argc; i++) {
-                const char *file = cli_value("--file", argc, argv, &i);
-                if (file)
-                        a.file = file;
-                else if (strcmp(argv[i], "--replace") == 0)
-                        a.replace = true;
-                else if (strcmp(argv[i], "--fix") == 0)
-                        a.fix = true;
-                else if (argv[i][0] == '-')
-                        return cli_usage(cli);
-                else
-                        g_ptr_array_add(words, argv[i]);
-        }
-        const char *verb = words->len > 0 ? words->pdata[0] : "";
-        if (strcmp(verb, "list") == 0 && argc == 1)
-                return list(cli);
-        if (strcmp(verb, "remove") == 0 && words->len == 2 && !a.file && !a.replace)
-                return change(cli, &a, false);
-        if (strcmp(verb, "add") == 0 && (a.file ? words->len == 2 : words->len > 3))
-                return change(cli, &a, true);
-        if (words->len == 0)
-                return cli_missing(cli, "add, list or remove");
-        if (words->len == 1 && (strcmp(verb, "add") == 0 || strcmp(verb, "remove") == 0))
-                return cli_missing(cli, "NAME");
-        if (strcmp(verb, "add") == 0 && !a.file)
-                return cli_missing(cli, words->len == 2 ? "KIND" : "PATTERN");
-        return cli_usage(cli);
+        if (arg_given(&cli->args, "--file"))
+                return n == 1 ? change(cli, true) : cli_usage(cli, "give either a rule or --file");
+        return n > 2 ? change(cli, true)
+                     : cli_usage(cli, n == 1 ? "KIND is missing" : "PATTERN is missing");
 }
+
+static int remove_rule(struct cli *cli) {
+        return change(cli, false);
+}
+
+const struct cli_command command_rule = {
+        .name = "rule",
+        .summary = "manage path rules: forced owners and modes, unique names, lock directories",
+        .help = "Rules are replicated and apply on every node. A rule that the tree violates "
+                "is refused, with the paths. The kinds are:\n\n"
+                "  mode PATTERN… [owner=USER] [group=GROUP] [file=MODE] [dir=MODE] [add=BITS]\n"
+                "      force owner and mode at and below the paths; add= sets bits only on "
+                "files that match the pattern\n"
+                "  plain PATTERN…\n"
+                "      allow no links, special files or extended attributes at and below the "
+                "paths\n"
+                "  unique PATTERN… [type=file|dir]\n"
+                "      no two matching entries have the same name; a move is allowed\n"
+                "  lock PATTERN… after=TIME\n"
+                "      matching directories are locks. Setting the mtime renews one, but only "
+                "on the node that created it; setting it to 0 breaks one that was not "
+                "renewed for TIME\n\n"
+                "A PATTERN is a path from the root of the mount. Its names may hold *, ?, "
+                "[a-z], {a,b}, <number>, <u32> and <label>.",
+        .examples = "coterie rule add secrets mode /secrets owner=root file=0600 dir=0700 --fix\n"
+                    "coterie rule add ids unique '/hosts/*/*.conf'\n"
+                    "coterie rule add locks lock '/locks/*' after=120s\n"
+                    "coterie rule list\n"
+                    "coterie rule remove ids",
+        .options = OPTIONS(OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                {.name = "add",
+                 .operands = "NAME [KIND PATTERN…]",
+                 .summary = "add a rule",
+                 .options = OPTIONS(
+                         OPTION("--file FILE",
+                                "read the rule's lines from FILE (- for standard input); they take effect together"),
+                         OPTION("--replace", "replace a rule of this name"),
+                         OPTION("--fix", "correct wrong owners and modes instead of refusing")),
+                 .syntax = SYNTAX_EMPTY,
+                 .run = add},
+                {.name = "list", .summary = "list the rules", .run = list},
+                {.name = "remove",
+                 .operands = "NAME",
+                 .summary = "remove a rule",
+                 .options = OPTIONS(
+                         OPTION("--fix", "correct wrong owners and modes instead of refusing")),
+                 .run = remove_rule}),
+};

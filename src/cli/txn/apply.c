@@ -1,4 +1,5 @@
 /* apply.c: `coterie apply`: makes a subtree equal to a directory, in one transaction. */
+#include "commands.h"
 #include "conflicts/mounted.h"
 #include "core/rule_shape.h"
 #include "plan.h"
@@ -20,34 +21,6 @@ struct apply {
         struct plan *plan;
         struct rule_shaper *rules;
 };
-
-static int parse(struct apply *a, int argc, char **argv) {
-        bool options = true;
-        int exit = 0;
-
-        for (int i = 0; i < argc && exit == 0; i++) {
-                const char *value = NULL;
-                if (!options || argv[i][0] != '-') {
-                        exit = a->source || !argv[i][0] ? cli_usage(a->cli) : 0;
-                        a->source = argv[i];
-                } else if (strcmp(argv[i], "--") == 0) {
-                        options = false;
-                } else if (strcmp(argv[i], "--delete") == 0) {
-                        a->delete = true;
-                } else if (strcmp(argv[i], "--dry-run") == 0) {
-                        a->dry_run = true;
-                } else if (strcmp(argv[i], "--times") == 0) {
-                        a->times = true;
-                } else if ((value = cli_value("--to", argc, argv, &i))) {
-                        a->to = value;
-                } else if ((value = cli_value("--owner", argc, argv, &i))) {
-                        exit = submit_parse_owner(a->cli, value, &a->owner, &a->owner_set);
-                } else {
-                        exit = cli_usage(a->cli);
-                }
-        }
-        return exit == 0 && !a->source ? cli_missing(a->cli, "DIR") : exit;
-}
 
 static int fail_source(const struct apply *a, const char *path, errint_t error) {
         g_autofree char *full = g_build_filename(a->source, path[1] ? path : NULL, NULL);
@@ -115,15 +88,20 @@ static int make_plan(const struct apply *a) {
         return exit == 0 && a->delete ? plan_prune(a->plan, a->target) : exit;
 }
 
-int cli_apply(struct cli *cli, int argc, char **argv) {
-        struct apply a = {.cli = cli};
+static int cli_apply(struct cli *cli) {
+        struct apply a = {.cli = cli,
+                          .source = cli->args.words[0],
+                          .to = arg_text(&cli->args, "--to"),
+                          .delete = arg_given(&cli->args, "--delete"),
+                          .dry_run = arg_given(&cli->args, "--dry-run"),
+                          .times = arg_given(&cli->args, "--times")};
         cleanup_free char *target = NULL;
         cleanup_fd int root = -1;
-        int exit = parse(&a, argc, argv);
+        int exit = submit_take_owner(cli, &a.owner, &a.owner_set);
 
         if (exit == 0)
                 exit = plan_locate(cli, a.to, true, &root, &target);
-        if (exit != 0 || !a.source || !target)
+        if (exit != 0 || !target)
                 return exit;
         cleanup_fd int source = open(a.source, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (source < 0)
@@ -148,3 +126,21 @@ int cli_apply(struct cli *cli, int argc, char **argv) {
                 plan_print(plan);
         return exit;
 }
+
+const struct cli_command command_apply = {
+        .name = "apply",
+        .operands = "DIR",
+        .summary = "make a subtree equal to a directory, atomically",
+        .help = "Copies what differs in type, content, mode, owner or xattrs, in one "
+                "transaction of at most 16384 paths and 64 MiB. Entries named .git are "
+                "ignored. If a path that it would change has changed meanwhile, nothing "
+                "changes and the exit status is 5.",
+        .examples = "coterie apply ./config --to /mnt/coterie/app --delete --dry-run",
+        .options = OPTIONS(OPTION("--to PATH", "the subtree; by default the whole tree"),
+                           OPTION("--delete", "delete what DIR does not have"),
+                           OPTION("--dry-run", "list the changes without making them"),
+                           OPTION("--owner USER[:GROUP]", "use this owner instead of those in DIR"),
+                           OPTION("--times", "also update paths that differ only in their mtime"),
+                           OPTION_JSON),
+        .run = cli_apply,
+};

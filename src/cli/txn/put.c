@@ -1,4 +1,5 @@
 /* put.c: `coterie put`: replaces one file, optionally as a compare-and-swap. */
+#include "commands.h"
 #include "plan.h"
 #include "submit.h"
 
@@ -17,52 +18,26 @@ static bool parse_sha256(const char *text, uint8_t ret[SHA256_SIZE]) {
         return true;
 }
 
-static int set_condition(const struct cli *cli, struct txn_entry *e, const char *sha256) {
-        if (e->condition != TXN_IF_ANY)
-                return cli_fail(cli, CTL_USAGE,
-                                "give only one condition, --if-absent or --if-sha256; "
-                                "see coterie put --help");
-        e->condition = sha256 ? TXN_IF_SHA256 : TXN_IF_ABSENT;
+static errint_t parse_mode(const char *text, uint64_t *ret) {
+        return g_ascii_string_to_unsigned(text, 8, 0, 07777, ret, NULL) ? 0 : -EINVAL;
+}
+
+static int take_options(const struct cli *cli, struct txn_entry *e) {
+        const struct arguments *a = &cli->args;
+        const char *sha256 = arg_text(a, "--if-sha256");
+
+        if (arg_count(a, "--if-sha256") + arg_count(a, "--if-absent") > 1)
+                return cli_usage(cli, "give only one condition, --if-absent or --if-sha256");
+        if (sha256 || arg_given(a, "--if-absent"))
+                e->condition = sha256 ? TXN_IF_SHA256 : TXN_IF_ABSENT;
         if (sha256 && !parse_sha256(sha256, e->sha256))
                 return cli_bad_value(cli, "--if-sha256", sha256,
                                      "64 hexadecimal digits, as sha256sum prints them");
-        return 0;
-}
-
-static int set_mode(const struct cli *cli, struct txn_entry *e, const char *text) {
-        guint64 mode = 0;
-
-        if (!g_ascii_string_to_unsigned(text, 8, 0, 07777, &mode, NULL))
-                return cli_bad_value(cli, "--mode", text, "0 to 7777, in octal");
-        e->node.mode = S_IFREG | (uint32_t)mode;
-        e->set |= TXN_SET_MODE;
-        return 0;
-}
-
-static int parse(const struct cli *cli, int argc, char **argv, struct txn_entry *e,
-                 const char **ret_path) {
-        bool options = true;
-        int exit = 0;
-
-        for (int i = 0; i < argc && exit == 0; i++) {
-                const char *value = NULL;
-                if (!options || argv[i][0] != '-') {
-                        exit = *ret_path || !argv[i][0] ? cli_usage(cli) : 0;
-                        *ret_path = argv[i];
-                } else if (strcmp(argv[i], "--") == 0) {
-                        options = false;
-                } else if (strcmp(argv[i], "--if-absent") == 0 ||
-                           (value = cli_value("--if-sha256", argc, argv, &i))) {
-                        exit = set_condition(cli, e, value);
-                } else if ((value = cli_value("--mode", argc, argv, &i))) {
-                        exit = set_mode(cli, e, value);
-                } else if ((value = cli_value("--owner", argc, argv, &i))) {
-                        exit = submit_parse_owner(cli, value, &e->node, &e->set);
-                } else {
-                        exit = cli_usage(cli);
-                }
+        if (arg_given(a, "--mode")) {
+                e->node.mode = S_IFREG | (uint32_t)arg_number(a, "--mode");
+                e->set |= TXN_SET_MODE;
         }
-        return exit == 0 && !*ret_path ? cli_missing(cli, "PATH") : exit;
+        return submit_take_owner(cli, &e->node, &e->set);
 }
 
 static int read_input(const struct cli *cli, struct blob **ret) {
@@ -91,7 +66,7 @@ static uint32_t default_mode(void) {
         return S_IFREG | (0666 & ~mask);
 }
 
-int cli_put(struct cli *cli, int argc, char **argv) {
+static int cli_put(struct cli *cli) {
         struct txn_entry e = {.action = TXN_PUT,
                               .set = TXN_SET_CONTENT,
                               .node = {.mode = default_mode(), .uid = geteuid(), .gid = getegid()}};
@@ -99,13 +74,13 @@ int cli_put(struct cli *cli, int argc, char **argv) {
         CLEANUP(blob_unrefp) struct blob *content = NULL;
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
-        const char *argument = NULL;
+        const char *argument = cli->args.words[0];
 
         txn_builder_init(&b);
-        int exit = parse(cli, argc, argv, &e, &argument);
+        int exit = take_options(cli, &e);
         if (exit == 0) /* like O_EXCL, --if-absent does not follow a symlink */
                 exit = plan_locate(cli, argument, e.condition != TXN_IF_ABSENT, &root, &path);
-        if (exit != 0 || !path || !argument)
+        if (exit != 0 || !path)
                 return exit;
         if (!path[1] || g_str_has_suffix(argument, "/"))
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
@@ -118,3 +93,21 @@ int cli_put(struct cli *cli, int argc, char **argv) {
         return r < 0 ? submit_fail_path(cli, CTL_FAILED, argument, strerror(-r))
                      : submit_txn(cli, &b);
 }
+
+const struct cli_command command_put = {
+        .name = "put",
+        .operands = "PATH",
+        .summary = "replace a file atomically with standard input",
+        .help = "Readers on all nodes see the old file or the new one. An existing file keeps "
+                "its mode, owner and xattrs. If the condition fails, nothing changes and the "
+                "exit status is 5.",
+        .examples = "coterie put /mnt/coterie/motd <motd\n"
+                    "echo node1 | coterie put /mnt/coterie/leader --if-absent --mode 0644",
+        .options = OPTIONS(
+                OPTION("--if-sha256 HEX", "only if the file's content has this SHA-256"),
+                OPTION("--if-absent", "only if PATH does not exist"),
+                OPTION("--mode MODE", "permissions, in octal", .parse = parse_mode,
+                       .valid = "0 to 7777, in octal"),
+                OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user")),
+        .run = cli_put,
+};

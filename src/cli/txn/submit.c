@@ -73,7 +73,7 @@ static bool parse_id(const char *text, uint32_t *ret) {
         return true;
 }
 
-int submit_parse_owner(const struct cli *cli, const char *text, struct txn_node *node,
+static int parse_owner(const struct cli *cli, const char *text, struct txn_node *node,
                        unsigned *set) {
         g_autofree char *user = g_strndup(text, strcspn(text, ":"));
         const char *colon = strchr(text, ':');
@@ -90,4 +90,12 @@ int submit_parse_owner(const struct cli *cli, const char *text, struct txn_node 
                                      "USER, USER:GROUP or :GROUP, as known names or numbers");
         *set |= (user[0] ? TXN_SET_UID : 0U) | (colon ? TXN_SET_GID : 0U);
         return 0;
+}
+
+int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *set) {
+        int exit = 0;
+
+        for (size_t i = 0; exit == 0 && i < arg_count(&cli->args, "--owner"); i++)
+                exit = parse_owner(cli, arg_nth(&cli->args, "--owner", i), node, set);
+        return exit;
 }

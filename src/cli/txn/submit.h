@@ -7,7 +7,6 @@
 
 /* Finishes the builder and waits for the daemon's answer. */
 int submit_txn(const struct cli *cli, struct txn_builder *b);
-/* Parses USER[:GROUP] or :GROUP into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
-int submit_parse_owner(const struct cli *cli, const char *text, struct txn_node *node,
-                       unsigned *set);
+/* Parses --owner into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
+int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *set);
 int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why);

@@ -6,8 +6,7 @@
 
 #include "repo/repo.h"
 
-#define STREAM_BLOCK        ((size_t)256 << 10)
-#define STREAM_COMMIT_BYTES (UINT64_C(128) << 30)
+#define STREAM_BLOCK ((size_t)256 << 10)
 
 enum stream_kind { STREAM_CHUNK = 1, STREAM_INDEX, STREAM_CATALOG, STREAM_END };
 

@@ -1,6 +1,5 @@
-/* simple.c: commands that are one question: sync, get, set, metrics, stop, version. */
-#include "cli.h"
-#include "common/progress.h"
+/* settings.c: `coterie get` and `coterie set`. */
+#include "commands.h"
 
 #include "base/nearest.h"
 #include "base/units.h"
@@ -8,58 +7,6 @@
 #include "core/temp_names.h"
 #include <glib.h>
 #include <string.h>
-#include <unistd.h>
-
-#define TELL_MS     500u   /* for the daemon to say how it stands */
-#define STOP_MAX_MS 60000u /* a stop has limits of its own, which add up to less */
-
-struct syncing {
-        const struct cli *cli;
-        bool checkpoint;
-        uint64_t home_bytes; /* before */
-};
-
-/* What is between us and the end, as the daemon's status has it. */
-static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
-        struct syncing *s = ctx;
-        json_t *status = cli_ask_quietly(s->cli, TELL_MS, 1, (const char *const[]){"status"});
-        const json_t *store = json_object_get(status, "store");
-        uint64_t appended = cli_number(store, "appended_sequence"), flushed = cli_number(store, "flushed_sequence");
-        uint64_t home = cli_number(json_object_get(status, "counters"), "home_bytes");
-        char bytes[32];
-
-        cli_bytes(home - MIN_OF(home, s->home_bytes), bytes, sizeof(bytes));
-        if (!status)
-                (void)snprintf(buf, PROGRESS_TOLD, "the daemon is not responding");
-        else if (!json_is_true(json_object_get(status, "writable")))
-                (void)snprintf(buf, PROGRESS_TOLD, "%s", cli_text(status, "reason")); /* cut if need be */
-        else if (flushed < appended)
-                (void)snprintf(buf, PROGRESS_TOLD, "%llu operation%s not on disk yet", (unsigned long long)(appended - flushed),
-                               appended - flushed == 1 ? " is" : "s are");
-        else if (s->checkpoint)
-                (void)snprintf(buf, PROGRESS_TOLD, "%s written to the database", bytes);
-        json_decref(status);
-}
-
-int cli_sync(struct cli *cli, int argc, char **argv) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        struct syncing s = {.cli = cli};
-        bool checkpoint = argc == 1 && strcmp(argv[0], "--checkpoint") == 0;
-
-        if (argc > 0 && !checkpoint)
-                return cli_usage(cli);
-        progress_step(cli, checkpoint ? "checkpointing" : "flushing to disk", 0, PROGRESS_SHARE);
-        if (progress_active()) {
-                json_t *status = cli_ask_quietly(cli, TELL_MS, 1, (const char *const[]){"status"});
-                s.home_bytes = cli_number(json_object_get(status, "counters"), "home_bytes");
-                s.checkpoint = checkpoint;
-                json_decref(status);
-                progress_ask(tell_sync, &s);
-        }
-        int exit = cli_ask(cli, checkpoint ? 2 : 1, (const char *const[]){"sync", "checkpoint"}, &r);
-        progress_end();
-        return exit != 0 ? exit : cli_done(cli, "all changes are on disk%s", checkpoint ? " and checkpointed into the database" : "");
-}
 
 /* The DEFAULT column is dropped on a narrow terminal. */
 static const char *if_wide(const char *cell) {
@@ -105,20 +52,12 @@ static void print_settings(const json_t *list, bool verbose) {
         table_free(t);
 }
 
-int cli_get(struct cli *cli, int argc, char **argv) {
+static int cli_get(struct cli *cli) {
         json_t *list = NULL;
-        bool verbose = false;
-        int n = 0;
+        const bool verbose = arg_given(&cli->args, "--verbose");
+        const size_t n = cli->args.n;
 
-        for (int i = 0; i < argc; i++) {
-                if (strcmp(argv[i], "--verbose") == 0)
-                        verbose = true;
-                else
-                        argv[n++] = argv[i];
-        }
-        if (n > 1)
-                return cli_usage(cli);
-        int exit = cli_ask_json(cli, n == 1 ? 2 : 1, (const char *const[]){"get", n == 1 ? argv[0] : NULL}, &list);
+        int exit = cli_ask_json(cli, n + 1, (const char *const[]){"get", cli->args.words[0]}, &list);
         if (exit != 0)
                 return exit;
         if (cli->json) {
@@ -190,75 +129,41 @@ static int set_all(const struct cli *cli, int argc, char **argv) {
         return exit;
 }
 
-int cli_set(struct cli *cli, int argc, char **argv) {
-        if (argc == 0)
-                return cli_missing(cli, "NAME=VALUE");
+static int cli_set(struct cli *cli) {
+        const int argc = (int)cli->args.n;
+        char **argv = cli->args.words;
+
         for (int i = 0; i < argc; i++)
                 if (!strchr(argv[i], '=') || argv[i][0] == '=')
-                        return argv[i][0] == '-' ? cli_usage(cli) : cli_missing(cli, argv[i][0] == '=' ? "NAME before \"=\"" : "\"=VALUE\" after the name");
+                        return cli_usage(cli, argv[i][0] == '=' ? "NAME before \"=\" is missing" : "\"=VALUE\" after the name is missing");
         int exit = 0;
         for (int i = 0; i < argc && exit == 0 && argc > 1; i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);
         return exit != 0 ? exit : set_all(cli, argc, argv);
 }
 
-static int print_body(const struct cli *cli, const char *word) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        int exit = cli_ask(cli, 1, &word, &r);
+const struct cli_command command_get = {
+        .name = "get",
+        .operands = "[NAME]",
+        .summary = "show settings",
+        .help = "On a terminal, the list includes each setting's description and valid values.",
+        .examples = "coterie get\n"
+                    "coterie get sync_level\n"
+                    "coterie get --verbose",
+        .options = OPTIONS(OPTION("--verbose", "show who last changed each cluster setting, and when"),
+                           OPTION("--json", "print JSON, which includes all of this")),
+        .run = cli_get,
+};
 
-        if (exit == 0)
-                (void)fwrite(r.body, 1, r.len, stdout);
-        return exit;
-}
-
-int cli_metrics(struct cli *cli, int argc, char **argv) {
-        json_t *s = NULL;
-        (void)argv;
-        if (argc > 0)
-                return cli_usage(cli);
-        if (!cli->json)
-                return print_body(cli, "metrics");
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
-        if (exit == 0)
-                cli_print_json(json_object_get(s, "counters"));
-        json_decref(s);
-        return exit;
-}
-
-/* The daemon closes the connection when it has ended: that is waited for. */
-int cli_stop(struct cli *cli, int argc, char **argv) {
-        cleanup_fd int fd = -1;
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        char byte;
-
-        (void)argv;
-        if (argc > 0)
-                return cli_usage(cli);
-        progress_step(cli, "waiting for the daemon to exit", 0, PROGRESS_SHARE);
-        errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
-        if (error < 0)
-                return cli_ask(cli, 1, (const char *const[]){"stop"}, &r); /* says why */
-        if ((error = ctl_ask(fd, 1, (const char *const[]){"stop"}, &r)) < 0)
-                return cli_fail_asking(cli, error);
-        if (r.status != CTL_OK)
-                return cli_fail(cli, (int)r.status, "%s", r.message);
-        for (uint64_t waited_ms = 0; waited_ms < STOP_MAX_MS; waited_ms += cli->timeout_ms) {
-                ssize_t got = read(fd, &byte, 1);
-                if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
-                        progress_end();
-                        return cli_done(cli, "stopped the daemon");
-                }
-        }
-        return cli_fail(cli, CTL_FAILED, "the daemon is still stopping; its log shows what it is waiting for");
-}
-
-int cli_version(struct cli *cli, int argc, char **argv) {
-        (void)argv;
-        if (argc > 0)
-                return cli_usage(cli);
-        if (cli->json)
-                (void)printf("{\n  \"version\": \"%s\"\n}\n", COTERIE_VERSION);
-        else
-                (void)printf("coterie %s\n", COTERIE_VERSION);
-        return 0;
-}
+const struct cli_command command_set = {
+        .name = "set",
+        .operands = "NAME=VALUE…",
+        .summary = "change settings",
+        .help = "Settings with scope cluster are replicated and persistent; an empty value restores the default. Settings with scope "
+                "mount last until the daemon stops; to keep one, put it in the configuration file. All values are checked first and "
+                "then set one by one, cluster settings first. If one fails, those already set are listed.",
+        .examples = "coterie set sync_level=file\n"
+                    "coterie set file_size_max=32M\n"
+                    "coterie set temp_names=common",
+        .run = cli_set,
+};

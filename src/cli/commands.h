@@ -1,0 +1,28 @@
+/* commands.h: the commands of `coterie`. Each has its table in the file that implements it. */
+#pragma once
+
+#include "cli.h"
+
+extern const struct cli_command command_apply, command_backup, command_bench, command_check,
+        command_cluster, command_completion, command_conflicts, command_diff, command_doctor,
+        command_dump, command_export, command_get, command_history, command_import, command_load,
+        command_lock, command_locks, command_log, command_members, command_metrics, command_node,
+        command_probe_sync, command_put, command_repo, command_restart, command_restore,
+        command_revert, command_rule, command_set, command_show, command_status, command_stop,
+        command_sync, command_top, command_trace, command_usage, command_version, command_watch;
+extern const struct cli_command command_coterie; /* the options before the command */
+
+struct command_group {
+        const char *title;
+        const struct cli_command *commands[12]; /* ended by NULL */
+};
+extern const struct command_group command_groups[]; /* ended by one without a title */
+
+#define FOR_COMMANDS(c)                                                                            \
+        for (const struct command_group *group = command_groups; group->title; group++)            \
+                for (const struct cli_command *const *next = group->commands, *c = *next; (c);     \
+                     (c) = *++next)
+
+/* options/help.c */
+void help_print_overview(FILE *f);
+void help_print_command(const struct cli_command *c);

@@ -1,0 +1,66 @@
+/* sync.c: `coterie sync`. */
+#include "commands.h"
+#include "common/progress.h"
+
+#define TELL_MS 500u /* for a status reply while the sync runs */
+
+struct syncing {
+        const struct cli *cli;
+        bool checkpoint;
+        uint64_t home_bytes; /* before */
+};
+
+/* Describes the remaining work, from the daemon's status. */
+static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
+        struct syncing *s = ctx;
+        json_t *status = cli_ask_quietly(s->cli, TELL_MS, 1, (const char *const[]){"status"});
+        const json_t *store = json_object_get(status, "store");
+        uint64_t appended = cli_number(store, "appended_sequence"),
+                 flushed = cli_number(store, "flushed_sequence");
+        uint64_t home = cli_number(json_object_get(status, "counters"), "home_bytes");
+        char bytes[32];
+
+        cli_bytes(home - MIN_OF(home, s->home_bytes), bytes, sizeof(bytes));
+        if (!status)
+                (void)snprintf(buf, PROGRESS_TOLD, "the daemon is not responding");
+        else if (!json_is_true(json_object_get(status, "writable")))
+                (void)snprintf(buf, PROGRESS_TOLD, "%s",
+                               cli_text(status, "reason")); /* cut if need be */
+        else if (flushed < appended)
+                (void)snprintf(buf, PROGRESS_TOLD, "%llu operation%s not on disk yet",
+                               (unsigned long long)(appended - flushed),
+                               appended - flushed == 1 ? " is" : "s are");
+        else if (s->checkpoint)
+                (void)snprintf(buf, PROGRESS_TOLD, "%s written to the database", bytes);
+        json_decref(status);
+}
+
+static int cli_sync(struct cli *cli) {
+        CLEANUP(ctl_result_done) struct ctl_result r = {0};
+        struct syncing s = {.cli = cli};
+        const bool checkpoint = arg_given(&cli->args, "--checkpoint");
+
+        progress_step(cli, checkpoint ? "checkpointing" : "flushing to disk", 0, PROGRESS_SHARE);
+        if (progress_active()) {
+                json_t *status = cli_ask_quietly(cli, TELL_MS, 1, (const char *const[]){"status"});
+                s.home_bytes = cli_number(json_object_get(status, "counters"), "home_bytes");
+                s.checkpoint = checkpoint;
+                json_decref(status);
+                progress_ask(tell_sync, &s);
+        }
+        int exit =
+                cli_ask(cli, checkpoint ? 2 : 1, (const char *const[]){"sync", "checkpoint"}, &r);
+        progress_end();
+        return exit != 0 ? exit
+                         : cli_done(cli, "all changes are on disk%s",
+                                    checkpoint ? " and checkpointed into the database" : "");
+}
+
+const struct cli_command command_sync = {
+        .name = "sync",
+        .summary = "wait until all changes are on disk",
+        .examples = "coterie sync\n"
+                    "coterie sync --checkpoint",
+        .options = OPTIONS(OPTION("--checkpoint", "also checkpoint the log into the database")),
+        .run = cli_sync,
+};

@@ -1,0 +1,363 @@
+/* arguments.c: see arguments.h. */
+#include "arguments.h"
+
+#include "base/log.h"
+#include "base/nearest.h"
+
+#define QUOTED(word) log_quote((word), strlen(word), (char[96]){0}, 96)
+
+struct given {
+        const struct cli_option *option;
+        char *value;
+};
+
+static bool is(const char *word, const char *text) {
+        return word && strcmp(word, text) == 0;
+}
+
+static bool is_help(const char *word) {
+        return is(word, "--help") || is(word, "-h");
+}
+
+/* --- tables */
+
+char *option_name(const struct cli_option *o) {
+        return g_strndup(o->spec, strcspn(o->spec, " ["));
+}
+
+/* Whether the word, up to an '=', is a name of the option. */
+static bool names(const char *word, const struct cli_option *o) {
+        size_t n = strcspn(word, "=");
+        return (n == strcspn(o->spec, " [") && strncmp(word, o->spec, n) == 0) ||
+               is(o->alias, word);
+}
+
+/* An option that the selected subcommand takes. */
+static const struct cli_option *find_own(const struct arguments *a, const char *word) {
+        for (size_t i = a->depth; i-- > 0;)
+                FOR_OPTIONS (o, a->path[i])
+                        if (names(word, o) && (o->inherited || a->path[i] == a->command))
+                                return o;
+        return NULL;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): at most COMMAND_DEPTH_MAX deep
+void command_options(const struct cli_command *c, GPtrArray *into) {
+        FOR_OPTIONS (o, c)
+                g_ptr_array_add(into, (void *)(uintptr_t)o);
+        FOR_SUBCOMMANDS (s, c)
+                command_options(s, into);
+}
+
+/* Likewise, or else one that another subcommand takes. */
+static const struct cli_option *find_any(const struct arguments *a, const char *word) {
+        g_autoptr(GPtrArray) all = g_ptr_array_new();
+        const struct cli_option *found = find_own(a, word);
+
+        command_options(a->path[0], all);
+        for (size_t i = 0; !found && i < all->len; i++)
+                if (names(word, all->pdata[i]))
+                        found = all->pdata[i];
+        return found;
+}
+
+static bool has_syntax(const struct arguments *a, enum syntax syntax) {
+        for (size_t i = 0; i < a->depth; i++)
+                if (a->path[i]->syntax & syntax)
+                        return true;
+        return false;
+}
+
+char *command_synopsis(const struct cli_command *c) {
+        const bool operands_last = c->syntax & (SYNTAX_OPTIONS_FIRST | SYNTAX_WRAPPER);
+        GString *text = g_string_new(operands_last ? "" : c->operands);
+        const char *separator = c->run ? " [" : " ";
+
+        FOR_SUBCOMMANDS (s, c) {
+                if (s->summary)
+                        g_string_append_printf(text, "%s%s", separator, s->name);
+                separator = " | ";
+        }
+        if (c->subcommands)
+                g_string_append(text, c->run ? " …]" : " …");
+        FOR_OPTIONS (o, c)
+                g_string_append_printf(text, o->required ? " %s" : " [%s]", o->spec);
+        if (operands_last)
+                g_string_append_printf(text, " %s", c->operands);
+        if (c->rest)
+                g_string_append_printf(text, " -- %s…", c->rest);
+        return g_strchug(g_string_free(text, FALSE));
+}
+
+/* --- errors */
+
+char *usage_error(const struct arguments *a, const char *format, ...) {
+        g_autofree char *synopsis = command_synopsis(a->command);
+        const char *name = a->path[0]->name;
+        GString *text = g_string_new("");
+        va_list ap;
+
+        va_start(ap, format);
+        g_string_append_vprintf(text, format, ap);
+        va_end(ap);
+        g_string_append(text, g_str_has_suffix(text->str, "?") ? " Usage:" : "; usage:");
+        g_string_append(text, " coterie");
+        for (size_t i = 0; i < a->depth && name; i++)
+                g_string_append_printf(text, " %s", a->path[i]->name);
+        g_string_append_printf(text, "%s%s; see coterie %s%s--help", synopsis[0] ? " " : "",
+                               synopsis, name ?: "", name ? " " : "");
+        return g_string_free(text, FALSE);
+}
+
+char *bad_value_error(const char *name, const char *value, const char *valid) {
+        return g_strdup_printf("%s: bad value %s; valid: %s", name, QUOTED(value), valid);
+}
+
+static char *unknown(const struct arguments *a, const char *what, const char *word,
+                     const struct nearest *near) {
+        if (near->name)
+                return usage_error(a, "unknown %s %s; did you mean \"%s\"?", what, QUOTED(word),
+                                   near->name);
+        return usage_error(a, "unknown %s %s", what, QUOTED(word));
+}
+
+static char *unknown_option(const struct arguments *a, const char *word) {
+        g_autofree char *given = g_strndup(word, strcspn(word, "="));
+        g_autoptr(GPtrArray) all = g_ptr_array_new();
+        g_autoptr(GPtrArray) known = g_ptr_array_new_with_free_func(g_free);
+        struct nearest near;
+
+        if (find_any(a, word))
+                return usage_error(a, "%s does not take %s", a->command->name, given);
+        command_options(a->path[0], all);
+        for (size_t i = 0; i < all->len; i++)
+                g_ptr_array_add(known, option_name(all->pdata[i]));
+        g_ptr_array_add(known, g_strdup("--help"));
+        nearest_begin(&near, given);
+        for (size_t i = 0; i < known->len; i++)
+                nearest_offer(&near, given, known->pdata[i]);
+        return unknown(a, "option", is(near.name, given) ? word : given, &near);
+}
+
+/* --- values */
+
+errint_t parse_count(const char *text, uint64_t *ret) {
+        if (!text[0] || text[strspn(text, "0123456789")])
+                return -EINVAL;
+        *ret = g_ascii_strtoull(text, NULL, 10); /* saturates */
+        return 0;
+}
+
+static bool to_number(const struct cli_option *o, const char *value, uint64_t *ret) {
+        if (o->parse)
+                return o->parse(value, ret) == 0 && *ret >= o->min && (!o->max || *ret <= o->max);
+        g_auto(GStrv) choices = g_strsplit(o->valid, ", ", -1);
+        for (*ret = 0; choices[*ret]; (*ret)++)
+                if (is(value, choices[*ret]))
+                        return true;
+        return false;
+}
+
+static bool can_be_value(const struct arguments *a, const char *word) {
+        return word && !is(word, "--") && !is(word, "--json") && !is_help(word) &&
+               !find_any(a, word) &&
+               !(has_syntax(a, SYNTAX_NO_DASH_VALUES) && g_str_has_prefix(word, "--"));
+}
+
+/* Takes the option at **at with its value, and leaves *at on the last word that it used. */
+static char *take_option(struct arguments *a, char ***at) {
+        const struct cli_option *o = find_own(a, **at);
+        const char *joined = strchr(**at, '='), *value = joined ? joined + 1 : "";
+        uint64_t number = 0;
+
+        if (!o)
+                return unknown_option(a, **at);
+        g_autofree char *name = option_name(o);
+        const char after_name = o->spec[strlen(name)];
+        if (joined && !after_name)
+                return usage_error(a, "%s takes no value", name);
+        if (!joined && after_name == ' ' && can_be_value(a, (*at)[1]))
+                value = *++*at;
+        if (!value[0] && (joined || after_name == ' '))
+                return usage_error(a, "%s needs a value", name);
+        if (value[0] && o->valid && !to_number(o, value, &number))
+                return bad_value_error(name, value, o->valid);
+        const bool ago = o->ago && is((*at)[1], "ago");
+        *at += ago;
+        struct given given = {o, g_strconcat(value, ago ? " ago" : "", NULL)};
+        g_array_append_val(a->given, given);
+        return NULL;
+}
+
+/* --- the command line */
+
+/* The first word that is neither an option nor its value; NULL if there is none. */
+static char **first_operand(const struct arguments *a, char **at) {
+        for (; *at && (*at)[0] == '-' && !is(*at, "--"); at++) {
+                const struct cli_option *o = find_any(a, *at);
+                if (o && strchr(o->spec, ' ') && !strchr(*at, '=') && can_be_value(a, at[1]))
+                        at++;
+        }
+        at += is(*at, "--");
+        return *at ? at : NULL;
+}
+
+/* Descends to the subcommand, and removes its names from argv. */
+static char *select_subcommand(struct arguments *a, char **argv) {
+        while (a->command->subcommands) {
+                const struct cli_command *parent = a->command;
+                char **word = parent->operands ? argv : first_operand(a, argv);
+                struct nearest near;
+
+                while (parent->operands && is(*word, "--json")) /* an operand may have its name */
+                        word++;
+                if (!word || !*word)
+                        return NULL;
+                nearest_begin(&near, *word);
+                FOR_SUBCOMMANDS (s, parent) {
+                        if (s->summary)
+                                nearest_offer(&near, *word, s->name);
+                        if (is(*word, s->name))
+                                a->command = s;
+                }
+                if (a->command == parent)
+                        return parent->operands ? NULL : unknown(a, "subcommand", *word, &near);
+                PRE(a->depth < COMMAND_DEPTH_MAX);
+                a->path[a->depth++] = a->command;
+                memmove(word, word + 1, g_strv_length(word) * sizeof(*word));
+        }
+        return NULL;
+}
+
+static bool is_option(const struct arguments *a, const char *word) {
+        if (word[0] != '-' || (a->n > 0 && has_syntax(a, SYNTAX_OPTIONS_FIRST)))
+                return false;
+        if (has_syntax(a, SYNTAX_DASH_WORDS))
+                return word[1] == '-' && a->command->options;
+        return word[1] || !has_syntax(a, SYNTAX_DASH);
+}
+
+/* The operand that is missing if there are only n; NULL if none is. g_free it. */
+static char *missing_operand(const struct cli_command *c, size_t n) {
+        g_auto(GStrv) names = g_strsplit(c->operands ?: "", " ", -1);
+
+        for (size_t i = 0; names[i] && names[i][0] != '['; i++)
+                if (i == n)
+                        return g_strndup(names[i], strcspn(names[i], "…"));
+        return NULL;
+}
+
+static char *check_complete(const struct arguments *a) {
+        const struct cli_command *c = a->command;
+        g_auto(GStrv) names = g_strsplit(c->operands ?: "", " ", -1);
+        g_autofree char *missing = missing_operand(c, a->n);
+        const size_t max = c->operands && strstr(c->operands, "…") ? a->n : g_strv_length(names);
+
+        if (!c->run && c->subcommands)
+                return usage_error(a, "a subcommand is missing");
+        if (a->n > max)
+                return usage_error(a, "unexpected argument %s", QUOTED(a->words[max]));
+        for (size_t i = 0; i < a->n; i++)
+                if (!a->words[i][0] && !has_syntax(a, SYNTAX_EMPTY))
+                        return usage_error(a, "an argument is empty");
+        if (missing)
+                return usage_error(a, "%s is missing", missing);
+        if (c->rest && !a->rest[0])
+                return usage_error(a, "\"-- %s\" is missing", c->rest);
+        FOR_OPTIONS (o, c) {
+                g_autofree char *name = option_name(o);
+                if (o->required && !arg_given(a, name))
+                        return usage_error(a, "%s is missing", o->spec);
+        }
+        return NULL;
+}
+
+/* Whether "--", with n words after it, is an operand itself: a word of a message, or free text
+ * that would otherwise be missing. */
+static bool keeps_dashes(const struct arguments *a, size_t n) {
+        g_autofree char *missing = missing_operand(a->command, a->n + n);
+
+        return (a->n > 0 && has_syntax(a, SYNTAX_OPTIONS_FIRST)) ||
+               (missing && has_syntax(a, SYNTAX_DASH_WORDS) && !a->command->options);
+}
+
+char *arguments_parse(const struct cli_command *command, char **argv, struct arguments *ret) {
+        struct arguments *a = ret;
+        const bool wrapper = command->syntax & SYNTAX_WRAPPER;
+
+        *a = (struct arguments){.path = {command}, .depth = 1, .command = command};
+        a->given = g_array_new(FALSE, FALSE, sizeof(struct given));
+        a->words = g_memdup2(argv, (g_strv_length(argv) + 1) * sizeof(*argv));
+        for (char **word = argv; !wrapper && *word && !is(*word, "--"); word++)
+                a->help = a->help || is_help(*word);
+        char *error = a->help ? NULL : select_subcommand(a, a->words);
+
+        char **at = a->words; /* the operands move to the front, behind this cursor */
+        for (; !error && !a->help && *at && !is(*at, "--"); at++) {
+                if (is(*at, "--json"))
+                        a->json = true;
+                else if (is_help(*at))
+                        a->help = true;
+                else if (is_option(a, *at))
+                        error = take_option(a, &at);
+                else if (wrapper)
+                        break;
+                else
+                        a->words[a->n++] = *at;
+        }
+        if (error || a->help)
+                return error;
+        at += is(*at, "--") && !keeps_dashes(a, g_strv_length(at + 1));
+        while (*at && !a->command->rest)
+                a->words[a->n++] = *at++;
+        a->rest = at;
+        a->words[a->n] = NULL;
+        return check_complete(a);
+}
+
+void arguments_done(struct arguments *a) {
+        for (size_t i = 0; a->given && i < a->given->len; i++)
+                g_free(g_array_index(a->given, struct given, i).value);
+        if (a->given)
+                g_array_unref(a->given);
+        g_free(a->words);
+        *a = (struct arguments){0};
+}
+
+/* --- results */
+
+const char *arg_nth(const struct arguments *a, const char *name, size_t i) {
+        const struct cli_option *o = find_any(a, name);
+
+        PRE(o != NULL);
+        for (size_t k = 0; k < a->given->len; k++) {
+                const struct given *given = &g_array_index(a->given, struct given, k);
+                if (given->option == o && i-- == 0)
+                        return given->value;
+        }
+        return NULL;
+}
+
+size_t arg_count(const struct arguments *a, const char *name) {
+        size_t n = 0;
+
+        while (arg_nth(a, name, n))
+                n++;
+        return n;
+}
+
+bool arg_given(const struct arguments *a, const char *name) {
+        return arg_nth(a, name, 0) != NULL;
+}
+
+const char *arg_text(const struct arguments *a, const char *name) {
+        const size_t n = arg_count(a, name);
+        return n > 0 ? arg_nth(a, name, n - 1) : find_any(a, name)->fallback;
+}
+
+uint64_t arg_number(const struct arguments *a, const char *name) {
+        const char *text = arg_text(a, name);
+        uint64_t number = 0;
+
+        return text && text[0] && to_number(find_any(a, name), text, &number) ? number : 0;
+}
