@@ -26,7 +26,7 @@ const struct cli_command command_coterie = {
                            OPTION_JSON,
                            OPTION("--help", "show this help; after a command, its arguments and examples", .alias = "-h"),
                            OPTION("--version", "print the version")),
-        .syntax = SYNTAX_WRAPPER,
+        .syntax = SYNTAX_WRAPPER | SYNTAX_EMPTY,
 };
 
 static int version(struct cli *cli) {
