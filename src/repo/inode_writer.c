@@ -218,19 +218,18 @@ errint_t inode_reuse_directory(int dir, const char *name, const struct inode_spe
 
 /* --- creating */
 
-static bool is_empty(int dir) {
-        int fd = openat(dir, ".", O_RDONLY | O_CLOEXEC);
+bool inode_has_entries(int dir) {
+        cleanup_fd int fd = openat(dir, ".", O_RDONLY | O_CLOEXEC);
         DIR *d = fd < 0 ? NULL : fdopendir(fd);
         const struct dirent *e = NULL;
 
-        if (!d) {
-                cleanup_fdp_(&fd);
+        if (!d)
                 return false;
-        }
+        (void)steal_fd(&fd); /* d owns it */
         while ((e = readdir(d)) && !op_name_valid(e->d_name, strlen(e->d_name))) {
         }
         (void)closedir(d); /* only read */
-        return !e;
+        return e != NULL;
 }
 
 /* Only open(2) creates an inode and returns it in one step. After the other calls, the name must
@@ -255,11 +254,13 @@ static errint_t check_new(int fd, const struct inode_spec *s) {
                 return same_device && (ours || st.st_uid == a->uid) ? 0 : INODE_REPLACED;
         }
         /* Either somebody else's directory, or a filesystem that maps owners and may refuse. */
-        if (st.st_uid != geteuid() && st.st_uid != a->uid && is_empty(fd))
-                (void)!fchownat(fd, "", geteuid(), (gid_t)-1, AT_EMPTY_PATH);
-        if (st.st_mode & (S_IRWXG | S_IRWXO) && is_empty(fd))
+        bool foreign = st.st_uid != geteuid() && st.st_uid != a->uid;
+        if ((foreign || st.st_mode & (S_IRWXG | S_IRWXO)) && !inode_has_entries(fd)) {
+                if (foreign)
+                        (void)!fchownat(fd, "", geteuid(), (gid_t)-1, AT_EMPTY_PATH);
                 (void)ON_FD(chmod, fd, S_IRWXU | (st.st_mode & S_ISGID));
-        return is_empty(fd) ? 0 : INODE_REPLACED;
+        }
+        return inode_has_entries(fd) ? INODE_REPLACED : 0;
 }
 
 static errint_t complete(int fd, const struct inode_spec *s) {

@@ -2,18 +2,18 @@
 #include "commands.h"
 #include "check.h"
 #include "image.h"
+#include "common/output.h"
 #include "common/progress.h"
 
 #include "store/files.h"
 #include "store/store.h"
-#include <fcntl.h>
+#include <glib.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PARTIAL   ".partial"
 #define RESTORING ".restoring"
 
 static void print_result(const struct cli *cli, const char *key, const char *path, const struct image_told *told, uint64_t bytes) {
@@ -39,87 +39,60 @@ static uint64_t size_of(const char *path) {
 }
 
 /* --- backup */
-static int write_partial(const struct cli *cli, struct backup_writer *w, const char *partial, struct image_told *told) {
-        int exit = image_fetch(cli, backup_head, backup_add, w, told);
-        errint_t r = exit == 0 ? backup_finish(w) : 0;
-
-        return r < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", partial, strerror(-r)) : exit;
-}
-
 /* What was written is read back and put together before it counts. */
-static int verify(const struct cli *cli, const char *partial, const struct image_told *told) {
+static int verify(const struct cli *cli, int fd, const char *path, const struct image_told *told) {
         struct image_told found;
         struct state state;
         uint64_t adopted;
         char fault[256];
-        errint_t r = backup_read(cli, "verifying the backup", partial, &state, &adopted, &found, fault, sizeof(fault));
 
+        (void)lseek(fd, 0, SEEK_SET); /* else it is not recognized */
+        errint_t r = backup_read(cli, "verifying the backup", fd, &state, &adopted, &found, fault, sizeof(fault));
         if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "%s failed verification after writing: %s%s%s", partial, fault, r == -EBADMSG ? "" : ": ",
+                return cli_fail(cli, CTL_FAILED, "%s failed verification after writing: %s%s%s", path, fault, r == -EBADMSG ? "" : ": ",
                                 r == -EBADMSG ? "" : strerror(-r));
         state_done(&state);
-        return hash128_equal(found.digest, told->digest) ? 0 : cli_fail(cli, CTL_FAILED, "%s contains a different state", partial);
+        return hash128_equal(found.digest, told->digest) ? 0 : cli_fail(cli, CTL_FAILED, "%s contains a different state", path);
 }
 
-/* The writer holds the name `partial` for us until it is freed: nobody writes what is verified here, nor takes the name away. */
-static int make_backup(const struct cli *cli, const char *partial, const char *path, bool replace, struct image_told *told) {
-        CLEANUP(backup_freep) struct backup_writer *w = NULL;
-        errint_t r = backup_create(partial, &w);
+static int make_backup(const struct cli *cli, const char *path, bool replace) {
+        CLEANUP(output_done) struct io_file f = {0};
+        struct image_told told;
+        int exit = output_begin(cli, &f, path, (struct io_options){.exclusive = !replace}, "; choose another name, or use --replace");
+        struct backup_writer w = {.fd = f.fd};
 
-        if (r == -EBUSY)
-                return cli_fail(cli, CTL_FAILED, "another backup is writing %s", partial);
+        if (exit != 0 || (exit = image_fetch(cli, backup_head, backup_add, &w, &told)) != 0)
+                return exit;
+        errint_t r = backup_finish(&w);
         if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", partial, strerror(-r));
-        int exit = write_partial(cli, w, partial, told);
-        if (exit == 0)
-                exit = verify(cli, partial, told);
-        if (exit == 0 && renameat2(AT_FDCWD, partial, AT_FDCWD, path, replace ? 0 : RENAME_NOREPLACE) < 0)
-                exit = cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno));
-        if (exit != 0)
-                (void)unlink(partial); /* ours, and worth nothing */
-        return exit;
+                return cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(-r));
+        if ((exit = verify(cli, f.fd, path, &told)) != 0 || (exit = output_commit(cli, &f, path)) != 0)
+                return exit;
+        progress_end();
+        print_result(cli, "file", path, &told, size_of(path));
+        return 0;
 }
 
 static int cli_backup(struct cli *cli) {
         const char *path = cli->args.words[0];
         bool replace = arg_given(&cli->args, "--replace");
-        struct image_told told;
 
-        if (!replace && access(path, F_OK) == 0)
-                return cli_fail(cli, CTL_FAILED, "%s already exists; choose another name, or use --replace", path);
-        cleanup_free char *partial = xmalloc(strlen(path) + sizeof(PARTIAL));
-        (void)sprintf(partial, "%s" PARTIAL, path);
-        int exit = make_backup(cli, partial, path, replace, &told);
-        if (exit != 0)
-                return exit;
-        errint_t r = cli_flush_directory_of(path);
-        progress_end();
-        if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "%s was written, but its directory cannot be flushed: %s", path, strerror(-r));
-        print_result(cli, "file", path, &told, size_of(path));
-        return 0;
+        return make_backup(cli, path, replace);
 }
 
 /* --- restore */
-static void file_of(char *buf, size_t size, const char *db, const char *middle, const char *suffix) {
-        (void)snprintf(buf, size, "%s%s%s", db, middle, suffix);
-}
-
-static void remove_files(const char *db) {
-        char path[PATH_MAX + 32];
+static void remove_files(int dir, const char *db) {
         for (size_t i = 0; i < STORE_FILES; i++) {
-                file_of(path, sizeof(path), db, RESTORING, store_files[i].suffix);
-                (void)unlink(path); /* those that are there */
+                g_autofree char *name = g_strconcat(db, store_files[i].suffix, NULL);
+                (void)unlinkat(dir, name, 0); /* those that are there */
         }
 }
 
 int restore_check_absent(const struct cli *cli, const char *db) {
-        char path[PATH_MAX + 32];
-
         if (strlen(db) >= PATH_MAX)
                 return cli_fail(cli, CTL_FAILED, "%s", strerror(ENAMETOOLONG));
         for (size_t i = 0; i < STORE_FILES; i++) {
-                file_of(path, sizeof(path), db, "", store_files[i].suffix);
+                g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);
                 if (store_files[i].essential && access(path, F_OK) == 0)
                         return cli_fail(cli, CTL_FAILED,
                                         "%s already exists and was not overwritten; move it and its companion files away", path);
@@ -154,12 +127,11 @@ static void fault_line(void *ctx, const char *line) {
         (void)cli_fail(cli, CTL_FAILED, "%s", line);
 }
 
-/* A complete database under another name, checked; then its files get their own names, the database itself last. */
-static int make_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted) {
-        char path[PATH_MAX + 32], reason[STORE_REASON];
+/* A complete database at `path`, checked. */
+static int make_database(struct cli *cli, const char *path, struct state *state, uint64_t adopted) {
+        char reason[STORE_REASON];
         struct store_check_result check = {0};
 
-        file_of(path, sizeof(path), db, RESTORING, "");
         progress_step(cli, "writing the database", 0, PROGRESS_SHARE);
         errint_t r = fill(path, state, adopted, reason, sizeof(reason));
         if (r < 0 && reason[0]) /* it names the file */
@@ -169,19 +141,33 @@ static int make_database(struct cli *cli, const char *db, struct state *state, u
         r = check_database(cli, path, fault_line, cli, &check);
         if (r < 0 || check.faults > 0 || !hash128_equal(check.digest, state_digest(state)))
                 return cli_fail(cli, CTL_FAILED, "%s failed verification after writing%s%s", path, check.reason[0] ? ": " : "", check.reason);
-        r = store_files_move(path, db);
-        if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "cannot rename %s to %s: %s", path, db, strerror(-r));
-        r = cli_flush_directory_of(db);
-        return r < 0 ? cli_fail(cli, CTL_FAILED, "the directory of %s cannot be flushed: %s", db, strerror(-r)) : 0;
+        return 0;
 }
 
+/* The database is made in a private directory. Then its files get their own names, the database itself last. */
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted) {
-        remove_files(db); /* of a restore that was interrupted */
-        int exit = make_database(cli, db, state, adopted);
+        g_autofree char *parent = g_path_get_dirname(db), *name = g_path_get_basename(db), *work = g_strconcat(name, RESTORING, NULL);
+        char why[RESOLVE_WHY];
+        cleanup_fd int dir = -1;
+        CLEANUP(scratch_leave) struct scratch scratch = {0};
+
+        if (g_str_has_suffix(db, "/"))
+                return cli_fail(cli, CTL_FAILED, "%s: %s", db, strerror(EISDIR));
+        if (resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", db, why);
+        cleanup_fd int left = inode_open(dir, work, O_PATH | O_DIRECTORY, INODE_ANY); /* by a restore that was interrupted */
+        remove_files(left < 0 ? dir : left, work);                                    /* version 0.2.0 had no directory */
+        (void)unlinkat(dir, work, AT_REMOVEDIR);
+        errint_t r = scratch_enter(&scratch, dir, work);
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "cannot create %s" RESTORING ": %s", db, inode_strerror(r));
+        int exit = make_database(cli, work, state, adopted);
+        if (exit == 0 && (r = store_files_move_at(AT_FDCWD, work, dir, name)) < 0)
+                exit = cli_fail(cli, CTL_FAILED, "cannot rename %s to %s: %s", work, db, strerror(-r));
+        if (exit == 0 && (r = io_flush_parent(dir, name)) < 0)
+                exit = cli_fail(cli, CTL_FAILED, "the directory of %s cannot be flushed: %s", db, strerror(-r));
         progress_end();
-        if (exit != 0)
-                remove_files(db);
+        remove_files(AT_FDCWD, work);
         return exit;
 }
 
@@ -190,15 +176,12 @@ static int cli_restore(struct cli *cli) {
         struct image_told told;
         struct state state;
         uint64_t adopted;
-        char fault[256];
 
         int exit = restore_check_absent(cli, db);
         if (exit != 0)
                 return exit;
-        errint_t r = backup_read(cli, "reading the backup", file, &state, &adopted, &told, fault, sizeof(fault));
-        if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s%s%s", file, fault, r == -EBADMSG || r == -ENOTSUP ? "" : ": ",
-                                r == -EBADMSG || r == -ENOTSUP ? "" : strerror(-r));
+        if ((exit = backup_load_file(cli, file, &state, &adopted, &told)) != 0)
+                return exit;
         exit = restore_database(cli, db, &state, adopted);
         state_done(&state);
         if (exit == 0)

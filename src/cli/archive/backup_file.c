@@ -12,10 +12,9 @@
 
 #include "base/codec.h"
 #include "base/compress.h"
-#include <fcntl.h>
+#include "base/io.h"
+#include "base/resolve.h"
 #include <string.h>
-#include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define MAGIC     "CoterieK"
@@ -23,41 +22,7 @@
 #define HEAD      64u
 #define BLOCK_MAX (4u * 1024u * 1024u)
 
-struct backup_writer {
-        int fd;
-        uint64_t total;
-        struct hash128 hash;
-};
-
 /* --- writing */
-/* What an interrupted backup left is used again; what another one is writing is not: it holds a lock, and its file may have got its name
- * meanwhile. */
-errint_t backup_create(const char *path, struct backup_writer **ret) {
-        cleanup_fd int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-        struct stat ours, there;
-
-        if (fd < 0 || fstat(fd, &ours) < 0)
-                return -errno;
-        if (!S_ISREG(ours.st_mode) || ours.st_nlink != 1)
-                return -EEXIST;
-        if (flock(fd, LOCK_EX | LOCK_NB) < 0)
-                return errno == EWOULDBLOCK ? -EBUSY : -errno;
-        if (stat(path, &there) < 0 || there.st_ino != ours.st_ino || there.st_dev != ours.st_dev)
-                return -EBUSY;
-        if (fchmod(fd, 0600) < 0 || ftruncate(fd, 0) < 0)
-                return -errno;
-        *ret = NEW(struct backup_writer);
-        (*ret)->fd = steal_fd(&fd);
-        return 0;
-}
-
-void backup_free(struct backup_writer *w) {
-        if (!w)
-                return;
-        cleanup_fdp_(&w->fd);
-        free(w);
-}
-
 errint_t backup_head(void *writer, const struct image_told *told) {
         struct backup_writer *w = writer;
         CLEANUP(enc_done) struct enc e;
@@ -72,7 +37,7 @@ errint_t backup_head(void *writer, const struct image_told *told) {
         enc_u64(&e, told->bytes);
         enc_u32(&e, crc32c(0, e.data, e.len));
         POST(e.err == 0 && e.len == HEAD);
-        return cli_write_all(w->fd, e.data, e.len);
+        return io_write_all(w->fd, e.data, e.len);
 }
 
 errint_t backup_add(void *writer, const void *p, size_t n) {
@@ -91,8 +56,8 @@ errint_t backup_add(void *writer, const void *p, size_t n) {
         enc_u32(&e, (uint32_t)(small ? small_len : n));
         w->total += n;
         w->hash = hash128_chain(w->hash, p, n);
-        r = cli_write_all(w->fd, e.data, e.len);
-        return r < 0 ? r : cli_write_all(w->fd, small ? small : p, small ? small_len : n);
+        r = io_write_all(w->fd, e.data, e.len);
+        return r < 0 ? r : io_write_all(w->fd, small ? small : p, small ? small_len : n);
 }
 
 errint_t backup_finish(struct backup_writer *w) {
@@ -102,34 +67,17 @@ errint_t backup_finish(struct backup_writer *w) {
         enc_u64(&e, 0);
         enc_u64(&e, w->total);
         enc_hash128(&e, w->hash);
-        errint_t r = cli_write_all(w->fd, e.data, e.len);
+        errint_t r = io_write_all(w->fd, e.data, e.len);
         return r < 0 ? r : fsync(w->fd) < 0 ? -errno : 0;
 }
 
 /* --- reading */
-static errint_t read_all(int fd, void *data, size_t n) {
-        uint8_t *p = data;
-
-        while (n > 0) {
-                ssize_t got = read(fd, p, n);
-                if (got < 0 && errno == EINTR)
-                        continue;
-                if (got < 0)
-                        return -errno;
-                if (got == 0)
-                        return -EBADMSG;
-                p += got;
-                n -= (size_t)got;
-        }
-        return 0;
-}
-
 static errint_t read_head(int fd, struct image_told *told, char *fault, size_t fault_size) {
         uint8_t head[HEAD];
         struct dec d;
 
         (void)snprintf(fault, fault_size, "not a Coterie backup; for a tar archive use `coterie load`");
-        errint_t r = read_all(fd, head, sizeof(head));
+        errint_t r = io_read_all(fd, head, sizeof(head), NULL);
         if (r < 0)
                 return r;
         dec_init(&d, head, sizeof(head));
@@ -157,7 +105,7 @@ static errint_t read_head(int fd, struct image_told *told, char *fault, size_t f
 static errint_t read_end(int fd, uint64_t total, struct hash128 hash) {
         uint8_t end[24], more;
         struct dec d;
-        errint_t r = read_all(fd, end, sizeof(end));
+        errint_t r = io_read_all(fd, end, sizeof(end), NULL);
 
         if (r < 0)
                 return r;
@@ -170,7 +118,7 @@ static errint_t read_end(int fd, uint64_t total, struct hash128 hash) {
 static errint_t read_block(int fd, uint8_t *stored, uint8_t *raw, size_t *ret_n) {
         uint8_t lengths[8];
         struct dec d;
-        errint_t r = read_all(fd, lengths, sizeof(lengths));
+        errint_t r = io_read_all(fd, lengths, sizeof(lengths), NULL);
 
         if (r < 0)
                 return r;
@@ -179,7 +127,7 @@ static errint_t read_block(int fd, uint8_t *stored, uint8_t *raw, size_t *ret_n)
         if (n > BLOCK_MAX || stored_n > n || (n > 0 && stored_n == 0))
                 return -EBADMSG;
         *ret_n = n;
-        r = read_all(fd, stored_n < n ? stored : raw, stored_n);
+        r = io_read_all(fd, stored_n < n ? stored : raw, stored_n, NULL);
         return r == 0 && stored_n < n ? decompress_zstd(stored, stored_n, raw, n) : r;
 }
 
@@ -201,16 +149,12 @@ static errint_t read_blocks(const struct cli *cli, const char *doing, int fd, co
         return r < 0 ? r : read_end(fd, total, hash);
 }
 
-errint_t backup_read(const struct cli *cli, const char *doing, const char *path, struct state *ret, uint64_t *ret_adopted,
+errint_t backup_read(const struct cli *cli, const char *doing, int fd, struct state *ret, uint64_t *ret_adopted,
                      struct image_told *ret_told, char *fault, size_t fault_size) {
         CLEANUP(image_builder_freep) struct image_builder *b = image_builder_new();
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
         struct image_told told;
         struct state state;
 
-        (void)snprintf(fault, fault_size, "it cannot be read");
-        if (fd < 0)
-                return -errno;
         errint_t r = read_head(fd, &told, fault, fault_size);
         if (r < 0)
                 return r;
@@ -230,4 +174,14 @@ errint_t backup_read(const struct cli *cli, const char *doing, const char *path,
         *ret = state;
         *ret_told = told;
         return 0;
+}
+
+int backup_load_file(const struct cli *cli, const char *path, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told) {
+        char fault[RESOLVE_WHY];
+        cleanup_fd int fd = -1;
+
+        if (resolve_open(path, O_RDONLY, 0, &fd, fault) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: it cannot be read: %s", path, fault);
+        errint_t r = backup_read(cli, "reading the backup", fd, ret, ret_adopted, ret_told, fault, sizeof(fault));
+        return r < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", path, r == -EBADMSG || r == -ENOTSUP ? fault : strerror(-r)) : 0;
 }

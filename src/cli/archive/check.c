@@ -3,6 +3,7 @@
 #include "check.h"
 #include "common/progress.h"
 
+#include "base/resolve.h"
 #include <inttypes.h>
 #include <string.h>
 
@@ -88,6 +89,10 @@ static int cli_check(struct cli *cli) {
         struct faults f = {.cli = cli};
         const char *db = cli->args.words[0];
 
+        cleanup_free char *real = NULL;
+        char why[RESOLVE_WHY];
+        if (resolve_path(db, (struct resolve_options){0}, &real, why) == -EACCES) /* the store refuses too, but gives no reason */
+                return cli_fail(cli, CTL_FAILED, "%s: %s", db, why);
         f.list = json_array();
         errint_t error = check_database(cli, db, fault, &f, &r);
         progress_end();

@@ -1,13 +1,11 @@
 /* dump.c: `coterie dump` and `coterie load`: the tree as a tar stream, and back. */
 #include "commands.h"
 #include "image.h"
-#include "common/interrupt.h"
+#include "common/output.h"
 #include "common/progress.h"
 #include "tar.h"
 #include "tar_stream.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>
@@ -36,81 +34,44 @@ static void print_counts(const struct cli *cli, FILE *f, const struct tar_counts
 int image_get_state(const struct cli *cli, const char *from, struct state *ret) {
         struct image_told told;
         uint64_t adopted;
-        char fault[256];
 
-        if (!from)
-                return image_fetch_state(cli, ret, &adopted, &told);
-        errint_t r = backup_read(cli, "reading the backup", from, ret, &adopted, &told, fault, sizeof(fault));
-        return r < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", from, r == -EBADMSG || r == -ENOTSUP ? fault : strerror(-r)) : 0;
+        return from ? backup_load_file(cli, from, ret, &adopted, &told) : image_fetch_state(cli, ret, &adopted, &told);
 }
 
-static int open_output(const struct cli *cli, const char *file, int *ret) {
-        if (!file || strcmp(file, "-") == 0) {
-                if (isatty(STDOUT_FILENO))
-                        return cli_fail(cli, CTL_USAGE, "refusing to write an archive to a terminal; name a file, or redirect the output");
-                *ret = STDOUT_FILENO;
-                return 0;
-        }
-        *ret = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (*ret >= 0)
-                return 0;
-        if (errno == EEXIST)
-                return cli_fail(cli, CTL_FAILED, "%s already exists; choose another name", file);
-        return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(errno));
+/* To standard output if file is NULL. */
+static int dump(const struct cli *cli, const char *file, const char *from) {
+        CLEANUP(output_done) struct io_file f = {.fd = STDOUT_FILENO};
+        struct tar_counts counts = {0};
+        struct tree_usage usage;
+        struct state state;
+        char fault[256];
+
+        if (!file && isatty(STDOUT_FILENO))
+                return cli_fail(cli, CTL_USAGE, "refusing to write an archive to a terminal; name a file, or redirect the output");
+        int exit = file ? output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "; choose another name") : 0;
+        if (exit != 0 || (exit = image_get_state(cli, from, &state)) != 0)
+                return exit;
+        tar_locale();
+        tree_usage(state.tree, &usage);
+        progress_step(cli, "writing", usage.inodes, PROGRESS_SHARE);
+        errint_t r = tar_write(state.tree, f.fd, &counts, fault, sizeof(fault));
+        state_done(&state);
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", file ? file : "standard output", fault);
+        if (file && (exit = output_commit(cli, &f, file)) != 0)
+                return exit;
+        progress_end();
+        print_counts(cli, file ? stdout : stderr, &counts);
+        return 0;
 }
 
 static int cli_dump(struct cli *cli) {
         const char *file = cli->args.words[0], *from = arg_text(&cli->args, "--from");
-        struct tar_counts counts = {0};
-        struct state state;
-        char fault[256];
-        int fd = -1;
 
-        int exit = open_output(cli, file, &fd);
-        if (exit != 0)
-                return exit;
-        if (fd != STDOUT_FILENO)
-                interrupt_removes(file);
-        exit = image_get_state(cli, from, &state);
-        if (exit == 0) {
-                struct tree_usage usage;
-                tar_locale();
-                tree_usage(state.tree, &usage);
-                progress_step(cli, "writing", usage.inodes, PROGRESS_SHARE);
-                errint_t r = tar_write(state.tree, fd, &counts, fault, sizeof(fault));
-                state_done(&state);
-                if (r == 0 && fd != STDOUT_FILENO && fsync(fd) < 0) {
-                        r = -errno;
-                        (void)snprintf(fault, sizeof(fault), "%s", strerror(errno));
-                }
-                if (r < 0)
-                        exit = cli_fail(cli, CTL_FAILED, "%s: %s", fd == STDOUT_FILENO ? "standard output" : file, fault);
-        }
-        if (fd != STDOUT_FILENO) {
-                (void)close(fd);
-                if (exit != 0)
-                        (void)unlink(file); /* made above, and not complete */
-                interrupt_removes(NULL);
-        }
-        progress_end();
-        if (exit == 0)
-                print_counts(cli, fd == STDOUT_FILENO ? stderr : stdout, &counts);
-        return exit;
+        return dump(cli, file && strcmp(file, "-") != 0 ? file : NULL, from);
 }
 
 /* --- load */
-static bool is_empty(const char *path) {
-        DIR *d = opendir(path);
-        bool empty = true;
-
-        for (const struct dirent *e; d && (e = readdir(d));)
-                if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-                        empty = false;
-        if (d)
-                (void)closedir(d);
-        return empty;
-}
-
 static int mount_point(const struct cli *cli, char *buf, size_t size) {
         json_t *s = NULL;
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
@@ -135,8 +96,14 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         uint64_t problems;
         char fault[TAR_FAULT_SIZE];
         struct stat st;
+        char why[RESOLVE_WHY];
+        cleanup_fd int root = -1;
 
-        if (chdir(into) < 0)
+        if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
+        if (!merge && inode_has_entries(root))
+                return cli_fail(cli, CTL_FAILED, "%s is not empty; use --merge to load the archive over its contents", into);
+        if (fchdir(root) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, strerror(errno));
         tar_locale();
         uint64_t size = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
@@ -162,15 +129,15 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
 
 static int cli_load(struct cli *cli) {
         const char *file = cli->args.words[0], *into = arg_text(&cli->args, "--into");
-        char mount[PATH_MAX];
+        char mount[PATH_MAX], why[RESOLVE_WHY];
         bool merge = arg_given(&cli->args, "--merge");
         cleanup_fd int fd = -1;
 
         if (!file || strcmp(file, "-") == 0) {
                 file = "standard input";
                 fd = dup(STDIN_FILENO);
-        } else {
-                fd = open(file, O_RDONLY | O_CLOEXEC);
+        } else if (resolve_open(file, O_RDONLY, 0, &fd, why) < 0) {
+                return cli_fail(cli, CTL_FAILED, "%s: %s", file, why);
         }
         if (fd < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(errno));
@@ -182,8 +149,6 @@ static int cli_load(struct cli *cli) {
                         return exit;
                 into = mount;
         }
-        if (!merge && !is_empty(into))
-                return cli_fail(cli, CTL_FAILED, "%s is not empty; use --merge to load the archive over its contents", into);
         return load(cli, fd, file, into, merge);
 }
 

@@ -23,13 +23,16 @@ int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);
 
 /* --- backup files (docs/FORMAT.md) */
-struct backup_writer;
-errint_t backup_create(const char *path, struct backup_writer **ret); /* mode 0600; -EBUSY: another one writes it; -EEXIST: no file that could be ours */
+struct backup_writer {
+        int fd; /* of an empty file; the rest starts zeroed */
+        uint64_t total;
+        struct hash128 hash;
+};
 errint_t backup_head(void *writer, const struct image_told *told);
 errint_t backup_add(void *writer, const void *p, size_t n);
 errint_t backup_finish(struct backup_writer *w); /* on the medium afterwards */
-void backup_free(struct backup_writer *w);
-DEFINE_FREEP(backup_free, struct backup_writer)
 
 /* doing: as progress.h has it. Reads and verifies it whole: checksums, then the state's own digest. -EBADMSG, -ENOTSUP (a newer format): with a line in fault. */
-errint_t backup_read(const struct cli *cli, const char *doing, const char *path, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told, char *fault, size_t fault_size);
+errint_t backup_read(const struct cli *cli, const char *doing, int fd, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told, char *fault, size_t fault_size);
+/* The same by name: 0, or the exit code after the line was printed. */
+int backup_load_file(const struct cli *cli, const char *path, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told);

@@ -10,4 +10,3 @@ void interrupt_breaks_calls(void); /* after it: they also end a call that blocks
 bool interrupted(void); /* any thread */
 /* Instead: they end the process as ever, and take this file with them. It stays the caller's; NULL: no file any more. */
 void interrupt_removes_at(int dir, const char *path);
-#define interrupt_removes(path) interrupt_removes_at(AT_FDCWD, path)

@@ -7,15 +7,20 @@
 #include "repo/session.h"
 #include "common/interrupt.h"
 
+#include "base/io.h"
+#include "base/mounts.h"
+#include "base/resolve.h"
 #include "base/units.h"
 
 #include <fcntl.h>
+#include <glib.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -28,6 +33,7 @@
 struct bench {
         struct cli *cli;
         const char *dir;
+        int dir_fd;
         uint64_t size_min, size_max, max_bytes, max_time_ms, interval_ms, threads, files;
         bool fsync, text;
         _Atomic uint64_t count, bytes;
@@ -89,22 +95,22 @@ static void fill_text(struct writer *w, size_t n) {
 }
 
 static errint_t replace_file(struct writer *w, const char *temporary, const char *path, size_t n) {
-        cleanup_fd int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+        cleanup_fd int fd = openat(w->b->dir_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
 
         if (fd < 0)
                 return -errno;
-        errint_t error = cli_write_all(fd, w->buffer, n);
+        errint_t error = io_write_all(fd, w->buffer, n);
         if (error == 0 && w->b->fsync && fsync(fd) < 0)
                 error = -errno;
         if (close(steal_fd(&fd)) < 0 && error == 0)
                 error = -errno;
-        if (error == 0 && rename(temporary, path) < 0)
+        if (error == 0 && renameat(w->b->dir_fd, temporary, w->b->dir_fd, path) < 0)
                 error = -errno;
         return error;
 }
 
-static void file_name(char *buf, size_t size, const struct bench *b, unsigned writer, const char *what, uint64_t i) {
-        (void)snprintf(buf, size, "%s/bench-%ld-%u-%s%" PRIu64, b->dir, (long)getpid(), writer, what, i);
+static void file_name(char *buf, size_t size, unsigned writer, const char *what, uint64_t i) {
+        (void)snprintf(buf, size, "bench-%ld-%u-%s%" PRIu64, (long)getpid(), writer, what, i);
 }
 
 static void *writer_main(void *arg) {
@@ -120,8 +126,8 @@ static void *writer_main(void *arg) {
                         fill_text(w, n);
                 else
                         fill_random(w, n, false);
-                file_name(path, sizeof(path), b, w->index, "", i % b->files);
-                file_name(temporary, sizeof(temporary), b, w->index, "tmp", 0);
+                file_name(path, sizeof(path), w->index, "", i % b->files);
+                file_name(temporary, sizeof(temporary), w->index, "tmp", 0);
                 errint_t error = replace_file(w, temporary, path, n);
                 if (error < 0) {
                         int zero = 0;
@@ -140,11 +146,11 @@ static void remove_files(const struct bench *b) {
         char path[4096];
 
         for (unsigned t = 0; t < b->threads; t++) {
-                file_name(path, sizeof(path), b, t, "tmp", 0);
-                (void)unlink(path); /* only after a failure */
+                file_name(path, sizeof(path), t, "tmp", 0);
+                (void)unlinkat(b->dir_fd, path, 0); /* only after a failure */
                 for (uint64_t i = 0; i < b->files; i++) {
-                        file_name(path, sizeof(path), b, t, "", i);
-                        (void)unlink(path); /* not all were written */
+                        file_name(path, sizeof(path), t, "", i);
+                        (void)unlinkat(b->dir_fd, path, 0); /* not all were written */
                 }
         }
 }
@@ -162,20 +168,16 @@ static bool device_stat_path(const char *path, char *buf, size_t size) {
 
 /* The status of the daemon that serves a directory, from the virtual file in the root of its mount; NULL if there is none. */
 static json_t *status_above(const char *dir) {
-        char path[4096 + sizeof("/.coterie/status")];
+        cleanup_free char *path = NULL;
+        char why[RESOLVE_WHY];
+        struct mount_entry mount;
 
-        if (!realpath(dir, path))
+        if (getxattr(dir, "coterie.version", NULL, 0) < 0 || resolve_path(dir, (struct resolve_options){0}, &path, why) < 0)
                 return NULL;
-        for (;;) {
-                size_t n = strlen(path);
-                (void)strcpy(path + n, "/.coterie/status"); /* fits: realpath gives less than 4,096 */
-                json_t *s = json_load_file(path, 0, NULL);
-                if (s || n <= 1)
-                        return s;
-                path[n] = '\0';
-                char *slash = strrchr(path, '/');
-                slash[slash == path] = '\0';
-        }
+        while (path[0] && mounts_find_path(path, &mount) < 0)
+                *strrchr(path, '/') = '\0';
+        g_autofree char *status = g_strconcat(path, "/.coterie/status", NULL);
+        return json_load_file(status, 0, NULL);
 }
 
 static void find_disk(struct bench *b) {
@@ -197,14 +199,11 @@ static void find_disk(struct bench *b) {
 }
 
 static bool read_disk(const struct bench *b, uint64_t *ret) {
-        cleanup_fd int fd = b->stat_path[0] ? open(b->stat_path, O_RDONLY | O_CLOEXEC) : -1;
         char text[1024];
-        ssize_t n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : -1;
         const char *at;
 
-        if (n <= 0)
+        if (io_read_text(AT_FDCWD, b->stat_path, text, sizeof(text)) < 0)
                 return false;
-        text[n] = '\0';
         if (b->by_process)
                 return (at = strstr(text, "\nwrite_bytes: ")) && sscanf(at, "\nwrite_bytes: %" SCNu64, ret) == 1;
         if (sscanf(text, "%*u %*u %*u %*u %*u %*u %" SCNu64, ret) != 1)
@@ -357,9 +356,12 @@ static int cli_bench(struct cli *cli) {
 
         if (!parse_range(size, &b.size_min, &b.size_max) || b.size_min < BENCH_SIZE_MIN || b.size_max > BENCH_SIZE_MAX)
                 return cli_bad_value(cli, "--size", size, "a size from 1 to 64M, or a range such as 1K..64K");
-        if (stat(b.dir, &st) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", b.dir, strerror(errno));
-        if (!S_ISDIR(st.st_mode))
+        char why[RESOLVE_WHY];
+        cleanup_fd int dir = -1;
+        if (resolve_open(b.dir, O_PATH, 0, &dir, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", b.dir, why);
+        b.dir_fd = dir;
+        if (fstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
                 return cli_fail(cli, CTL_FAILED, "%s is not a directory", b.dir);
         return run_bench(&b);
 }

@@ -2,12 +2,13 @@
  * recommends to a configuration file. */
 #include "commands.h"
 #include "common/interrupt.h"
+#include "common/output.h"
 #include "common/progress.h"
 
 #include "base/units.h"
 #include "base/keyfile.h"
 #include "store/probe.h"
-#include <fcntl.h>
+#include <glib.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -151,31 +152,6 @@ static bool is_advised(const char *name) {
         return false;
 }
 
-static errint_t read_config(const char *path, char **ret) {
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        cleanup_free char *text = xcalloc(1, APPLY_FILE_MAX + 1);
-        size_t n = 0;
-
-        if (fd < 0 && errno != ENOENT)
-                return -errno;
-        while (fd >= 0 && n < APPLY_FILE_MAX) {
-                ssize_t got = read(fd, text + n, APPLY_FILE_MAX - n);
-                if (got < 0 && errno == EINTR)
-                        continue;
-                if (got < 0)
-                        return -errno;
-                if (got == 0)
-                        break;
-                n += (size_t)got;
-        }
-        if (n == APPLY_FILE_MAX)
-                return -EFBIG;
-        if (memchr(text, '\0', n))
-                return -EILSEQ; /* what is behind it would be lost */
-        *ret = steal_pointer(&text);
-        return 0;
-}
-
 static void write_settings(FILE *f, char *text, const struct probe_report *r) {
         size_t len = strlen(text), at = 0;
         FILE *in = fmemopen(text, len, "r");
@@ -196,54 +172,72 @@ static void write_settings(FILE *f, char *text, const struct probe_report *r) {
         print_settings(f, r);
 }
 
-/* Opened before the measuring, so that nobody waits for it in vain. Written beside and renamed over: there is always a whole file. */
+/* Opened before the measuring, so that nobody waits for it in vain. */
 struct apply {
-        char *path; /* where it lies, whatever symlinks lead there */
-        char *text, *temporary;
-        FILE *f;
+        char *text;
+        struct io_file file;
 };
 
 static void apply_done(struct apply *a) {
-        if (a->f) {
-                (void)fclose(a->f); /* not wanted any more */
-                (void)unlink(a->temporary);
-        }
-        free(a->path);
+        io_file_done(&a->file);
         free(a->text);
-        free(a->temporary);
 }
 
-static errint_t apply_begin(struct apply *a, const char *path) {
+static int apply_begin(const struct cli *cli, struct apply *a, const char *path) {
+        cleanup_free char *real = NULL;
+        cleanup_fd int dir = -1;
+        char why[RESOLVE_WHY];
         struct stat st;
-        errint_t error = read_config(path, &a->text);
+        size_t len = 0;
+        bool link = lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
 
-        if (error < 0)
-                return error;
-        bool there = stat(path, &st) == 0;
-        a->path = there ? realpath(path, NULL) : xstrdup(path);
-        if (!a->path)
-                return -errno;
-        a->temporary = xmalloc(strlen(a->path) + sizeof(".new"));
-        (void)sprintf(a->temporary, "%s.new", a->path);
-        if (!(a->f = fopen(a->temporary, "we")))
-                return -errno;
-        if (there && fchown(fileno(a->f), st.st_uid, st.st_gid) < 0)
-                return -errno;
-        return fchmod(fileno(a->f), there ? st.st_mode & 07777 : 0644) < 0 ? -errno : 0;
+        if (link && st.st_uid != 0 && st.st_uid != geteuid())
+                return cli_fail(cli, CTL_FAILED, "%s is another user's symlink; name its target instead", path);
+        errint_t error = resolve_path(path, (struct resolve_options){.missing = true, .keep_last = !link}, &real, why);
+        g_autofree char *parent = error < 0 ? NULL : g_path_get_dirname(real);
+        if (error < 0 || resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
+        const char *name = strrchr(real, '/') + 1;
+        cleanup_fd int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+        if (fd >= 0)
+                error = fstat(fd, &st) < 0 ? -errno : io_read_fd(fd, APPLY_FILE_MAX - 1, &a->text, &len);
+        else if (errno == ENOENT)
+                a->text = xstrdup("");
+        else
+                error = -errno;
+        if (error == 0 && strlen(a->text) != len)
+                error = -EILSEQ; /* what is behind the NUL would be lost */
+        if (error == 0)
+                error = io_file_begin(&a->file, dir, name, (struct io_options){.mode = 0644, .like = fd < 0 ? NULL : &st});
+        return error < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(-error)) : 0;
 }
 
 static errint_t apply_end(struct apply *a, const struct probe_report *r) {
-        write_settings(a->f, a->text, r);
-        bool failed = ferror(a->f) || fflush(a->f) != 0 || fsync(fileno(a->f)) < 0;
-        errint_t error = failed ? -errno : 0;
+        cleanup_free char *text = NULL;
+        size_t len = 0;
+        FILE *f = open_memstream(&text, &len);
 
-        if (fclose(steal_pointer(&a->f)) != 0 && error == 0)
-                error = -errno;
-        if (error == 0 && rename(a->temporary, a->path) < 0)
-                error = -errno;
-        if (error < 0)
-                (void)unlink(a->temporary);
-        return error;
+        POST(f != NULL);
+        write_settings(f, a->text, r);
+        errint_t error = fclose(f) != 0 ? -errno : io_write_all(a->file.fd, text, len);
+        return error < 0 ? error : io_file_commit(&a->file);
+}
+
+/* In a private directory, because the probe opens its file by name for each method. */
+static int measure(struct cli *cli, const char *path, double seconds, struct probe_report **ret) {
+        struct probe_config config = {.dir = ".", .seconds = seconds, .progress = show_progress, .ctx = cli};
+        g_autofree char *name = g_strdup_printf(".coterie-probe-%08x", g_random_int());
+        char why[RESOLVE_WHY];
+        cleanup_fd int dir = -1;
+        CLEANUP(scratch_leave) struct scratch scratch = {0};
+
+        if (resolve_open(path, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
+        errint_t error = scratch_enter(&scratch, dir, name);
+        if (error == 0)
+                error = probe_run(&config, ret);
+        progress_end();
+        return error < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", path, error == -ECANCELED ? "interrupted" : inode_strerror(error)) : 0;
 }
 
 /* --- */
@@ -255,13 +249,8 @@ static int cli_probe_sync(struct cli *cli) {
         errint_t error = 0;
 
         interrupt_catch();
-        if (a.apply && (error = apply_begin(&apply, a.apply)) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", a.apply, strerror(-error));
-        struct probe_config config = {.dir = a.dir, .seconds = a.seconds, .progress = show_progress, .ctx = cli};
-        error = probe_run(&config, &r);
-        progress_end();
-        if (error < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", a.dir, error == -ECANCELED ? "interrupted" : strerror(-error));
+        if ((a.apply && apply_begin(cli, &apply, a.apply) != 0) || measure(cli, a.dir, a.seconds, &r) != 0)
+                return CTL_FAILED;
         if (cli->json)
                 report_json(r);
         else

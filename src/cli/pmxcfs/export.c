@@ -1,7 +1,7 @@
 /* export.c: `coterie export pmxcfs`: the tree as a config.db. rows.h describes the table. */
 #include "archive/image.h"
 #include "commands.h"
-#include "common/interrupt.h"
+#include "common/output.h"
 #include "common/progress.h"
 #include "pmxcfs_rules.h"
 #include "rows.h"
@@ -9,10 +9,8 @@
 
 #include "core/rule.h"
 
-#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define PMXCFS_FILE_MAX   MIB
 #define PMXCFS_BYTES_MAX  (128 * MIB)
@@ -186,37 +184,22 @@ static uint8_t *make_database(struct exporter *x, sqlite3_int64 *ret_size) {
         return x->error == SQLITE_OK ? sqlite3_serialize(db, "main", ret_size, 0) : NULL;
 }
 
-/* The file appears under its name only when it is complete and on disk. */
-static errint_t write_file(const char *file, const uint8_t *bytes, size_t size) {
-        g_autofree char *partial = g_strconcat(file, ".partial-XXXXXX", NULL);
-        cleanup_fd int fd = mkostemp(partial, O_CLOEXEC);
-
-        if (fd < 0)
-                return -errno;
-        interrupt_removes(partial);
-        errint_t r = cli_write_all(fd, bytes, size);
-        if (r == 0 &&
-            (fsync(fd) < 0 || renameat2(AT_FDCWD, partial, AT_FDCWD, file, RENAME_NOREPLACE) < 0))
-                r = -errno;
-        if (r < 0)
-                (void)unlink(partial);
-        interrupt_removes(NULL);
-        return r < 0 ? r : cli_flush_directory_of(file);
-}
-
 static int export_tree(const struct cli *cli, struct exporter *x, const char *file) {
         sqlite3_int64 size = 0;
+        CLEANUP(output_done) struct io_file f = {0};
         int exit = check(cli, x);
 
-        if (exit != 0)
+        if (exit != 0 ||
+            (exit = output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "")) != 0)
                 return exit;
         uint8_t *bytes = make_database(x, &size);
-        errint_t r = bytes ? write_file(file, bytes, (size_t)size) : -ENOMEM;
+        errint_t r = bytes ? io_write_all(f.fd, bytes, (size_t)size) : -ENOMEM;
         sqlite3_free(bytes);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(-r));
-        summary_print(cli, file, &x->summary);
-        return 0;
+        if ((exit = output_commit(cli, &f, file)) == 0)
+                summary_print(cli, file, &x->summary);
+        return exit;
 }
 
 /* --- the command */

@@ -158,10 +158,12 @@ static errint_t open_database(const char *path, const char *scratch_dir, sqlite3
 
         if (r < 0)
                 return fail(r, "", why, fault);
-        if (!mkdtemp(dir)) {
-                errint_t error = -errno;
+        cleanup_fd int scratch = -1;
+        if ((r = resolve_open(scratch_dir, O_PATH | O_DIRECTORY, 0, &scratch, why)) < 0 ||
+            !mkdtemp(dir)) {
+                errint_t error = r < 0 ? r : -errno;
                 g_autofree char *what = g_strdup_printf("cannot copy it to %s: ", scratch_dir);
-                return fail(error, what, NULL, fault);
+                return fail(error, what, r < 0 ? why : NULL, fault);
         }
         /* SQLite goes by the path. With a random name, a swapped directory has no such file. */
         g_autofree char *name = g_uuid_string_random();

@@ -49,6 +49,7 @@ errint_t inode_update(int dir, const char *name, struct inode_id id, const struc
 errint_t inode_reuse_directory(int dir, const char *name, const struct inode_spec *s,
                                bool may_update, struct inode_id *ret);
 errint_t inode_link(int from_dir, const char *from, struct inode_id id, int dir, const char *name);
+bool inode_has_entries(int dir); /* false if it cannot be read */
 /* Returns a descriptor, or -errno. */
 int inode_open(int dir, const char *name, int flags, struct inode_id id);
 /* Opens a directory as resolve_open does. What is missing of the path is created, and private. */

@@ -1,0 +1,66 @@
+/* output.c: see output.h. */
+#include "output.h"
+
+#include "interrupt.h"
+
+#include <glib.h>
+#include <unistd.h>
+
+int output_begin(const struct cli *cli, struct io_file *f, const char *path,
+                 struct io_options options, const char *remedy) {
+        g_autofree char *parent = g_path_get_dirname(path);
+        const char *name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
+        char why[RESOLVE_WHY];
+        cleanup_fd int dir = -1;
+        struct stat st;
+
+        if (resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
+        if (options.exclusive && fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) == 0)
+                return cli_fail(cli, CTL_FAILED, "%s already exists%s", path, remedy);
+        errint_t r = io_file_begin(f, dir, name[0] ? name : ".", options);
+        if (r == -EBUSY)
+                return cli_fail(cli, CTL_FAILED, "another command is writing %s" IO_PARTIAL, path);
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(-r));
+        interrupt_removes_at(f->dir, f->temporary);
+        return 0;
+}
+
+int output_commit(const struct cli *cli, struct io_file *f, const char *path) {
+        errint_t r = io_file_commit(f);
+
+        interrupt_removes_at(-1, NULL);
+        return r == 0 ? 0
+                      : cli_fail(cli, CTL_FAILED, "%s%s: %s", path,
+                                 f->named ? " was written, but its directory cannot be flushed"
+                                          : "",
+                                 strerror(-r));
+}
+
+void output_done(struct io_file *f) {
+        interrupt_removes_at(-1, NULL);
+        io_file_done(f);
+}
+
+errint_t scratch_enter(struct scratch *s, int parent, const char *name) {
+        const struct inode_spec spec = {.attr = {.mode = S_IFDIR, .uid = geteuid()}};
+        struct inode_id id = INODE_NONE;
+        errint_t r = inode_create(parent, name, &spec, &id);
+
+        if (r < 0)
+                return r;
+        cleanup_fd int fd = inode_open(parent, name, O_PATH | O_DIRECTORY, id);
+        /* It fails if the caller may not search it; then no relative path works anyway. */
+        *s = (struct scratch){parent, open(".", O_PATH | O_CLOEXEC), xstrdup(name)};
+        return fd < 0 ? fd : fchdir(fd) < 0 ? -errno : 0;
+}
+
+void scratch_leave(struct scratch *s) {
+        if (!s->name)
+                return;
+        (void)!fchdir(s->previous);
+        (void)unlinkat(s->parent, s->name, AT_REMOVEDIR); /* else the files in it tell why */
+        cleanup_fdp_(&s->previous);
+        free(steal_pointer(&s->name));
+}
