@@ -3,6 +3,7 @@
 #include "common/progress.h"
 
 #include "base/nearest.h"
+#include "base/resolve.h"
 #include "base/user_dirs.h"
 
 #include <fcntl.h>
@@ -79,7 +80,7 @@ static const char *default_run_dir(char own[RUN_DIR_MAX + 1]) {
 }
 
 int main(int argc, char **argv) {
-        char own_run_dir[RUN_DIR_MAX + 1];
+        char own_run_dir[RUN_DIR_MAX + 1], why[RESOLVE_WHY];
         CLEANUP(arguments_done) struct arguments a = {0};
         struct cli cli = {0};
 
@@ -96,7 +97,7 @@ int main(int argc, char **argv) {
         if (help && a.n > 1)
                 return run(&cli, a.words[1], (char *[]){(char[]){"--help"}, NULL});
         if (a.n > 0 && !help)
-                return run(&cli, a.words[0], a.words + 1);
+                return resolve_refuses(cli.run_dir, why) ? cli_fail(&cli, CTL_FAILED, "%s", why) : run(&cli, a.words[0], a.words + 1);
         help = help || a.help;
         help_print_overview(help ? stdout : stderr);
         return finish(&cli, help ? 0 : CTL_USAGE);

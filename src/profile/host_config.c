@@ -8,10 +8,8 @@
 #include "site.h"
 #include "stored.h"
 
-#include <fcntl.h>
 #include <glib.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -158,28 +156,25 @@ static void reload_failed(const char *reason) {
                   reason);
 }
 
-static void start_reload(struct host_config *h) {
-        char program[] = "corosync-cfgtool", flag[] = "-R";
-        posix_spawn_file_actions_t actions;
-        posix_spawnattr_t attributes;
+static void unblock_signals(void *unused) {
         sigset_t none;
 
-        (void)sigemptyset(&none); /* these fail only without memory, and then so does the spawn */
-        (void)posix_spawnattr_init(&attributes);
-        (void)posix_spawnattr_setsigmask(&attributes, &none);
-        (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-        (void)posix_spawn_file_actions_init(&actions);
-        (void)posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-        (void)posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-        int error = posix_spawnp(&h->reloader, program, &actions, &attributes,
-                                 (char *[]){program, flag, NULL}, environ);
-        (void)posix_spawn_file_actions_destroy(&actions);
-        (void)posix_spawnattr_destroy(&attributes);
+        (void)unused;
+        (void)sigemptyset(&none); /* neither can fail */
+        (void)sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+static void start_reload(struct host_config *h) {
+        char program[] = "corosync-cfgtool", flag[] = "-R";
+        char *argv[] = {program, flag, NULL};
+        const int flags =
+                G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_STDOUT_TO_DEV_NULL;
+        g_autoptr(GError) error = NULL;
+
         h->reload_at_ms = 0;
-        if (error != 0) {
-                h->reloader = 0;
-                reload_failed(strerror(error));
-        }
+        /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags. */
+        if (!g_spawn_async(NULL, argv, NULL, flags, unblock_signals, NULL, &h->reloader, &error))
+                reload_failed(error->message);
 }
 
 static void reap_reloader(struct host_config *h) {

@@ -340,7 +340,7 @@ def transactions_do_not_get_round_a_rule(t):
     os.chmod(source, 0o711)
     os.chmod(source / 'priv/key', 0o666)
     eq(d.coterie('apply', source, check=False).returncode, 1)
-    d.coterie('apply', source, '--delete')  # a move
+    d.coterie('apply', source, '--to', '.', '--delete')  # a move
     eq((access('.'), access('priv/key'), os.listdir('hosts/b')),
        ('0:0 0711', '5:6 0600', ['1.conf']))
     os.symlink('x', source / 'free/link')

@@ -5,6 +5,7 @@
 #include "common/progress.h"
 
 #include "base/keyfile.h"
+#include "base/resolve.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
 #include <fcntl.h>
@@ -65,7 +66,7 @@ static void check_config(struct doctor *d) {
 
 /* Takes what it can also from a faulty file. */
 static void read_config(struct doctor *d) {
-        FILE *f = fopen(d->config, "re");
+        FILE *f = resolve_refuses(d->config, (char[RESOLVE_WHY]){0}) ? NULL : fopen(d->config, "re");
         char reason[KEYFILE_REASON];
         const char *name = "", *value;
         struct keyfile k;
@@ -89,10 +90,9 @@ static void keep_key(void *ctx, const char *section, const char *key, const char
 }
 
 static void read_corosync(struct doctor *d) {
-        char reason[160];
+        char reason[RESOLVE_WHY], *text = NULL;
         size_t len = 0;
-        errint_t e = 0;
-        char *text = cli_read_all(d->corosync, CONF_TEXT_MAX, &len, &e);
+        errint_t e = resolve_read(d->corosync, CONF_TEXT_MAX, &text, &len, reason);
 
         d->keys = json_object();
         if (!text && e == -ENOENT)
@@ -101,8 +101,7 @@ static void read_corosync(struct doctor *d) {
                 e = conf_parse(text, len, &d->conf, reason, sizeof(reason));
         d->corosync_is_faulty = e < 0;
         if (e < 0) {
-                found(d, LEVEL_FAULT, "corosync", "correct it; `corosync -t` checks it", "%s cannot be used: %s", d->corosync,
-                      text ? reason : strerror(-e));
+                found(d, LEVEL_FAULT, "corosync", "correct it; `corosync -t` checks it", "%s cannot be used: %s", d->corosync, reason);
                 free(text);
                 return;
         }

@@ -1,5 +1,6 @@
 /* doctor_cluster.c: corosync: its configuration, and what of it is in effect; the other nodes. */
 #include "doctor.h"
+#include "base/io.h"
 #include "cluster/addresses.h"
 #include "cluster/conf_files.h"
 
@@ -30,10 +31,8 @@ static bool runs(const char *program) {
         for (const struct dirent *e; dir && !any && (e = readdir(dir));) {
                 char path[300], name[32] = "";
                 (void)snprintf(path, sizeof(path), "/proc/%s/comm", e->d_name);
-                FILE *f = e->d_name[0] >= '1' && e->d_name[0] <= '9' ? fopen(path, "re") : NULL;
-                any = f && fgets(name, sizeof(name), f) && strncmp(name, program, strlen(program)) == 0 && name[strlen(program)] == '\n';
-                if (f)
-                        (void)fclose(f);
+                any = e->d_name[0] >= '1' && e->d_name[0] <= '9' && io_read_text(AT_FDCWD, path, name, sizeof(name)) == 0 &&
+                      strncmp(name, program, strlen(program)) == 0 && name[strlen(program)] == '\n';
         }
         if (dir)
                 (void)closedir(dir);
@@ -195,12 +194,7 @@ static uint64_t mtu_of(const char *interface) {
         char path[128], text[32] = "";
 
         (void)snprintf(path, sizeof(path), "/sys/class/net/%s/mtu", interface);
-        FILE *f = fopen(path, "re");
-        if (f) {
-                if (!fgets(text, sizeof(text), f))
-                        text[0] = '\0';
-                (void)fclose(f);
-        }
+        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
         return strtoull(text, NULL, 10);
 }
 

@@ -6,10 +6,7 @@
 #include "conflicts/mounted.h"
 #include "txn/plan.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define MISSING_SHOWN 3u
 
@@ -29,21 +26,16 @@ static bool is_directory_now(const struct session *s, const char *path) {
 
 /* Excluded paths have no history, so a revert that deleted them could not be reverted. */
 static bool holds_excluded(const struct session *s, const char *path) {
-        int fd = openat(s->root, path + 1, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+        g_autoptr(GPtrArray) entries = NULL;
         bool found = false;
 
-        for (const struct dirent *e; dir && !found && (e = readdir(dir));) {
-                if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
-                        continue;
-                g_autofree char *child = g_strconcat(path, "/", e->d_name, NULL);
+        (void)mounted_list(s->root, path, &entries); /* the plan meets the same error */
+        for (size_t i = 0; entries && !found && i < entries->len; i++) {
+                const struct mounted_entry *e = entries->pdata[i];
+                g_autofree char *child = g_strconcat(path, "/", e->name, NULL);
                 found = history_excludes(s->exclude, child) ||
-                        (e->d_type == DT_DIR && holds_excluded(s, child));
+                        (e->is_directory && holds_excluded(s, child));
         }
-        if (dir)
-                (void)closedir(dir); /* only read */
-        else
-                cleanup_fdp_(&fd);
         return found;
 }
 

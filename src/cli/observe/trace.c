@@ -1,10 +1,8 @@
 /* trace.c: `coterie trace`: the trace ring of the daemon that runs, or what one that crashed has left in its run directory. */
 #include "commands.h"
 
-#include <fcntl.h>
+#include "base/resolve.h"
 #include <limits.h>
-#include <string.h>
-#include <unistd.h>
 
 static int print_live(const struct cli *cli) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
@@ -16,18 +14,18 @@ static int print_live(const struct cli *cli) {
 }
 
 static int print_crash(const struct cli *cli) {
-        char path[PATH_MAX], bytes[65536];
+        char path[PATH_MAX], why[RESOLVE_WHY];
+        cleanup_free char *text = NULL;
+        size_t len = 0;
 
         (void)snprintf(path, sizeof(path), "%s/" CLI_CRASH_FILE, cli->run_dir);
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0 && errno == ENOENT)
+        errint_t r = resolve_read(path, SIZE_MAX / 4, &text, &len, why);
+        if (r == -ENOENT)
                 return cli_fail(cli, CTL_FAILED, "%s does not exist: no daemon has crashed with this run directory", path);
-        if (fd < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno));
-        ssize_t n;
-        while ((n = read(fd, bytes, sizeof(bytes))) > 0)
-                (void)fwrite(bytes, 1, (size_t)n, stdout);
-        return n < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", path, strerror(errno)) : 0;
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
+        (void)fwrite(text, 1, len, stdout);
+        return 0;
 }
 
 static int cli_trace(struct cli *cli) {

@@ -2,9 +2,11 @@
  * told; when it goes away, watching goes on from there as soon as one is back. */
 #include "commands.h"
 
+#include "base/resolve.h"
 #include "core/feed.h"
 #include "common/interrupt.h"
 #include <fcntl.h>
+#include <glib.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
@@ -35,49 +37,13 @@ static void watch_done(struct watch *w) {
 
 /* --- paths, as a person gives them */
 
-/* Without "." and "..", doubled slashes and one at the end, by the letters alone: what is watched need not exist. */
-static char *tidy(const char *path) {
-        char *out = xmalloc(strlen(path) + 2);
-        size_t n = 0;
-
-        for (const char *p = path; *p;) {
-                size_t len = strcspn(p, "/");
-                if (len == 2 && memcmp(p, "..", 2) == 0) {
-                        while (n > 0 && out[--n] != '/')
-                                ;
-                } else if (len > 0 && !(len == 1 && *p == '.')) {
-                        out[n++] = '/';
-                        memcpy(out + n, p, len);
-                        n += len;
-                }
-                p += len + (p[len] == '/');
-        }
-        if (n == 0)
-                out[n++] = '/';
-        out[n] = '\0';
-        return out;
-}
-
-/* Below the mountpoint, or the mountpoint itself: what of it is the tree's. */
-static const char *inside(const char *path, const char *mountpoint) {
-        size_t n = strlen(mountpoint);
-
-        if (strncmp(path, mountpoint, n) != 0 || (path[n] && path[n] != '/'))
-                return NULL;
-        return path[n] ? path + n : "/";
-}
-
-/* A path in the mounted tree, or one as the events have it. */
+/* A path in the mounted tree, or one as the events have it. It is taken by its letters alone: what is watched need not exist. */
 static int add_filter(struct watch *w, const char *given) {
-        cleanup_free char *absolute = NULL, *path = NULL;
         char here[PATH_MAX], quoted[256];
+        g_autofree char *tidy = g_canonicalize_filename(given, getcwd(here, sizeof(here)) ?: "/");
+        const char *path = tidy + (tidy[1] == '/'); /* glib keeps two leading slashes */
+        const char *of_tree = resolve_below(w->mountpoint, path);
 
-        if (given[0] != '/' && getcwd(here, sizeof(here))) {
-                absolute = xmalloc(strlen(here) + strlen(given) + 2);
-                (void)sprintf(absolute, "%s/%s", here, given);
-        }
-        path = tidy(absolute ? absolute : given);
-        const char *of_tree = inside(path, w->mountpoint);
         if (!of_tree && given[0] != '/')
                 return cli_fail(w->cli, CTL_USAGE, "%s is not below the mountpoint %s",
                                 log_quote(given, strlen(given), quoted, sizeof(quoted)), w->mountpoint);

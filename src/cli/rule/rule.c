@@ -3,6 +3,7 @@
 #include "common/progress.h"
 #include "pmxcfs_rules.h"
 
+#include "base/resolve.h"
 #include "base/units.h"
 #include "core/rule.h"
 
@@ -106,14 +107,13 @@ static int append_line(const struct cli *cli, GString *text, const char *line) {
 }
 
 static int append_file(const struct cli *cli, GString *text, const char *file) {
-        errint_t error = 0;
+        cleanup_free char *bytes = NULL;
+        char why[RESOLVE_WHY];
         size_t len = 0;
-        cleanup_free char *bytes =
-                cli_read_all(strcmp(file, "-") == 0 ? "/dev/stdin" : file, MIB, &len, &error);
         int exit = 0;
 
-        if (!bytes)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(-error));
+        if (resolve_read(strcmp(file, "-") == 0 ? "/dev/stdin" : file, MIB, &bytes, &len, why) < 0)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", file, why);
         if (strlen(bytes) != len)
                 return cli_fail(cli, CTL_USAGE, "%s is not a text file", file);
         g_auto(GStrv) lines = g_strsplit(g_strchomp(bytes), "\n", -1);

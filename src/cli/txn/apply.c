@@ -1,4 +1,5 @@
 /* apply.c: `coterie apply`: makes a subtree equal to a directory, in one transaction. */
+#include "base/resolve.h"
 #include "commands.h"
 #include "conflicts/mounted.h"
 #include "core/rule_shape.h"
@@ -6,7 +7,7 @@
 #include "submit.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 #define IGNORED ".git" /* neither copied nor deleted */
 
@@ -16,7 +17,7 @@ struct apply {
         bool delete, dry_run, times;
         struct txn_node owner;
         unsigned owner_set;
-        int source_fd;
+        int source_fd, root;
         const char *target; /* in the tree */
         struct plan *plan;
         struct rule_shaper *rules;
@@ -30,6 +31,29 @@ static int fail_source(const struct apply *a, const char *path, errint_t error) 
                                 : error == -EXDEV  ? "another filesystem is mounted there"
                                 : error == -EINVAL ? "this name is reserved for virtual files"
                                                    : strerror(-error));
+}
+
+/* A user must not get a program that runs as the new owner. */
+static void change_owner(const struct apply *a, struct txn_node *node) {
+        const uint32_t uid = a->owner_set & TXN_SET_UID ? a->owner.uid : node->uid;
+        const uint32_t gid = a->owner_set & TXN_SET_GID ? a->owner.gid : node->gid;
+
+        if (S_ISREG(node->mode) && node->uid != 0 && node->uid != geteuid() &&
+            (uid != node->uid || gid != node->gid))
+                node->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
+        node->uid = uid;
+        node->gid = gid;
+}
+
+/* Of the source directory, the tree's root takes only the mtime. */
+static int keep_root(const struct apply *a, struct timestamp mtime) {
+        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        errint_t r = mounted_read(a->root, "/", &item);
+        struct txn_node node = plan_node(&item);
+
+        node.mtime = mtime;
+        return r < 0 ? submit_fail_path(a->cli, CTL_FAILED, "/", strerror(-r))
+                     : plan_want(a->plan, "/", &node);
 }
 
 /* `path` is relative to the source, with a leading slash. A directory adds its entries to `todo`.
@@ -50,11 +74,10 @@ static int want(const struct apply *a, const char *path, GPtrArray *todo) {
                 const struct mounted_entry *e = entries->pdata[i];
                 g_ptr_array_add(todo, g_build_filename(path, e->name, NULL));
         }
+        if (!a->to && !path[1])
+                return keep_root(a, item.attr.mtime);
         struct txn_node node = plan_node(&item);
-        if (a->owner_set & TXN_SET_UID)
-                node.uid = a->owner.uid;
-        if (a->owner_set & TXN_SET_GID)
-                node.gid = a->owner.gid;
+        change_owner(a, &node);
         r = rule_shape(a->rules, target, &node);
         return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
 }
@@ -96,16 +119,16 @@ static int cli_apply(struct cli *cli) {
                           .dry_run = arg_given(&cli->args, "--dry-run"),
                           .times = arg_given(&cli->args, "--times")};
         cleanup_free char *target = NULL;
-        cleanup_fd int root = -1;
+        cleanup_fd int root = -1, source = -1;
+        char why[RESOLVE_WHY];
         int exit = submit_take_owner(cli, &a.owner, &a.owner_set);
 
         if (exit == 0)
                 exit = plan_locate(cli, a.to, true, &root, &target);
         if (exit != 0 || !target)
                 return exit;
-        cleanup_fd int source = open(a.source, O_PATH | O_DIRECTORY | O_CLOEXEC);
-        if (source < 0)
-                return submit_fail_path(cli, CTL_FAILED, a.source, strerror(errno));
+        if (resolve_open(a.source, O_PATH | O_DIRECTORY, 0, &source, why) < 0)
+                return submit_fail_path(cli, CTL_FAILED, a.source, why);
         g_autofree char *parent = g_path_get_dirname(target);
         if (!S_ISDIR(mounted_type(root, parent)))
                 return submit_fail_path(cli, CTL_FAILED, target, "its directory does not exist");
@@ -113,6 +136,7 @@ static int cli_apply(struct cli *cli) {
         struct plan *plan =
                 plan_new(cli, root, (struct plan_options){.times = a.times, .spared = IGNORED});
         a.source_fd = source;
+        a.root = root;
         a.target = target;
         a.plan = plan;
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
@@ -136,11 +160,13 @@ const struct cli_command command_apply = {
                 "ignored. If a path that it would change has changed meanwhile, nothing "
                 "changes and the exit status is 5.",
         .examples = "coterie apply ./config --to /mnt/coterie/app --delete --dry-run",
-        .options = OPTIONS(OPTION("--to PATH", "the subtree; by default the whole tree"),
-                           OPTION("--delete", "delete what DIR does not have"),
-                           OPTION("--dry-run", "list the changes without making them"),
-                           OPTION("--owner USER[:GROUP]", "use this owner instead of those in DIR"),
-                           OPTION("--times", "also update paths that differ only in their mtime"),
-                           OPTION_JSON),
+        .options = OPTIONS(
+                OPTION("--to PATH",
+                       "the subtree; by default the whole tree, whose root keeps its owner and mode"),
+                OPTION("--delete", "delete what DIR does not have"),
+                OPTION("--dry-run", "list the changes without making them"),
+                OPTION("--owner USER[:GROUP]", "use this owner instead of those in DIR"),
+                OPTION("--times", "also update paths that differ only in their mtime"),
+                OPTION_JSON),
         .run = cli_apply,
 };

@@ -1,11 +1,13 @@
 /* locate.c: from a path as the shell has it to a path of the tree; see plan.h. */
 #include "base/resolve.h"
+#include "conflicts/mounted.h"
 #include "plan.h"
 #include "submit.h"
 
 #include <fcntl.h>
 #include <glib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 struct unfollowed {
         const char *mountpoint;
@@ -89,4 +91,26 @@ int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
         const struct resolve_options options = {.past = true, .keep_last = true};
 
         return locate(cli, argument, options, literal, unfollowed, ret_root, ret_path);
+}
+
+int plan_protect(const struct cli *cli, int root, struct txn_entry *e) {
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        struct stat dir;
+        struct stat st;
+
+        /* The transaction reports a parent that is missing. */
+        if (e->condition != TXN_IF_ANY || mounted_parent(root, e->path, &parent, &name) < 0 ||
+            fstat(parent, &dir) < 0 || !resolve_is_shared(dir.st_mode))
+                return 0;
+        if (fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
+                e->condition = TXN_IF_ABSENT;
+                return 0;
+        }
+        if (st.st_uid == dir.st_uid || st.st_uid == geteuid() || st.st_uid == e->node.uid)
+                return 0;
+        g_autofree char *why = g_strdup_printf(
+                "user %u owns it in a sticky, world-writable directory; remove it first, or confirm with --owner %u",
+                st.st_uid, st.st_uid);
+        return submit_fail_path(cli, CTL_FAILED, e->path, why);
 }

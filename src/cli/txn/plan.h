@@ -22,6 +22,11 @@ int plan_locate(const struct cli *cli, const char *argument, bool follow, int *r
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
                      GPtrArray *unfollowed, int *ret_root, char **ret_path);
 
+/* Like fs.protected_regular, for an entry that would keep the owner of a file that it replaces:
+ * refuses a file that another user has left in a sticky, world-writable directory, and makes the
+ * entry fail if one appears there. */
+int plan_protect(const struct cli *cli, int root, struct txn_entry *e);
+
 struct plan_options {
         bool times;         /* a different mtime alone is a difference */
         bool split;         /* above the size limit, use several transactions instead of refusing */

@@ -1,10 +1,10 @@
 /* put.c: `coterie put`: replaces one file, optionally as a compare-and-swap. */
+#include "base/io.h"
 #include "commands.h"
 #include "plan.h"
 #include "submit.h"
 
 #include <glib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static bool parse_sha256(const char *text, uint8_t ret[SHA256_SIZE]) {
@@ -41,17 +41,13 @@ static int take_options(const struct cli *cli, struct txn_entry *e) {
 }
 
 static int read_input(const struct cli *cli, struct blob **ret) {
-        CLEANUP(enc_done) struct enc input;
-        uint8_t buffer[64 * KIB];
-        ssize_t n = 0;
+        cleanup_free char *input = NULL;
+        size_t len = 0;
+        errint_t r = io_read_fd(STDIN_FILENO, LIMIT_TXN_CONTENT, &input, &len);
 
-        enc_init(&input, LIMIT_TXN_CONTENT);
-        while (input.err == 0 && (n = read(STDIN_FILENO, buffer, sizeof(buffer))) > 0)
-                enc_raw(&input, buffer, (size_t)n);
-        errint_t r = n < 0 ? -errno : input.err;
         if (r == 0)
-                r = blob_from_bytes(input.data, input.len, ret);
-        if (r == -EMSGSIZE)
+                r = blob_from_bytes(input, len, ret);
+        if (r == -EFBIG)
                 return cli_fail(cli, CTL_FAILED,
                                 "standard input is larger than the %u MiB that a transaction can "
                                 "hold; nothing was changed",
@@ -84,10 +80,10 @@ static int cli_put(struct cli *cli) {
                 return exit;
         if (!path[1] || g_str_has_suffix(argument, "/"))
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
-        exit = read_input(cli, &content);
+        e.path = path;
+        exit = read_input(cli, &content) ?: plan_protect(cli, root, &e);
         if (exit != 0)
                 return exit;
-        e.path = path;
         e.node.content = content;
         errint_t r = txn_builder_add(&b, &e);
         return r < 0 ? submit_fail_path(cli, CTL_FAILED, argument, strerror(-r))

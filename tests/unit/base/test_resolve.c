@@ -49,7 +49,7 @@ static void compare_with_libc(const char *path, int flags) {
         cleanup_fd int theirs = open(path, flags | O_CLOEXEC), ours = -1;
         error = theirs >= 0 ? 0 : -errno;
         ck_assert_msg(resolve_open(path, flags, 0, &ours, why) == error, "%s: %s", path, why);
-        ck_assert(error < 0 ||
+        ck_assert(theirs < 0 ||
                   (fstat(theirs, &a) == 0 && fstat(ours, &b) == 0 && a.st_ino == b.st_ino));
 }
 
