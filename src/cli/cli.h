@@ -46,12 +46,6 @@ struct counted {
 };
 struct counted counted(uint64_t n, const char *one, const char *several);
 
-/* files.c */
-errint_t cli_write_all(int fd, const void *p, size_t n);
-errint_t cli_flush_directory_of(const char *path); /* so that the name at path is on the medium */
-/* A whole file of at most max bytes, ended by a zero; NULL: *ret_error says why (-EFBIG). */
-char *cli_read_all(const char *path, size_t max, size_t *ret_len, errint_t *ret_error);
-
 /* Left-aligned columns, as wide as their widest cell. Cells are copied. */
 struct table;
 /* What a terminal would act on is escaped, between quotes: names of files and programs are whatever their users like. malloc'ed. */

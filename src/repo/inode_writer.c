@@ -255,7 +255,7 @@ static errint_t check_new(int fd, const struct inode_spec *s) {
         }
         /* Either somebody else's directory, or a filesystem that maps owners and may refuse. */
         bool foreign = st.st_uid != geteuid() && st.st_uid != a->uid;
-        if ((foreign || st.st_mode & (S_IRWXG | S_IRWXO)) && !inode_has_entries(fd)) {
+        if ((foreign || st.st_mode & ~a->mode & (S_IRWXG | S_IRWXO)) && !inode_has_entries(fd)) {
                 if (foreign)
                         (void)!fchownat(fd, "", geteuid(), (gid_t)-1, AT_EMPTY_PATH);
                 (void)ON_FD(chmod, fd, S_IRWXU | (st.st_mode & S_ISGID));
