@@ -191,9 +191,9 @@ static char *take_option(struct arguments *a, char ***at) {
 
 /* --- the command line */
 
-/* The first word that is neither an option nor its value; NULL if there is none. */
+/* The first word that is neither a known option nor its value; NULL if there is none. */
 static char **first_operand(const struct arguments *a, char **at) {
-        for (; *at && (*at)[0] == '-' && !is(*at, "--"); at++) {
+        for (; *at && (is(*at, "--json") || find_any(a, *at)); at++) {
                 const struct cli_option *o = find_any(a, *at);
                 if (o && strchr(o->spec, ' ') && !strchr(*at, '=') && can_be_value(a, at[1]))
                         at++;
@@ -220,8 +220,11 @@ static char *select_subcommand(struct arguments *a, char **argv) {
                         if (is(*word, s->name))
                                 a->command = s;
                 }
+                if (a->command == parent && parent->operands)
+                        return NULL;
                 if (a->command == parent)
-                        return parent->operands ? NULL : unknown(a, "subcommand", *word, &near);
+                        return (*word)[0] == '-' ? unknown_option(a, *word)
+                                                 : unknown(a, "subcommand", *word, &near);
                 PRE(a->depth < COMMAND_DEPTH_MAX);
                 a->path[a->depth++] = a->command;
                 memmove(word, word + 1, g_strv_length(word) * sizeof(*word));

@@ -1,0 +1,113 @@
+"""The rules of the command line hold for every command and option that --help lists."""
+import json
+import re
+import subprocess
+
+from daemon import BIN
+from harness import eq, test
+
+# These would configure the machine or measure for long, if their arguments were accepted.
+NOT_RUN = {'cluster create', 'bench stream'}
+REQUIRED = {'restore': ['--db', 'new.db'], 'import pmxcfs': ['--db', 'new.db'],
+            'cluster join': ['--db', 'new.db'], 'show': ['--at', '1.1'], 'revert': ['--to', '1.1'],
+            'repo restore': ['--to', 'out'], 'log': ['--append'], 'rule add': ['--file', 'none']}
+
+
+def coterie(t, *argv):
+    return subprocess.run([str(BIN / 'coterie'), '--run-dir', str(t.dir / 'none'), *argv],
+                          cwd=t.dir, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+
+
+def tables(t):
+    """{command or subcommand: (operands, {option: takes a value})}, as --help shows them."""
+    found = {}
+    for name in re.findall(r'(?m)^  ([a-z][a-z-]*)', coterie(t, '--help').stdout):
+        text = coterie(t, name, '--help').stdout
+        usage = re.sub(r'\n +', ' ', text).split('\n')[0].split('coterie ' + name)[1]
+        current = name
+        found[name] = (re.sub(r'\[-[^]]*\]+|--\S+ \S+|\[forget …\]', '', usage).split(), {})
+        rows = text.split('\n\n')[-2] if '[' in usage or '…' in usage else ''
+        for head in re.findall(r'(?m)^ {2,4}(\S+(?: \S+)*)  ', rows):
+            words = head.removeprefix('-f, ').split()
+            if words[0].startswith('-'):
+                found[current][1][words[0].split('[')[0]] = len(words) > 1
+            else:
+                current = ' '.join([name, *(w for w in words if w.islower())])
+                found[current] = ([w for w in words if not w.islower()], {})
+    eq(len(found) > 75, True, sorted(found))
+    return found
+
+
+@test(needs_fuse=False, timeout=240)
+def two_dashes_end_the_options(t):
+    tried = 0
+    for name, (operands, _) in tables(t).items():
+        if '…' in operands or '…]' in operands or name in NOT_RUN:
+            continue
+        words = ['-x=1' if name == 'set' else '-x' for w in operands if w[0] != '['] or \
+            ['-x' for _ in operands[:1]]
+        argv = [*name.split(), *REQUIRED.get(name, []), '--', *words]
+        done = coterie(t, *(['lock', 'x', '--', '-x'] if name == 'lock' else argv))
+        eq((argv, '; usage: ' in done.stderr), (argv, False), done.stderr)
+        tried += 1
+    eq(tried > 60, True, tried)
+    eq(coterie(t, '--', 'version').stdout, coterie(t, 'version').stdout)
+
+
+@test(needs_fuse=False, timeout=240)
+def an_option_is_no_value(t):
+    tried = 0
+    for name, (_, options) in tables(t).items():
+        for option in (o for o, takes_value in options.items() if takes_value):
+            for value in {*options, '--json', '--', ''}:
+                done = coterie(t, *name.split(), option, value)
+                eq((name, value, done.returncode, option + ' needs a value' in done.stderr),
+                   (name, value, 2, True), done.stderr)
+                tried += 1
+    eq(tried > 300, True, tried)
+    eq(list(t.dir.iterdir()), [])
+
+
+@test(needs_fuse=False)
+def completion_and_manual_have_every_option(t):
+    fish = coterie(t, 'completion', 'fish').stdout
+    bash = coterie(t, 'completion', 'bash').stdout
+    page = (BIN.parent / 'man/coterie.1').read_text().replace('\\-', '-')
+    for name, (_, options) in tables(t).items():
+        command = name.split()[0]
+        offered = re.search(r" %s\) words='(.*)'" % command, bash)[1].split()
+        section = re.search(r'(?s)\n\.It Ic %s[ \n].*?\n\.(It|El)' % command, page)[0]
+        for word in [*name.split()[1:], *options]:
+            eq((name, word, word in offered, word in section), (name, word, True, True))
+            eq(bool(re.search(r"from %s' -. %s\n" % (command, word.lstrip('-')), fish)), True, word)
+
+
+@test
+def an_unset_variable_changes_nothing(t):
+    d = t.daemon()
+    (t.dir / 'source').mkdir()
+    (t.dir / 'source/app.conf').write_text('x')
+    done = subprocess.run(['sh', '-c', '"$0" --run-dir "$1" apply "$2" --to $UNSET --dry-run',
+                           BIN / 'coterie', d.run_dir, t.dir / 'source'],
+                          cwd=d.mnt, capture_output=True, text=True)
+    eq((done.returncode, '--to needs a value' in done.stderr), (2, True), done.stderr)
+    eq(list(d.mnt.iterdir()), [])
+
+
+@test
+def unusual_released_lines_keep_their_meaning(t):
+    d = t.daemon()
+    for value in '-5', '--other', '--', '-', '':
+        d.coterie('node', 'set', 'key', value)
+        eq(d.coterie('node', 'get', '', 'key').stdout, value + '\n')
+    d.coterie('log', '--append', '--tag', '-t', 'run', '-n', '3', '--json', '--', '--help')
+    entry = json.loads(d.coterie('log', '-n=1', '--json').stdout)[0]
+    eq((entry['tag'], entry['text']), ('-t', 'run -n 3 -- --help'))
+    d.coterie('put', d.mnt / 'file', '--owner', '12', '--owner', ':34', '--mode=0', '--mode', '640')
+    st = (d.mnt / 'file').stat()
+    eq((st.st_uid, st.st_gid, st.st_mode), (12, 34, 0o100640))
+    eq('/file' in d.coterie('history', '--since', '10m', 'ago', d.mnt).stdout, True)
+    eq(d.coterie('history', 'forget', d.mnt, '--since', '1.1', check=False).returncode, 2)
+    d.coterie('rule', '--fix', 'add', 'modes', 'mode', '/file', 'file=0600')
+    eq((d.mnt / 'file').stat().st_mode, 0o100600)
+    eq(d.coterie('lock', '--wait=1s', '--wait', 'x', '--', 'echo', '', '-h').stdout, ' -h\n')

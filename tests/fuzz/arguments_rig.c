@@ -1,0 +1,96 @@
+/* arguments_rig.c: see arguments_rig.h. */
+#include "arguments_rig.h"
+
+static int run(struct cli *cli) {
+        (void)cli;
+        return 0;
+}
+
+static const struct cli_command nested[] = {
+        {.name = "inner", .operands = "[FILE]", .summary = "", .run = run}, {0}};
+
+static const struct cli_command subcommands[] = {
+        {.name = "copy",
+         .operands = "FROM [TO…]",
+         .summary = "",
+         .options = OPTIONS(OPTION("--to PATH", ""), OPTION("--dry-run", "", .alias = "-d"),
+                            OPTION("--since WHEN", "", .ago = true),
+                            OPTION("--order ORDER", "", .fallback = "b", .valid = "a, b")),
+         .run = run},
+        {.name = "lock",
+         .operands = "NAME",
+         .rest = "COMMAND",
+         .summary = "",
+         .options = OPTIONS(OPTION("--wait[=TIME]", "", DURATION(1, 60000, "up to 1min"))),
+         .run = run},
+        {.name = "set",
+         .operands = "KEY VALUE",
+         .summary = "",
+         .syntax = SYNTAX_DASH_WORDS | SYNTAX_EMPTY,
+         .run = run},
+        {.name = "log",
+         .operands = "[WORD…]",
+         .summary = "",
+         .options = OPTIONS(OPTION("--tag TAG", "", .required = true)),
+         .syntax = SYNTAX_OPTIONS_FIRST | SYNTAX_DASH | SYNTAX_NO_DASH_VALUES,
+         .run = run},
+        {.name = "outer", .operands = "[PATH]", .summary = "", .subcommands = nested, .run = run},
+        {0}};
+
+const struct cli_command rig_command = {
+        .name = "rig",
+        .options = OPTIONS(OPTION("-n N", "", POSITIVE_COUNT, .max = 9, .inherited = true)),
+        .subcommands = subcommands};
+
+static bool is_plain_line(const char *text) {
+        for (const char *p = text; *p; p++)
+                if (g_ascii_iscntrl(*p))
+                        return false;
+        return text[0] != '\0';
+}
+
+/* The same call in its canonical form: subcommands, --name=VALUE, "--", operands. */
+static char **rewrite(const struct arguments *a, const GPtrArray *options) {
+        g_autoptr(GStrvBuilder) b = g_strv_builder_new();
+
+        for (size_t i = 1; i < a->depth; i++)
+                g_strv_builder_add(b, a->path[i]->name);
+        for (size_t i = 0; i < options->len; i++) {
+                g_autofree char *name = option_name(options->pdata[i]);
+                for (size_t k = 0; k < arg_count(a, name); k++) {
+                        const char *value = arg_nth(a, name, k);
+                        g_autofree char *word = g_strconcat(name, value[0] ? "=" : "", value, NULL);
+                        g_strv_builder_add(b, word);
+                }
+        }
+        if (!a->command->rest)
+                g_strv_builder_add(b, "--");
+        for (size_t i = 0; i < a->n; i++)
+                g_strv_builder_add(b, a->words[i]);
+        if (a->command->rest)
+                g_strv_builder_add(b, "--");
+        for (size_t i = 0; a->command->rest && a->rest[i]; i++)
+                g_strv_builder_add(b, a->rest[i]);
+        return g_strv_builder_end(b);
+}
+
+bool rig_check(char **argv) {
+        CLEANUP(arguments_done) struct arguments a = {0};
+        CLEANUP(arguments_done) struct arguments again = {0};
+        g_autoptr(GPtrArray) options = g_ptr_array_new();
+        g_auto(GStrv) before = g_strdupv(argv);
+        g_autofree char *error = arguments_parse(&rig_command, argv, &a);
+
+        POST(g_strv_equal((const char *const *)argv, (const char *const *)before));
+        POST(!error || is_plain_line(error));
+        if (error || a.help)
+                return false;
+        POST(a.command->run && g_strv_length(a.words) == a.n && arg_number(&a, "-n") <= 9);
+        command_options(&rig_command, options);
+        g_auto(GStrv) canonical = rewrite(&a, options);
+        g_autofree char *second_error = arguments_parse(&rig_command, canonical, &again);
+        POST(!second_error && !again.help && again.command == a.command);
+        g_auto(GStrv) second = rewrite(&again, options);
+        POST(g_strv_equal((const char *const *)canonical, (const char *const *)second));
+        return true;
+}
