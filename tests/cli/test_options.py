@@ -44,8 +44,8 @@ def two_dashes_end_the_options(t):
     for name, (operands, _) in tables(t).items():
         if '…' in operands or '…]' in operands or name in NOT_RUN:
             continue
-        words = ['-x=1' if name == 'set' else '-x' for w in operands if w[0] != '['] or \
-            ['-x' for _ in operands[:1]]
+        required = len(' '.join(operands).split('[')[0].split())
+        words = ['-x=1' if name == 'set' else '-x'] * (required or len(operands[:1]))
         argv = [*name.split(), *REQUIRED.get(name, []), '--', *words]
         done = coterie(t, *(['lock', 'x', '--', '-x'] if name == 'lock' else argv))
         eq((argv, '; usage: ' in done.stderr), (argv, False), done.stderr)
