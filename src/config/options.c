@@ -337,6 +337,15 @@ static bool take_flag(struct options *o, const char *arg) {
 }
 
 /* --name, --name=value, --name value; *i moves over what was taken. */
+/* Such a word is not taken as a value: the value was probably an unset variable. */
+static bool is_option(const char *arg) {
+        cleanup_free char *name = strndup(arg, strcspn(arg, "="));
+
+        POST(name != NULL);
+        return take_flag(&(struct options){0}, arg) || strcmp(arg, "-o") == 0 || strcmp(arg, "--") == 0 || strcmp(name, "--config") == 0 ||
+               (strncmp(name, "--", 2) == 0 && options_find(name + 2));
+}
+
 static errint_t take_long(struct options *o, int argc, char **argv, int *i, char reason[OPTIONS_REASON]) {
         cleanup_free char *name = xstrdup(argv[*i] + 2);
         char *value = strchr(name, '=');
@@ -350,7 +359,7 @@ static errint_t take_long(struct options *o, int argc, char **argv, int *i, char
         if (!value && info && info->type == OPTION_BOOL) {
                 value = (char *)(uintptr_t) "yes";
         } else if (!value) {
-                if (*i + 1 >= argc)
+                if (*i + 1 >= argc || is_option(argv[*i + 1]))
                         return needs_value(argv[*i], reason);
                 value = argv[++*i];
         }

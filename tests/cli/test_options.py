@@ -45,7 +45,7 @@ def two_dashes_end_the_options(t):
         if '…' in operands or '…]' in operands or name in NOT_RUN:
             continue
         required = len(' '.join(operands).split('[')[0].split())
-        words = ['-x=1' if name == 'set' else '-x'] * (required or len(operands[:1]))
+        words = ['-x=%d' % tried] * (required or len(operands[:1]))  # a file that does not exist
         argv = [*name.split(), *REQUIRED.get(name, []), '--', *words]
         done = coterie(t, *(['lock', 'x', '--', '-x'] if name == 'lock' else argv))
         eq((argv, '; usage: ' in done.stderr), (argv, False), done.stderr)

@@ -84,3 +84,10 @@ int image_fetch_state(const struct cli *cli, struct state *ret, uint64_t *ret_ad
                        ? cli_fail(cli, CTL_FAILED, "the data from the daemon is damaged: %s", fault)
                        : 0;
 }
+
+int image_get_state(const struct cli *cli, const char *from, struct state *ret) {
+        struct image_told told;
+        uint64_t adopted;
+
+        return from ? backup_load_file(cli, from, ret, &adopted, &told) : image_fetch_state(cli, ret, &adopted, &told);
+}

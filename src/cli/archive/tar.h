@@ -18,3 +18,5 @@ struct archive;
 void tar_fault(struct archive *a, const char *otherwise, char *buf, size_t size);
 /* Names are bytes, but libarchive converts them by the locale: selects one in which UTF-8 is written unchanged. */
 void tar_locale(void);
+
+void tar_print_counts(const struct cli *cli, FILE *f, const struct tar_counts *c); /* dump.c */

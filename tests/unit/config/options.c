@@ -126,6 +126,10 @@ START_TEST(refusals) {
         REFUSED("64K to 1G", "--commit-bytes=12x", "/m");
         REFUSED("64K to 1G", "--commit-bytes=99999999999999999999", "/m");
         REFUSED("needs a value", "/m", "--db");
+        REFUSED("needs a value", "/m", "--db", "--standalone");
+        REFUSED("needs a value", "/m", "--db", "--sync-level=none");
+        REFUSED("needs a value", "/m", "--db", "-f");
+        REFUSED("needs a value", "--db", "--", "/m");
         REFUSED("needs a value", "-o", "db", "/m");
         REFUSED("yes or no", "--cache=perhaps", "--db=/d", "/m");
         REFUSED("a group name or number", "--control-group", "no such group", "/m");
