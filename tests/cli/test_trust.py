@@ -58,7 +58,7 @@ def no_command_follows_a_protected_symlink(t: Context) -> None:
                  ['history', directory / 'key'], ['history', 'forget', directory / 'key'],
                  ['show', directory / 'key', '--at', '1s'], ['diff', directory / 'key'],
                  ['revert', directory / 'key', '--to', '1s'], ['rule', 'add', 'r', '--file', file],
-                 ['--run-dir', run_dir, 'status']):
+                 ['cluster', 'join', '--db', dangling], ['--run-dir', run_dir, 'status']):
         refused(d.coterie(*argv, check=False), 1, SAYS)
     for option in ('--config', '--corosync-conf'):
         done = d.coterie('doctor', '--json', option, file, check=False)

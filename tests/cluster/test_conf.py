@@ -1,7 +1,9 @@
 """corosync.conf is checked before it is written, reaches every member, and is never reverted."""
 import fcntl
+import json
 import os
 import re
+import shlex
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -205,6 +207,27 @@ def root_changes_the_file_among_users(c):
     top.chmod(0o755)
 
 
+NEW_NODE = """read -r describe
+echo '{"reply": 1, "name": "node4", "host": "node4", "feature_level_max": 99,' \\
+     '"addresses": ["10.77.0.4"]}'
+read -r check; echo '{"reply": 1}'
+read -r start; printf %s "$start" >/etc/corosync/received
+echo '{"reply": 1, "problem": "it is only a script"}'
+"""
+
+
+def a_new_node_gets_no_users_copy(c):
+    before = path(c, 1).read_text()
+    c.write(1, 'corosync.conf', with_version(before, 50) + '# planted\n')
+    os.chown(c.mnt(1) / 'corosync.conf', 4321, 4321)
+    done = c.coterie(1, '--timeout', 60, 'cluster', 'add', 'node4', '--ssh',
+                     'sh -c ' + shlex.quote(NEW_NODE), check=False)
+    eq('it is only a script' in done.stderr, True, done.stderr)
+    sent = json.loads(path(c, 1, 'received').read_text())['conf']
+    eq((installed(c), 'node4' in sent, 'planted' in sent), ([sent] * 3, True, False))
+    eq(run(c, before, 'apply', DRAFT, '--force').returncode, 0)
+
+
 def absent_nodes_are_named(c):
     c.shutdown(3)
     c.wait_primary((1, 2), 30, synced=2)
@@ -239,4 +262,5 @@ TESTS = [(test, 120) for test in (
     faulty_files_change_nothing, no_node_gets_the_host_name_of_another,
     the_installed_file_is_read_once, applied_everywhere, a_file_in_the_tree_is_no_request,
     newer_files_are_not_reverted, a_failed_reload_is_undone, a_users_copy_does_not_count,
-    root_changes_the_file_among_users, absent_nodes_are_named, a_new_vote_interrupts_no_writer)]
+    root_changes_the_file_among_users, a_new_node_gets_no_users_copy, absent_nodes_are_named,
+    a_new_vote_interrupts_no_writer)]

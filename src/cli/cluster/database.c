@@ -2,6 +2,7 @@
 #include "database.h"
 
 #include "base/io.h"
+#include "base/resolve.h"
 #include "store/cluster_id.h"
 #include "store/files.h"
 
@@ -30,8 +31,11 @@ static char *offline_open(const char *path, bool read_only, struct offline *o) {
                                       .history = true,
                                       .boot_id = "",
                                       .disk = disk_system()};
+        char why[RESOLVE_WHY];
 
         state_init(&o->state);
+        if (resolve_refuses(path, why))
+                return g_strdup(why);
         errint_t error = store_open_sqlite(&config, &o->state, &o->loaded, &o->store);
         if (error == -EBUSY)
                 return g_strdup_printf("%s is in use by a running coteried; stop it first", path);
