@@ -31,6 +31,8 @@ int cli_fail_asking(const struct cli *cli, errint_t error); /* what ctl_connect 
 int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
 /* Asks and parses the body. */
 int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json_t **ret);
+/* Asks for a report, and prints it as JSON or through `print`. */
+int cli_report(const struct cli *cli, const char *request, void (*print)(const json_t *report));
 /* NULL: no daemon answers, or not with JSON. Any thread. */
 json_t *cli_ask_quietly(const struct cli *cli, uint64_t timeout_ms, size_t n, const char *const *words);
 /* These escape what a terminal would act on, which JSON itself does not ask for. */

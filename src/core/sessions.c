@@ -4,6 +4,7 @@
  * Encoded: version u8 = 1, clock varint, count varint; per entry node u32, incarnation u64, highest varint, used varint, results varint;
  * per result: distance of its number below `highest` varint (descending), error svarint, ino varint, offset varint. */
 #include "core/sessions.h"
+#include "base/array.h"
 
 #include <string.h>
 
@@ -177,10 +178,7 @@ static void session_evict(struct sessions *s) {
 }
 
 static struct session *session_insert(struct sessions *s, size_t i, uint32_t node, uint64_t incarnation) {
-        if (s->n == s->cap) {
-                s->cap = s->cap ? 2 * s->cap : 4;
-                s->items = xrealloc(s->items, s->cap * sizeof(*s->items));
-        }
+        ARRAY_GROW(s->items, s->n, s->cap, 4);
         memmove(&s->items[i + 1], &s->items[i], (s->n - i) * sizeof(*s->items));
         s->n++;
         s->items[i] = (struct session){.node = node, .incarnation = incarnation};

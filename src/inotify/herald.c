@@ -12,7 +12,6 @@
 
 #define SCAN_MS        1000u /* between two looks at who watches */
 #define SCAN_SHARE     50u   /* and so many times as long as the last one took */
-#define HUNG_MS        5000u /* a caller that does not answer for so long is ended */
 #define SCAN_HUNG_MS   30000u
 #define RESTART_MS     200u /* between starts of a caller, doubled for each that ends at once */
 #define RESTART_MAX_MS 30000u

@@ -2,6 +2,7 @@
 #include "catchup/share.h"
 #include "member/stall.h"
 #include "member/election.h"
+#include "base/array.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -133,10 +134,7 @@ void repl_free(struct repl *r) {
 
 /* --- effects */
 struct repl_effect *repl_effect(struct repl *r, enum repl_effect_kind kind) {
-        if (r->n_effects == r->cap_effects) {
-                r->cap_effects = r->cap_effects ? 2 * r->cap_effects : 16;
-                r->effects = xrealloc(r->effects, r->cap_effects * sizeof(*r->effects));
-        }
+        ARRAY_GROW(r->effects, r->n_effects, r->cap_effects, 16);
         struct repl_effect *e = &r->effects[r->n_effects++];
         memset(e, 0, sizeof(*e));
         e->kind = kind;
@@ -157,20 +155,14 @@ void *repl_scrap(struct repl *r, size_t n) {
 }
 
 void repl_hold(struct repl *r, struct opbuf *b) {
-        if (r->n_held == r->cap_held) {
-                r->cap_held = r->cap_held ? 2 * r->cap_held : 16;
-                r->held = xrealloc(r->held, r->cap_held * sizeof(struct opbuf *));
-        }
+        ARRAY_GROW(r->held, r->n_held, r->cap_held, 16);
         r->held[r->n_held++] = b;
 }
 
 void repl_free_later(struct repl *r, void *p) {
         if (!p)
                 return;
-        if (r->n_freed == r->cap_freed) {
-                r->cap_freed = r->cap_freed ? 2 * r->cap_freed : 16;
-                r->freed = xrealloc(r->freed, r->cap_freed * sizeof(void *));
-        }
+        ARRAY_GROW(r->freed, r->n_freed, r->cap_freed, 16);
         r->freed[r->n_freed++] = p;
 }
 

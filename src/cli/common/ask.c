@@ -118,6 +118,15 @@ int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json
         return *ret ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's reply is not valid JSON: %s", error.text);
 }
 
+int cli_report(const struct cli *cli, const char *request, void (*print)(const json_t *report)) {
+        json_auto_t *report = NULL;
+        int exit = cli_ask_json(cli, 1, &request, &report);
+
+        if (exit == 0)
+                (cli->json ? cli_print_json : print)(report);
+        return exit;
+}
+
 json_t *cli_ask_quietly(const struct cli *cli, uint64_t timeout_ms, size_t n, const char *const *words) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
         cleanup_fd int fd = -1;

@@ -39,16 +39,7 @@ static void print_locks(const json_t *list) {
 }
 
 static int cli_locks(struct cli *cli) {
-        json_t *list = NULL;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"locks"}, &list);
-        if (exit != 0)
-                return exit;
-        if (cli->json)
-                cli_print_json(list);
-        else
-                print_locks(list);
-        json_decref(list);
-        return 0;
+        return cli_report(cli, "locks", print_locks);
 }
 
 const struct cli_command command_locks = {

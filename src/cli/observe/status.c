@@ -198,12 +198,7 @@ static int cli_members(struct cli *cli) {
 }
 
 static int cli_status(struct cli *cli) {
-        json_auto_t *s = NULL;
-
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
-        if (exit == 0)
-                (cli->json ? cli_print_json : print_status)(s);
-        return exit;
+        return cli_report(cli, "status", print_status);
 }
 
 static int cli_metrics(struct cli *cli) {

@@ -32,16 +32,7 @@ static void print_usage(const json_t *usage) {
 }
 
 static int cli_usage_by_user(struct cli *cli) {
-        json_t *usage = NULL;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"usage"}, &usage);
-        if (exit != 0)
-                return exit;
-        if (cli->json)
-                cli_print_json(usage);
-        else
-                print_usage(usage);
-        json_decref(usage);
-        return 0;
+        return cli_report(cli, "usage", print_usage);
 }
 
 const struct cli_command command_usage = {

@@ -1,6 +1,7 @@
 /* discarded.c: see core/discarded.h. */
 #include "core/discarded.h"
 
+#include "base/array.h"
 #include "core/conflict_record.h"
 
 #include <inttypes.h>
@@ -8,10 +9,7 @@
 #include <string.h>
 
 struct discarded_item *discarded_add(struct discarded *d) {
-        if (d->n == d->cap) {
-                d->cap = d->cap ? 2 * d->cap : 16;
-                d->items = xrealloc(d->items, d->cap * sizeof(*d->items));
-        }
+        ARRAY_GROW(d->items, d->n, d->cap, 16);
         d->items[d->n] = (struct discarded_item){0};
         return &d->items[d->n++];
 }

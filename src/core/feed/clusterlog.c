@@ -1,6 +1,7 @@
 /* clusterlog.c: see core/clusterlog.h. */
 #include "core/clusterlog.h"
 
+#include "base/array.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -168,10 +169,7 @@ void clusterlog_free(struct clusterlog *l) {
 }
 
 static void push(struct clusterlog *l, const struct clusterlog_entry *e, uint64_t name) {
-        if (l->n == l->cap) {
-                l->cap = l->cap ? 2 * l->cap : 16;
-                l->items = xrealloc(l->items, l->cap * sizeof(struct item *));
-        }
+        ARRAY_GROW(l->items, l->n, l->cap, 16);
         struct item *x = xmalloc(sizeof(*x) + e->tag_len + e->text_len);
         x->e = *e;
         x->name = name;

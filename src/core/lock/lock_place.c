@@ -1,5 +1,6 @@
 /* lock_place.c: places and their claims: finding, ordering, counting, digest. */
 #include "lock_internal.h"
+#include "base/array.h"
 
 #include <stdlib.h>
 
@@ -28,10 +29,7 @@ struct place *place_get(struct locks *l, uint64_t ino) {
 }
 
 static void places_insert(struct places *v, size_t at, struct place *p) {
-        if (v->n == v->cap) {
-                v->cap = v->cap ? 2 * v->cap : 8;
-                v->items = xrealloc(v->items, v->cap * sizeof(*v->items));
-        }
+        ARRAY_GROW(v->items, v->n, v->cap, 8);
         memmove(&v->items[at + 1], &v->items[at], (v->n - at) * sizeof(*v->items));
         v->items[at] = p;
         v->n++;
@@ -161,10 +159,7 @@ static void count(struct locks *l, const struct place *p, const struct claim *c,
 }
 
 static void claims_insert(struct claims *v, size_t at, const struct claim *c) {
-        if (v->n == v->cap) {
-                v->cap = v->cap ? 2 * v->cap : 1;
-                v->items = xrealloc(v->items, v->cap * sizeof(*v->items));
-        }
+        ARRAY_GROW(v->items, v->n, v->cap, 1);
         memmove(&v->items[at + 1], &v->items[at], (v->n - at) * sizeof(*v->items));
         v->items[at] = *c;
         v->n++;

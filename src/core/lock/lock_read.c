@@ -6,6 +6,7 @@
  *   v node · u64 incarnation · u64 owner · v seq · s pid · bytes program · s seconds · u32 nanoseconds
  *   [waits: v number] [range: v start · v end - start] */
 #include "lock_internal.h"
+#include "base/array.h"
 
 #define LOCKS_VERSION 1u
 enum { BIT_WRITE = 1, BIT_FLOCK = 2, BIT_LEASE = 4, BIT_WAITS = 8, BIT_POLITE = 16, BIT_ORPHANED = 32, BITS_ALL = 63 };
@@ -151,10 +152,7 @@ static bool add_member(void *ctx, const struct place *p, const struct claim *c) 
         }
         if (low < m->n && owner_of_member(&c->owner, m->items[low].node, m->items[low].incarnation))
                 return true;
-        if (m->n == m->cap) {
-                m->cap = m->cap ? 2 * m->cap : 8;
-                m->items = xrealloc(m->items, m->cap * sizeof(*m->items));
-        }
+        ARRAY_GROW(m->items, m->n, m->cap, 8);
         memmove(&m->items[low + 1], &m->items[low], (m->n - low) * sizeof(*m->items));
         m->items[low] = (struct member_name){c->owner.node, c->owner.incarnation};
         m->n++;

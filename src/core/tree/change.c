@@ -1,5 +1,6 @@
 /* change.c: see core/change.h. Names lie in blocks that never move, so that items may point into them while more are added. */
 #include "core/change.h"
+#include "base/array.h"
 
 #include <string.h>
 
@@ -92,18 +93,12 @@ struct change_set change_set_part(const struct change_set *s, size_t i) {
 }
 
 void change_set_lock(struct change_set *s, const struct lock_event *event) {
-        if (s->n_locks == s->cap_locks_) {
-                s->cap_locks_ = s->cap_locks_ ? 2 * s->cap_locks_ : 4;
-                s->locks = xrealloc(s->locks, s->cap_locks_ * sizeof(struct lock_event));
-        }
+        ARRAY_GROW(s->locks, s->n_locks, s->cap_locks_, 4);
         s->locks[s->n_locks++] = *event;
 }
 
 struct change *change_set_add(struct change_set *s, enum change_kind kind, uint64_t ino) {
-        if (s->n == s->cap_) {
-                s->cap_ = s->cap_ ? 2 * s->cap_ : 8;
-                s->items = xrealloc(s->items, s->cap_ * sizeof(struct change));
-        }
+        ARRAY_GROW(s->items, s->n, s->cap_, 8);
         struct change *c = &s->items[s->n++];
         *c = (struct change){.kind = kind, .ino = ino};
         return c;
@@ -131,10 +126,7 @@ void change_set_name(struct change_set *s, struct change *c, const char *name, s
 }
 
 void change_set_step(struct change_set *s, const struct change_step *step) {
-        if (s->n_steps == s->cap_steps_) {
-                s->cap_steps_ = s->cap_steps_ ? 2 * s->cap_steps_ : 1;
-                s->steps = xrealloc(s->steps, s->cap_steps_ * sizeof(*s->steps));
-        }
+        ARRAY_GROW(s->steps, s->n_steps, s->cap_steps_, 1);
         s->steps[s->n_steps] = *step;
         s->steps[s->n_steps++].path = keep_text(s, step->path, strlen(step->path));
 }

@@ -1,5 +1,6 @@
 /* difference.c: catching up by difference: down the donor's tree of digests to the inodes that differ, then those alone. */
 #include "catchup.h"
+#include "base/array.h"
 
 #include <inttypes.h>
 
@@ -19,10 +20,7 @@ void difference_drop(struct catchup *c, bool own_too) {
 }
 
 static void want(struct catchup *c, enum object_kind kind, uint64_t id, size_t slot) {
-        if (c->n_wants == c->cap_wants) {
-                c->cap_wants = c->cap_wants ? 2 * c->cap_wants : 64;
-                c->wants = xrealloc(c->wants, c->cap_wants * sizeof(*c->wants));
-        }
+        ARRAY_GROW(c->wants, c->n_wants, c->cap_wants, 64);
         c->wants[c->n_wants++] = (struct want){.kind = kind, .id = id, .slot = slot};
 }
 

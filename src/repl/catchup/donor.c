@@ -4,6 +4,7 @@
  * Proving and freezing take as long as log and tree are large. They are done in portions, between which operations have their turn. After
  * each an empty GIVE tells the newcomer that it is not forgotten; the next one follows when that has come round. */
 #include "transfer.h"
+#include "base/array.h"
 
 #include <inttypes.h>
 
@@ -234,10 +235,7 @@ void donor_log_part(struct repl *r, const struct repl_event *ev) {
         } else if (t->stage == STAGE_PROVING) {
                 prove(t, ev);
         } else if (ev->log_part.pos.seq == t->next_seq) {
-                if (t->n_ops == t->cap_ops) {
-                        t->cap_ops = t->cap_ops ? 2 * t->cap_ops : 64;
-                        t->ops = xrealloc(t->ops, t->cap_ops * sizeof(*t->ops));
-                }
+                ARRAY_GROW(t->ops, t->n_ops, t->cap_ops, 64);
                 struct opbuf *b = opbuf_new(ev->log_part.head, ev->log_part.head_len, ev->log_part.payload, ev->log_part.payload_len);
                 t->ops[t->n_ops++] = (struct given_op){ev->log_part.pos.seq, ev->log_part.pos.epoch, b};
                 t->next_seq++;

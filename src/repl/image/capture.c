@@ -1,6 +1,7 @@
 /* capture.c: a frozen position of the state: a record per inode, their digests in a tree over ranges of inode numbers; and a state from
  * such a capture. */
 #include "catchup/transfer.h"
+#include "base/array.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -98,10 +99,7 @@ errint_t record_decode(const uint8_t *p, size_t n, struct record *ret) {
 
 /* --- putting together */
 size_t capture_add(struct capture *c, const struct capture_inode *inode) {
-        if (c->n_inodes == c->cap_inodes) {
-                c->cap_inodes = c->cap_inodes ? 2 * c->cap_inodes : 64;
-                c->inodes = xrealloc(c->inodes, c->cap_inodes * sizeof(*c->inodes));
-        }
+        ARRAY_GROW(c->inodes, c->n_inodes, c->cap_inodes, 64);
         c->inodes[c->n_inodes] = *inode;
         return c->n_inodes++;
 }

@@ -3,6 +3,7 @@
  * lowest. The time of a lease is counted on each member from where it applied the operation that took or kept the lease: later than where
  * its holder began to count, who sent that. An eighth is added, for clocks that run at different paces. */
 #include "machine.h"
+#include "base/array.h"
 
 #include <inttypes.h>
 
@@ -66,10 +67,7 @@ static bool hear(void *ctx, const struct lock_info *info) {
                 if (r->heard[i].token == info->seq)
                         h = &r->heard[i];
         if (!h) {
-                if (r->n_heard == r->cap_heard) {
-                        r->cap_heard = r->cap_heard ? 2 * r->cap_heard : 8;
-                        r->heard = xrealloc(r->heard, r->cap_heard * sizeof(*r->heard));
-                }
+                ARRAY_GROW(r->heard, r->n_heard, r->cap_heard, 8);
                 h = &r->heard[r->n_heard++];
                 *h = (struct heard){.token = info->seq};
         }

@@ -3,6 +3,7 @@
 #include "machine.h"
 
 #include "core/op_traits.h"
+#include "base/array.h"
 #include <inttypes.h>
 
 /* --- operations as they travel */
@@ -158,10 +159,7 @@ void order_queue(struct op_queue *q, uint64_t seq, uint64_t epoch, struct opbuf 
                 q->n -= q->at;
                 q->at = 0;
         }
-        if (q->n == q->cap) {
-                q->cap = q->cap ? 2 * q->cap : 64;
-                q->items = xrealloc(q->items, q->cap * sizeof(*q->items));
-        }
+        ARRAY_GROW(q->items, q->n, q->cap, 64);
         q->items[q->n++] = (struct late_op){.seq = seq, .epoch = epoch, .op = op};
         q->bytes += op->len;
 }

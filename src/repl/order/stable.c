@@ -1,6 +1,7 @@
 /* stable.c: what is applied, written, on the medium and clear of the kernel's caches here; what every member of S has acknowledged, with
  * the same digest; barriers. */
 #include "member/election.h"
+#include "base/array.h"
 
 #include <inttypes.h>
 
@@ -277,10 +278,7 @@ void stable_foreign_barrier(struct repl *r, uint64_t seq) {
 }
 
 void stable_request_barrier(struct repl *r, uint64_t token) {
-        if (r->n_barriers == r->cap_barriers) {
-                r->cap_barriers = r->cap_barriers ? 2 * r->cap_barriers : 8;
-                r->barriers = xrealloc(r->barriers, r->cap_barriers * sizeof(*r->barriers));
-        }
+        ARRAY_GROW(r->barriers, r->n_barriers, r->cap_barriers, 8);
         uint64_t seq = r->state->pos.seq;
         r->barriers[r->n_barriers++] = (struct barrier){.token = token, .seq = seq, .since_ms = r->now};
         if (repl_phase(r) != PHASE_ACTIVE)

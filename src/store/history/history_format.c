@@ -3,6 +3,7 @@
 
 #include <fnmatch.h>
 
+#include "base/array.h"
 #include "core/temp_names.h"
 
 #define FORMAT_VERSION 1u
@@ -313,10 +314,7 @@ void history_block_done(struct history_block *b) {
 }
 
 static void push_item(struct history_block *b, struct history_item item) {
-        if (b->n == b->cap) {
-                b->cap = MAX_OF(2 * b->cap, (size_t)64);
-                b->items = xrealloc(b->items, b->cap * sizeof(*b->items));
-        }
+        ARRAY_GROW(b->items, b->n, b->cap, 64);
         b->items[b->n++] = item;
 }
 

@@ -1,5 +1,6 @@
 /* home.c: see home.h. The transaction of a checkpoint: statements prepared once, for the life of the connection. */
 #include "home_private.h"
+#include "base/array.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -296,10 +297,7 @@ static errint_t log_stale(struct home *h, const uint64_t *live, size_t n, uint64
                         at++;
                 if (at < n && live[at] == seq)
                         continue;
-                if (stale == cap) {
-                        cap = cap ? 2 * cap : 64;
-                        *ret = xrealloc(*ret, cap * sizeof(**ret));
-                }
+                ARRAY_GROW(*ret, stale, cap, 64);
                 (*ret)[stale++] = seq;
         }
         errint_t r = home_error(h, code);

@@ -1,6 +1,7 @@
 /* home_content.c: contents put together from pieces. Three statements run beside each other in the order of inodes, so that a whole tree
  * is loaded in one pass over each table. */
 #include "home_private.h"
+#include "base/array.h"
 
 #include <string.h>
 
@@ -73,10 +74,7 @@ static errint_t read_extents(struct content_reader *r, uint64_t ino, uint64_t se
                 if ((uint64_t)sqlite3_column_int64(c->st, 1) == seq) {
                         if (n != r->n_list || n >= OPLOG_EXTENTS_MAX || length > UINT32_MAX)
                                 return -EBADMSG;
-                        if (r->n_list == r->cap_list) {
-                                r->cap_list = r->cap_list ? 2 * r->cap_list : 16;
-                                r->list = xrealloc(r->list, r->cap_list * sizeof(*r->list));
-                        }
+                        ARRAY_GROW(r->list, r->n_list, r->cap_list, 16);
                         r->list[r->n_list++] = (struct oplog_extent){(uint64_t)sqlite3_column_int64(c->st, 3), (uint32_t)length};
                 }
                 errint_t e = cursor_next(r->h, c);

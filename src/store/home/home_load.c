@@ -2,6 +2,7 @@
  * a second pass. A file whose content is damaged keeps its name and loses its permissions and its content: what cannot be vouched for is
  * not served. */
 #include "home_load.h"
+#include "base/array.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -54,10 +55,7 @@ struct inode_pass {
 };
 
 static void remember_bad(struct home_loader *l, uint64_t ino, const char *why) {
-        if (l->n_bad == l->cap_bad) {
-                l->cap_bad = l->cap_bad ? 2 * l->cap_bad : 16;
-                l->bad = xrealloc(l->bad, l->cap_bad * sizeof(*l->bad));
-        }
+        ARRAY_GROW(l->bad, l->n_bad, l->cap_bad, 16);
         l->bad[l->n_bad++] = (struct bad_content){ino, why};
 }
 

@@ -67,8 +67,6 @@ struct pragma {
         const char *name, *value, *read_back;
         bool when_fresh; /* part of the file: counts only before the first page is written */
 };
-#define TEXT_OF_(x) #x
-#define TEXT_OF(x)  TEXT_OF_(x)
 static_assert(HOME_PAGE_SIZE == 2048u, "as in the table below");
 static const struct pragma pragmas[] = {
         {"page_size", "2048", "2048", true},
