@@ -62,17 +62,19 @@ static int run_setup(struct cli *cli) {
         return strcmp(a->command->name, "add") == 0 ? cluster_add(cli) : cluster_create(cli);
 }
 
-#define SETUP_OPTIONS \
-        OPTION("--address IP", "the node's address, if it has several; once per link"), \
-        OPTION("--name NAME", "the node's name, instead of its host name"), OPTION("--dry-run", "check, and show what would be done")
+#define SETUP_OPTIONS                                                                                                                      \
+        OPTION("--address IP", "the node's address, if it has several; once per link"),                                                    \
+                OPTION("--name NAME", "the node's name, instead of its host name"),                                                        \
+                OPTION("--dry-run", "check, and show what would be done")
 
 static const struct cli_command conf_subcommands[] = {
-        {.name = "apply", .operands = "[FILE]", .summary = "check a corosync.conf, install it on all members and reload it; by default the newest one",
-         .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
-                            OPTION("--force", "even if the file is older, or the members lose their quorum")), .run = cluster_conf_apply},
-        {.name = "put", .operands = "FILE", .summary = "the same step by step: put it into the tree, then", .run = cluster_conf_put},
-        {.name = "install", .summary = "install it, on each node, then", .run = cluster_conf_install},
-        {.name = "reload", .summary = "reload it, on one", .run = cluster_conf_reload},
+        SUBCOMMAND("apply", "[FILE]", cluster_conf_apply,
+                   "check a corosync.conf, install it on all members and reload it; by default the newest one",
+                   .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
+                                      OPTION("--force", "even if the file is older, or the members lose their quorum"))),
+        SUBCOMMAND("put", "FILE", cluster_conf_put, "the same step by step: put it into the tree, then"),
+        SUBCOMMAND("install", NULL, cluster_conf_install, "install it, on each node, then"),
+        SUBCOMMAND("reload", NULL, cluster_conf_reload, "reload it, on one"),
         {0},
 };
 
@@ -85,21 +87,27 @@ const struct cli_command command_cluster = {
                     "coterie cluster init --db /var/lib/coterie/tree.db\n"
                     "coterie cluster join --db /var/lib/coterie/tree.db",
         .subcommands = SUBCOMMANDS(
-                {.name = "create", .operands = "NAME", .summary = "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",
-                 .options = OPTIONS(SETUP_OPTIONS), .run = run_setup},
-                {.name = "add", .operands = "HOST", .summary = "add a machine that has the packages, over ssh; HOST may be USER@HOST",
-                 .options = OPTIONS(SETUP_OPTIONS,
-                                    OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh")), .run = run_setup},
+                SUBCOMMAND(
+                        "create", "NAME", run_setup,
+                        "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",
+                        .options = OPTIONS(SETUP_OPTIONS)),
+                SUBCOMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
+                           .options =
+                                   OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"))),
                 {.name = "enroll", .run = cluster_enroll},
-                {.name = "leave", .summary = "stop this node's daemon, unless the others would lose their quorum",
-                 .options = OPTIONS(OPTION("--force", "even if they would")), .run = cluster_leave},
-                {.name = "remove", .operands = "NODE", .summary = "remove a node (id or name) from corosync.conf; then run conf apply", .run = cluster_remove},
-                {.name = "rename", .operands = "NODE NAME", .summary = "rename a node in corosync.conf; then run conf apply", .run = cluster_rename},
+                SUBCOMMAND("leave", NULL, cluster_leave, "stop this node's daemon, unless the others would lose their quorum",
+                           .options = OPTIONS(OPTION("--force", "even if they would"))),
+                SUBCOMMAND("remove", "NODE", cluster_remove, "remove a node (id or name) from corosync.conf; then run conf apply"),
+                SUBCOMMAND("rename", "NODE NAME", cluster_rename, "rename a node in corosync.conf; then run conf apply"),
                 {.name = "conf", .summary = "distribute corosync.conf", .subcommands = conf_subcommands},
-                {.name = "upgrade", .summary = "raise the feature level once all nodes support it; this cannot be undone", .run = cluster_upgrade},
-                {.name = "force-quorum", .summary = "make this node writable without the nodes that it waits for; switch those off first", .run = cluster_force_quorum},
-                {.name = "init", .operands = "[NAME]", .summary = "without systemd: make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
-                 .options = OPTIONS(OPTION("--db FILE", "the same for a database that is not in use; one that was used standalone needs no init")), .syntax = SYNTAX_EMPTY, .run = run_init},
-                {.name = "join", .summary = "without systemd: check that a database is empty, or create an empty one",
-                 .options = OPTIONS(OPTION("--db FILE", "the database", .required = true)), .run = run_join}),
+                SUBCOMMAND("upgrade", NULL, cluster_upgrade, "raise the feature level once all nodes support it; this cannot be undone"),
+                SUBCOMMAND("force-quorum", NULL, cluster_force_quorum,
+                           "make this node writable without the nodes that it waits for; switch those off first"),
+                SUBCOMMAND("init", "[NAME]", run_init,
+                           "without systemd: make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
+                           .options = OPTIONS(OPTION(
+                                   "--db FILE", "the same for a database that is not in use; one that was used standalone needs no init")),
+                           .syntax = SYNTAX_EMPTY),
+                SUBCOMMAND("join", NULL, run_join, "without systemd: check that a database is empty, or create an empty one",
+                           .options = OPTIONS(OPTION("--db FILE", "the database", .required = true)))),
 };

@@ -67,8 +67,8 @@ const struct cli_command command_node = {
                     "coterie node get self role",
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
-                {.name = "set", .operands = "KEY VALUE", .summary = "publish a value on this node", .run = change},
-                {.name = "unset", .operands = "KEY", .summary = "remove it", .run = change},
-                {.name = "get", .operands = "[NODE [KEY]]", .summary = "show the values of all nodes, or of one", .run = get}),
+                SUBCOMMAND("set", "KEY VALUE", change, "publish a value on this node"),
+                SUBCOMMAND("unset", "KEY", change, "remove it"),
+                SUBCOMMAND("get", "[NODE [KEY]]", get, "show the values of all nodes, or of one")),
         .syntax = SYNTAX_DASH_WORDS | SYNTAX_EMPTY,
 };

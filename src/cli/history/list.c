@@ -338,11 +338,8 @@ const struct cli_command command_history = {
                     "coterie history forget /mnt/coterie/app/password",
         .options = OPTIONS(OPTION("--since WHEN", "only later changes", .ago = true),
                            OPTION_NO_FOLLOW, OPTION_JSON),
-        .subcommands = SUBCOMMANDS(
-                {.name = "forget",
-                 .operands = "PATH",
-                 .summary =
-                         "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
-                 .run = cli_history}),
+        .subcommands = SUBCOMMANDS(SUBCOMMAND(
+                "forget", "PATH", cli_history,
+                "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first")),
         .run = cli_history,
 };

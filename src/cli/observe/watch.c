@@ -315,9 +315,10 @@ const struct cli_command command_watch = {
         .examples = "coterie watch /mnt/coterie/app\n"
                     "coterie watch --since 3.1042 --json | jq -r .path\n"
                     "coterie watch /haproxy --exec 'systemctl reload haproxy'",
-        .options = OPTIONS(OPTION("--since POSITION", "begin after this position (EPOCH.SEQUENCE, from an earlier line) instead of now"),
-                           OPTION("--exec COMMAND", "run COMMAND in a shell for each line, one at a time, with COTERIE_PATH, COTERIE_KIND, COTERIE_POSITION and others set"),
-                           OPTION("--count N", "exit after N lines", POSITIVE_COUNT),
-                           OPTION_JSON_LINES),
+        .options = OPTIONS(
+                OPTION("--since POSITION", "begin after this position (EPOCH.SEQUENCE, from an earlier line) instead of now"),
+                OPTION("--exec COMMAND",
+                       "run COMMAND in a shell for each line, one at a time, with COTERIE_PATH, COTERIE_KIND, COTERIE_POSITION and others set"),
+                OPTION("--count N", "exit after N lines", POSITIVE_COUNT), OPTION_JSON_LINES),
         .run = cli_watch,
 };

@@ -147,7 +147,7 @@ const struct cli_command command_completion = {
         .examples = "source <(coterie completion bash)\n"
                     "coterie completion fish > coterie.fish",
         .subcommands = SUBCOMMANDS(
-                {.name = "bash", .summary = "for bash", .run = bash},
-                {.name = "zsh", .summary = "for zsh", .run = zsh},
-                {.name = "fish", .summary = "for fish", .run = fish}),
+                SUBCOMMAND("bash", NULL, bash, "for bash"),
+                SUBCOMMAND("zsh", NULL, zsh, "for zsh"),
+                SUBCOMMAND("fish", NULL, fish, "for fish")),
 };

@@ -247,14 +247,11 @@ const struct cli_command command_export = {
                 "written.",
         .examples = "coterie export pmxcfs exported.db",
         .options = OPTIONS(OPTION_JSON),
-        .subcommands = SUBCOMMANDS(
-                {.name = "pmxcfs",
-                 .operands = "FILE",
-                 .summary = "write FILE",
-                 .options = OPTIONS(
-                         OPTION("--from BACKUP",
-                                "export a file made by coterie backup instead of the running daemon's tree"),
-                         OPTION("--reset-modes",
-                                "accept that pmxcfs shows its own owners and modes, and drops ACLs")),
-                 .run = cli_export}),
+        .subcommands = SUBCOMMANDS(SUBCOMMAND(
+                "pmxcfs", "FILE", cli_export, "write FILE",
+                .options = OPTIONS(
+                        OPTION("--from BACKUP",
+                               "export a file made by coterie backup instead of the running daemon's tree"),
+                        OPTION("--reset-modes",
+                               "accept that pmxcfs shows its own owners and modes, and drops ACLs")))),
 };

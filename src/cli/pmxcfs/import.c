@@ -69,13 +69,10 @@ const struct cli_command command_import = {
                 "no cluster, as after restore.",
         .examples = "coterie import pmxcfs config.db --db /var/lib/coterie/tree.db",
         .options = OPTIONS(OPTION_JSON),
-        .subcommands = SUBCOMMANDS(
-                {.name = "pmxcfs",
-                 .operands = "FILE",
-                 .summary = "convert FILE",
-                 .options = OPTIONS(
-                         OPTION("--db DATABASE", "the database to create", .required = true),
-                         OPTION("--no-rules",
-                                "leave out the path rule named pmxcfs, which keeps enforcing its modes, guest ids and locks")),
-                 .run = cli_import}),
+        .subcommands = SUBCOMMANDS(SUBCOMMAND(
+                "pmxcfs", "FILE", cli_import, "convert FILE",
+                .options = OPTIONS(
+                        OPTION("--db DATABASE", "the database to create", .required = true),
+                        OPTION("--no-rules",
+                               "leave out the path rule named pmxcfs, which keeps enforcing its modes, guest ids and locks")))),
 };

@@ -259,21 +259,18 @@ const struct cli_command command_rule = {
                     "coterie rule remove ids",
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
-                {.name = "add",
-                 .operands = "NAME [KIND PATTERN…]",
-                 .summary = "add a rule",
-                 .options = OPTIONS(
-                         OPTION("--file FILE",
-                                "read the rule's lines from FILE (- for standard input); they take effect together"),
-                         OPTION("--replace", "replace a rule of this name"),
-                         OPTION("--fix", "correct wrong owners and modes instead of refusing")),
-                 .syntax = SYNTAX_EMPTY,
-                 .run = add},
-                {.name = "list", .summary = "list the rules", .run = list},
-                {.name = "remove",
-                 .operands = "NAME",
-                 .summary = "remove a rule",
-                 .options = OPTIONS(
-                         OPTION("--fix", "correct wrong owners and modes instead of refusing")),
-                 .run = remove_rule}),
+                SUBCOMMAND(
+                        "add", "NAME [KIND PATTERN…]", add, "add a rule",
+                        .options = OPTIONS(
+                                OPTION("--file FILE",
+                                       "read the rule's lines from FILE (- for standard input); they take effect together"),
+                                OPTION("--replace", "replace a rule of this name"),
+                                OPTION("--fix",
+                                       "correct wrong owners and modes instead of refusing")),
+                        .syntax = SYNTAX_EMPTY),
+                SUBCOMMAND("list", NULL, list, "list the rules"),
+                SUBCOMMAND(
+                        "remove", "NAME", remove_rule, "remove a rule",
+                        .options = OPTIONS(OPTION(
+                                "--fix", "correct wrong owners and modes instead of refusing")))),
 };
