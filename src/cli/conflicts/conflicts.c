@@ -366,5 +366,6 @@ const struct cli_command command_conflicts = {
                 SUBCOMMAND("forget", "NODE", cli_conflicts,
                            "end the alarm about a node that is gone for good; NODE is its id",
                            .id = FORGET)),
+        .syntax = SYNTAX_EMPTY, /* an empty word matches no record */
         .run = cli_conflicts,
 };
