@@ -1,6 +1,7 @@
 /* cluster.c: being one of several: who may found a cluster, and what status tells of it. */
 #include "admin/cluster.h"
 
+#include "base/env.h"
 #include "base/log.h"
 #include "store/conflict_dir.h"
 #include <stdio.h>
@@ -112,6 +113,6 @@ void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
                               info.connected ? ": set cluster_name in corosync.conf, or give that name" : "");
                 return;
         }
-        cluster_id_make(id);
+        env_random_bytes(id, CLUSTER_ID_SIZE);
         engine_found(cluster->engine, id, init_done, c);
 }

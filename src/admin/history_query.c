@@ -2,8 +2,8 @@
 #include "history_query.h"
 
 #include "base/log.h"
-#include "base/moment.h"
 #include "base/utc.h"
+#include "base/when.h"
 #include "core/feed.h"
 #include "ctl/history_protocol.h"
 

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/utc.h"
 #include "base/waker.h"
+#include <glib.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -488,14 +489,6 @@ void lease_server_moved(struct lease_server *s) {
 
 /* --- the command */
 
-static bool milliseconds(const char *text, uint64_t max, uint64_t *ret) {
-        char *end;
-
-        errno = 0;
-        *ret = strtoull(text, &end, 10);
-        return errno == 0 && text[0] >= '0' && text[0] <= '9' && *end == '\0' && *ret <= max;
-}
-
 /* A place for one more. */
 static bool reserve(struct lease_server *s) {
         (void)pthread_mutex_lock(&s->lock);
@@ -514,8 +507,8 @@ void lease_command(struct lease_server *s, struct ctl_call *c) {
                 ctl_call_fail(c, CTL_USAGE, "a lease name must be 1 to %u bytes long, contain no slash, and not be \".\" or \"..\"", LIMIT_NAME);
                 return;
         }
-        if (!milliseconds(ctl_call_word(c, 1), LEASE_TTL_MAX_MS, &ttl_ms) || ttl_ms < LEASE_TTL_MIN_MS ||
-            (!forever && !milliseconds(wait, LIMIT_LEASE_TTL_MS, &wait_ms))) {
+        if (!g_ascii_string_to_unsigned(ctl_call_word(c, 1), 10, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS, &ttl_ms, NULL) ||
+            (!forever && !g_ascii_string_to_unsigned(wait, 10, 0, LIMIT_LEASE_TTL_MS, &wait_ms, NULL))) {
                 ctl_call_fail(c, CTL_USAGE, "usage: lease NAME TTL_MS forever|WAIT_MS; the time to live is 1 s to 24 h");
                 return;
         }

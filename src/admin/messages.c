@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "base/utc.h"
+#include <glib.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <pthread.h>
@@ -279,10 +280,7 @@ static json_t *entry_object(struct messages *m, const struct clusterlog_entry *e
 }
 
 static bool number(const char *text, uint64_t *ret) {
-        char *end;
-        errno = 0;
-        *ret = strtoull(text, &end, 10);
-        return errno == 0 && text[0] >= '0' && text[0] <= '9' && *end == '\0';
+        return g_ascii_string_to_unsigned(text, 10, 0, UINT64_MAX, ret, NULL);
 }
 
 static void read_command(struct messages *m, struct ctl_call *c) {

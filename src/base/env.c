@@ -1,7 +1,7 @@
 /* env.c: the real clocks and the real random numbers. For programs; pure layers get both inside events. */
 #include "base/env.h"
 #include <sys/random.h>
-#include <time.h>
+#include <unistd.h>
 
 static uint64_t system_monotonic_ns(void *ctx) {
         (void)ctx;
@@ -20,14 +20,15 @@ static void system_realtime(void *ctx, int64_t *ret_sec, uint32_t *ret_nsec) {
         *ret_nsec = (uint32_t)ts.tv_nsec;
 }
 
+void env_random_bytes(void *p, size_t n) {
+        ssize_t got = TEMP_FAILURE_RETRY(getrandom(p, n, 0));
+        POST(got == (ssize_t)n); /* up to 256 bytes come whole */
+}
+
 static uint64_t system_random64(void *ctx) {
         (void)ctx;
         uint64_t v;
-        ssize_t n;
-        do {
-                n = getrandom(&v, sizeof(v), 0);
-        } while (n < 0 && errno == EINTR);
-        POST(n == (ssize_t)sizeof(v)); /* up to 256 bytes come whole */
+        env_random_bytes(&v, sizeof(v));
         return v;
 }
 
@@ -38,4 +39,12 @@ const struct env *env_system(void) {
                 .random64 = system_random64,
         };
         return &system;
+}
+
+void env_cond_init(pthread_cond_t *cond) {
+        pthread_condattr_t attr;
+        (void)pthread_condattr_init(&attr); /* none of these can fail with these arguments */
+        (void)pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+        (void)pthread_cond_init(cond, &attr);
+        (void)pthread_condattr_destroy(&attr);
 }

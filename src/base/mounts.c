@@ -59,3 +59,11 @@ errint_t mounts_find_id(uint64_t id, struct mount_entry *ret) {
 errint_t mounts_find_device(dev_t device, struct mount_entry *ret) {
         return find(has_device, &device, ret);
 }
+
+bool mounts_has_option(const char *options, const char *name) {
+        size_t n = strlen(name);
+        for (const char *p = options; (p = strstr(p, name)); p += n)
+                if ((p == options || p[-1] == ',') && (p[n] == '\0' || p[n] == ','))
+                        return true;
+        return false;
+}

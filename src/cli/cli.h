@@ -29,6 +29,9 @@ int cli_bad_value(const struct cli *cli, const char *option, const char *value, 
 int cli_fail_asking(const struct cli *cli, errint_t error); /* what ctl_connect or ctl_ask returned */
 /* Asks the daemon; 0 with the answer, or the exit code after the line was printed. */
 int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
+/* The same, but a refusal by the daemon is left to the caller. */
+int cli_request(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
+int cli_mountpoint(const struct cli *cli, char **ret); /* free it, also after a failure */
 /* Asks and parses the body. */
 int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json_t **ret);
 /* Asks for a report, and prints it as JSON or through `print`. */
@@ -36,8 +39,8 @@ int cli_report(const struct cli *cli, const char *request, void (*print)(const j
 /* NULL: no daemon answers, or not with JSON. Any thread. */
 json_t *cli_ask_quietly(const struct cli *cli, uint64_t timeout_ms, size_t n, const char *const *words);
 /* These escape what a terminal would act on, which JSON itself does not ask for. */
-void cli_print_json(const json_t *j);
-void cli_dump_json(const json_t *j, FILE *f, size_t flags);
+void cli_dump_json(const json_t *j, FILE *f, size_t flags); /* with a newline */
+#define cli_print_json(j) cli_dump_json(j, stdout, JSON_INDENT(2))
 const char *cli_text(const json_t *o, const char *key); /* "" if it has none */
 uint64_t cli_number(const json_t *o, const char *key);  /* 0 likewise */
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */

@@ -37,10 +37,7 @@ static int version(struct cli *cli) {
         return 0;
 }
 
-const struct cli_command command_version = {
-        .name = "version",
-        .summary = "print the version",
+const struct cli_command command_version = COMMAND(
+        "version", NULL, version, "print the version",
         .examples = "coterie version",
-        .options = OPTIONS(OPTION_JSON),
-        .run = version,
-};
+        .options = OPTIONS(OPTION_JSON));

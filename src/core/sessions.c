@@ -293,15 +293,3 @@ errint_t sessions_decode_from(struct dec *d, struct sessions **ret) {
         *ret = steal_pointer(&s);
         return 0;
 }
-
-errint_t sessions_decode(const void *p, size_t n, struct sessions **ret) {
-        CLEANUP(sessions_freep) struct sessions *s = NULL;
-        struct dec d;
-        dec_init(&d, p, n);
-        errint_t r = sessions_decode_from(&d, &s);
-        if (r == 0)
-                r = dec_finish(&d);
-        if (r == 0)
-                *ret = steal_pointer(&s);
-        return r;
-}

@@ -493,10 +493,6 @@ errint_t ctl_server_try(const char *path) {
         return error < 0 ? error : unlink(path) < 0 ? -errno : 0;
 }
 
-errint_t ctl_server_start(const struct ctl_server_config *config, struct ctl_server **ret) {
-        return ctl_server_adopt(config, -1, ret);
-}
-
 errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, struct ctl_server **ret) {
         struct ctl_server *s = NEW(struct ctl_server);
         errint_t error;

@@ -1,6 +1,7 @@
 /* daemon.c: a whole coteried: putting the parts together and taking them apart. */
 #include "wiring.h"
 
+#include "base/env.h"
 #include "base/io.h"
 #include "base/log.h"
 #include "base/resolve.h"
@@ -11,7 +12,6 @@
 #include "guardian/crash.h"
 #include "logging.h"
 #include "mountpoint.h"
-#include "new_files.h"
 #include "rundir.h"
 #include "service.h"
 #include "store/files.h"
@@ -92,7 +92,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
         struct state *state = shared_state_write(d->state);
 
         read_boot_id(boot_id, sizeof(boot_id));
-        d->new_files = new_files_find(o->db.text);
+        d->new_files = store_files_absent(o->db.text);
         errint_t error = store_open_sqlite(&config, state, &d->loaded, &d->store);
         if (!d->feed_begun)
                 feed_begin(d->feed, state->pos);
@@ -119,7 +119,7 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
 static void next_cluster_id(uint8_t id[CLUSTER_ID_SIZE], const uint8_t before[CLUSTER_ID_SIZE]) {
         const size_t counted = CLUSTER_ID_SIZE / 2;
 
-        cluster_id_make(id);
+        env_random_bytes(id, CLUSTER_ID_SIZE);
         memcpy(id, before, counted);
         for (size_t i = counted; i-- > 0 && ++id[i] == 0;)
                 ;
@@ -138,7 +138,7 @@ static errint_t found_cluster(struct daemon *d, struct fault *f) {
         if (has_one)
                 next_cluster_id(id, d->loaded.cluster_id);
         else
-                cluster_id_make(id);
+                env_random_bytes(id, CLUSTER_ID_SIZE);
         errint_t error = d->store->ops->set_cluster_id(d->store, id);
         if (error == 0) {
                 memcpy(d->loaded.cluster_id, id, sizeof(id));
@@ -593,7 +593,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         if (d->store)
                 d->store->ops->close(d->store);
         if (failed)
-                new_files_remove(d->options->db.text, d->new_files);
+                store_files_remove(d->options->db.text, d->new_files);
         if (failed)
                 logging_discard();
         shared_state_free(d->state);

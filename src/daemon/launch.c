@@ -85,7 +85,6 @@ struct launch {
 
 static void init(struct daemon *d, const struct launch *l) {
         struct options *o = l->options;
-        pthread_condattr_t attr;
 
         *d = (struct daemon){.options = o,
                              .origin = &l->origin,
@@ -100,10 +99,7 @@ static void init(struct daemon *d, const struct launch *l) {
         d->feed = feed_new(o->feed_size.number, d->metrics);
         (void)waker_open(&d->wake); /* -1, which poll(2) passes over, where there is none */
         (void)pthread_mutex_init(&d->lock, NULL);
-        (void)pthread_condattr_init(&attr);
-        (void)pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-        (void)pthread_cond_init(&d->changed, &attr);
-        (void)pthread_condattr_destroy(&attr);
+        env_cond_init(&d->changed);
 }
 
 static void done(struct daemon *d) {

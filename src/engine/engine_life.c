@@ -1,13 +1,13 @@
 /* engine_life.c: an engine from making to freeing; status. */
 #include "engine_internal.h"
 
+#include "base/env.h"
 #include "base/log.h"
 #include <stdio.h>
 #include <string.h>
 
 struct engine *engine_new(const struct engine_config *config) {
         struct engine *e = NEW(struct engine);
-        pthread_condattr_t attr;
 
         e->config = *config;
         e->node = config->repl.node;
@@ -20,12 +20,9 @@ struct engine *engine_new(const struct engine_config *config) {
         e->jobs_tail = &e->jobs;
         (void)pthread_mutex_init(&e->lock, NULL);
         (void)pthread_mutex_init(&e->repl_lock, NULL);
-        (void)pthread_condattr_init(&attr);
-        (void)pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-        (void)pthread_cond_init(&e->engine_cond, &attr);
-        (void)pthread_cond_init(&e->store_cond, &attr);
-        (void)pthread_cond_init(&e->quiet_cond, &attr);
-        (void)pthread_condattr_destroy(&attr);
+        env_cond_init(&e->engine_cond);
+        env_cond_init(&e->store_cond);
+        env_cond_init(&e->quiet_cond);
         e->requests = g_hash_table_new(g_int64_hash, g_int64_equal);
         enc_init(&e->head, OP_HEAD_MAX);
         if (config->read_only_reason) {
@@ -287,4 +284,9 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         ret->written_seq = atomic_load(&e->written_seq);
         ret->in_flight = atomic_load(&e->in_flight);
         ret->unsent = atomic_load(&e->unsent_n);
+}
+
+struct repl_continuation engine_continuation(const struct engine *e) {
+        PRE(!e->started);
+        return repl_continuation(e->repl);
 }

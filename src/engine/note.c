@@ -3,14 +3,12 @@
 
 #include "base/log.h"
 #include <fcntl.h>
-#include <stdio.h>
+#include <glib.h>
 #include <unistd.h>
 
 static int note_open(const char *db, int flags) {
-        size_t size = strlen(db) + sizeof(NOTE_SUFFIX);
-        cleanup_free char *path = xmalloc(size);
+        g_autofree char *path = g_strconcat(db, NOTE_SUFFIX, NULL);
 
-        (void)snprintf(path, size, "%s" NOTE_SUFFIX, db);
         return open(path, flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
 }
 

@@ -19,11 +19,7 @@ static uint64_t now_ns(void) {
 }
 
 void crew_init(struct crew *p) {
-        pthread_condattr_t attr;
-        (void)pthread_condattr_init(&attr); /* none of these can fail with these arguments */
-        (void)pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-        (void)pthread_cond_init(&p->changed, &attr);
-        (void)pthread_condattr_destroy(&attr);
+        env_cond_init(&p->changed);
         (void)pthread_mutex_init(&p->lock, NULL);
         p->latency_fd = -1;
         p->load_fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC); /* without it nothing is known to be idle */

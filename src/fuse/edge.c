@@ -192,11 +192,7 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         e->config.source = xstrdup(config->source ? config->source : "coterie");
         e->config.mountpoint = xstrdup(config->mountpoint);
         e->fd = -1;
-        pthread_condattr_t attr;
-        (void)pthread_condattr_init(&attr);
-        (void)pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-        (void)pthread_cond_init(&e->changed, &attr);
-        (void)pthread_condattr_destroy(&attr);
+        env_cond_init(&e->changed);
         (void)pthread_mutex_init(&e->lock, NULL);
         e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX);
         e->retries = retries_new();

@@ -9,7 +9,6 @@
 #define ANSWER_WAIT_NS 50000000L /* later events wait this long, to stay behind a prompt close */
 #define ASK_AGAIN_MS   1000u
 #define CLOSE_MS       5000u
-#define NS_PER_S       1000000000L
 
 /* A file that a process on another node may still be writing. */
 struct open_file {
@@ -96,11 +95,8 @@ static bool is_closed(struct herald_writers *w, struct open_file *f, bool ask_ag
 }
 
 static bool closes_promptly(struct herald_writers *w, struct open_file *f) {
-        struct timespec until;
         (void)is_closed(w, f, false);
-        (void)clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec += (until.tv_nsec + ANSWER_WAIT_NS) / NS_PER_S;
-        until.tv_nsec = (until.tv_nsec + ANSWER_WAIT_NS) % NS_PER_S;
+        struct timespec until = env_until(env_monotonic_ns(env_system()) + ANSWER_WAIT_NS);
         (void)pthread_mutex_lock(&w->lock);
         while (f->closed_seq < f->seq &&
                pthread_cond_clockwait(&w->answered, &w->lock, CLOCK_MONOTONIC, &until) == 0)

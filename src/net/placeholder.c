@@ -1,7 +1,6 @@
 /* placeholder.c: see net/placeholder.h. */
 #include "net/placeholder.h"
 
-#include "base/env.h"
 #include "base/waker.h"
 
 #include <corosync/cpg.h>

@@ -1,6 +1,7 @@
 /* setup.c: see setup.h. */
 #include "setup.h"
 
+#include "base/env.h"
 #include "base/waker.h"
 #include "core/rule.h"
 #include "pmxcfs_rules.h"
@@ -274,7 +275,7 @@ static void found_if_alone(struct setup *s) {
         if (status.repl.founded || status.repl.n_members != 1)
                 return;
         s->founding = true;
-        cluster_id_make(id);
+        env_random_bytes(id, CLUSTER_ID_SIZE);
         engine_found(cluster->engine, id, on_founded, s);
 }
 

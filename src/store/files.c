@@ -4,6 +4,7 @@
 #include "base/io.h"
 
 #include <glib.h>
+#include <unistd.h>
 
 const struct store_file store_files[] = {
         {"", true},
@@ -32,4 +33,25 @@ errint_t store_files_move_at(int from_dir, const char *from, int to_dir, const c
                         return error;
         }
         return 0;
+}
+
+unsigned store_files_absent(const char *db) {
+        unsigned mask = 0;
+        struct stat st;
+
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);
+                if (lstat(path, &st) < 0 ? errno == ENOENT
+                                         : i == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
+                        mask |= 1u << i;
+        }
+        return mask & 1u ? mask : 0;
+}
+
+void store_files_remove(const char *db, unsigned mask) {
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);
+                if (mask & 1u << i)
+                        (void)unlink(path); /* it may not have been created yet */
+        }
 }

@@ -1,8 +1,8 @@
 /* fuzz_moment.c: positions and times. Input: the text.
  *
  * Checked: a text is refused with a reason, or means the same when it is printed and parsed. */
-#include "base/moment.h"
 #include "base/utc.h"
+#include "base/when.h"
 
 #include <glib.h>
 

@@ -1,6 +1,5 @@
 /* backup.c: `coterie backup` and `coterie restore`: the whole state in one file, and a database from it. */
 #include "commands.h"
-#include "check.h"
 #include "image.h"
 #include "common/output.h"
 #include "common/progress.h"
@@ -21,11 +20,10 @@ static void print_result(const struct cli *cli, const char *key, const char *pat
 
         hash128_text(told->digest, digest);
         if (cli->json) {
-                json_t *o = json_pack("{s:s, s:I, s:I, s:I, s:s, s:I}", key, path, "epoch", (json_int_t)told->pos.epoch, "sequence",
+                json_auto_t *o = json_pack("{s:s, s:I, s:I, s:I, s:s, s:I}", key, path, "epoch", (json_int_t)told->pos.epoch, "sequence",
                                       (json_int_t)told->pos.seq, "inodes", (json_int_t)told->inodes, "digest", digest, "file_bytes",
                                       (json_int_t)bytes);
                 cli_print_json(o);
-                json_decref(o);
                 return;
         }
         cli_bytes(bytes, size, sizeof(size));
@@ -189,28 +187,20 @@ static int cli_restore(struct cli *cli) {
         return exit;
 }
 
-const struct cli_command command_backup = {
-        .name = "backup",
-        .operands = "FILE",
-        .summary = "save a snapshot of the running tree to one file",
+const struct cli_command command_backup = COMMAND(
+        "backup", "FILE", cli_backup, "save a snapshot of the running tree to one file",
         .help = "Saves a consistent snapshot of the tree, the settings and the results of requests. The file has mode 0600 and "
                 "appears under its name only after it has been verified.",
         .examples = "coterie backup /var/backups/coterie.backup\n"
                     "coterie backup /var/backups/coterie.backup --replace",
         .options = OPTIONS(OPTION("--replace", "overwrite FILE if it exists"),
-                           OPTION_JSON),
-        .run = cli_backup,
-};
+                           OPTION_JSON));
 
-const struct cli_command command_restore = {
-        .name = "restore",
-        .operands = "FILE",
-        .summary = "create a database from a backup",
+const struct cli_command command_restore = COMMAND(
+        "restore", "FILE", cli_restore, "create a database from a backup",
         .help = "The database and its companion files must not exist. The new database belongs to no cluster. Use it with coteried "
                 "--standalone, or start a new cluster from it with `coterie cluster init --db`. If it joins an existing cluster, it "
                 "receives that cluster's tree.",
         .examples = "coterie restore /var/backups/coterie.backup --db /var/lib/coterie/tree.db",
         .options = OPTIONS(OPTION("--db DATABASE", "the database to create", .required = true),
-                           OPTION_JSON),
-        .run = cli_restore,
-};
+                           OPTION_JSON));

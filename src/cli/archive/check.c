@@ -1,6 +1,6 @@
 /* check.c: `coterie check DB`: offline, through the store's own checker; the daemon is not asked. */
 #include "commands.h"
-#include "check.h"
+#include "image.h"
 #include "common/progress.h"
 
 #include "base/resolve.h"
@@ -108,12 +108,8 @@ static int cli_check(struct cli *cli) {
         return r.faults == 0 ? 0 : CTL_FAILED;
 }
 
-const struct cli_command command_check = {
-        .name = "check",
-        .operands = "DATABASE",
-        .summary = "check a database that is not in use",
+const struct cli_command command_check = COMMAND(
+        "check", "DATABASE", cli_check, "check a database that is not in use",
         .help = "Prints one line per error. The exit status is 1 if there are errors or the database cannot be checked.",
         .examples = "coterie check /var/lib/coterie/tree.db",
-        .options = OPTIONS(OPTION_JSON),
-        .run = cli_check,
-};
+        .options = OPTIONS(OPTION_JSON));

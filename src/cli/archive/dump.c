@@ -11,12 +11,10 @@
 
 void tar_print_counts(const struct cli *cli, FILE *f, const struct tar_counts *c) {
         if (cli->json) {
-                json_t *o = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "files", (json_int_t)c->files, "directories",
+                json_auto_t *o = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "files", (json_int_t)c->files, "directories",
                                       (json_int_t)c->directories, "symlinks", (json_int_t)c->symlinks, "others", (json_int_t)c->others,
                                       "links", (json_int_t)c->links, "bytes", (json_int_t)c->bytes, "left_out", (json_int_t)c->left_out);
                 cli_dump_json(o, f, JSON_INDENT(2));
-                (void)fputc('\n', f);
-                json_decref(o);
                 return;
         }
         (void)fprintf(f, "%s, %s, %s, %s, %s, %s\n", counted(c->files, "file", "files").text,
@@ -60,10 +58,8 @@ static int cli_dump(struct cli *cli) {
         return dump(cli, file && strcmp(file, "-") != 0 ? file : NULL, from);
 }
 
-const struct cli_command command_dump = {
-        .name = "dump",
-        .operands = "[FILE]",
-        .summary = "write the tree as a tar archive",
+const struct cli_command command_dump = COMMAND(
+        "dump", "[FILE]", cli_dump, "write the tree as a tar archive",
         .help = "Writes a consistent snapshot in pax format to FILE or standard output, with owners, modes, times, hard links, holes, "
                 "extended attributes and ACLs. Sockets are skipped.",
         .examples = "coterie dump | zstd > tree.tar.zst\n"
@@ -71,6 +67,4 @@ const struct cli_command command_dump = {
                     "coterie dump --from coterie.backup | tar -t",
         .options = OPTIONS(OPTION("--from BACKUP", "read a backup instead of the running daemon"),
                            OPTION_JSON),
-        .syntax = SYNTAX_DASH,
-        .run = cli_dump,
-};
+        .syntax = SYNTAX_DASH);

@@ -13,7 +13,7 @@ static bool parse_digest(const char *text, struct hash128 *ret) {
 }
 
 static int begin_image(const struct cli *cli, struct image_told *told, char token[32]) {
-        json_t *o = NULL;
+        json_auto_t *o = NULL;
         int exit = cli_ask_json(cli, 2, (const char *const[]){"image", "begin"}, &o);
 
         if (exit != 0)
@@ -27,7 +27,6 @@ static int begin_image(const struct cli *cli, struct image_told *told, char toke
         told->sparse = cli_number(o, "holes") >= SPARSE_FROM || cli_number(o, "feature_level") > FEATURE_LEVEL_FIRST;
         if (told->sparse)
                 told->bytes -= cli_number(o, "holes");
-        json_decref(o);
         return good ? 0 : cli_fail(cli, CTL_FAILED, "unexpected reply from the daemon; use the same version of coterie and coteried");
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cli.h"
+#include "store/store.h"
 #include "repl/image.h"
 
 struct image_told { /* by whoever gives the image */
@@ -36,3 +37,7 @@ errint_t backup_finish(struct backup_writer *w); /* on the medium afterwards */
 errint_t backup_read(const struct cli *cli, const char *doing, int fd, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told, char *fault, size_t fault_size);
 /* The same by name: 0, or the exit code after the line was printed. */
 int backup_load_file(const struct cli *cli, const char *path, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told);
+
+/* check.c: the store's own check, with its steps shown. */
+errint_t check_database(const struct cli *cli, const char *path, void (*fault)(void *ctx, const char *line), void *ctx,
+                        struct store_check_result *ret); /* as store_check */

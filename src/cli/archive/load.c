@@ -1,24 +1,13 @@
 /* load.c: `coterie load`: extracts a tar stream into the tree or another directory. */
 #include "commands.h"
-#include "common/output.h"
 #include "common/progress.h"
 #include "tar.h"
 #include "tar_stream.h"
 
+#include "base/io.h"
+#include "repo/inode_writer.h"
 #include <sys/stat.h>
 #include <unistd.h>
-
-static int mount_point(const struct cli *cli, char *buf, size_t size) {
-        json_t *s = NULL;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
-
-        if (exit != 0)
-                return exit;
-        const char *mount = json_string_value(json_object_get(s, "mountpoint"));
-        (void)snprintf(buf, size, "%s", mount ? mount : "");
-        json_decref(s);
-        return 0;
-}
 
 static void problem(void *ctx, const char *path, const char *why, int error) {
         char quoted[1024];
@@ -76,7 +65,8 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
 
 static int cli_load(struct cli *cli) {
         const char *file = cli->args.words[0], *into = arg_text(&cli->args, "--into");
-        char mount[PATH_MAX], why[RESOLVE_WHY];
+        cleanup_free char *mount = NULL;
+        char why[RESOLVE_WHY];
         bool merge = arg_given(&cli->args, "--merge");
         cleanup_fd int fd = -1;
 
@@ -92,19 +82,12 @@ static int cli_load(struct cli *cli) {
                 return cli_fail(
                         cli, CTL_USAGE,
                         "refusing to read an archive from a terminal; name a file, or redirect the input");
-        if (!into) {
-                int exit = mount_point(cli, mount, sizeof(mount));
-                if (exit != 0)
-                        return exit;
-                into = mount;
-        }
-        return load(cli, fd, file, into, merge);
+        int exit = into ? 0 : cli_mountpoint(cli, &mount);
+        return exit != 0 ? exit : load(cli, fd, file, into ?: mount, merge);
 }
 
-const struct cli_command command_load = {
-        .name = "load",
-        .operands = "[FILE]",
-        .summary = "extract a tar archive into the tree",
+const struct cli_command command_load = COMMAND(
+        "load", "[FILE]", cli_load, "extract a tar archive into the tree",
         .help = "Extracts FILE or standard input, which may be compressed, into the mounted tree "
                 "or another directory. The target must be empty unless --merge is given. Loading "
                 "is not atomic: other processes see the files appear one by one.",
@@ -114,6 +97,4 @@ const struct cli_command command_load = {
                 OPTION("--into DIRECTORY", "extract here instead of into the root of the tree"),
                 OPTION("--merge", "overwrite files that are in the archive, and keep the rest"),
                 OPTION_JSON),
-        .syntax = SYNTAX_DASH,
-        .run = cli_load,
-};
+        .syntax = SYNTAX_DASH);

@@ -4,7 +4,6 @@
  * libarchive's own extraction cannot be used: it also installs files that it wrote only in part.
  * Paths are resolved one component at a time, and never through a symlink. */
 #include "common/interrupt.h"
-#include "pax.h"
 #include "tar.h"
 #include "tar_reader.h"
 

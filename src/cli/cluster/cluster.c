@@ -5,7 +5,6 @@
 #include "database.h"
 #include "setup.h"
 
-#include <glib.h>
 #include <string.h>
 
 static int init_offline(const struct cli *cli, const char *path) {
@@ -68,46 +67,44 @@ static int run_setup(struct cli *cli) {
                 OPTION("--dry-run", "check, and show what would be done")
 
 static const struct cli_command conf_subcommands[] = {
-        SUBCOMMAND("apply", "[FILE]", cluster_conf_apply,
+        COMMAND("apply", "[FILE]", cluster_conf_apply,
                    "check a corosync.conf, install it on all members and reload it; by default the newest one",
                    .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
                                       OPTION("--force", "even if the file is older, or the members lose their quorum"))),
-        SUBCOMMAND("put", "FILE", cluster_conf_put, "the same step by step: put it into the tree, then"),
-        SUBCOMMAND("install", NULL, cluster_conf_install, "install it, on each node, then"),
-        SUBCOMMAND("reload", NULL, cluster_conf_reload, "reload it, on one"),
+        COMMAND("put", "FILE", cluster_conf_put, "the same step by step: put it into the tree, then"),
+        COMMAND("install", NULL, cluster_conf_install, "install it, on each node, then"),
+        COMMAND("reload", NULL, cluster_conf_reload, "reload it, on one"),
         {0},
 };
 
-const struct cli_command command_cluster = {
-        .name = "cluster",
-        .summary = "create a cluster, add and remove nodes, change corosync.conf",
+const struct cli_command command_cluster = COMMAND(
+        "cluster", NULL, NULL, "create a cluster, add and remove nodes, change corosync.conf",
         .examples = "coterie cluster create example\n"
                     "coterie cluster add two.example.org\n"
                     "coterie cluster conf apply corosync.conf --dry-run\n"
                     "coterie cluster init --db /var/lib/coterie/tree.db\n"
                     "coterie cluster join --db /var/lib/coterie/tree.db",
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND(
+                COMMAND(
                         "create", "NAME", run_setup,
                         "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",
                         .options = OPTIONS(SETUP_OPTIONS)),
-                SUBCOMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
+                COMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
                            .options =
                                    OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"))),
                 {.name = "enroll", .run = cluster_enroll},
-                SUBCOMMAND("leave", NULL, cluster_leave, "stop this node's daemon, unless the others would lose their quorum",
+                COMMAND("leave", NULL, cluster_leave, "stop this node's daemon, unless the others would lose their quorum",
                            .options = OPTIONS(OPTION("--force", "even if they would"))),
-                SUBCOMMAND("remove", "NODE", cluster_remove, "remove a node (id or name) from corosync.conf; then run conf apply"),
-                SUBCOMMAND("rename", "NODE NAME", cluster_rename, "rename a node in corosync.conf; then run conf apply"),
+                COMMAND("remove", "NODE", cluster_remove, "remove a node (id or name) from corosync.conf; then run conf apply"),
+                COMMAND("rename", "NODE NAME", cluster_rename, "rename a node in corosync.conf; then run conf apply"),
                 {.name = "conf", .summary = "distribute corosync.conf", .subcommands = conf_subcommands},
-                SUBCOMMAND("upgrade", NULL, cluster_upgrade, "raise the feature level once all nodes support it; this cannot be undone"),
-                SUBCOMMAND("force-quorum", NULL, cluster_force_quorum,
+                COMMAND("upgrade", NULL, cluster_upgrade, "raise the feature level once all nodes support it; this cannot be undone"),
+                COMMAND("force-quorum", NULL, cluster_force_quorum,
                            "make this node writable without the nodes that it waits for; switch those off first"),
-                SUBCOMMAND("init", "[NAME]", run_init,
+                COMMAND("init", "[NAME]", run_init,
                            "without systemd: make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
                            .options = OPTIONS(OPTION(
                                    "--db FILE", "the same for a database that is not in use; one that was used standalone needs no init")),
                            .syntax = SYNTAX_EMPTY),
-                SUBCOMMAND("join", NULL, run_join, "without systemd: check that a database is empty, or create an empty one",
-                           .options = OPTIONS(OPTION("--db FILE", "the database", .required = true)))),
-};
+                COMMAND("join", NULL, run_join, "without systemd: check that a database is empty, or create an empty one",
+                           .options = OPTIONS(OPTION("--db FILE", "the database", .required = true)))));

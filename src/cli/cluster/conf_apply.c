@@ -6,7 +6,6 @@
 #include "common/progress.h"
 #include "conf_guard.h"
 #include "config/conf_rollout.h"
-#include "config/options.h"
 
 #include <glib.h>
 #include <inttypes.h>

@@ -1,10 +1,12 @@
 /* database.c: see database.h. */
 #include "database.h"
 
+#include "base/env.h"
 #include "base/io.h"
 #include "base/resolve.h"
-#include "store/cluster_id.h"
+#include "core/cluster_id.h"
 #include "store/files.h"
+#include "store/store.h"
 
 #include <glib.h>
 #include <string.h>
@@ -81,7 +83,7 @@ static char *prepare(const char *path, const uint8_t *cluster_id) {
 char *database_found(const char *path) {
         uint8_t id[CLUSTER_ID_SIZE];
 
-        cluster_id_make(id);
+        env_random_bytes(id, CLUSTER_ID_SIZE);
         return prepare(path, id);
 }
 

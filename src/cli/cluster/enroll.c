@@ -117,7 +117,6 @@ int cluster_enroll(struct cli *cli) {
                 }
                 (void)putchar('\n'); /* after whatever a login script has printed */
                 cli_dump_json(reply, stdout, JSON_COMPACT);
-                (void)putchar('\n');
                 (void)fflush(stdout);
         }
         if (e.inspected)

@@ -20,7 +20,7 @@ static void print_rows(struct table *t, const json_t *member) {
 
 static int get(struct cli *cli) {
         const char *node = cli->args.words[0] ?: "", *key = cli->args.n > 1 ? cli->args.words[1] : NULL;
-        json_t *list = NULL;
+        json_auto_t *list = NULL;
         const json_t *m;
         size_t i;
 
@@ -45,7 +45,6 @@ static int get(struct cli *cli) {
                 table_print(t, stdout);
                 table_free(t);
         }
-        json_decref(list);
         return exit;
 }
 
@@ -57,9 +56,8 @@ static int change(struct cli *cli) {
         return exit != 0 ? exit : cli_done(cli, "%s %s on this node", value ? "set" : "removed", key);
 }
 
-const struct cli_command command_node = {
-        .name = "node",
-        .summary = "publish and read per-node status values",
+const struct cli_command command_node = COMMAND(
+        "node", NULL, NULL, "publish and read per-node status values",
         .help = "Each node can publish short values that all nodes see. They are held in memory and disappear when the node leaves or "
                 "its daemon stops. NODE is a name, an id, or self. The values are also files: .coterie/nodes/NODE/KEY.",
         .examples = "coterie node set role standby\n"
@@ -67,8 +65,7 @@ const struct cli_command command_node = {
                     "coterie node get self role",
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND("set", "KEY VALUE", change, "publish a value on this node"),
-                SUBCOMMAND("unset", "KEY", change, "remove it"),
-                SUBCOMMAND("get", "[NODE [KEY]]", get, "show the values of all nodes, or of one")),
-        .syntax = SYNTAX_DASH_WORDS | SYNTAX_EMPTY,
-};
+                COMMAND("set", "KEY VALUE", change, "publish a value on this node"),
+                COMMAND("unset", "KEY", change, "remove it"),
+                COMMAND("get", "[NODE [KEY]]", get, "show the values of all nodes, or of one")),
+        .syntax = SYNTAX_DASH_WORDS | SYNTAX_EMPTY);

@@ -2,7 +2,6 @@
 #include "remote.h"
 
 #include "base/io.h"
-#include "setup.h"
 
 #include <glib.h>
 #include <signal.h>

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
-#include <unistd.h>
 
 int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) {
         va_list ap;
@@ -86,7 +85,7 @@ int cli_fail_asking(const struct cli *cli, errint_t error) {
         }
 }
 
-int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
+int cli_request(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
         cleanup_fd int fd = -1;
         bool alone = !progress_active(); /* else this is a part of a step */
 
@@ -97,12 +96,15 @@ int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ct
                 error = ctl_ask(fd, n, words, ret);
         if (alone)
                 progress_end();
-        if (error < 0)
-                return cli_fail_asking(cli, error);
-        if (ret->status == CTL_OK)
-                return 0;
-        int exit = (int)ret->status;
-        (void)cli_fail(cli, exit, "%s", ret->message);
+        return error < 0 ? cli_fail_asking(cli, error) : 0;
+}
+
+int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
+        int exit = cli_request(cli, n, words, ret);
+
+        if (exit != 0 || ret->status == CTL_OK)
+                return exit;
+        exit = cli_fail(cli, (int)ret->status, "%s", ret->message);
         ctl_result_done(ret);
         return exit;
 }
@@ -118,12 +120,22 @@ int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json
         return *ret ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's reply is not valid JSON: %s", error.text);
 }
 
+int cli_mountpoint(const struct cli *cli, char **ret) {
+        json_auto_t *status = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+
+        *ret = xstrdup(cli_text(status, "mountpoint"));
+        return exit;
+}
+
 int cli_report(const struct cli *cli, const char *request, void (*print)(const json_t *report)) {
         json_auto_t *report = NULL;
         int exit = cli_ask_json(cli, 1, &request, &report);
 
-        if (exit == 0)
-                (cli->json ? cli_print_json : print)(report);
+        if (exit == 0 && cli->json)
+                cli_print_json(report);
+        else if (exit == 0)
+                print(report);
         return exit;
 }
 
@@ -156,11 +168,7 @@ void cli_dump_json(const json_t *j, FILE *f, size_t flags) {
                 else /* only within a string, and below U+10000 */
                         (void)fprintf(f, "\\u%04x", g_utf8_get_char(p));
         }
-}
-
-void cli_print_json(const json_t *j) {
-        cli_dump_json(j, stdout, JSON_INDENT(2));
-        (void)fputc('\n', stdout);
+        (void)fputc('\n', f);
 }
 
 void cli_bytes(uint64_t v, char *buf, size_t size) {

@@ -128,13 +128,9 @@ static void *draw_all(void *unused) {
 
 /* Signals stay with the main thread. */
 static bool start(void) {
-        pthread_condattr_t attributes;
         sigset_t all, before;
 
-        (void)pthread_condattr_init(&attributes);
-        (void)pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-        (void)pthread_cond_init(&p.wake, &attributes);
-        (void)pthread_condattr_destroy(&attributes);
+        env_cond_init(&p.wake);
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_BLOCK, &all, &before);
         int error = pthread_create(&p.thread, NULL, draw_all, NULL);

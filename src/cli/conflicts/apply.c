@@ -7,7 +7,6 @@
 #include "print.h"
 #include <inttypes.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define KEEP_BATCH_BYTES (64 * MIB) /* of replaced versions in memory at a time */
 

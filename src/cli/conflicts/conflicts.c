@@ -329,9 +329,8 @@ static int cli_conflicts(struct cli *cli) {
         return exit;
 }
 
-const struct cli_command command_conflicts = {
-        .name = "conflicts",
-        .summary = "list and restore changes discarded after a partition",
+const struct cli_command command_conflicts = COMMAND(
+        "conflicts", NULL, cli_conflicts, "list and restore changes discarded after a partition",
         .help = "Before a node takes over another history, it saves the final state of each "
                 "path that it would lose in DATABASE-conflicts. Name a RECORD by its ID "
                 "(EPOCH-SEQUENCE is enough if it is unique) or its PATH. For diff and apply, "
@@ -351,21 +350,17 @@ const struct cli_command command_conflicts = {
                        .inherited = true),
                 OPTION_JSON),
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND(
-                        "list", NULL, cli_conflicts,
+                COMMAND("list", NULL, cli_conflicts,
                         "the open records of this node, and other nodes that hold some (the default)"),
-                SUBCOMMAND("show", "[RECORD…]", cli_conflicts, "details of the saved version",
-                           .options = OPTIONS(OPTION("--content", "print its content instead")),
-                           .id = SHOW),
-                SUBCOMMAND("diff", "[RECORD…]", cli_conflicts, "what apply would change",
-                           .id = DIFF),
-                SUBCOMMAND("apply", "[RECORD…]", cli_conflicts,
-                           "restore the saved version, keep the replaced one, and drop the record",
-                           .options = OPTIONS(OPTION("--keep", "keep the record")), .id = APPLY),
-                SUBCOMMAND("drop", "[RECORD…]", cli_conflicts, "delete the record", .id = DROP),
-                SUBCOMMAND("forget", "NODE", cli_conflicts,
-                           "end the alarm about a node that is gone for good; NODE is its id",
-                           .id = FORGET)),
-        .syntax = SYNTAX_EMPTY, /* an empty word matches no record */
-        .run = cli_conflicts,
-};
+                COMMAND("show", "[RECORD…]", cli_conflicts, "details of the saved version",
+                        .options = OPTIONS(OPTION("--content", "print its content instead")),
+                        .id = SHOW),
+                COMMAND("diff", "[RECORD…]", cli_conflicts, "what apply would change", .id = DIFF),
+                COMMAND("apply", "[RECORD…]", cli_conflicts,
+                        "restore the saved version, keep the replaced one, and drop the record",
+                        .options = OPTIONS(OPTION("--keep", "keep the record")), .id = APPLY),
+                COMMAND("drop", "[RECORD…]", cli_conflicts, "delete the record", .id = DROP),
+                COMMAND("forget", "NODE", cli_conflicts,
+                        "end the alarm about a node that is gone for good; NODE is its id",
+                        .id = FORGET)),
+        .syntax = SYNTAX_EMPTY /* an empty word matches no record */);

@@ -4,13 +4,9 @@
 #include "base/utc.h"
 #include "common/unified.h"
 #include "legacy.h"
-#include "mounted.h"
 #include "repo/inode_writer.h"
 #include <inttypes.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 static char *quoted_bytes(const void *p, size_t n) {
         char *buf = xmalloc(4 * n + LOG_QUOTE_MIN);

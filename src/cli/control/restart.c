@@ -3,7 +3,6 @@
 #include "common/progress.h"
 
 #include <inttypes.h>
-#include <string.h>
 #include <unistd.h>
 
 #define STOP_MAX_MS 60000u /* a stop has timeouts of its own, which add up to less */
@@ -11,18 +10,15 @@
 
 static int ask(struct cli *cli, uint64_t within_ms) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        cleanup_fd int fd = -1;
         char limit[32];
 
         (void)snprintf(limit, sizeof(limit), "%" PRIu64 "ms", within_ms);
         cli->timeout_ms += PHASES * within_ms; /* a restart gives no signs of life */
         progress_step(cli, "restarting the daemon", 0, PROGRESS_SHARE);
-        errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
-        if (error == 0)
-                error = ctl_ask(fd, 2, (const char *const[]){"restart", limit}, &r);
+        int exit = cli_request(cli, 2, (const char *const[]){"restart", limit}, &r);
         progress_end();
-        if (error < 0)
-                return cli_fail_asking(cli, error);
+        if (exit != 0)
+                return exit;
         if (r.status == CTL_USAGE) /* the time limit is valid, so it is the command */
                 return cli_fail(cli, CTL_USAGE, CTL_RESTART_TOO_OLD);
         return r.status == CTL_OK ? cli_done(cli, "restarted the daemon")
@@ -61,21 +57,16 @@ static int cli_stop(struct cli *cli) {
                         "the daemon is still stopping; its log shows what it is waiting for");
 }
 
-const struct cli_command command_restart = {
-        .name = "restart",
-        .summary = "replace the daemon with the installed binary, without unmounting",
-        .help = "Open files, mounts, watches and locks survive, after a short pause. The "
-                "configuration file is reloaded. If the new daemon cannot start or has not "
-                "taken over in time, the old one keeps running.",
-        .examples = "coterie restart",
-        .options = OPTIONS(OPTION("--within SECONDS", "how long the new daemon may take",
-                                  .fallback = "30", DURATION(1000, 3600000, "1s to 1h"))),
-        .run = cli_restart,
-};
+const struct cli_command command_restart =
+        COMMAND("restart", NULL, cli_restart,
+                "replace the daemon with the installed binary, without unmounting",
+                .help = "Open files, mounts, watches and locks survive, after a short pause. The "
+                        "configuration file is reloaded. If the new daemon cannot start or has not "
+                        "taken over in time, the old one keeps running.",
+                .examples = "coterie restart",
+                .options = OPTIONS(OPTION("--within SECONDS", "how long the new daemon may take",
+                                          .fallback = "30", DURATION(1000, 3600000, "1s to 1h"))));
 
-const struct cli_command command_stop = {
-        .name = "stop",
-        .summary = "stop the daemon and wait for it to exit",
-        .examples = "coterie stop",
-        .run = cli_stop,
-};
+const struct cli_command command_stop =
+        COMMAND("stop", NULL, cli_stop, "stop the daemon and wait for it to exit",
+                .examples = "coterie stop");

@@ -53,7 +53,7 @@ static void print_settings(const json_t *list, bool verbose) {
 }
 
 static int cli_get(struct cli *cli) {
-        json_t *list = NULL;
+        json_auto_t *list = NULL;
         const bool verbose = arg_given(&cli->args, "--verbose");
         const size_t n = cli->args.n;
 
@@ -69,7 +69,6 @@ static int cli_get(struct cli *cli) {
         } else {
                 print_settings(list, verbose);
         }
-        json_decref(list);
         return 0;
 }
 
@@ -142,28 +141,20 @@ static int cli_set(struct cli *cli) {
         return exit != 0 ? exit : set_all(cli, argc, argv);
 }
 
-const struct cli_command command_get = {
-        .name = "get",
-        .operands = "[NAME]",
-        .summary = "show settings",
+const struct cli_command command_get = COMMAND(
+        "get", "[NAME]", cli_get, "show settings",
         .help = "On a terminal, the list includes each setting's description and valid values.",
         .examples = "coterie get\n"
                     "coterie get sync_level\n"
                     "coterie get --verbose",
         .options = OPTIONS(OPTION("--verbose", "show who last changed each cluster setting, and when"),
-                           OPTION("--json", "print JSON, which includes all of this")),
-        .run = cli_get,
-};
+                           OPTION("--json", "print JSON, which includes all of this")));
 
-const struct cli_command command_set = {
-        .name = "set",
-        .operands = "NAME=VALUE…",
-        .summary = "change settings",
+const struct cli_command command_set = COMMAND(
+        "set", "NAME=VALUE…", cli_set, "change settings",
         .help = "Settings with scope cluster are replicated and persistent; an empty value restores the default. Settings with scope "
                 "mount last until the daemon stops; to keep one, put it in the configuration file. All values are checked first and "
                 "then set one by one, cluster settings first. If one fails, those already set are listed.",
         .examples = "coterie set sync_level=file\n"
                     "coterie set file_size_max=32M\n"
-                    "coterie set temp_names=common",
-        .run = cli_set,
-};
+                    "coterie set temp_names=common");

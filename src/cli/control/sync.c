@@ -13,7 +13,7 @@ struct syncing {
 /* Describes the remaining work, from the daemon's status. */
 static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
         struct syncing *s = ctx;
-        json_t *status = cli_ask_quietly(s->cli, TELL_MS, 1, (const char *const[]){"status"});
+        json_auto_t *status = cli_ask_quietly(s->cli, TELL_MS, 1, (const char *const[]){"status"});
         const json_t *store = json_object_get(status, "store");
         uint64_t appended = cli_number(store, "appended_sequence"),
                  flushed = cli_number(store, "flushed_sequence");
@@ -32,7 +32,6 @@ static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
                                appended - flushed == 1 ? " is" : "s are");
         else if (s->checkpoint)
                 (void)snprintf(buf, PROGRESS_TOLD, "%s written to the database", bytes);
-        json_decref(status);
 }
 
 static int cli_sync(struct cli *cli) {
@@ -42,10 +41,10 @@ static int cli_sync(struct cli *cli) {
 
         progress_step(cli, checkpoint ? "checkpointing" : "flushing to disk", 0, PROGRESS_SHARE);
         if (progress_active()) {
-                json_t *status = cli_ask_quietly(cli, TELL_MS, 1, (const char *const[]){"status"});
+                json_auto_t *status =
+                        cli_ask_quietly(cli, TELL_MS, 1, (const char *const[]){"status"});
                 s.home_bytes = cli_number(json_object_get(status, "counters"), "home_bytes");
                 s.checkpoint = checkpoint;
-                json_decref(status);
                 progress_ask(tell_sync, &s);
         }
         int exit =
@@ -56,11 +55,8 @@ static int cli_sync(struct cli *cli) {
                                     checkpoint ? " and checkpointed into the database" : "");
 }
 
-const struct cli_command command_sync = {
-        .name = "sync",
-        .summary = "wait until all changes are on disk",
+const struct cli_command command_sync = COMMAND(
+        "sync", NULL, cli_sync, "wait until all changes are on disk",
         .examples = "coterie sync\n"
                     "coterie sync --checkpoint",
-        .options = OPTIONS(OPTION("--checkpoint", "also checkpoint the log into the database")),
-        .run = cli_sync,
-};
+        .options = OPTIONS(OPTION("--checkpoint", "also checkpoint the log into the database")));

@@ -8,7 +8,6 @@
 #include "base/resolve.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
-#include <fcntl.h>
 #include <glib.h>
 #include <string.h>
 #include <unistd.h>
@@ -140,7 +139,7 @@ static int cli_doctor(struct cli *cli) {
         d.config = arg_text(&cli->args, "--config");
         d.corosync = arg_text(&cli->args, "--corosync-conf");
         progress_step(cli, "waiting for the daemon", 0, PROGRESS_SHARE);
-        json_t *status = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"}); /* if not, check_daemon says why */
+        json_auto_t *status = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"}); /* if not, check_daemon says why */
         d.status = status;
         table_row(d.table, (const char *const[]){"LEVEL", "CHECK", "FINDING", "REMEDY"});
         learn(&d);
@@ -157,14 +156,12 @@ static int cli_doctor(struct cli *cli) {
         table_free(d.table);
         json_decref(d.findings);
         json_decref(d.keys);
-        json_decref(status);
         free(d.text);
         return d.faults > 0 ? CTL_FAILED : 0;
 }
 
-const struct cli_command command_doctor = {
-        .name = "doctor",
-        .summary = "diagnose problems and suggest remedies",
+const struct cli_command command_doctor = COMMAND(
+        "doctor", NULL, cli_doctor, "diagnose problems and suggest remedies",
         .help = "Checks the daemon, its mount, the database and its disk, crash reports, corosync's quorum settings, timeouts, MTU, "
                 "ring and links, the members, the clocks and the kernel. Without a daemon it checks what it can and lists what it "
                 "skipped. The exit status is 1 if there is a fault; advice does not count.",
@@ -172,6 +169,4 @@ const struct cli_command command_doctor = {
                     "coterie doctor --json | jq -r '.[].finding'",
         .options = OPTIONS(OPTION("--config FILE", "coteried's configuration, used if no daemon is running (/etc/coterie/coterie.conf)"),
                            OPTION("--corosync-conf FILE", "corosync's configuration", .fallback = COROSYNC_CONF),
-                           OPTION_JSON),
-        .run = cli_doctor,
-};
+                           OPTION_JSON));

@@ -266,7 +266,7 @@ static bool check_their_clock(struct doctor *d, const json_t *m) {
 /* Each daemon says its own. */
 static void check_versions(struct doctor *d, size_t members) {
         const char *own = cli_text(d->status, "version");
-        json_t *list = cli_ask_quietly(d->cli, d->cli->timeout_ms, 4, (const char *const[]){"node", "get", "", "version"});
+        json_auto_t *list = cli_ask_quietly(d->cli, d->cli->timeout_ms, 4, (const char *const[]){"node", "get", "", "version"});
         const json_t *m;
         size_t i, said = 0, others = 0;
 
@@ -281,7 +281,6 @@ static void check_versions(struct doctor *d, size_t members) {
                 found(d, LEVEL_ADVICE, "versions", "upgrade the nodes one at a time until all run the same version", "%s runs %s, this node %s",
                       cli_text(m, "name"), version, own);
         }
-        json_decref(list);
         if (said < members)
                 found(d, LEVEL_UNSEEN, "versions", "", "%zu of %zu members have not reported their version", members - said, members);
         else if (others == 0)

@@ -60,17 +60,6 @@ static bool mounted(const char *directory, struct mount_entry *ret) {
         return mounts_find_id(st.stx_mnt_id, ret) == 0 || mounts_find_device(makedev(st.stx_dev_major, st.stx_dev_minor), ret) == 0;
 }
 
-static bool has_option(const struct mount_entry *p, const char *option) {
-        const char *const lists[] = {p->options, p->super};
-        size_t n = strlen(option);
-
-        for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-                for (const char *at = lists[i]; (at = strstr(at, option)); at += n)
-                        if ((at == lists[i] || at[-1] == ',') && (at[n] == '\0' || at[n] == ','))
-                                return true;
-        return false;
-}
-
 static bool check_type(struct doctor *d, const struct mount_entry *p) {
         static const struct {
                 const char *type, *finding;
@@ -119,7 +108,7 @@ static bool check_options(struct doctor *d, const struct mount_entry *p) {
         bool any = false;
 
         for (size_t i = 0; i < ARRAY_LEN(options); i++)
-                if (has_option(p, options[i].option)) {
+                if (mounts_has_option(p->options, options[i].option) || mounts_has_option(p->super, options[i].option)) {
                         found(d, options[i].level, "mount options", options[i].remedy, "%s, option %s: %s", p->source_escaped,
                               options[i].option, options[i].finding);
                         any = true;

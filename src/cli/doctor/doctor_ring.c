@@ -2,7 +2,6 @@
 #include "doctor.h"
 #include "ring_suspect.h"
 
-#include <glib.h>
 #include <inttypes.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 #include "base/text.h"
 
 #include <pwd.h>
-#include <sys/stat.h>
 
 #define PRUNED_SHOWN 5u
 
@@ -326,10 +325,8 @@ static int cli_history(struct cli *cli) {
         return 0;
 }
 
-const struct cli_command command_history = {
-        .name = "history",
-        .operands = "[PATH]",
-        .summary = "list who changed what, also for deleted paths",
+const struct cli_command command_history = COMMAND(
+        "history", "[PATH]", cli_history, "list who changed what, also for deleted paths",
         .help = "Lists the versions that this node keeps of PATH and everything below it, or "
                 "of the whole tree, oldest first. PATH need not exist any more. WHEN is a "
                 "position (3.1042), a time (2026-11-30 18:05), or a duration (10m ago). Only "
@@ -338,8 +335,6 @@ const struct cli_command command_history = {
                     "coterie history forget /mnt/coterie/app/password",
         .options = OPTIONS(OPTION("--since WHEN", "only later changes", .ago = true),
                            OPTION_NO_FOLLOW, OPTION_JSON),
-        .subcommands = SUBCOMMANDS(SUBCOMMAND(
+        .subcommands = SUBCOMMANDS(COMMAND(
                 "forget", "PATH", cli_history,
-                "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first")),
-        .run = cli_history,
-};
+                "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first")));

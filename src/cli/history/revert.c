@@ -250,10 +250,9 @@ static int cli_revert(struct cli *cli) {
         return incomplete ? CTL_FAILED : 0;
 }
 
-const struct cli_command command_revert = {
-        .name = "revert",
-        .operands = "PATH",
-        .summary = "bring a file, a directory or the tree back to an earlier state",
+const struct cli_command command_revert = COMMAND(
+        "revert", "PATH", cli_revert,
+        "bring a file, a directory or the tree back to an earlier state",
         .help = "Restores what was changed or deleted since WHEN, and deletes what was "
                 "created, in one transaction. Above the size limit of a transaction it uses "
                 "several and says so. A revert can itself be reverted. If a version is "
@@ -266,6 +265,4 @@ const struct cli_command command_revert = {
                 OPTION("--dry-run", "only list what would change"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),
-                OPTION_NO_FOLLOW, OPTION_JSON),
-        .run = cli_revert,
-};
+                OPTION_NO_FOLLOW, OPTION_JSON));

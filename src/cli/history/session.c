@@ -2,14 +2,12 @@
 #include "session.h"
 
 #include "base/env.h"
-#include "base/moment.h"
+#include "base/when.h"
 #include "conflicts/mounted.h"
 #include "txn/plan.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define WORDS_MAX 8
 #define LAST_NSEC 999999999u
@@ -146,11 +144,10 @@ char *session_read_only_reason(struct session *s) {
         s->quiet = true;
         if (ask(s, (const char *const[]){"status"}, 1, &result) != 0)
                 return NULL;
-        json_t *status = json_loadb((const char *)result.body, result.len, 0, NULL);
+        json_auto_t *status = json_loadb((const char *)result.body, result.len, 0, NULL);
         if (json_is_false(json_object_get(status, "writable")) &&
             strcmp(cli_text(status, "mode"), "cluster") == 0)
                 reason = g_strdup(cli_text(status, "reason"));
-        json_decref(status);
         return reason;
 }
 

@@ -166,30 +166,22 @@ static int cli_diff(struct cli *cli) {
         return d.exit != 0 ? d.exit : d.incomplete ? CTL_FAILED : 0;
 }
 
-const struct cli_command command_show = {
-        .name = "show",
-        .operands = "PATH",
-        .summary = "print a file as it was",
+const struct cli_command command_show = COMMAND(
+        "show", "PATH", cli_show, "print a file as it was",
         .help = "Prints the content that a file had, or the target of a symlink. WHEN is as "
                 "for coterie history.",
         .examples = "coterie show /mnt/coterie/app/app.conf --at '10m ago'",
         .options =
                 OPTIONS(OPTION("--at WHEN", "the point in time; a position includes its own change",
                                .ago = true, .required = true),
-                        OPTION_NO_FOLLOW),
-        .run = cli_show,
-};
+                        OPTION_NO_FOLLOW));
 
-const struct cli_command command_diff = {
-        .name = "diff",
-        .operands = "PATH",
-        .summary = "show how a file or directory changed",
+const struct cli_command command_diff = COMMAND(
+        "diff", "PATH", cli_diff, "show how a file or directory changed",
         .help = "Prints a unified diff, and changes of type, mode, owner and xattrs. WHEN is "
                 "as for coterie history.",
         .examples = "coterie diff /mnt/coterie/app/app.conf\n"
                     "coterie diff /mnt/coterie/app --from '1d ago'",
         .options = OPTIONS(
                 OPTION("--from WHEN", "the old state (just before the last change)", .ago = true),
-                OPTION("--to WHEN", "the new state (now)", .ago = true), OPTION_NO_FOLLOW),
-        .run = cli_diff,
-};
+                OPTION("--to WHEN", "the new state (now)", .ago = true), OPTION_NO_FOLLOW));

@@ -6,8 +6,6 @@
 #include "commands.h"
 #include "common/progress.h"
 
-#include "base/units.h"
-
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -67,7 +65,7 @@ static void take_name(const char *command) {
 /* Who has it meanwhile. */
 static void tell_holder(void *ctx, char buf[PROGRESS_TOLD]) {
         const struct lock *k = ctx;
-        json_t *locks = cli_ask_quietly(k->cli, 500, 1, (const char *const[]){"locks"});
+        json_auto_t *locks = cli_ask_quietly(k->cli, 500, 1, (const char *const[]){"locks"});
 
         for (size_t i = 0; i < json_array_size(locks); i++) {
                 const json_t *l = json_array_get(locks, i);
@@ -78,7 +76,6 @@ static void tell_holder(void *ctx, char buf[PROGRESS_TOLD]) {
                         (void)snprintf(buf, PROGRESS_TOLD, "held by %s (process %" PRIu64 ", %s) for %" PRIu64 " s", cli_text(l, "name"),
                                        cli_number(l, "pid"), command, cli_number(l, "age"));
         }
-        json_decref(locks);
 }
 
 static int take(struct lock *k) {
@@ -288,10 +285,8 @@ static int cli_lock(struct cli *cli) {
         return WIFSIGNALED(k.status) ? 128 + WTERMSIG(k.status) : WEXITSTATUS(k.status);
 }
 
-const struct cli_command command_lock = {
-        .name = "lock",
-        .operands = "NAME",
-        .summary = "run a command under a cluster-wide lock (a lease)",
+const struct cli_command command_lock = COMMAND(
+        "lock", "NAME", cli_lock, "run a command under a cluster-wide lock (a lease)",
         .help = "The lease is renewed while COMMAND runs and released when it exits. coterie exits with COMMAND's status, or 128 plus "
                 "the signal number. If the lease cannot be renewed (no quorum for too long, or the daemon exited), COMMAND gets "
                 "SIGTERM before the lease expires and SIGKILL when it does, and the exit status is 1. COMMAND's environment has "
@@ -306,6 +301,4 @@ const struct cli_command command_lock = {
                                   .fallback = "30s", DURATION(TTL_MIN_MS, TTL_MAX_MS, "1s to 24h, like 500ms, 30s, 5min, 1h")),
                            OPTION("--wait[=DURATION]", "wait in line for the lease, instead of failing with exit status 1 if it is held",
                                   DURATION(1, WAIT_MAX_MS, "1ms to a year, like 500ms, 30s, 5min, 1h"))),
-        .rest = "COMMAND",
-        .run = cli_lock,
-};
+        .rest = "COMMAND");

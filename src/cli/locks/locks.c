@@ -42,13 +42,10 @@ static int cli_locks(struct cli *cli) {
         return cli_report(cli, "locks", print_locks);
 }
 
-const struct cli_command command_locks = {
-        .name = "locks",
-        .summary = "list held and awaited locks on all nodes",
+const struct cli_command command_locks = COMMAND(
+        "locks", NULL, cli_locks, "list held and awaited locks on all nodes",
         .help = "Lists flock(2) and fcntl(2) locks, and leases. Locks that the kernel manages itself (all with posix_locks=local, "
                 "otherwise flock(2) on directories) are shown for this node only, as in /proc/locks: without an age, and for "
                 "F_OFD_SETLK without a process.",
         .examples = "coterie locks",
-        .options = OPTIONS(OPTION_JSON),
-        .run = cli_locks,
-};
+        .options = OPTIONS(OPTION_JSON));

@@ -7,6 +7,7 @@
 #include "repo/session.h"
 #include "common/interrupt.h"
 
+#include "base/env.h"
 #include "base/io.h"
 #include "base/mounts.h"
 #include "base/resolve.h"
@@ -59,12 +60,6 @@ static uint64_t next_random(uint64_t *seed) {
         *seed ^= *seed << 25;
         *seed ^= *seed >> 27;
         return *seed * UINT64_C(2685821657736338717);
-}
-
-static double now_s(void) {
-        struct timespec ts;
-        (void)clock_gettime(CLOCK_MONOTONIC, &ts); /* cannot fail for this clock */
-        return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
 }
 
 /* --- writing */
@@ -181,7 +176,7 @@ static json_t *status_above(const char *dir) {
 }
 
 static void find_disk(struct bench *b) {
-        json_t *s = status_above(b->dir);
+        json_auto_t *s = status_above(b->dir);
         const char *db = json_string_value(json_object_get(s, "database")), *run_dir = json_string_value(json_object_get(s, "run_dir"));
 
         if (db && run_dir)
@@ -195,7 +190,6 @@ static void find_disk(struct bench *b) {
                                        (uint64_t)json_integer_value(json_object_get(s, "pid")));
                 }
         }
-        json_decref(s);
 }
 
 static bool read_disk(const struct bench *b, uint64_t *ret) {
@@ -233,7 +227,7 @@ struct sample {
 };
 
 static struct sample take_sample(const struct bench *b, double start) {
-        struct sample s = {.at = now_s() - start, .count = atomic_load(&b->count), .bytes = atomic_load(&b->bytes)};
+        struct sample s = {.at = env_seconds() - start, .count = atomic_load(&b->count), .bytes = atomic_load(&b->bytes)};
         s.has_disk = read_disk(b, &s.disk);
         return s;
 }
@@ -251,7 +245,7 @@ static void print_sample(const struct bench *b, const struct sample *first, cons
         double disk = s->has_disk ? (double)(s->disk - first->disk) : 0, amplification = s->bytes > 0 ? disk / (double)s->bytes : 0;
 
         if (b->cli->json) {
-                json_t *o = json_pack("{s:s, s:f, s:I, s:I, s:f, s:f}", "kind", kind, "seconds", s->at, "files", (json_int_t)s->count,
+                json_auto_t *o = json_pack("{s:s, s:f, s:I, s:I, s:f, s:f}", "kind", kind, "seconds", s->at, "files", (json_int_t)s->count,
                                       "bytes", (json_int_t)s->bytes, "mb_per_second", rate, "average_mb_per_second", average);
                 if (s->has_disk) {
                         (void)json_object_set_new(o, "disk_bytes", json_integer((json_int_t)disk));
@@ -259,8 +253,6 @@ static void print_sample(const struct bench *b, const struct sample *first, cons
                         (void)json_object_set_new(o, "disk_source", json_string(b->by_process ? "process" : "device"));
                 }
                 cli_dump_json(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
-                (void)putchar('\n');
-                json_decref(o);
         } else if (s->has_disk) {
                 (void)printf("%9.2f %9" PRIu64 " %10.2f %9.2f %9.2f %12.2f %8.2f%s\n", s->at, s->count, (double)s->bytes / MB, rate,
                              average, disk / MB, amplification, strcmp(kind, "settled") == 0 ? "  settled" : "");
@@ -277,7 +269,7 @@ static void watch(struct bench *b, double start, const struct sample *first) {
 
         while (!atomic_load(&b->stop)) {
                 (void)usleep(20000);
-                double at = now_s() - start;
+                double at = env_seconds() - start;
                 if (at >= (double)b->max_time_ms / 1000 || interrupted())
                         atomic_store(&b->stop, true);
                 if (at < next || atomic_load(&b->stop))
@@ -296,7 +288,7 @@ static int run_bench(struct bench *b) {
         interrupt_catch();
         find_disk(b);
         settle_disk(b);
-        double start = now_s();
+        double start = env_seconds();
         struct sample first = take_sample(b, start);
         print_header(b);
         for (; started < b->threads; started++) {
@@ -366,14 +358,13 @@ static int cli_bench(struct cli *cli) {
         return run_bench(&b);
 }
 
-const struct cli_command command_bench = {
-        .name = "bench",
-        .summary = "measure writes to a directory, or to a tape or pipe",
+const struct cli_command command_bench = COMMAND(
+        "bench", NULL, NULL, "measure writes to a directory, or to a tape or pipe",
         .examples = "coterie bench write /mnt/coterie/tmp --size 64K --max-time 10\n"
                     "coterie bench stream /dev/null --max-bytes 1G",
         .options = OPTIONS(OPTION_JSON_LINES),
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND("write", "DIRECTORY", cli_bench, "replace files, and count the bytes that reach the disk",
+                COMMAND("write", "DIRECTORY", cli_bench, "replace files, and count the bytes that reach the disk",
                            .options = OPTIONS(
                                    OPTION("--size SIZE|MIN..MAX", "size of each file, up to 64M", .fallback = "64K"),
                                    OPTION("--max-bytes SIZE", "stop after writing SIZE", .fallback = "64M", .parse = parse_bytes, .min = 1,
@@ -388,7 +379,7 @@ const struct cli_command command_bench = {
                                    OPTION("--fsync", "fsync each file before it is closed"),
                                    OPTION("--text", "write compressible text instead of pseudo-random bytes")),
                            .syntax = SYNTAX_DASH_WORDS),
-                SUBCOMMAND(
+                COMMAND(
                         "stream", "TARGET", bench_stream,
                         "write random 4 MiB chunks as coterie repo export would: to a temporary file of that name, to - for standard output, or to a device, whose content is lost",
                         .options = OPTIONS(
@@ -397,5 +388,4 @@ const struct cli_command command_bench = {
                                 OPTION("--max-time SECONDS", "time limit", .fallback = "30", DURATION(1, 0, DURATION_SYNTAX)),
                                 OPTION("--interval SECONDS", "time between output lines", .fallback = "1", DURATION(1, 0, DURATION_SYNTAX)),
                                 OPTION_COMMIT_BYTES, OPTION_OVERWRITE_DEVICE),
-                        .syntax = SYNTAX_DASH)),
-};
+                        .syntax = SYNTAX_DASH)));

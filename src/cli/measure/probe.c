@@ -5,7 +5,6 @@
 #include "common/output.h"
 #include "common/progress.h"
 
-#include "base/units.h"
 #include "base/keyfile.h"
 #include "store/probe.h"
 #include <glib.h>
@@ -15,11 +14,6 @@
 #include <unistd.h>
 
 #define APPLY_FILE_MAX (1024u * 1024u)
-
-struct probe_arguments {
-        const char *dir, *apply;
-        double seconds;
-};
 
 /* --- progress */
 
@@ -126,7 +120,7 @@ static void report_json(const struct probe_report *r) {
         for (unsigned i = 0; i < PROBE_WARN_COUNT; i++)
                 if (r->warnings & (1u << i))
                         (void)json_array_append_new(warnings, json_string(probe_warning_text(1u << i)));
-        json_t *o = json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:I, s:o, s:o, s:{s:s, s:s, s:b, s:i, s:s}}", "filesystem", r->fs_type,
+        json_auto_t *o = json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:I, s:o, s:o, s:{s:s, s:s, s:b, s:i, s:s}}", "filesystem", r->fs_type,
                               "source", r->source, "options", r->options, "device", r->device, "write_cache", r->write_cache,
                               "logical_sector", (int)r->info.logical_sector, "physical_sector", (int)r->info.physical_sector, "idle_bytes",
                               (json_int_t)r->idle_bytes, "results", results, "warnings", warnings, "recommended", "sync_level",
@@ -138,7 +132,6 @@ static void report_json(const struct probe_report *r) {
                                                     (json_int_t)r->isolated_flushes, "trailing_bytes", (json_int_t)r->trailing_bytes,
                                                     "trailing_flushes", (json_int_t)r->trailing_flushes));
         cli_print_json(o);
-        json_decref(o);
 }
 
 /* --- applying: lines of these names are replaced, the rest of the file stays as it is */
@@ -243,35 +236,32 @@ static int measure(struct cli *cli, const char *path, double seconds, struct pro
 /* --- */
 
 static int cli_probe_sync(struct cli *cli) {
-        struct probe_arguments a = {cli->args.words[0], arg_text(&cli->args, "--apply"), (double)arg_number(&cli->args, "--seconds") / 1000};
+        const char *file = arg_text(&cli->args, "--apply");
+        const double seconds = (double)arg_number(&cli->args, "--seconds") / 1000;
         CLEANUP(probe_report_freep) struct probe_report *r = NULL;
         CLEANUP(apply_done) struct apply apply = {0};
         errint_t error = 0;
 
         interrupt_catch();
-        if ((a.apply && apply_begin(cli, &apply, a.apply) != 0) || measure(cli, a.dir, a.seconds, &r) != 0)
+        if ((file && apply_begin(cli, &apply, file) != 0) || measure(cli, cli->args.words[0], seconds, &r) != 0)
                 return CTL_FAILED;
         if (cli->json)
                 report_json(r);
         else
                 print_report(r);
-        if (!a.apply)
+        if (!file)
                 return 0;
         if ((error = apply_end(&apply, r)) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", a.apply, strerror(-error));
+                return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(-error));
         if (!cli->json)
-                (void)printf("written to %s\n", a.apply);
+                (void)printf("written to %s\n", file);
         return 0;
 }
 
-const struct cli_command command_probe_sync = {
-        .name = "probe-sync",
-        .operands = "DIRECTORY",
-        .summary = "measure the cost of durable writes and recommend settings",
+const struct cli_command command_probe_sync = COMMAND(
+        "probe-sync", "DIRECTORY", cli_probe_sync, "measure the cost of durable writes and recommend settings",
         .examples = "coterie probe-sync /var/lib/coterie\n"
                     "coterie probe-sync /var/lib/coterie --seconds 60 --apply /etc/coterie/coterie.conf",
         .options = OPTIONS(OPTION("--seconds N", "total duration", .fallback = "30", DURATION(1000, 3600000, "1s to 1h")),
                            OPTION("--apply FILE", "write the recommended settings to a configuration file, keeping its other lines"),
-                           OPTION_JSON),
-        .run = cli_probe_sync,
-};
+                           OPTION_JSON));

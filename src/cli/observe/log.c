@@ -18,8 +18,6 @@ struct log_options {
         bool append, follow;
         const char *severity, *tag;
         uint64_t count, since; /* 0: all */
-        char **words;          /* what is not an option */
-        int n_words;
 };
 
 /* --- options */
@@ -70,18 +68,9 @@ static int append_lines(const struct cli *cli, const struct log_options *o) {
 }
 
 static int append(const struct cli *cli, const struct log_options *o) {
-        if (o->n_words == 0)
+        if (cli->args.n == 0)
                 return append_lines(cli, o);
-        size_t n = 1;
-        for (int i = 0; i < o->n_words; i++)
-                n += strlen(o->words[i]) + 1;
-        cleanup_free char *text = xmalloc(n);
-        text[0] = '\0';
-        for (int i = 0; i < o->n_words; i++) {
-                if (i > 0)
-                        (void)strcat(text, " ");
-                (void)strcat(text, o->words[i]);
-        }
+        g_autofree char *text = g_strjoinv(" ", cli->args.words);
         int exit = append_one(cli, o, text);
         return exit != 0 ? exit : cli_done(cli, "added 1 message to the cluster log");
 }
@@ -106,6 +95,16 @@ static void print_entry(const json_t *e, bool colours) {
         (void)printf("%s\n", colour ? "\033[0m" : "");
 }
 
+static void print_entries(const struct cli *cli, const json_t *list) {
+        const bool colours = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
+
+        for (size_t i = 0; i < json_array_size(list); i++)
+                if (cli->json)
+                        cli_dump_json(json_array_get(list, i), stdout, JSON_COMPACT);
+                else
+                        print_entry(json_array_get(list, i), colours);
+}
+
 static int ask(const struct cli *cli, const struct log_options *o, uint64_t after, json_t **ret) {
         char from[24], most[24], since[24];
         (void)snprintf(from, sizeof(from), "%llu", (unsigned long long)after);
@@ -115,23 +114,13 @@ static int ask(const struct cli *cli, const struct log_options *o, uint64_t afte
 }
 
 static int follow(const struct cli *cli, const struct log_options *o, uint64_t last) {
-        bool colours = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
         while (!interrupted()) {
-                json_t *root = NULL, *e;
-                size_t i;
+                json_auto_t *root = NULL;
                 int exit = ask(cli, o, last, &root);
                 if (exit != 0)
                         return interrupted() ? 0 : exit;
-                json_array_foreach(json_object_get(root, "entries"), i, e) {
-                        if (cli->json) {
-                                cli_dump_json(e, stdout, JSON_COMPACT);
-                                (void)putchar('\n');
-                        } else {
-                                print_entry(e, colours);
-                        }
-                }
+                print_entries(cli, json_object_get(root, "entries"));
                 last = cli_number(root, "last");
-                json_decref(root);
                 if (fflush(stdout) != 0)
                         return cli_fail(cli, CTL_FAILED, "standard output: %s", strerror(errno));
                 struct pollfd reader = {.fd = STDOUT_FILENO};
@@ -146,15 +135,12 @@ static int cli_log(struct cli *cli) {
                                 .follow = arg_given(&cli->args, "--follow"),
                                 .tag = arg_text(&cli->args, "--tag"),
                                 .count = arg_number(&cli->args, "-n"),
-                                .since = arg_number(&cli->args, "--since"),
-                                .words = cli->args.words,
-                                .n_words = (int)cli->args.n};
-        json_t *root = NULL, *e;
-        size_t i;
+                                .since = arg_number(&cli->args, "--since")};
+        json_auto_t *root = NULL;
 
         if (arg_given(&cli->args, "--severity"))
                 o.severity = clusterlog_severity_text((uint8_t)arg_number(&cli->args, "--severity"));
-        if (o.append ? o.follow || o.count || o.since : o.n_words > 0 || o.tag)
+        if (o.append ? o.follow || o.count || o.since : cli->args.n > 0 || o.tag)
                 return cli_usage(cli, o.append ? "--append does not take --since, -n or --follow" : "a MESSAGE or --tag needs --append");
         if (o.append)
                 return append(cli, &o);
@@ -165,29 +151,18 @@ static int cli_log(struct cli *cli) {
                 return exit;
         json_t *list = json_object_get(root, "entries");
         uint64_t last = cli_number(root, "last");
-        bool colours = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
         if (cli->json && !o.follow)
                 cli_print_json(list);
         else
-                json_array_foreach(list, i, e) {
-                        if (cli->json) {
-                                cli_dump_json(e, stdout, JSON_COMPACT);
-                                (void)putchar('\n');
-                        } else {
-                                print_entry(e, colours);
-                        }
-                }
-        json_decref(root);
+                print_entries(cli, list);
         if (!o.follow)
                 return 0;
         (void)fflush(stdout); /* told by the next one */
         return follow(cli, &o, last);
 }
 
-const struct cli_command command_log = {
-        .name = "log",
-        .operands = "[MESSAGE…]",
-        .summary = "read or append to the cluster log",
+const struct cli_command command_log = COMMAND(
+        "log", "[MESSAGE…]", cli_log, "read or append to the cluster log",
         .help = "Every node stores the messages of all nodes in the same order, up to log_entries_max and log_bytes_max. Repeated "
                 "messages are counted. The daemons log members joining and leaving, periods without a quorum, and conflicts.",
         .examples = "coterie log --append --severity warning --tag backup the backup is slow\n"
@@ -204,6 +179,4 @@ const struct cli_command command_log = {
                            OPTION("-n N", "show the newest N", POSITIVE_COUNT),
                            OPTION("--follow", "keep printing new messages until interrupted", .alias = "-f"),
                            OPTION("--json", "print an array; with --follow one object per line")),
-        .syntax = SYNTAX_OPTIONS_FIRST | SYNTAX_DASH | SYNTAX_EMPTY,
-        .run = cli_log,
-};
+        .syntax = SYNTAX_OPTIONS_FIRST | SYNTAX_DASH | SYNTAX_EMPTY);

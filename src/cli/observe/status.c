@@ -1,7 +1,6 @@
 /* status.c: `coterie status`, `members` and `metrics`: the state of the daemon. */
 #include "commands.h"
 #include "cluster/conf_files.h"
-#include "config/options.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -213,29 +212,20 @@ static int cli_metrics(struct cli *cli) {
         return exit;
 }
 
-const struct cli_command command_status = {
-        .name = "status",
-        .summary = "show the state of this node",
+const struct cli_command command_status = COMMAND(
+        "status", NULL, cli_status, "show the state of this node",
         .examples = "coterie status\n"
                     "coterie status --json | jq .counters.log_bytes",
-        .options = OPTIONS(OPTION_JSON),
-        .run = cli_status,
-};
+        .options = OPTIONS(OPTION_JSON));
 
-const struct cli_command command_members = {
-        .name = "members",
-        .summary = "list the nodes of the cluster and their state",
+const struct cli_command command_members = COMMAND(
+        "members", NULL, cli_members, "list the nodes of the cluster and their state",
         .help = "STATE is synced, joining, no-quorum, expelled (too slow, and no longer waited for) or offline.",
         .examples = "coterie members",
         .options = OPTIONS(OPTION("--json", "print JSON, with only the nodes that are online"),
-                           OPTION("--all", "with --json, include the nodes that are offline")),
-        .run = cli_members,
-};
+                           OPTION("--all", "with --json, include the nodes that are offline")));
 
-const struct cli_command command_metrics = {
-        .name = "metrics",
-        .summary = "print metrics in the Prometheus text format",
+const struct cli_command command_metrics = COMMAND(
+        "metrics", NULL, cli_metrics, "print metrics in the Prometheus text format",
         .examples = "coterie metrics",
-        .options = OPTIONS(OPTION("--json", "print the counters as JSON")),
-        .run = cli_metrics,
-};
+        .options = OPTIONS(OPTION("--json", "print the counters as JSON")));

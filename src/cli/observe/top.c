@@ -2,7 +2,7 @@
  * by line, so that nothing flickers; else it prints one line per look. */
 #include "commands.h"
 
-#include "base/units.h"
+#include "base/env.h"
 #include "base/metrics.h"
 #include <inttypes.h>
 #include <poll.h>
@@ -49,12 +49,6 @@ struct top {
         bool shown; /* the other screen */
         struct termios before;
 };
-
-static double now_s(void) {
-        struct timespec ts;
-        (void)clock_gettime(CLOCK_MONOTONIC, &ts); /* cannot fail for this clock */
-        return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
-}
 
 static double rate_of(const json_t *now, const json_t *before, const char *counter, double seconds) {
         uint64_t a = cli_number(json_object_get(before, "counters"), counter), b = cli_number(json_object_get(now, "counters"), counter);
@@ -209,14 +203,12 @@ static void print_line(const struct top *t, const json_t *now, const json_t *bef
         char value[48];
 
         if (t->cli->json) {
-                json_t *o = json_object();
+                json_auto_t *o = json_object();
                 (void)json_object_set_new(o, "sequence", json_integer(json_integer_value(json_object_get(now, "sequence"))));
                 (void)json_object_set_new(o, "seconds", json_real(seconds)); /* a new object, our own keys */
                 for (size_t i = 0; i < ARRAY_LEN(rates); i++)
                         (void)json_object_set_new(o, rates[i].counter, json_real(rate_of(now, before, rates[i].counter, seconds)));
                 cli_dump_json(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
-                (void)fputc('\n', stdout);
-                json_decref(o);
                 return;
         }
         (void)printf("sequence %" PRIu64, cli_number(now, "sequence"));
@@ -301,7 +293,7 @@ static bool wait_for(struct top *t, double until) {
         char key;
 
         while (!ended) {
-                double left = until - now_s();
+                double left = until - env_seconds();
                 if (left <= 0)
                         return false;
                 int n = poll(&fd, 1, (int)(left * 1000) + 1);
@@ -322,7 +314,7 @@ static int look(const struct top *t, json_t **now) {
 
 static int run(struct top *t) {
         json_t *before = NULL, *now = NULL;
-        double then = now_s();
+        double then = env_seconds();
         int exit = look(t, &before);
 
         for (uint64_t i = 0; exit == 0 && !ended && (t->count == 0 || i < t->count); i++) {
@@ -343,7 +335,7 @@ static int run(struct top *t) {
                         before = now;
                 }
                 now = next;
-                double at = now_s();
+                double at = env_seconds();
                 if (t->terminal)
                         draw(now, before, at - then);
                 else
@@ -376,15 +368,12 @@ static int cli_top(struct cli *cli) {
         return exit;
 }
 
-const struct cli_command command_top = {
-        .name = "top",
-        .summary = "show live activity",
+const struct cli_command command_top = COMMAND(
+        "top", NULL, cli_top, "show live activity",
         .help = "Shows rates, members, and the latency of requests, flushes and replication. Press q to quit. If standard output is "
                 "not a terminal, prints one line per interval.",
         .examples = "coterie top\n"
                     "coterie top --count 3 --interval 0.5",
         .options = OPTIONS(OPTION("--interval SECONDS", "time between updates", .fallback = "1", DURATION(100, 3600000, "100ms to 1h")),
                            OPTION("--count N", "exit after N updates", .parse = parse_number, .valid = "1 or more"),
-                           OPTION_JSON_LINES),
-        .run = cli_top,
-};
+                           OPTION_JSON_LINES));

@@ -32,12 +32,9 @@ static int cli_trace(struct cli *cli) {
         return arg_given(&cli->args, "--crash") ? print_crash(cli) : print_live(cli);
 }
 
-const struct cli_command command_trace = {
-        .name = "trace",
-        .summary = "show the daemon's recent internal events",
+const struct cli_command command_trace = COMMAND(
+        "trace", NULL, cli_trace, "show the daemon's recent internal events",
         .help = "Each line has a time, in seconds of the monotonic clock, and an event.",
         .examples = "coterie trace | tail\n"
                     "coterie trace --crash",
-        .options = OPTIONS(OPTION("--crash", "show the report that a crashed daemon left in its run directory: the cause and its last events")),
-        .run = cli_trace,
-};
+        .options = OPTIONS(OPTION("--crash", "show the report that a crashed daemon left in its run directory: the cause and its last events")));

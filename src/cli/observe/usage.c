@@ -35,14 +35,11 @@ static int cli_usage_by_user(struct cli *cli) {
         return cli_report(cli, "usage", print_usage);
 }
 
-const struct cli_command command_usage = {
-        .name = "usage",
-        .summary = "show disk usage and quotas per user",
+const struct cli_command command_usage = COMMAND(
+        "usage", NULL, cli_usage_by_user, "show disk usage and quotas per user",
         .help = "Lists owners, largest first, with sizes as df counts them. The settings user_size_max and user_inodes_max are the "
                 "quotas for each user other than root. A user at the limit gets EDQUOT (\"Disk quota exceeded\"), but can still remove "
                 "and truncate files.",
         .examples = "coterie usage\n"
                     "coterie set user_size_max=100M user_inodes_max=10000",
-        .options = OPTIONS(OPTION_JSON),
-        .run = cli_usage_by_user,
-};
+        .options = OPTIONS(OPTION_JSON));

@@ -55,10 +55,6 @@ static int add_filter(struct watch *w, const char *given) {
 
 /* --- one event */
 
-static int nibble(char c) {
-        return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : 0;
-}
-
 /* The bytes of a member: as they are, or from the hexadecimal one beside it. "" if it has none. */
 static char *bytes_of(const json_t *o, const char *key) {
         char key_hex[32];
@@ -70,7 +66,7 @@ static char *bytes_of(const json_t *o, const char *key) {
                 return xstrdup(cli_text(o, key));
         char *bytes = xmalloc(n + 1);
         for (size_t i = 0; i < n; i++)
-                bytes[i] = (char)(nibble(hex[2 * i]) << 4 | nibble(hex[2 * i + 1]));
+                bytes[i] = (char)(16 * g_ascii_xdigit_value(hex[2 * i]) + g_ascii_xdigit_value(hex[2 * i + 1]));
         bytes[n] = '\0';
         return bytes;
 }
@@ -278,17 +274,6 @@ static int watch(struct watch *w) {
 
 /* --- the command line */
 
-static int find_mountpoint(struct watch *w) {
-        json_t *status = NULL;
-        int exit = cli_ask_json(w->cli, 1, (const char *const[]){"status"}, &status);
-
-        if (exit != 0)
-                return exit;
-        w->mountpoint = xstrdup(cli_text(status, "mountpoint"));
-        json_decref(status);
-        return 0;
-}
-
 static int cli_watch(struct cli *cli) {
         CLEANUP(watch_done) struct watch w = {.cli = cli, .since = arg_text(&cli->args, "--since"), .exec = arg_text(&cli->args, "--exec")};
         struct position since;
@@ -296,7 +281,7 @@ static int cli_watch(struct cli *cli) {
         if (w.since && position_parse(w.since, &since) < 0)
                 return cli_bad_value(cli, "--since", w.since, "EPOCH.SEQUENCE, as printed by watch");
         w.left = w.count = arg_number(&cli->args, "--count");
-        int exit = find_mountpoint(&w);
+        int exit = cli_mountpoint(cli, &w.mountpoint);
         for (size_t i = 0; i < cli->args.n && exit == 0; i++)
                 exit = add_filter(&w, cli->args.words[i]);
         if (exit != 0)
@@ -305,10 +290,8 @@ static int cli_watch(struct cli *cli) {
         return watch(&w);
 }
 
-const struct cli_command command_watch = {
-        .name = "watch",
-        .operands = "[PATH…]",
-        .summary = "follow changes to the tree and show who made them",
+const struct cli_command command_watch = COMMAND(
+        "watch", "[PATH…]", cli_watch, "follow changes to the tree and show who made them",
         .help = "Prints a line for each change on any node until interrupted: in the given files and directories, or in the whole "
                 "tree. A PATH is either below the mount point or relative to the root of the tree, as printed. A gap line means that "
                 "changes are missing up to the position that it shows.",
@@ -319,6 +302,4 @@ const struct cli_command command_watch = {
                 OPTION("--since POSITION", "begin after this position (EPOCH.SEQUENCE, from an earlier line) instead of now"),
                 OPTION("--exec COMMAND",
                        "run COMMAND in a shell for each line, one at a time, with COTERIE_PATH, COTERIE_KIND, COTERIE_POSITION and others set"),
-                OPTION("--count N", "exit after N lines", POSITIVE_COUNT), OPTION_JSON_LINES),
-        .run = cli_watch,
-};
+                OPTION("--count N", "exit after N lines", POSITIVE_COUNT), OPTION_JSON_LINES));

@@ -58,7 +58,7 @@ struct cli_command {
         int id;                      /* tells apart subcommands that share `run` */
         int (*run)(struct cli *cli); /* returns the exit code; NULL: a subcommand is required */
 };
-#define SUBCOMMAND(name_, operands_, run_, ...)                                                    \
+#define COMMAND(name_, operands_, run_, ...)                                                       \
         {.name = (name_), .operands = (operands_), .run = (run_), .summary = __VA_ARGS__}
 
 #define FOR_OPTIONS(o, c) for (const struct cli_option *o = (c)->options; (o) && (o)->spec; (o)++)

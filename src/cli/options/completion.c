@@ -141,13 +141,11 @@ static int fish(struct cli *cli) {
         return 0;
 }
 
-const struct cli_command command_completion = {
-        .name = "completion",
-        .summary = "print a shell completion script",
+const struct cli_command command_completion = COMMAND(
+        "completion", NULL, NULL, "print a shell completion script",
         .examples = "source <(coterie completion bash)\n"
                     "coterie completion fish > coterie.fish",
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND("bash", NULL, bash, "for bash"),
-                SUBCOMMAND("zsh", NULL, zsh, "for zsh"),
-                SUBCOMMAND("fish", NULL, fish, "for fish")),
-};
+                COMMAND("bash", NULL, bash, "for bash"),
+                COMMAND("zsh", NULL, zsh, "for zsh"),
+                COMMAND("fish", NULL, fish, "for fish")));

@@ -239,19 +239,16 @@ static int cli_export(struct cli *cli) {
         return exit;
 }
 
-const struct cli_command command_export = {
-        .name = "export",
-        .summary = "write the tree as a pmxcfs database",
+const struct cli_command command_export = COMMAND(
+        "export", NULL, NULL, "write the tree as a pmxcfs database",
         .help = "FILE becomes a config.db with mode 0600, and must not exist. If the tree has "
                 "anything that pmxcfs cannot hold, the paths are listed and nothing is "
                 "written.",
-        .examples = "coterie export pmxcfs exported.db",
-        .options = OPTIONS(OPTION_JSON),
-        .subcommands = SUBCOMMANDS(SUBCOMMAND(
+        .examples = "coterie export pmxcfs exported.db", .options = OPTIONS(OPTION_JSON),
+        .subcommands = SUBCOMMANDS(COMMAND(
                 "pmxcfs", "FILE", cli_export, "write FILE",
                 .options = OPTIONS(
                         OPTION("--from BACKUP",
                                "export a file made by coterie backup instead of the running daemon's tree"),
                         OPTION("--reset-modes",
-                               "accept that pmxcfs shows its own owners and modes, and drops ACLs")))),
-};
+                               "accept that pmxcfs shows its own owners and modes, and drops ACLs")))));

@@ -60,19 +60,17 @@ static int cli_import(struct cli *cli) {
                        : import(cli, cli->args.words[0], db, !arg_given(&cli->args, "--no-rules"));
 }
 
-const struct cli_command command_import = {
-        .name = "import",
-        .summary = "create a database from a pmxcfs database",
+const struct cli_command command_import = COMMAND(
+        "import", NULL, NULL, "create a database from a pmxcfs database",
         .help = "FILE is a config.db, with its config.db-wal if there is one, or a backup "
                 "(config-TIME.sql.gz). It is never changed. The new database has the "
                 "contents, names, times, modes and owners that pmxcfs showed, and belongs to "
                 "no cluster, as after restore.",
         .examples = "coterie import pmxcfs config.db --db /var/lib/coterie/tree.db",
         .options = OPTIONS(OPTION_JSON),
-        .subcommands = SUBCOMMANDS(SUBCOMMAND(
+        .subcommands = SUBCOMMANDS(COMMAND(
                 "pmxcfs", "FILE", cli_import, "convert FILE",
                 .options = OPTIONS(
                         OPTION("--db DATABASE", "the database to create", .required = true),
                         OPTION("--no-rules",
-                               "leave out the path rule named pmxcfs, which keeps enforcing its modes, guest ids and locks")))),
-};
+                               "leave out the path rule named pmxcfs, which keeps enforcing its modes, guest ids and locks")))));

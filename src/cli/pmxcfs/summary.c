@@ -15,8 +15,7 @@ void summary_print(const struct cli *cli, const char *path, const struct summary
                              path, s->files, s->directories, s->bytes);
                 return;
         }
-        json_t *o = json_pack("{s:I, s:I, s:I}", "files", (json_int_t)s->files, "directories",
-                              (json_int_t)s->directories, "bytes", (json_int_t)s->bytes);
+        json_auto_t *o = json_pack("{s:I, s:I, s:I}", "files", (json_int_t)s->files, "directories",
+                                   (json_int_t)s->directories, "bytes", (json_int_t)s->bytes);
         cli_print_json(o);
-        json_decref(o);
 }

@@ -8,7 +8,6 @@
 #include "repo/writer.h"
 
 #include <time.h>
-#include <unistd.h>
 
 /* --- backup --- */
 
@@ -32,7 +31,8 @@ static errint_t add_bytes(void *ctx, const void *p, size_t n) {
 
 int repo_command_backup(struct repo_session *s) {
         CLEANUP(repo_writer_freep) struct repo_writer *writer = repo_writer_new(s->chunks);
-        struct backup b = {.confirmed = s->arguments.sync != REPO_SYNC_NONE};
+        struct backup b = {.confirmed = (enum repo_sync)arg_number(s->args, "--sync-level") !=
+                                        REPO_SYNC_NONE};
         struct image_told told;
         struct timespec now;
         size_t index_len = 0;
@@ -75,20 +75,19 @@ static void print_problem(void *ctx, const char *path, const char *what, errint_
 
 static int restore_files(struct repo_session *s, const struct backup *b,
                          struct snapshot *snapshot) {
-        const struct repo_arguments *a = &s->arguments;
-        struct extract_options options = {.directory = a->to,
-                                          .paths = a->words + 1,
-                                          .n_paths = a->n_words - 1,
-                                          .overwrite = a->overwrite,
+        struct extract_options options = {.directory = arg_text(s->args, "--to"),
+                                          .paths = (const char *const *)s->args->words + 2,
+                                          .n_paths = s->args->n - 2,
+                                          .overwrite = arg_given(s->args, "--overwrite"),
                                           .problem = print_problem,
                                           .ctx = s->cli};
         struct extract_counts c = {0};
         errint_t r = extract(s->repo, snapshot, &options, &c);
         json_t *result = json_pack("{s:s, s:o, s:I, s:I, s:I, s:I, s:I, s:I}", "id", b->name,
-                                   "directory", json_escaped(a->to), "files", (json_int_t)c.files,
-                                   "directories", (json_int_t)c.directories, "others",
-                                   (json_int_t)c.others, "bytes", (json_int_t)c.bytes, "lost",
-                                   (json_int_t)c.lost, "problems", (json_int_t)c.problems);
+                                   "directory", json_escaped(arg_text(s->args, "--to")), "files",
+                                   (json_int_t)c.files, "directories", (json_int_t)c.directories,
+                                   "others", (json_int_t)c.others, "bytes", (json_int_t)c.bytes,
+                                   "lost", (json_int_t)c.lost, "problems", (json_int_t)c.problems);
         int exit = r < 0 ? session_fail(s) : 0;
         if (r != -EINTR && session_report_damage(s, result) != 0)
                 exit = CTL_FAILED;
@@ -96,7 +95,7 @@ static int restore_files(struct repo_session *s, const struct backup *b,
                 json_decref(result);
                 return exit;
         }
-        cleanup_free char *shown = cli_shown(a->to);
+        cleanup_free char *shown = cli_shown(arg_text(s->args, "--to"));
         session_print(s, stdout, result, "restored %s and %s (%s) of backup %.8s to %s",
                       counted(c.files + c.others, "file", "files").text,
                       counted(c.directories, "directory", "directories").text,
@@ -109,7 +108,7 @@ static int restore_files(struct repo_session *s, const struct backup *b,
 
 static int restore_state(struct repo_session *s, const struct backup *b,
                          struct snapshot *snapshot) {
-        const char *database = s->arguments.database;
+        const char *database = arg_text(s->args, "--db");
         struct state state;
         uint64_t adopted = 0;
         errint_t r = snapshot_to_state(snapshot, &state, &adopted);
@@ -143,14 +142,14 @@ int repo_command_restore(struct repo_session *s) {
         /* Faults found while looking for the latest backup are not this one's. */
         CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
         struct backup *b = NULL;
-        int exit = s->arguments.database ? restore_check_absent(s->cli, s->arguments.database) : 0;
+        const char *database = arg_text(s->args, "--db");
+        int exit = database ? restore_check_absent(s->cli, database) : 0;
         if (exit != 0)
                 return exit;
         progress_step(s->cli, "reading the backup", 0, PROGRESS_SHARE);
-        if (session_list(s) < 0 ||
-            backups_find(search, s->backups, s->arguments.words[0], &b) < 0 ||
+        if (session_list(s) < 0 || backups_find(search, s->backups, s->args->words[1], &b) < 0 ||
             snapshot_load(s->chunks, b, &snapshot) < 0)
                 return session_fail(s);
         progress_step(s->cli, "restoring", b->info.bytes, PROGRESS_BYTES);
-        return s->arguments.to ? restore_files(s, b, snapshot) : restore_state(s, b, snapshot);
+        return !database ? restore_files(s, b, snapshot) : restore_state(s, b, snapshot);
 }

@@ -2,7 +2,6 @@
 #include "session.h"
 
 #include "common/interrupt.h"
-#include "config/options.h"
 #include "repo/stream.h"
 
 #include <inttypes.h>
@@ -13,9 +12,7 @@
 
 struct stream_bench {
         const struct cli *cli;
-        const char *target;
-        uint64_t max_bytes, max_ms, interval_ms, commit_bytes;
-        bool overwrite;
+        uint64_t max_bytes, max_ms, interval_ms;
         FILE *out;
 };
 
@@ -50,7 +47,8 @@ static struct sample take_sample(const struct stream_writer *w, int64_t start_us
 
 static errint_t write_chunks(const struct stream_bench *b, int fd) {
         CLEANUP(stream_writer_freep)
-        struct stream_writer *w = stream_writer_new(fd, b->commit_bytes, interrupted);
+        struct stream_writer *w =
+                stream_writer_new(fd, arg_number(&b->cli->args, "--commit-bytes"), interrupted);
         g_autoptr(GRand) random = g_rand_new();
         cleanup_free uint32_t *data = xmalloc(CHUNK_MAX);
         struct stream_record record = {
@@ -86,24 +84,23 @@ static errint_t write_chunks(const struct stream_bench *b, int fd) {
 }
 
 int bench_stream(struct cli *cli) {
+        const char *target = cli->args.words[0];
         struct stream_bench b = {.cli = cli,
-                                 .target = cli->args.words[0],
                                  .max_bytes = arg_number(&cli->args, "--max-bytes"),
                                  .max_ms = arg_number(&cli->args, "--max-time"),
                                  .interval_ms = arg_number(&cli->args, "--interval"),
-                                 .commit_bytes = arg_number(&cli->args, "--commit-bytes"),
-                                 .overwrite = arg_given(&cli->args, "--overwrite")};
+                                 .out = strcmp(target, "-") == 0 ? stderr : stdout};
         cleanup_fd int fd = -1;
         bool created = false;
 
         interrupt_catch();
-        int exit = stream_target_open(cli, b.target, b.overwrite, &fd, &created);
+        int exit = stream_target_open(cli, target, arg_given(&cli->args, "--overwrite"), &fd,
+                                      &created);
         if (exit != 0)
                 return exit;
         if (created)
-                (void)unlink(b.target); /* its space is free again however this process ends */
-        b.out = strcmp(b.target, "-") == 0 ? stderr : stdout;
+                (void)unlink(target); /* its space is free again however this process ends */
         errint_t r = write_chunks(&b, fd);
-        cleanup_free char *shown = cli_shown(b.target);
+        cleanup_free char *shown = cli_shown(target);
         return r < 0 ? cli_fail(cli, CTL_FAILED, "cannot write to %s: %s", shown, strerror(-r)) : 0;
 }

@@ -102,7 +102,8 @@ static int choose_backups(struct repo_session *s) {
 static errint_t write_stream(struct repo_session *s, int fd, const char *name,
                              struct export_counts *counts) {
         CLEANUP(stream_writer_freep)
-        struct stream_writer *w = stream_writer_new(fd, s->arguments.commit_bytes, interrupted);
+        struct stream_writer *w =
+                stream_writer_new(fd, arg_number(s->args, "--commit-bytes"), interrupted);
         progress_step(s->cli, "exporting", 0, PROGRESS_BYTES);
         errint_t r = repo_check_interrupt(s->repo);
         if (r == 0)
@@ -113,7 +114,7 @@ static errint_t write_stream(struct repo_session *s, int fd, const char *name,
 }
 
 int repo_command_export(struct repo_session *s) {
-        const char *target = s->arguments.words[0];
+        const char *target = s->args->words[1];
         cleanup_free char *name = stream_name(target, "standard output");
         struct export_counts c = {0};
         bool created = false;
@@ -121,7 +122,8 @@ int repo_command_export(struct repo_session *s) {
 
         if (session_list(s) < 0)
                 return session_fail(s);
-        int exit = stream_target_open(s->cli, target, s->arguments.overwrite, &fd, &created);
+        int exit = stream_target_open(s->cli, target, arg_given(s->args, "--overwrite"), &fd,
+                                      &created);
         if (exit != 0)
                 return exit;
         exit = choose_backups(s);
@@ -146,7 +148,7 @@ int repo_command_export(struct repo_session *s) {
 }
 
 int repo_command_import(struct repo_session *s) {
-        const char *source = s->arguments.words[0];
+        const char *source = s->args->words[1];
         cleanup_free char *name = stream_name(source, "standard input");
         interrupt_breaks_calls();
         cleanup_fd int fd = -1;

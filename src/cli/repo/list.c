@@ -88,13 +88,13 @@ static void add_change(void *ctx, enum diff_change change, const char *path, boo
 static errint_t find_pair(struct repo_session *s, struct backup **ret_from,
                           struct backup **ret_to) {
         CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
-        const struct repo_arguments *a = &s->arguments;
+        const struct arguments *a = s->args;
         errint_t r = session_list(s);
         if (r == 0)
-                r = backups_find(search, s->backups,
-                                 a->n_words > 0 ? a->words[a->n_words - 1] : "latest", ret_to);
-        if (r < 0 || a->n_words == 2)
-                return r < 0 ? r : backups_find(search, s->backups, a->words[0], ret_from);
+                r = backups_find(search, s->backups, a->n > 1 ? a->words[a->n - 1] : "latest",
+                                 ret_to);
+        if (r < 0 || a->n == 3)
+                return r < 0 ? r : backups_find(search, s->backups, a->words[1], ret_from);
         POST(*ret_to != NULL);
         for (size_t i = (size_t)(*ret_to - backup_at(s->backups, 0)); i-- > 0;) {
                 struct backup *b = backup_at(s->backups, i);
@@ -160,9 +160,13 @@ static json_t *add_decision(struct table *t, const struct backup *b, unsigned re
 
 int repo_command_prune(struct repo_session *s) {
         CLEANUP(prune_result_done) struct prune_result p = {0};
-        bool dry_run = s->arguments.dry_run;
+        const uint64_t keep[KEEP_RULES] = {
+                arg_number(s->args, "--keep-last"), arg_number(s->args, "--keep-hourly"),
+                arg_number(s->args, "--keep-daily"), arg_number(s->args, "--keep-weekly"),
+                arg_number(s->args, "--keep-monthly")};
+        bool dry_run = arg_given(s->args, "--dry-run");
         progress_step(s->cli, "pruning", 0, PROGRESS_SHARE);
-        if (prune(s->chunks, s->arguments.keep, dry_run, &p) < 0)
+        if (prune(s->chunks, keep, dry_run, &p) < 0)
                 return session_fail(s);
         progress_end();
 

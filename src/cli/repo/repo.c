@@ -8,11 +8,11 @@
 #include <signal.h>
 
 static int repo_command_init(struct repo_session *s) {
-        cleanup_free char *shown = cli_shown(s->arguments.directory);
+        cleanup_free char *shown = cli_shown(s->args->words[0]);
         if (repo_init(s->repo) < 0)
                 return session_fail(s);
         session_print(s, stdout,
-                      json_pack("{s:o, s:i}", "repository", json_escaped(s->arguments.directory),
+                      json_pack("{s:o, s:i}", "repository", json_escaped(s->args->words[0]),
                                 "format", REPO_VERSION),
                       "created the repository %s", shown);
         return 0;
@@ -25,15 +25,17 @@ static void warn(void *ctx, const char *text) {
 static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
         struct repo_hooks hooks = {
                 .interrupted = interrupted, .warn = warn, .progress = progress_done, .ctx = s->cli};
-        CLEANUP(repo_freep) struct repo *repo = repo_new(s->arguments.directory, &hooks);
-        CLEANUP(chunks_freep) struct chunks *chunks = chunks_new(repo, s->arguments.sync);
+        CLEANUP(repo_freep) struct repo *repo = repo_new(s->args->words[0], &hooks);
+        CLEANUP(chunks_freep)
+        struct chunks *chunks =
+                chunks_new(repo, (enum repo_sync)arg_number(s->args, "--sync-level"));
         s->repo = repo;
         s->chunks = chunks;
 
         interrupt_catch();
         ctl_gives_up = NULL; /* an interrupted backup still has to release the daemon's image */
         (void)signal(SIGXFSZ, SIG_IGN);
-        bool exclusive = command == repo_command_prune && !s->arguments.dry_run;
+        bool exclusive = command == repo_command_prune && !arg_given(s->args, "--dry-run");
         int exit = command != repo_command_init && repo_open(repo, exclusive) < 0 ? session_fail(s)
                                                                                   : command(s);
         if (s->backups)
@@ -51,27 +53,13 @@ static int cli_repo(struct cli *cli) {
                 repo_command_diff,  repo_command_restore, repo_command_verify,
                 repo_command_prune, repo_command_export,  repo_command_import};
         const struct arguments *a = &cli->args;
-        const struct repo_arguments r = {
-                .directory = a->words[0],
-                .words = (const char *const *)a->words + 1,
-                .n_words = a->n - 1,
-                .to = arg_text(a, "--to"),
-                .database = arg_text(a, "--db"),
-                .sync = (enum repo_sync)arg_number(a, "--sync-level"),
-                .order = (enum verify_order)arg_number(a, "--order"),
-                .keep = {arg_number(a, "--keep-last"), arg_number(a, "--keep-hourly"),
-                         arg_number(a, "--keep-daily"), arg_number(a, "--keep-weekly"),
-                         arg_number(a, "--keep-monthly")},
-                .commit_bytes = arg_number(a, "--commit-bytes"),
-                .dry_run = arg_given(a, "--dry-run"),
-                .overwrite = arg_given(a, "--overwrite"),
-                .verbose = arg_given(a, "--verbose")};
+        const bool database = arg_given(a, "--db");
 
-        if (a->command->id == RESTORE && !r.to == !r.database)
+        if (a->command->id == RESTORE && arg_given(a, "--to") == database)
                 return cli_usage(cli, "give either --to or --db");
-        if (r.database && (r.n_words > 1 || r.overwrite))
+        if (database && (a->n > 2 || arg_given(a, "--overwrite")))
                 return cli_usage(cli, "--db restores the whole tree into a new database");
-        return run(&(struct repo_session){.cli = cli, .arguments = r}, commands[a->command->id]);
+        return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);
 }
 
 #define SYNC_LEVEL                                                                                   \
@@ -80,9 +68,8 @@ static int cli_repo(struct cli *cli) {
                .fallback = "filesystem", .valid = "none, filesystem, file")
 #define KEEP(name, text) OPTION("--keep-" name " N", text, POSITIVE_COUNT, .max = UINT32_MAX)
 
-const struct cli_command command_repo = {
-        .name = "repo",
-        .summary = "manage incremental backups in a repository",
+const struct cli_command command_repo = COMMAND(
+        "repo", NULL, NULL, "manage incremental backups in a repository",
         .help = "A repository is a directory that only its owner can read. Several nodes may "
                 "share it. Only backup needs the daemon. An ID is a prefix of an id that list "
                 "shows, or latest.",
@@ -92,31 +79,29 @@ const struct cli_command command_repo = {
                     "coterie repo prune /var/backups/coterie --keep-hourly 24 --keep-daily 7",
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND("init", "DIR", cli_repo,
-                           "create a repository in a new or empty directory", .id = INIT),
-                SUBCOMMAND("backup", "DIR", cli_repo, "save the tree; only new chunks are written",
-                           .options = OPTIONS(SYNC_LEVEL), .id = BACKUP),
-                SUBCOMMAND("list", "DIR", cli_repo, "list the backups, oldest first", .id = LIST),
-                SUBCOMMAND(
-                        "diff", "DIR [[ID] ID]", cli_repo,
+                COMMAND("init", "DIR", cli_repo, "create a repository in a new or empty directory",
+                        .id = INIT),
+                COMMAND("backup", "DIR", cli_repo, "save the tree; only new chunks are written",
+                        .options = OPTIONS(SYNC_LEVEL), .id = BACKUP),
+                COMMAND("list", "DIR", cli_repo, "list the backups, oldest first", .id = LIST),
+                COMMAND("diff", "DIR [[ID] ID]", cli_repo,
                         "paths added (+), removed (-), or changed in content (M), type (T) or metadata (U); by default, what the latest backup changed",
                         .id = DIFF),
-                SUBCOMMAND("restore", "DIR ID [PATH…]", cli_repo, "restore a backup",
-                           .options = OPTIONS(
-                                   OPTION("--to DIRECTORY",
-                                          "as files: these paths of the tree, or all"),
-                                   OPTION("--overwrite", "replace files that exist in DIRECTORY"),
-                                   OPTION("--db FILE", "as a new database, like coterie restore")),
-                           .id = RESTORE),
-                SUBCOMMAND("verify", "DIR", cli_repo, "read and check every chunk of every backup",
-                           .options = OPTIONS(
-                                   OPTION("--order ORDER",
-                                          "index, inode, or auto, which times a sample of each",
-                                          .fallback = "auto", .valid = "index, inode, auto"),
-                                   OPTION("--verbose", "name each chunk on standard error")),
-                           .id = VERIFY),
-                SUBCOMMAND(
-                        "prune", "DIR", cli_repo,
+                COMMAND("restore", "DIR ID [PATH…]", cli_repo, "restore a backup",
+                        .options = OPTIONS(
+                                OPTION("--to DIRECTORY",
+                                       "as files: these paths of the tree, or all"),
+                                OPTION("--overwrite", "replace files that exist in DIRECTORY"),
+                                OPTION("--db FILE", "as a new database, like coterie restore")),
+                        .id = RESTORE),
+                COMMAND("verify", "DIR", cli_repo, "read and check every chunk of every backup",
+                        .options = OPTIONS(
+                                OPTION("--order ORDER",
+                                       "index, inode, or auto, which times a sample of each",
+                                       .fallback = "auto", .valid = "index, inode, auto"),
+                                OPTION("--verbose", "name each chunk on standard error")),
+                        .id = VERIFY),
+                COMMAND("prune", "DIR", cli_repo,
                         "remove unused chunks, and each host's backups that none of these rules keeps, if any is given:",
                         .options = OPTIONS(
                                 KEEP("last", "the newest N"),
@@ -126,13 +111,11 @@ const struct cli_command command_repo = {
                                 KEEP("monthly", "for months"),
                                 OPTION("--dry-run", "only show what would be removed")),
                         .id = PRUNE),
-                SUBCOMMAND(
-                        "export", "DIR TARGET", cli_repo,
+                COMMAND("export", "DIR TARGET", cli_repo,
                         "write all backups as one stream to a new file, a device, or - for standard output",
                         .options = OPTIONS(OPTION_COMMIT_BYTES, OPTION_OVERWRITE_DEVICE),
                         .id = EXPORT),
-                SUBCOMMAND("import", "DIR SOURCE", cli_repo,
-                           "add the complete backups of such a stream, even if it is truncated",
-                           .options = OPTIONS(SYNC_LEVEL), .id = IMPORT)),
-        .syntax = SYNTAX_DASH | SYNTAX_NO_DASH_VALUES,
-};
+                COMMAND("import", "DIR SOURCE", cli_repo,
+                        "add the complete backups of such a stream, even if it is truncated",
+                        .options = OPTIONS(SYNC_LEVEL), .id = IMPORT)),
+        .syntax = SYNTAX_DASH | SYNTAX_NO_DASH_VALUES);

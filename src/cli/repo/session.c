@@ -24,10 +24,9 @@ void session_print(const struct repo_session *s, FILE *f, json_t *result, const 
         va_start(ap, format);
         if (s->cli->json)
                 cli_dump_json(result, f, JSON_INDENT(2));
-        else
-                (void)vfprintf(f, format, ap);
+        else if (vfprintf(f, format, ap) >= 0) /* main checks the stream */
+                (void)fputc('\n', f);
         va_end(ap);
-        (void)fputc('\n', f);
         json_decref(result);
 }
 

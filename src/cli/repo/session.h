@@ -1,4 +1,4 @@
-/* session.h: what the `coterie repo` commands share: their arguments, the open repository, and the
+/* session.h: what the `coterie repo` commands share: the open repository, and the
  * report of bad chunks. Private to cli. Functions that return int return an exit code. */
 #pragma once
 
@@ -7,21 +7,9 @@
 #include "repo/stream.h"
 #include "repo/verify.h"
 
-struct repo_arguments {
-        const char *directory;
-        const char *const *words; /* those after the directory that are not options */
-        size_t n_words;
-        const char *to, *database;
-        enum repo_sync sync;
-        enum verify_order order;
-        uint64_t keep[KEEP_RULES];
-        uint64_t commit_bytes;
-        bool dry_run, overwrite, verbose;
-};
-
 struct repo_session {
         struct cli *cli;
-        struct repo_arguments arguments;
+        const struct arguments *args; /* the first word is the repository */
         struct repo *repo;
         struct chunks *chunks;
         GArray *backups; /* NULL until session_list */

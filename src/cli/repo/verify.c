@@ -3,14 +3,7 @@
 
 #include "common/progress.h"
 
-#include <time.h>
-
-static uint64_t now_ns(void *ctx) {
-        struct timespec now;
-        (void)ctx;
-        (void)clock_gettime(CLOCK_MONOTONIC, &now);
-        return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
+#include "base/env.h"
 
 static void print_chunk(void *ctx, const struct repo_id *id) {
         char path[CHUNK_PATH];
@@ -22,9 +15,10 @@ static void print_chunk(void *ctx, const struct repo_id *id) {
 
 int repo_command_verify(struct repo_session *s) {
         CLEANUP(chunk_set_freep) struct chunk_set *set = chunk_set_new();
-        struct verify_options options = {.order = s->arguments.order,
-                                         .now_ns = now_ns,
-                                         .reading = s->arguments.verbose ? print_chunk : NULL};
+        struct verify_options options = {.order = (enum verify_order)arg_number(s->args, "--order"),
+                                         .now_ns = env_system()->monotonic_ns,
+                                         .reading = arg_given(s->args, "--verbose") ? print_chunk
+                                                                                    : NULL};
         struct verify_result v;
         uint64_t bad_indexes = 0;
 

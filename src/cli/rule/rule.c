@@ -1,6 +1,5 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
 #include "commands.h"
-#include "common/progress.h"
 #include "pmxcfs_rules.h"
 
 #include "base/resolve.h"
@@ -140,13 +139,12 @@ static int make_text(const struct cli *cli, GString *text) {
 static int check_patterns(const struct cli *cli, const char *text) {
         g_autoptr(GString) mount = g_string_new("");
         g_auto(GStrv) words = g_strsplit_set(text, " \n", -1);
-        json_t *status = NULL;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        cleanup_free char *mountpoint = NULL;
+        int exit = cli_mountpoint(cli, &mountpoint);
 
         if (exit != 0)
                 return exit;
-        append_escaped(mount, cli_text(status, "mountpoint"));
-        json_decref(status);
+        append_escaped(mount, mountpoint);
         for (char **word = words; mount->len > 1 && *word; word++) {
                 const char *rest = value_of(*word, mount->str);
                 if (rest && (!rest[0] || rest[0] == '/'))
@@ -161,15 +159,14 @@ static int check_patterns(const struct cli *cli, const char *text) {
 /* The pmxcfs profile would add its rule again, and refuse writes meanwhile. It is recognized as
  * Proxmox VE does it, by the symlink `local`: the rule allows no stored one. */
 static int check_removal(const struct cli *cli, const char *name) {
-        json_t *status = NULL;
+        cleanup_free char *mountpoint = NULL;
 
         if (strcmp(name, PMXCFS_RULE_NAME) != 0)
                 return 0;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        int exit = cli_mountpoint(cli, &mountpoint);
         if (exit != 0)
                 return exit;
-        g_autofree char *link = g_build_filename(cli_text(status, "mountpoint"), "local", NULL);
-        json_decref(status);
+        g_autofree char *link = g_build_filename(mountpoint, "local", NULL);
         if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
                 return 0;
         return cli_fail(
@@ -183,15 +180,10 @@ static int check_removal(const struct cli *cli, const char *name) {
 /* Unlike other refusals, this one has a body: the paths. */
 static int ask(const struct cli *cli, size_t n, const char *const *words) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        cleanup_fd int fd = -1;
+        int exit = cli_request(cli, n, words, &r);
 
-        progress_step(cli, "waiting for the daemon", 0, PROGRESS_SHARE);
-        errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
-        if (error == 0)
-                error = ctl_ask(fd, n, words, &r);
-        progress_end();
-        if (error < 0)
-                return cli_fail_asking(cli, error);
+        if (exit != 0)
+                return exit;
         if (r.len > 0)
                 (void)fwrite(r.body, 1, r.len, stderr);
         return r.status == CTL_OK ? cli_done(cli, "%s", r.message)
@@ -233,9 +225,9 @@ static int remove_rule(struct cli *cli) {
         return change(cli, false);
 }
 
-const struct cli_command command_rule = {
-        .name = "rule",
-        .summary = "manage path rules: forced owners and modes, unique names, lock directories",
+const struct cli_command command_rule = COMMAND(
+        "rule", NULL, NULL,
+        "manage path rules: forced owners and modes, unique names, lock directories",
         .help = "Rules are replicated and apply on every node. A rule that the tree violates "
                 "is refused, with the paths. The kinds are:\n\n"
                 "  mode PATTERN… [owner=USER] [group=GROUP] [file=MODE] [dir=MODE] [add=BITS]\n"
@@ -259,8 +251,7 @@ const struct cli_command command_rule = {
                     "coterie rule remove ids",
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
-                SUBCOMMAND(
-                        "add", "NAME [KIND PATTERN…]", add, "add a rule",
+                COMMAND("add", "NAME [KIND PATTERN…]", add, "add a rule",
                         .options = OPTIONS(
                                 OPTION("--file FILE",
                                        "read the rule's lines from FILE (- for standard input); they take effect together"),
@@ -268,9 +259,7 @@ const struct cli_command command_rule = {
                                 OPTION("--fix",
                                        "correct wrong owners and modes instead of refusing")),
                         .syntax = SYNTAX_EMPTY),
-                SUBCOMMAND("list", NULL, list, "list the rules"),
-                SUBCOMMAND(
-                        "remove", "NAME", remove_rule, "remove a rule",
+                COMMAND("list", NULL, list, "list the rules"),
+                COMMAND("remove", "NAME", remove_rule, "remove a rule",
                         .options = OPTIONS(OPTION(
-                                "--fix", "correct wrong owners and modes instead of refusing")))),
-};
+                                "--fix", "correct wrong owners and modes instead of refusing")))));

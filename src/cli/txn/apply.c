@@ -84,7 +84,7 @@ static int want(const struct apply *a, const char *path, GPtrArray *todo) {
 
 /* What a rule forces is no difference: it would be listed on every run. */
 static int load_rules(const struct apply *a) {
-        json_t *rules = NULL;
+        json_auto_t *rules = NULL;
         int exit = cli_ask_json(a->cli, 2, (const char *const[]){"rule", "list"}, &rules);
 
         for (size_t i = 0; exit == 0 && i < json_array_size(rules); i++) {
@@ -96,7 +96,6 @@ static int load_rules(const struct apply *a) {
                 if (rule_shaper_add(a->rules, cli_text(rule, "name"), text->str) < 0)
                         exit = cli_fail_asking(a->cli, -EPROTO);
         }
-        json_decref(rules);
         return exit;
 }
 
@@ -151,10 +150,8 @@ static int cli_apply(struct cli *cli) {
         return exit;
 }
 
-const struct cli_command command_apply = {
-        .name = "apply",
-        .operands = "DIR",
-        .summary = "make a subtree equal to a directory, atomically",
+const struct cli_command command_apply = COMMAND(
+        "apply", "DIR", cli_apply, "make a subtree equal to a directory, atomically",
         .help = "Copies what differs in type, content, mode, owner or xattrs, in one "
                 "transaction of at most 16384 paths and 64 MiB. Entries named .git are "
                 "ignored. If a path that it would change has changed meanwhile, nothing "
@@ -167,6 +164,4 @@ const struct cli_command command_apply = {
                 OPTION("--dry-run", "list the changes without making them"),
                 OPTION("--owner USER[:GROUP]", "use this owner instead of those in DIR"),
                 OPTION("--times", "also update paths that differ only in their mtime"),
-                OPTION_JSON),
-        .run = cli_apply,
-};
+                OPTION_JSON));

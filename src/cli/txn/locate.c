@@ -25,16 +25,14 @@ static void note_unfollowed(void *ctx, const char *link, const char *rest) {
 }
 
 static int open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root) {
-        json_t *status = NULL;
+        cleanup_free char *mountpoint = NULL;
         cleanup_fd int root = -1;
         char why[RESOLVE_WHY];
         struct stat st;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        int exit = cli_mountpoint(cli, &mountpoint);
 
         if (exit != 0)
                 return exit;
-        cleanup_free char *mountpoint = xstrdup(cli_text(status, "mountpoint"));
-        json_decref(status);
         if (resolve_open(mountpoint, O_PATH | O_DIRECTORY, 0, &root, why) < 0 ||
             fstatat(root, ".coterie", &st, 0) < 0 || st.st_ino < INO_RESERVED ||
             resolve_path(mountpoint, (struct resolve_options){0}, ret_mountpoint, why) < 0)

@@ -90,10 +90,8 @@ static int cli_put(struct cli *cli) {
                      : submit_txn(cli, &b);
 }
 
-const struct cli_command command_put = {
-        .name = "put",
-        .operands = "PATH",
-        .summary = "replace a file atomically with standard input",
+const struct cli_command command_put = COMMAND(
+        "put", "PATH", cli_put, "replace a file atomically with standard input",
         .help = "Readers on all nodes see the old file or the new one. An existing file keeps "
                 "its mode, owner and xattrs. If the condition fails, nothing changes and the "
                 "exit status is 5.",
@@ -104,6 +102,4 @@ const struct cli_command command_put = {
                 OPTION("--if-absent", "only if PATH does not exist"),
                 OPTION("--mode MODE", "permissions, in octal", .parse = parse_mode,
                        .valid = "0 to 7777, in octal"),
-                OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user")),
-        .run = cli_put,
-};
+                OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user")));

@@ -46,16 +46,6 @@ errint_t image_finish(struct image *i) {
         return r < 0 ? r : capture_object(i->c, OBJECT_BEGIN, 0, TRANSFER_BY_DIFFERENCE, &i->object);
 }
 
-errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret) {
-        CLEANUP(image_freep) struct image *i = image_begin(s);
-
-        (void)image_copy(i, s, adopted, UINT64_MAX); /* leaves nothing */
-        errint_t r = image_finish(i);
-        if (r == 0)
-                *ret = steal_pointer(&i);
-        return r;
-}
-
 void image_free(struct image *i) {
         if (!i)
                 return;

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/mounts.h"
 
 #define FLUSHES           (0.9)    /* of a method that flushes at each operation, some lost to rounding */
 #define AFFORDABLE_P99_US (2000.0) /* up to this a durable acknowledgement is hardly felt */
@@ -56,14 +57,6 @@ void probe_facts(const char *dir, struct probe_report *r) {
                 r->write_cache[0] = '\0';
         r->rotational = disk_sys_read(queue, "queue/rotational", text, sizeof text) == 0 && strcmp(text, "1") == 0;
         r->fua = disk_sys_read(queue, "queue/fua", text, sizeof text) == 0 && strcmp(text, "1") == 0;
-}
-
-static bool has_option(const char *options, const char *name) {
-        size_t n = strlen(name);
-        for (const char *p = options; (p = strstr(p, name)); p += n)
-                if ((p == options || p[-1] == ',') && (p[n] == '\0' || p[n] == ','))
-                        return true;
-        return false;
 }
 
 static bool one_of(const char *text, const char *const *list) {
@@ -190,8 +183,8 @@ void probe_judge(struct probe_report *r) {
                 direct_works |= r->results[i].direct && r->results[i].error == 0;
         }
         r->warnings |= strcmp(r->fs_type, "btrfs") == 0 ? PROBE_WARN_BTRFS : 0;
-        r->warnings |= has_option(r->options, "data=journal") ? PROBE_WARN_DATA_JOURNAL : 0;
-        r->warnings |= has_option(r->options, "nobarrier") || has_option(r->options, "barrier=0") ? PROBE_WARN_NO_BARRIER : 0;
+        r->warnings |= mounts_has_option(r->options, "data=journal") ? PROBE_WARN_DATA_JOURNAL : 0;
+        r->warnings |= mounts_has_option(r->options, "nobarrier") || mounts_has_option(r->options, "barrier=0") ? PROBE_WARN_NO_BARRIER : 0;
         r->warnings |= volatile_cache(r) ? PROBE_WARN_VOLATILE_CACHE : 0;
         r->warnings |= in_memory || one_of(r->fs_type, remote) || strncmp(r->fs_type, "fuse.", 5) == 0 ? PROBE_WARN_NOT_A_DISK : 0;
         r->warnings |= r->info.block_device_found ? 0 : PROBE_WARN_NO_DEVICE;

@@ -1,5 +1,5 @@
-#include "base/moment.h"
 #include "base/utc.h"
+#include "base/when.h"
 #include "unit.h"
 
 #include <glib.h>

@@ -1,4 +1,5 @@
 /* Change sets and settings. */
+#include "../../lib/change_copy.h"
 #include "helper.h"
 
 START_TEST(names_stay) {

@@ -4,6 +4,18 @@
 
 #include <string.h>
 
+static errint_t sessions_decode(const void *p, size_t n, struct sessions **ret) {
+        CLEANUP(sessions_freep) struct sessions *s = NULL;
+        struct dec d;
+        dec_init(&d, p, n);
+        errint_t r = sessions_decode_from(&d, &s);
+        if (r == 0)
+                r = dec_finish(&d);
+        if (r == 0)
+                *ret = steal_pointer(&s);
+        return r;
+}
+
 static void record(struct sessions *s, uint32_t node, uint64_t incarnation, uint64_t number, uint64_t lowest, int32_t error) {
         struct op_origin o = {.node = node, .incarnation = incarnation, .number = number, .lowest_waiting = lowest};
         struct op_result r = {.error = error, .ino = 10 * number, .offset = number + 1};

@@ -58,7 +58,7 @@ static void setup(void) {
         snprintf(path, sizeof(path), "%s/" CTL_SOCKET, dir);
         kept = NULL;
         struct ctl_server_config config = {.path = path, .commands = commands, .n_commands = 5, .ctx = context};
-        ck_assert_int_eq(ctl_server_start(&config, &server), 0);
+        ck_assert_int_eq(ctl_server_adopt(&config, -1, &server), 0);
 }
 static void teardown(void) {
         ctl_server_free(server);
@@ -91,7 +91,7 @@ START_TEST(the_next_one_keeps_its_socket) {
         struct ctl_server *next;
         ctl_server_stop(server);
         ck_assert_int_eq(access(path, F_OK), -1);
-        ck_assert_int_eq(ctl_server_start(&config, &next), 0);
+        ck_assert_int_eq(ctl_server_adopt(&config, -1, &next), 0);
         ctl_server_free(server);
         server = next;
         close(connected());

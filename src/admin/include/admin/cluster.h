@@ -4,9 +4,9 @@
  * Any thread may call. A struct cluster is immutable and borrows the engine and the transport. */
 #pragma once
 
+#include "core/cluster_id.h"
 #include "ctl/server.h"
 #include "engine/engine.h"
-#include "store/cluster_id.h"
 
 struct cluster {
         struct engine *engine;

@@ -17,6 +17,8 @@ struct mount_entry {
         char super[1024];         /* options of the filesystem */
 };
 
+bool mounts_has_option(const char *options, const char *name); /* in such a list */
+
 /* Each returns the last match, or -ENOENT if there is none or the table cannot be read. */
 
 /* The topmost mount at path, which must already be canonical. */

@@ -1,4 +1,4 @@
-/* when.h: points in time as people write them. Any thread. */
+/* when.h: points in time, and positions in the history, as people write them. Any thread. */
 #pragma once
 
 #include "base/base.h"
@@ -14,3 +14,15 @@
  * -EINVAL: anything else, or a day that the calendar lacks. -EDOM: a change of daylight saving time
  * repeats or skips this local time; *ret_ms is then the earlier reading. */
 errint_t parse_time(const char *text, int64_t now_ms, int64_t *ret_ms);
+
+enum when_kind { WHEN_POSITION, WHEN_TIME };
+struct when {
+        enum when_kind kind;
+        uint64_t epoch, seq; /* WHEN_POSITION */
+        int64_t sec;         /* WHEN_TIME, since 1970; an earlier time becomes 0 */
+        uint32_t nsec;
+};
+
+/* Takes EPOCH.SEQUENCE, or what parse_time takes, to the nanosecond. Returns NULL, or why
+ * the text is refused. */
+const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, struct when *ret);

@@ -75,7 +75,7 @@ struct change_set {
         size_t n_steps;
         uint32_t origin; /* the node whose operation it was */
         const char *limit; /* the setting that refused the operation, or NULL */
-        struct version_list versions; /* for the history; the store empties it, and a copy has none */
+        struct version_list versions; /* for the history; the store empties it */
         /* private */
         size_t cap_, cap_locks_, cap_steps_;
         void *names_;
@@ -83,7 +83,6 @@ struct change_set {
 void change_set_init(struct change_set *s);
 void change_set_done(struct change_set *s);
 void change_set_reset(struct change_set *s);
-void change_set_copy(struct change_set *to, const struct change_set *from);
 /* A set in parts, each as small as the set of an ordinary operation: a transaction's steps, else the set itself. A part is a view: it
  * is neither changed nor freed. */
 size_t change_set_parts(const struct change_set *s);

@@ -21,5 +21,4 @@ bool sessions_may_follow(const struct sessions *later, const struct sessions *ea
 void sessions_record(struct sessions *s, const struct op_origin *origin, const struct op_result *result); /* incarnation 0 is not kept */
 struct hash128 sessions_digest(const struct sessions *s); /* rolling */
 errint_t sessions_encode(const struct sessions *s, struct enc *e); /* appends; e's own error, such as -EMSGSIZE beyond its max */
-errint_t sessions_decode_from(struct dec *d, struct sessions **ret); /* more may follow */
-errint_t sessions_decode(const void *p, size_t n, struct sessions **ret); /* *ret is the caller's; -EBADMSG */
+errint_t sessions_decode_from(struct dec *d, struct sessions **ret); /* *ret is the caller's; -EBADMSG */

@@ -1,5 +1,5 @@
 /* history_protocol.h: the `history` requests of the control socket. Values are encoded as
- * store/history.h does. PATH is a path of the tree, and a WHEN is as base/moment.h takes it.
+ * store/history.h does. PATH is a path of the tree, and a WHEN is as base/when.h takes it.
  *
  *   list PATH SINCE CURSOR        the versions of PATH and what is below it; SINCE may be empty
  *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and

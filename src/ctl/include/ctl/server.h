@@ -47,8 +47,7 @@ struct ctl_server_config {
         void *ctx;
 };
 struct ctl_server;
-errint_t ctl_server_start(const struct ctl_server_config *config, struct ctl_server **ret);
-/* The same with a socket that listens at that path already. Takes the descriptor. */
+/* Starts the server. `listener` is -1, or a socket that listens at the path already, which it takes. */
 errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, struct ctl_server **ret);
 int ctl_server_listener(const struct ctl_server *s); /* borrowed */
 /* While it is paused, new clients wait in the socket's backlog, and idle ones are closed after CTL_PAUSED_MS. Any one thread. */

@@ -21,7 +21,6 @@ bool image_copy(struct image *i, const struct state *s, uint64_t adopted, uint64
 void image_note(struct image *i, const struct tree *t, const struct change_set *changes); /* right after each operation, while it is copied */
 bool image_prepare(struct image *i, uint64_t bytes);
 errint_t image_finish(struct image *i);
-errint_t image_take(const struct state *s, uint64_t adopted, struct image **ret); /* all that in one step */
 void image_free(struct image *i);
 DEFINE_FREEP(image_free, struct image)
 struct image_info {

@@ -24,3 +24,7 @@ extern const struct store_file store_files[STORE_FILES];
  * Replaces nothing and flushes nothing. After an error, some files may have moved. */
 errint_t store_files_move_at(int from_dir, const char *from, int to_dir, const char *to);
 #define store_files_move(from, to) store_files_move_at(AT_FDCWD, from, AT_FDCWD, to)
+
+/* The files that opening a new database would create, as a bit mask; 0 if the database exists. */
+unsigned store_files_absent(const char *db);
+void store_files_remove(const char *db, unsigned mask);
