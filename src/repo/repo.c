@@ -246,6 +246,16 @@ errint_t repo_each_entry(struct repo *r, const char *dir, repo_entry_fn fn, void
 
 /* --- making and opening --- */
 
+/* Whether the owner of a directory may have put it, or a parent, into a place such as /tmp. */
+static bool may_be_planted(int dir, const struct stat *st) {
+        cleanup_fd int fd = openat(dir, "..", O_PATH | O_CLOEXEC);
+        struct stat up;
+
+        if (fd < 0 || fstat(fd, &up) < 0 || up.st_dev != st->st_dev || up.st_ino == st->st_ino)
+                return false;
+        return up.st_uid == st->st_uid ? may_be_planted(fd, &up) : resolve_is_shared(up.st_mode);
+}
+
 static errint_t open_directory(struct repo *r, bool create) {
         char why[RESOLVE_WHY];
         bool created = false;
@@ -263,6 +273,11 @@ static errint_t open_directory(struct repo *r, bool create) {
         if (fstat(r->fd, &st) < 0)
                 return repo_fail_at(r, -errno, "examine", "the files");
         r->owner = st.st_uid;
+        if (hands_over(r) && may_be_planted(r->fd, &st))
+                return repo_fail(
+                        r, -EACCES,
+                        "refusing to use %s, which user %u owns below a sticky, world-writable directory and could read; choose another directory",
+                        r->shown, st.st_uid);
         r->nofollow = st.st_uid != geteuid() || st.st_mode & (S_IWGRP | S_IWOTH) ? O_NOFOLLOW : 0;
         return 0;
 }

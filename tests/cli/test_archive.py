@@ -321,7 +321,7 @@ def nothing_is_overwritten(t):
         eq((done.returncode, b'was not overwritten' in done.stderr), (1, True), done.stderr)
         eq([(p.name, p.read_bytes()) for p in place.iterdir()], [(name, b'precious')])
     # What an interrupted backup left is in nobody's way.
-    (t.dir / 'b.backup.partial').write_bytes(b'half')
+    (t.dir / 'b.backup.coterie-partial').write_bytes(b'half')
     d.coterie('backup', t.dir / 'b.backup')
     eq(sorted(p.name for p in t.dir.glob('b.backup*')), ['b.backup'])
 

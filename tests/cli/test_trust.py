@@ -183,3 +183,35 @@ def revert_restores_owners_and_replaces_symlinks(t: Context) -> None:
     plant(d.mnt / 'drop/theirs', '../private/key')
     d.coterie('revert', d.mnt / 'drop', '--to', json.loads(history)['position'])
     eq(snapshot(d.mnt), before)
+
+
+@test
+def root_does_not_back_up_into_a_planted_directory(t: Context) -> None:
+    d = with_secret(t)
+    drop = shared(t.dir / 'drop')
+    d.coterie('repo', 'init', drop / 'made')
+    for directory in drop / 'empty', drop / 'above', drop / 'above/empty', t.dir / 'given':
+        directory.mkdir()
+    run('chown', '-R', str(USER), *drop.iterdir(), t.dir / 'given')
+    before = sorted(drop.rglob('*'))
+    for verb, name in ('init', 'empty'), ('init', 'above/empty'), ('backup', 'made'):
+        refused(d.coterie('repo', verb, drop / name, check=False), 1, f'which user {USER} owns')
+    eq(sorted(drop.rglob('*')), before)
+    for verb in 'init', 'backup':
+        d.coterie('repo', verb, t.dir / 'given')
+        d.coterie('repo', verb, drop / 'own')
+
+
+@test
+def files_beside_the_target_are_left_alone(t: Context) -> None:
+    d = with_secret(t)
+    d.coterie('backup', t.dir / 'x.partial')
+    saved = (t.dir / 'x.partial').read_bytes()
+    (t.dir / 'db.restoring').write_bytes(saved)
+    d.coterie('dump', t.dir / 'x', '--from', t.dir / 'x.partial')
+    d.coterie('backup', t.dir / 'x', '--replace')
+    d.coterie('restore', t.dir / 'db.restoring', '--db', t.dir / 'db')
+    eq([(t.dir / name).read_bytes() == saved for name in ('x.partial', 'db.restoring')], [True] * 2)
+    (t.dir / 'link').symlink_to('gone')
+    refused(d.coterie('restore', t.dir / 'x', '--db', t.dir / 'link', check=False), 1, 'exists')
+    eq(list(t.dir.glob('link?*')), [])

@@ -136,7 +136,7 @@ def interrupted_before_the_file_has_its_name(t):
     for words in c.files(top / 'out')[:3] + c.databases(top / 'out'):
         c.run(*words, inject='fsync,fdatasync:signal=KILL', status=-signal.SIGKILL)
         eq([name for name in os.listdir(top) if name.startswith(('out-', 'out.'))],
-           ['out.restoring' if '--db' in words else 'out.partial'])
+           ['out.coterie-restoring' if '--db' in words else 'out.coterie-partial'])
         eq((top / 'out').exists(), False, words)
         c.run(*words)
         eq(leftovers(top), [], words)
@@ -196,7 +196,7 @@ def what_a_user_plants_in_his_directory_is_not_written(t):
     victim.write_text('# precious\n')
     probe = 'probe-sync', top, '--seconds', '1', '--apply', top / 'out'
     for words in c.files(top / 'out') + c.databases(top / 'out') + [probe]:
-        for suffix in '.partial', '.new', '.restoring', '.restoring-oplog':
+        for suffix in '.coterie-partial', '.new', '.coterie-restoring', '.coterie-restoring-oplog':
             plant(top / f'out{suffix}', victim)
         c.run(*words)
         empty(top)

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define RESTORING ".restoring"
+#define RESTORING ".coterie-restoring"
 
 static void print_result(const struct cli *cli, const char *key, const char *path, const struct image_told *told, uint64_t bytes) {
         char digest[HASH128_TEXT], size[32];
@@ -91,7 +91,7 @@ int restore_check_absent(const struct cli *cli, const char *db) {
                 return cli_fail(cli, CTL_FAILED, "%s", strerror(ENAMETOOLONG));
         for (size_t i = 0; i < STORE_FILES; i++) {
                 g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);
-                if (store_files[i].essential && access(path, F_OK) == 0)
+                if (store_files[i].essential && faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
                         return cli_fail(cli, CTL_FAILED,
                                         "%s already exists and was not overwritten; move it and its companion files away", path);
         }
@@ -154,8 +154,9 @@ int restore_database(struct cli *cli, const char *db, struct state *state, uint6
         if (resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", db, why);
         cleanup_fd int left = inode_open(dir, work, O_PATH | O_DIRECTORY, INODE_ANY); /* by a restore that was interrupted */
-        remove_files(left < 0 ? dir : left, work);                                    /* version 0.2.0 had no directory */
-        (void)unlinkat(dir, work, AT_REMOVEDIR);
+        if (left >= 0)
+                remove_files(left, work);
+        (void)unlinkat(dir, work, left >= 0 ? AT_REMOVEDIR : 0);
         errint_t r = scratch_enter(&scratch, dir, work);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "cannot create %s" RESTORING ": %s", db, inode_strerror(r));

@@ -35,7 +35,7 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
 
         if (!file && isatty(STDOUT_FILENO))
                 return cli_fail(cli, CTL_USAGE, "refusing to write an archive to a terminal; name a file, or redirect the output");
-        int exit = file ? output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "; choose another name") : 0;
+        int exit = file ? output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "; choose another name, or - for standard output") : 0;
         if (exit != 0 || (exit = image_get_state(cli, from, &state)) != 0)
                 return exit;
         tar_locale();

@@ -175,11 +175,11 @@ START_TEST(nothing_is_written_through_a_link) {
         begin();
         ck_assert_int_eq(put("other", "kept", PLAIN), 0);
         ck_assert_int_eq(symlink("other", "f"), 0);
-        ck_assert_int_eq(symlink("other", "f.partial"), 0);
+        ck_assert_int_eq(symlink("other", "f.coterie-partial"), 0);
         ck_assert_int_eq(put("f", "1", EXCLUSIVE), -EEXIST);
-        ck_assert_int_eq(link("other", "f.partial"), 0);
+        ck_assert_int_eq(link("other", "f.coterie-partial"), 0);
         ck_assert_int_eq(put("f", "2", PLAIN), 0);
-        ck_assert_int_eq(mkfifo("f.partial", 0600), 0);
+        ck_assert_int_eq(mkfifo("f.coterie-partial", 0600), 0);
         ck_assert_int_eq(put("f", "3", PLAIN), 0);
         holds("f", "3", 0600);
         holds("other", "kept", 0600);
@@ -194,7 +194,7 @@ START_TEST(one_writer_at_a_time) {
         begin();
         ck_assert_int_eq(io_file_begin(&first, AT_FDCWD, "f", PLAIN), 0);
         ck_assert_int_eq(put("f", "refused", PLAIN), -EBUSY);
-        ck_assert_int_eq(unlink("f.partial"), 0); /* as where locks do not work */
+        ck_assert_int_eq(unlink("f.coterie-partial"), 0); /* as where locks do not work */
         ck_assert_int_eq(io_file_begin(&second, AT_FDCWD, "f", PLAIN), 0);
         ck_assert_int_eq(io_file_commit(&first), -EBUSY);
         io_file_done(&first);

@@ -55,7 +55,7 @@ struct io_file {
         bool named; /* it has been renamed, even if flushing the directory failed */
 };
 
-#define IO_PARTIAL ".partial"
+#define IO_PARTIAL ".coterie-partial" /* no user's file is named so */
 
 /* The temporary name is path + IO_PARTIAL. The writer locks that file: -EBUSY if another one is at
  * work, while the file of one that was killed is removed. */
