@@ -128,15 +128,9 @@ static uint32_t own_node(const struct conflict_alarm *a) {
 }
 
 static uint64_t published_unsaved(const struct conflict_alarm *a, uint32_t node) {
-        CLEANUP(enc_done) struct enc e;
-        struct nodestatus_item x;
+        g_autofree char *text = nodekeys_value(a->nodekeys, node, UNSAVED_KEY);
         guint64 records;
 
-        enc_init(&e, NODESTATUS_MAX);
-        if (nodekeys_get(a->nodekeys, node, &e) < 0 ||
-            !nodestatus_find(e.data, e.len, UNSAVED_KEY, &x) || x.len == 0)
-                return 0;
-        g_autofree char *text = g_strndup((const char *)x.value, x.len);
         return g_ascii_string_to_unsigned(text, 10, 0, UINT32_MAX, &records, NULL) ? records : 0;
 }
 

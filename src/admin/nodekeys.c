@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "base/utc.h"
 #include "core/nodestatus.h"
+#include <glib.h>
 #include <jansson.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -56,6 +57,17 @@ errint_t nodekeys_set(struct nodekeys *k, const char *key, const void *value, si
         (void)pthread_mutex_unlock(&k->lock);
         enc_done(&next);
         return r;
+}
+
+char *nodekeys_value(struct nodekeys *k, uint32_t node, const char *key) {
+        CLEANUP(enc_done) struct enc keys;
+        struct nodestatus_item item;
+
+        enc_init(&keys, NODESTATUS_MAX);
+        if (nodekeys_get(k, node, &keys) < 0 ||
+            !nodestatus_find(keys.data, keys.len, key, &item))
+                return g_strdup("");
+        return g_strndup((const char *)item.value, item.len);
 }
 
 errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e) {

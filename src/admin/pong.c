@@ -10,25 +10,15 @@
 static_assert(FS_MEMBERS_MAX * (PING_VALUE_LEN + 1) <= NODESTATUS_VALUE_MAX, "all pings fit");
 
 /* "" if the node does not have the key. */
-static char *value_of(struct nodekeys *nodekeys, uint32_t node, const char *key) {
-        CLEANUP(enc_done) struct enc keys;
-        struct nodestatus_item item;
-
-        enc_init(&keys, NODESTATUS_MAX);
-        if (nodekeys_get(nodekeys, node, &keys) < 0 ||
-            !nodestatus_find(keys.data, keys.len, key, &item))
-                return g_strdup("");
-        return g_strndup((const char *)item.value, item.len);
-}
 
 void pong_answer(struct nodekeys *nodekeys) {
         struct fs_member members[FS_MEMBERS_MAX];
         size_t n = nodekeys_members(nodekeys, members);
         g_autoptr(GString) pong = g_string_new(NULL);
-        g_autofree char *published = value_of(nodekeys, nodekeys_self(nodekeys), PONG_KEY);
+        g_autofree char *published = nodekeys_value(nodekeys, nodekeys_self(nodekeys), PONG_KEY);
 
         for (size_t i = 0; i < n; i++) {
-                g_autofree char *ping = value_of(nodekeys, members[i].node, PING_KEY);
+                g_autofree char *ping = nodekeys_value(nodekeys, members[i].node, PING_KEY);
                 if (!members[i].self && strlen(ping) == PING_VALUE_LEN)
                         g_string_append_printf(pong, "%s%s", pong->len > 0 ? " " : "", ping);
         }

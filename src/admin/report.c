@@ -18,10 +18,9 @@ static void set(json_t *object, const char *key, json_t *value) {
         POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
 }
 
-/* Text that came from outside may hold any bytes. */
-static json_t *text(const char *s) {
+json_t *report_text(const char *s) {
         json_t *j = json_string(s);
-        char quoted[4096];
+        char quoted[4 * LIMIT_PATH + 8];
         return j ? j : json_string(log_quote(s, strlen(s), quoted, sizeof(quoted)));
 }
 
@@ -34,7 +33,7 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                 set(m, "node", number(r->members[i].node));
                 set(m, "pid", number(r->members[i].pid));
                 if (src->cluster->net->ops->node_name(src->cluster->net, r->members[i].node, name, sizeof(name)) == 0)
-                        set(m, "name", text(name));
+                        set(m, "name", report_text(name));
                 set(m, "synced", json_boolean(r->members[i].synced));
                 set(m, "expelled", json_boolean(r->members[i].expelled));
                 set(m, "feature_level_max", number(r->members[i].feature_level_max));
@@ -60,7 +59,7 @@ static json_t *offline(const struct report_sources *src, const struct repl_statu
                 for (size_t j = 0; j < r->n_members; j++)
                         present = present || r->members[j].node == nodes->node[i].id;
                 if (!present)
-                        (void)json_array_append_new(list, json_pack("{soso}", "node", number(nodes->node[i].id), "name", text(nodes->node[i].name)));
+                        (void)json_array_append_new(list, json_pack("{soso}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name)));
         }
         return list;
 }
@@ -113,7 +112,7 @@ static void add_settings(const struct report_sources *src, json_t *root) {
 
         for (size_t i = 0; i < ARRAY_LEN(shown); i++) {
                 mount_setting_text(src->settings, shown[i], buf, sizeof(buf));
-                set(root, shown[i], text(buf));
+                set(root, shown[i], report_text(buf));
         }
 }
 
@@ -124,7 +123,7 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "flushed_sequence", number(s->flushed_seq));
         set(o, "waiting", json_boolean(s->stalled));
         set(o, "failed", json_boolean(s->store_failed && !src->looks));
-        set(o, "reason", text(s->store_reason));
+        set(o, "reason", report_text(s->store_reason));
         return o;
 }
 
@@ -140,7 +139,7 @@ static json_t *other_holders(const struct report_sources *src) {
                         continue;
                 json_t *o = json_object();
                 set(o, "node", number(holders.items[i].node));
-                set(o, "name", text(net->ops->node_name(net, holders.items[i].node, name, sizeof(name)) == 0 ? name : "-"));
+                set(o, "name", report_text(net->ops->node_name(net, holders.items[i].node, name, sizeof(name)) == 0 ? name : "-"));
                 set(o, "records", number(holders.items[i].records));
                 set(o, "save_failed", json_boolean(holders.items[i].save_failed));
                 (void)json_array_append_new(list, o); /* a new array and a new object */
@@ -194,10 +193,10 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
                 return;
         c = json_object();
         ring = json_object();
-        set(c, "name", text(info.cluster_name));
+        set(c, "name", report_text(info.cluster_name));
         set(c, "node", number(src->cluster->net->ops->node_id(src->cluster->net)));
         set(c, "connected", json_boolean(info.connected));
-        set(c, "problem", text(info.connected ? "" : info.problem));
+        set(c, "problem", report_text(info.connected ? "" : info.problem));
         set(c, "member", json_boolean(r->founded));
         set(ring, "node", number(r->ring.node));
         set(ring, "sequence", number(r->ring.seq));
@@ -207,7 +206,7 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(c, "votes_own", number(info.node_votes));
         set(c, "votes_needed", number(info.quorum_votes));
         set(c, "votes_expected", number(info.expected_votes));
-        set(c, "weak_quorum", text(info.weak_reason ? info.weak_reason : ""));
+        set(c, "weak_quorum", report_text(info.weak_reason ? info.weak_reason : ""));
         set(c, "token_ms", number(info.token_ms));
         set(c, "consensus_ms", number(info.consensus_ms));
         set(c, "stall_timeout_ms", number(r->stall_timeout_ms));
@@ -238,16 +237,16 @@ char *report_status(const struct report_sources *src) {
         set(root, "feature_level_max", number(FEATURE_LEVEL_NEWEST));
         set(root, "pid", number((uint64_t)getpid()));
         set(root, "uptime_seconds", number((env_monotonic_ns(env_system()) / 1000000u - src->started_ms) / 1000u));
-        set(root, "mountpoint", text(src->options->mountpoint));
-        set(root, "database", text(src->options->db.text));
-        set(root, "config_file", text(src->options->config_file ? src->options->config_file : ""));
-        set(root, "run_dir", text(src->options->run_dir.text));
+        set(root, "mountpoint", report_text(src->options->mountpoint));
+        set(root, "database", report_text(src->options->db.text));
+        set(root, "config_file", report_text(src->options->config_file ? src->options->config_file : ""));
+        set(root, "run_dir", report_text(src->options->run_dir.text));
         set(root, "state", json_string(s.repl.state));
         set(root, "primary", json_boolean(s.repl.primary));
         set(root, "writable", json_boolean(report_writable(src)));
         set(root, "stalled", json_boolean(s.repl.stalled));
         cluster_reason(src->cluster, &s, reason, sizeof(reason));
-        set(root, "reason", text(reason[0] ? reason : restriction(src)));
+        set(root, "reason", report_text(reason[0] ? reason : restriction(src)));
         add_cluster(src, &s.repl, root);
         if (s.repl.progress.donor)
                 add_progress(&s.repl.progress, root);

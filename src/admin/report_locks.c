@@ -36,32 +36,25 @@ static void put(json_t *object, const char *key, json_t *value) {
         POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
 }
 
-/* Names may be any bytes: what is not UTF-8 is shown escaped. */
-static json_t *text(const char *s) {
-        json_t *j = json_string(s);
-        char quoted[4 * LIMIT_PATH + 8];
-        return j ? j : json_string(log_quote(s, strlen(s), quoted, sizeof(quoted)));
-}
-
 static void add_json(struct locks_report *r, const struct lock_info *i, const char *path, const char *node, int64_t age) {
         json_t *o = json_object();
         put(o, "node", json_integer(i->owner.node));
-        put(o, "name", text(node));
+        put(o, "name", report_text(node));
         put(o, "pid", json_integer(i->pid));
-        put(o, "command", text(i->program));
+        put(o, "command", report_text(i->program));
         if (age >= 0)
                 put(o, "age", json_integer(age));
         put(o, "kind", json_string(kind_text(i->what)));
         put(o, "mode", json_string(i->write ? "exclusive" : "shared"));
         put(o, "state", json_string(i->number ? "waits" : i->orphaned ? "orphaned" : "held"));
         if (i->what == LOCK_LEASE) {
-                put(o, "lease", text(i->name));
+                put(o, "lease", report_text(i->name));
                 put(o, "ttl_ms", json_integer((json_int_t)i->ttl_ms));
                 if (!i->number)
                         put(o, "token", json_integer((json_int_t)i->seq));
         } else {
                 put(o, "inode", json_integer((json_int_t)i->ino));
-                put(o, "path", text(path));
+                put(o, "path", report_text(path));
         }
         if (i->what == LOCK_RANGE) {
                 put(o, "start", json_integer((json_int_t)i->start));

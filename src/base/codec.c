@@ -239,3 +239,13 @@ errint_t dec_finish(struct dec *d) {
                 dec_fail(d);
         return d->err;
 }
+
+void enc_decimal(struct enc *e, uint64_t n) {
+        char digits[20];
+        size_t at = sizeof(digits);
+
+        do
+                digits[--at] = (char)('0' + n % 10);
+        while ((n /= 10) > 0);
+        enc_raw(e, digits + at, sizeof(digits) - at);
+}

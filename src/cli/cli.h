@@ -27,7 +27,7 @@ int cli_usage(const struct cli *cli, const char *problem);
 int cli_done(const struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 int cli_bad_value(const struct cli *cli, const char *option, const char *value, const char *valid);
 int cli_fail_asking(const struct cli *cli, errint_t error); /* what ctl_connect or ctl_ask returned */
-/* Asks the daemon; 0 with the answer, or the exit code after the line was printed. */
+/* Asks the daemon; 0 with the answer (ret may be NULL), or the exit code after the line was printed. */
 int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
 /* The same, but a refusal by the daemon is left to the caller. */
 int cli_request(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
@@ -43,6 +43,7 @@ void cli_dump_json(const json_t *j, FILE *f, size_t flags); /* with a newline */
 #define cli_print_json(j) cli_dump_json(j, stdout, JSON_INDENT(2))
 const char *cli_text(const json_t *o, const char *key); /* "" if it has none */
 uint64_t cli_number(const json_t *o, const char *key);  /* 0 likewise */
+#define cli_flag(o, key) json_is_true(json_object_get(o, key))
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */
 
 /* "1 backup", "2 backups". */

@@ -222,7 +222,6 @@ static void make_fs(struct daemon *d) {
 }
 
 errint_t daemon_start_engine(struct daemon *d, struct fault *f) {
-        struct timespec until;
 
         errint_t error = engine_start(d->engine, d->net);
         if (error < 0)
@@ -231,8 +230,7 @@ errint_t daemon_start_engine(struct daemon *d, struct fault *f) {
         if (d->loaded.read_only || d->loaded.waits_for_room ||
             !d->options->standalone.number) /* in a cluster it can be read at once, and written when there is a quorum */
                 return 0;
-        (void)clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_sec += PRIMARY_WAIT_MS / 1000u;
+        struct timespec until = env_until(env_monotonic_ns(env_system()) + PRIMARY_WAIT_MS * UINT64_C(1000000));
         (void)pthread_mutex_lock(&d->lock);
         while (!d->primary && pthread_cond_timedwait(&d->changed, &d->lock, &until) != ETIMEDOUT)
                 ;

@@ -119,7 +119,7 @@ struct fuse_edge {
         struct fuse_session *session;
 
         /* Settled while INIT is answered, before any other request. */
-        unsigned kernel_minor, max_write;
+        unsigned max_write;
         bool setxattr_ext;
         bool expire, prune; /* names can be expired, not only dropped; what nobody uses can be dropped */
         uint64_t entry_valid_s, attr_valid_s;

@@ -47,7 +47,6 @@ void edge_init_patch(struct fuse_edge *e, const struct fuse_init_in *in, size_t 
         }
         out->flags |= offered & (FUSE_SETXATTR_EXT | FUSE_BIG_WRITES);
         e->setxattr_ext = offered & FUSE_SETXATTR_EXT;
-        e->kernel_minor = in->minor;
         unsigned most = out->max_write;
         unsigned page = (unsigned)sysconf(_SC_PAGESIZE);
         if (!(out->flags & FUSE_MAX_PAGES))

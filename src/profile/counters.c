@@ -92,7 +92,7 @@ void counters_json(const struct counters *c, struct enc *out) {
         for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
                 json_text(out, paths[i]);
                 json_raw(out, ": ");
-                json_number(out, c->of[i].version);
+                enc_decimal(out, c->of[i].version);
                 json_raw(out, ",\n");
         }
 }

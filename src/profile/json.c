@@ -4,16 +4,6 @@
 #include <glib.h>
 #include <stdio.h>
 
-void json_number(struct enc *e, uint64_t n) {
-        char digits[20];
-        size_t at = sizeof(digits);
-
-        do
-                digits[--at] = (char)('0' + n % 10);
-        while ((n /= 10) > 0);
-        enc_raw(e, digits + at, sizeof(digits) - at);
-}
-
 static void put_escape(struct enc *e, uint16_t unit) {
         char text[8];
 

@@ -7,7 +7,6 @@
 static inline void json_raw(struct enc *e, const char *text) {
         enc_raw(e, text, strlen(text));
 }
-void json_number(struct enc *e, uint64_t n);
 /* In quotes. A byte that is not part of valid UTF-8 is taken as Latin-1. */
 void json_bytes(struct enc *e, const char *p, size_t n);
 void json_text(struct enc *e, const char *text);

@@ -109,15 +109,15 @@ void logbook_merge(struct logbook *l, const struct log_entry *x) {
 
 static void entry_json(const struct log_entry *x, struct enc *out) {
         json_raw(out, "{\"uid\": ");
-        json_number(out, x->uid);
+        enc_decimal(out, x->uid);
         json_raw(out, ", \"time\": ");
-        json_number(out, x->time);
+        enc_decimal(out, x->time);
         json_raw(out, ", \"pri\": ");
-        json_number(out, x->priority);
+        enc_decimal(out, x->priority);
         json_raw(out, ", \"tag\": ");
         json_log_text(out, x->tag);
         json_raw(out, ", \"pid\": ");
-        json_number(out, x->pid);
+        enc_decimal(out, x->pid);
         json_raw(out, ", \"node\": ");
         json_log_text(out, x->node);
         json_raw(out, ", \"user\": ");

@@ -44,13 +44,13 @@ static void node_json(const struct members *m, const struct net_node *node, stru
                 json_text(out, node->name);
         } else {
                 json_raw(out, "\"");
-                json_number(out, node->id);
+                enc_decimal(out, node->id);
                 json_raw(out, "\"");
         }
         json_raw(out, ": { \"id\": ");
-        json_number(out, node->id);
+        enc_decimal(out, node->id);
         json_raw(out, ", \"online\": ");
-        json_number(out, peers_online(m->peers, node->id));
+        enc_decimal(out, peers_online(m->peers, node->id));
         if (node->name[0] && status_address(m->status, node->name, address)) {
                 json_raw(out, ", \"ip\": ");
                 json_text(out, address);
@@ -62,11 +62,11 @@ static void details_json(const struct members *m, bool quorate, struct enc *out)
         json_raw(out, ",\n\"cluster\": { \"name\": ");
         json_text(out, m->info.cluster_name);
         json_raw(out, ", \"version\": ");
-        json_number(out, m->info.config_version);
+        enc_decimal(out, m->info.config_version);
         json_raw(out, ", \"nodes\": ");
-        json_number(out, m->nodes.n);
+        enc_decimal(out, m->nodes.n);
         json_raw(out, ", \"quorate\": ");
-        json_number(out, quorate);
+        enc_decimal(out, quorate);
         json_raw(out, " },\n\"nodelist\": {");
         for (size_t i = 0; i < m->nodes.n; i++) {
                 json_raw(out, i > 0 ? ",\n" : "\n");
@@ -109,7 +109,7 @@ void members_json(struct members *m, bool quorate, struct enc *out) {
         json_raw(out, ",\n\"version\": ");
         (void)pthread_mutex_lock(&m->lock);
         refresh(m, quorate);
-        json_number(out, m->version);
+        enc_decimal(out, m->version);
         enc_raw(out, m->details.data, m->details.len);
         (void)pthread_mutex_unlock(&m->lock);
         json_raw(out, "\n}\n");

@@ -53,7 +53,7 @@ static void put_guest(struct property_list *l, uint32_t guest, const struct span
                         continue;
                 if (first) {
                         json_raw(l->out, l->empty ? "\"" : ",\n\"");
-                        json_number(l->out, guest);
+                        enc_decimal(l->out, guest);
                 }
                 json_raw(l->out, first ? "\":{" : ",");
                 json_bytes(l->out, l->query->names[i].text, l->query->names[i].len);

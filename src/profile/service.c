@@ -11,12 +11,12 @@
 
 void service_versions(struct service *s, struct enc *out) {
         json_raw(out, "{\n\"starttime\": ");
-        json_number(out, s->start_time);
+        enc_decimal(out, s->start_time);
         json_raw(out, ",\n\"clinfo\": ");
-        json_number(out, members_version(s->members, atomic_load(&s->quorate)));
+        enc_decimal(out, members_version(s->members, atomic_load(&s->quorate)));
         json_raw(out, ",\n\"vmlist\": ");
         (void)shared_state_read(s->state); /* only the lock is needed, here and below */
-        json_number(out, guests_version(s->guests));
+        enc_decimal(out, guests_version(s->guests));
         json_raw(out, ",\n");
         counters_json(s->counters, out);
         shared_state_done_read(s->state);

@@ -155,14 +155,10 @@ static const char *refusal(errint_t error) {
 
 /* --- while the rule is refused */
 
-static int64_t now_ms(void) {
-        return g_get_monotonic_time() / 1000;
-}
-
 /* Returns whether the cause is new. */
 static bool block(struct setup *s, const char *cause) {
         atomic_store(&s->blocked, true);
-        s->retry_at_ms = now_ms() + RETRY_MS;
+        s->retry_at_ms = (int64_t)env_now_ms() + RETRY_MS;
         if (g_strcmp0(cause, s->logged) == 0)
                 return false;
         g_free(s->logged);
@@ -231,7 +227,7 @@ static bool rule_fits(struct setup *s, const struct op *op) {
                 return true;
         s->violated_at = pos;
         if (unchanged)
-                s->retry_at_ms = now_ms() + RETRY_MS;
+                s->retry_at_ms = (int64_t)env_now_ms() + RETRY_MS;
         else if (v.count == 0)
                 block_for_error(s, r);
         else if (block(s, lines->str))
@@ -297,7 +293,7 @@ int setup_advance(struct setup *s) {
                 found_if_alone(s);
                 return -1;
         }
-        int64_t wait_ms = s->retry_at_ms - now_ms();
+        int64_t wait_ms = s->retry_at_ms - (int64_t)env_now_ms();
         if (wait_ms > 0)
                 return (int)wait_ms;
         s->step = next_step(s, &op);

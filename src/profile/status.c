@@ -200,7 +200,7 @@ static void keys_json(GHashTable *table, struct enc *out) {
                 json_raw(out, before);
                 json_text(out, key);
                 json_raw(out, ": ");
-                json_number(out, x->version);
+                enc_decimal(out, x->version);
                 before = ",\n";
         }
 }

@@ -194,7 +194,6 @@ struct repl {
         uint32_t own_number, own_seen; /* our messages in this round: sent, delivered to us */
         bool round_unsure;             /* we jumped here and do not know who is in it */
         bool round_told;               /* our ROUND is under way */
-        uint64_t round_began;          /* on the quiet clock */
         bool state_retold;             /* an overdue STATE was answered with a ROUND once */
         struct quorum_notice notices[REPL_RINGS_KEPT];
         uint64_t notice_stamp;
@@ -279,7 +278,6 @@ struct repl {
         uint64_t readmit_at; /* now; 0: not wanted */
         unsigned readmit_k;
         uint64_t active_since;
-        bool probe_good;
 
         /* the event under way */
         struct dec work; /* operations of a TRAFFIC message that are still to be applied */

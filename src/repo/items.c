@@ -2,11 +2,6 @@
 #include "items.h"
 
 /* A repository may come from anywhere, and its names become paths. */
-static bool is_name(const char *name, size_t len) {
-        bool dots = len <= 2 && memcmp(name, "..", len) == 0; /* or empty */
-        return !dots && !memchr(name, '/', len) && !memchr(name, '\0', len);
-}
-
 errint_t items_decode_names(const uint8_t *p, size_t n, GArray *entries) {
         struct dec d;
         dec_init(&d, p, n);
@@ -19,7 +14,8 @@ errint_t items_decode_names(const uint8_t *p, size_t n, GArray *entries) {
                                                                    entries->len - 1)
                                                              .parent
                                                    : INO_ROOT;
-                if (d.err < 0 || !is_name(e.name, e.len) || e.parent < before || e.ino <= INO_ROOT)
+                if (d.err < 0 || !op_name_valid(e.name, e.len) || e.parent < before ||
+                    e.ino <= INO_ROOT)
                         return -EBADMSG;
                 (void)g_array_append_vals(entries, &e, 1);
         }

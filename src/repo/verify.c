@@ -1,5 +1,6 @@
 /* verify.c: see repo/verify.h. */
 #include "repo/verify.h"
+#include "base/array.h"
 
 #define SAMPLE_MIN    4u   /* chunks in a run; with fewer, the order does not matter */
 #define SAMPLE_MAX    128u /* 12 MiB or so: enough for read-ahead to show */
@@ -30,12 +31,6 @@ static errint_t note_inode(void *ctx, const struct repo_id *id, uint64_t ino) {
         return 0;
 }
 
-static int by_value(const void *a, const void *b) {
-        uint64_t x = *(const uint64_t *)a;
-        uint64_t y = *(const uint64_t *)b;
-        return x < y ? -1 : x > y;
-}
-
 static unsigned bits_of(uint64_t value) {
         return 64 - (unsigned)__builtin_clzll(value | 1);
 }
@@ -48,7 +43,7 @@ static errint_t sort_by_inode(struct verification *v) {
         unsigned dropped = needed > 64 ? needed - 64 : 0;
         for (size_t i = 0; i < v->n; i++)
                 v->by_inode[i] = (v->by_inode[i] >> dropped << v->bits) | i;
-        qsort(v->by_inode, v->n, sizeof(*v->by_inode), by_value);
+        qsort(v->by_inode, v->n, sizeof(*v->by_inode), compare_u64);
         return r;
 }
 

@@ -457,7 +457,6 @@ static errint_t open_all(struct opening *o, struct state *state) {
         out->forgetful = s->forgetful = out->fresh || forgetful || (out->boot_changed && !flushed);
         out->replayed = x.operations;
         memcpy(out->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
-        out->schema = HOME_SCHEMA_OF(state_feature_level(state));
         out->promised = s->promised;
         out->adopted = s->adopted;
         if (s->read_only)

@@ -456,7 +456,6 @@ errint_t store_open_memory(const struct store_config *config, struct store_backi
         ret_loaded->promised = s->promised;
         ret_loaded->adopted = s->adopted;
         memcpy(ret_loaded->cluster_id, b->cluster_id, CLUSTER_ID_SIZE);
-        ret_loaded->schema = 1;
         if (!s->read_only) {
                 b->exists = true;
                 b->forgetful = ret_loaded->forgetful;

@@ -49,7 +49,6 @@ static int fetch(const struct cli *cli, const char *token, bool sparse, image_si
 
 int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct image_told *told), image_sink_fn sink, void *ctx,
                 struct image_told *ret) {
-        CLEANUP(ctl_result_done) struct ctl_result ended = {0};
         char token[32];
 
         progress_step(cli, "requesting a snapshot", 0, PROGRESS_SHARE);
@@ -63,7 +62,7 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
         progress_step(cli, "fetching", ret->bytes, PROGRESS_BYTES);
         if (exit == 0)
                 exit = fetch(cli, token, ret->sparse, sink, ctx);
-        int end = cli_ask(cli, 3, (const char *const[]){"image", "end", token}, &ended);
+        int end = cli_ask(cli, 3, (const char *const[]){"image", "end", token}, NULL);
         return exit != 0 ? exit : end;
 }
 

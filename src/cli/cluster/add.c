@@ -53,8 +53,8 @@ static const struct conf_node *node_of(const struct adding *a, uint32_t id) {
 }
 
 static bool is_synced(const struct adding *a) {
-        return json_is_true(json_object_get(where_member(&a->where, a->id), "synced")) &&
-               json_is_true(json_object_get(a->where.status, "primary"));
+        return cli_flag(where_member(&a->where, a->id), "synced") &&
+               cli_flag(a->where.status, "primary");
 }
 
 static int check_cluster(struct adding *a) {
@@ -73,8 +73,7 @@ static int check_cluster(struct adding *a) {
         if ((exit = conf_copies_need_one(a->cli, &copies)) != 0)
                 return exit;
         a->file = conf_file_of(xstrdup(copies.newest->text));
-        if (!json_is_true(json_object_get(a->where.status, "writable")) ||
-            !node_of(a, a->where.node))
+        if (!cli_flag(a->where.status, "writable") || !node_of(a, a->where.node))
                 return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
                                 cli_text(a->where.status, "reason"));
         return 0;
@@ -152,7 +151,7 @@ static int plan(struct adding *a) {
         const struct conf *c = &a->file->conf;
         const char *addresses[CONF_LINKS_MAX] = {NULL};
         const struct conf_node *holder = take_addresses(a, addresses);
-        bool enrolled = json_is_true(json_object_get(a->machine, "enrolled"));
+        bool enrolled = cli_flag(a->machine, "enrolled");
 
         a->name = holder && !arg_text(a->arguments, "--name")
                           ? conf_span_text(c, holder->name)
@@ -222,13 +221,12 @@ static int distribute(struct adding *a, const struct conf_file *draft) {
 }
 
 static bool has_settled(const struct adding *a, const json_t *status) {
-        return json_is_true(json_object_get(status, "primary")) &&
+        return cli_flag(status, "primary") &&
                cli_number(json_object_get(status, "cluster"), "votes") >= a->votes;
 }
 
 static int give_up(const struct adding *a, const json_t *status) {
-        bool connected =
-                json_is_true(json_object_get(json_object_get(status, "cluster"), "connected"));
+        bool connected = cli_flag(json_object_get(status, "cluster"), "connected");
 
         if (connected && json_array_size(json_object_get(status, "members")) <= 1)
                 return cli_fail(a->cli, CTL_FAILED,
@@ -259,7 +257,7 @@ static int await_sync(struct adding *a) {
                 const json_t *transfer = json_object_get(status, "catching_up");
                 uint64_t now_ms = env_monotonic_ms(env_system());
                 if (cli_number(transfer, "received_bytes") > received ||
-                    json_is_true(json_object_get(transfer, "writing"))) {
+                    cli_flag(transfer, "writing")) {
                         received = cli_number(transfer, "received_bytes");
                         moved_ms = now_ms;
                         progress_done(received);

@@ -21,11 +21,10 @@ static int init_offline(const struct cli *cli, const char *path) {
 
 static int run_init(struct cli *cli) {
         const struct arguments *a = &cli->args;
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
 
         if (arg_given(a, "--db"))
                 return a->n == 0 ? init_offline(cli, arg_text(a, "--db")) : cli_usage(cli, "give either NAME or --db");
-        int exit = cli_ask(cli, 2 + a->n, (const char *const[]){"cluster", "init", a->words[0]}, &r);
+        int exit = cli_ask(cli, 2 + a->n, (const char *const[]){"cluster", "init", a->words[0]}, NULL);
         if (exit == 0 && conf_is_example_installed())
                 (void)cli_fail(cli, 0, "warning: corosync has Debian's example configuration, so no other node can join; "
                                        "`coterie cluster create NAME` replaces it and keeps the tree");

@@ -1,4 +1,4 @@
-/* cluster_control.c: see cluster_control.h. */
+/* cluster_control.c: `coterie cluster upgrade` and `force-quorum`. */
 #include "cluster_conf.h"
 
 #include "base/env.h"
@@ -25,10 +25,6 @@ int cluster_upgrade(struct cli *cli) {
         return 0;
 }
 
-static bool is_set(const json_t *o, const char *key) {
-        return json_is_true(json_object_get(o, key));
-}
-
 static void print_risks(const json_t *answer) {
         cleanup_free char *absent = cli_shown(cli_text(answer, "absent"));
 
@@ -39,7 +35,7 @@ static void print_risks(const json_t *answer) {
                      "meet again, one\n"
                      "side's are moved from the tree to `coterie conflicts`.\n",
                      absent);
-        if (!is_set(answer, "quorate"))
+        if (!cli_flag(answer, "quorate"))
                 (void)printf("Other users of corosync on these nodes may become quorate too.\n");
         (void)fflush(stdout);
 }
@@ -65,18 +61,18 @@ int cluster_force_quorum(struct cli *cli) {
                         cli_ask_json(cli, 2, (const char *[]){"cluster", "force-quorum"}, &answer);
                 if (status != 0)
                         return status;
-                if (!forced && is_set(answer, "forced")) {
+                if (!forced && cli_flag(answer, "forced")) {
                         forced = json_incref(answer);
                         if (!cli->json)
                                 print_risks(answer);
                 }
-                if (is_set(answer, "primary"))
+                if (cli_flag(answer, "primary"))
                         return report_writable(cli, forced);
                 if (env_monotonic_ms(env_system()) - began >= cli->timeout_ms)
                         return cli_fail(
                                 cli, CTL_NO_QUORUM, "the node is still read-only: %s%s",
                                 cli_text(answer, "reason"),
-                                is_set(answer, "few_votes")
+                                cli_flag(answer, "few_votes")
                                         ? "; on nodes that run only corosync, start coteried or stop corosync"
                                         : "");
         }

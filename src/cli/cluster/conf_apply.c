@@ -135,10 +135,9 @@ static bool collect(const struct rollout *r, const char *request, GString *compl
 static int run_step(const struct rollout *r, const char *step, const char *consequence) {
         g_autofree char *request = rollout_request(step, r->ino, r->file->text);
         g_autoptr(GString) complaints = g_string_new(NULL);
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
         uint64_t until_ms = env_monotonic_ms(env_system()) + r->cli->timeout_ms;
         int exit = cli_ask(r->cli, 4,
-                           (const char *const[]){"node", "set", ROLLOUT_REQUEST, request}, &result);
+                           (const char *const[]){"node", "set", ROLLOUT_REQUEST, request}, NULL);
 
         if (exit != 0)
                 return exit;

@@ -15,7 +15,7 @@ static int check_membership(const struct cli *cli, const struct where *w, const 
         uint64_t listed = 0;
         uint64_t present = 0;
 
-        if (!json_is_true(json_object_get(w->status, "writable")))
+        if (!cli_flag(w->status, "writable"))
                 return cli_fail(cli, CTL_NO_QUORUM, "this node is read-only: %s",
                                 cli_text(w->status, "reason"));
         for (size_t i = 0; i < json_array_size(members); i++) {
@@ -26,7 +26,7 @@ static int check_membership(const struct cli *cli, const struct where *w, const 
                                         "the new file lacks node %s, which is still a member; run "
                                         "`coterie cluster leave` there first",
                                         id);
-                if (!json_is_true(json_object_get(m, "synced")))
+                if (!cli_flag(m, "synced"))
                         return cli_fail(cli, CTL_FAILED,
                                         "node %s is not synced yet; try again when `coterie "
                                         "members` shows that it is",

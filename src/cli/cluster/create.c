@@ -58,8 +58,7 @@ static char *choose_addresses(const struct arguments *a, GPtrArray *ret) {
 }
 
 static bool is_writable_in(const json_t *status, const char *cluster) {
-        return json_is_true(json_object_get(status, "writable")) &&
-               json_is_true(json_object_get(status, "primary")) &&
+        return cli_flag(status, "writable") && cli_flag(status, "primary") &&
                strcmp(cli_text(json_object_get(status, "cluster"), "name"), cluster) == 0;
 }
 

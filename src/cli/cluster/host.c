@@ -69,7 +69,7 @@ static char *look_at_database(struct host *h) {
                                        "run `systemctl restart coterie` first",
                                        config_installed());
         const json_t *cluster = json_object_get(h->status, "cluster");
-        h->has_database = !cluster || json_is_true(json_object_get(cluster, "member"));
+        h->has_database = !cluster || cli_flag(cluster, "member");
         h->files = MAX_OF(cli_number(json_object_get(h->status, "usage"), "inodes"), 1) - 1;
         return NULL;
 }

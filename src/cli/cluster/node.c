@@ -50,8 +50,7 @@ static int get(struct cli *cli) {
 
 static int change(struct cli *cli) {
         const char *key = cli->args.words[0], *value = cli->args.words[1]; /* NULL removes the key */
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        int exit = cli_ask(cli, value ? 4 : 3, (const char *const[]){"node", value ? "set" : "unset", key, value}, &r);
+        int exit = cli_ask(cli, value ? 4 : 3, (const char *const[]){"node", value ? "set" : "unset", key, value}, NULL);
 
         return exit != 0 ? exit : cli_done(cli, "%s %s on this node", value ? "set" : "removed", key);
 }

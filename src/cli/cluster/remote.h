@@ -9,6 +9,5 @@ struct remote;
 /* ssh: the command, split as a shell would. Returns NULL after printing why. */
 struct remote *remote_open(const struct cli *cli, const char *ssh, const char *host);
 void remote_close(struct remote *r);
-DEFINE_FREEP(remote_close, struct remote)
 /* Takes the request. Returns the reply, or NULL after printing the problem. */
 json_t *remote_ask(struct remote *r, json_t *request);

@@ -100,12 +100,14 @@ int cli_request(const struct cli *cli, size_t n, const char *const *words, struc
 }
 
 int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
-        int exit = cli_request(cli, n, words, ret);
+        CLEANUP(ctl_result_done) struct ctl_result unused = {0};
+        struct ctl_result *r = ret ?: &unused;
+        int exit = cli_request(cli, n, words, r);
 
-        if (exit != 0 || ret->status == CTL_OK)
+        if (exit != 0 || r->status == CTL_OK)
                 return exit;
-        exit = cli_fail(cli, (int)ret->status, "%s", ret->message);
-        ctl_result_done(ret);
+        exit = cli_fail(cli, (int)r->status, "%s", r->message);
+        ctl_result_done(r);
         return exit;
 }
 

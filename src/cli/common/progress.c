@@ -30,10 +30,6 @@ static struct {
         atomic_uint_least64_t total, done;
 } p = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-static uint64_t now_ms(void) {
-        return env_monotonic_ms(env_system());
-}
-
 /* --- drawing, with the lock held */
 
 static size_t columns(void) {
@@ -113,11 +109,11 @@ static void *draw_all(void *unused) {
         (void)unused;
         (void)pthread_mutex_lock(&p.lock);
         while (!p.ending) {
-                uint64_t now = now_ms(), first = p.began_ms + SILENT_MS;
+                uint64_t now = env_now_ms(), first = p.began_ms + SILENT_MS;
                 if (now >= first) {
                         ask(now);
                         if (!p.ending)
-                                draw(now_ms());
+                                draw(env_now_ms());
                 }
                 if (!p.ending)
                         wait_ms(now >= first ? REDRAW_MS : first - now);
@@ -154,7 +150,7 @@ void progress_step(const struct cli *cli, const char *doing, uint64_t total, enu
         bool begins = !p.active;
         if (begins) {
                 p.command = cli->command;
-                p.began_ms = now_ms();
+                p.began_ms = env_now_ms();
                 p.told_ms = 0;
                 p.ending = false;
         }

@@ -145,7 +145,6 @@ static void finish(struct run *run, struct stored_conflict *s, errint_t r) {
 static void apply_setting(struct run *run, struct stored_conflict *s) {
         const struct discarded_item *x = &s->record.item;
         CLEANUP(conflict_item_done) struct discarded_item old = {0};
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
         char value[SETTING_TEXT_MAX];
 
         discarded_value_text(x, value);
@@ -159,7 +158,7 @@ static void apply_setting(struct run *run, struct stored_conflict *s) {
         }
         if (r == 0 && old.value != x->value && (r = keep_one(run, &old)) == 0) {
                 int exit = cli_ask(run->target->cli, 3,
-                                   (const char *const[]){"set", x->path, value}, &result);
+                                   (const char *const[]){"set", x->path, value}, NULL);
                 if (exit != 0) {
                         run->exit = exit;
                         return;
@@ -351,7 +350,6 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
         g_autoptr(GHashTable) replaced =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         CLEANUP(conflict_dir_freep) struct conflict_dir *kept = NULL;
-        CLEANUP(ctl_result_done) struct ctl_result synced = {0};
         struct run run = {.target = target,
                           .dir = dir,
                           .records = records,
@@ -386,7 +384,7 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
                         cli_fail(target->cli, CTL_FAILED, "interrupted; run it again to continue");
         if (g_hash_table_size(done) == 0)
                 return run.exit;
-        int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, &synced);
+        int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, NULL);
         *summary = (struct apply_summary){g_hash_table_size(done), g_hash_table_size(replaced)};
         if (exit == 0 && !keep)
                 g_hash_table_foreach(done, drop, NULL);

@@ -17,7 +17,7 @@ enum verb { LIST, SHOW, DIFF, APPLY, DROP, FORGET };
 struct command {
         const struct cli *cli;
         enum verb verb;
-        bool all, keep, content;
+        bool all;
         struct selection selection;
         struct apply_target target;
 
@@ -41,8 +41,6 @@ static void command_done(struct command *c) {
 static const char *take_arguments(struct command *c, const struct arguments *a) {
         c->verb = (enum verb)a->command->id;
         c->all = arg_given(a, "--all");
-        c->keep = arg_given(a, "--keep");
-        c->content = arg_given(a, "--content");
         c->target.db = arg_text(a, "--db");
         c->selection = (struct selection){.words = a->words,
                                           .n = a->n,
@@ -87,7 +85,7 @@ static int open_mount(struct command *c) {
         if (c->target.root < 0)
                 return cli_fail(c->cli, CTL_FAILED, "%s: the tree is not mounted there",
                                 c->selection.mount);
-        if (c->verb == APPLY && !json_is_true(json_object_get(c->status, "writable")))
+        if (c->verb == APPLY && !cli_flag(c->status, "writable"))
                 return cli_fail(c->cli, CTL_FAILED, "this node is read-only; see `coterie status`");
         return 0;
 }
@@ -136,7 +134,7 @@ static bool print_other_holders(const struct command *c, FILE *out) {
                 const json_t *h = json_array_get(holders, i);
                 cleanup_free char *name = cli_shown(cli_text(h, "name"));
                 uint64_t n = cli_number(h, "records");
-                const char *advice = json_is_true(json_object_get(h, "save_failed"))
+                const char *advice = cli_flag(h, "save_failed")
                                              ? " that it cannot save; run `coterie status`"
                                              : "; run `coterie conflicts`";
                 (void)fprintf(out,
@@ -152,8 +150,7 @@ static int list(const struct command *c) {
 
         if (printed)
                 print_list(c->cli, c->selected);
-        if (!c->selection.kept &&
-            json_is_true(json_object_get(c->status, "conflicts_save_failed"))) {
+        if (!c->selection.kept && cli_flag(c->status, "conflicts_save_failed")) {
                 (void)fputs("this node cannot save its discarded changes; see `coterie status`\n",
                             notes);
                 printed = true;
@@ -181,7 +178,7 @@ static int inspect(const struct command *c, const struct row *row) {
         g_autoptr(GArray) states = conflict_records_new();
         int exit = 0;
 
-        if (c->verb == SHOW && !c->content) {
+        if (c->verb == SHOW && !arg_given(&c->cli->args, "--content")) {
                 print_row(c->cli, row);
                 return 0;
         }
@@ -190,7 +187,7 @@ static int inspect(const struct command *c, const struct row *row) {
                 const struct conflict_record *state =
                         &g_array_index(states, struct conflict_record, i);
                 CLEANUP(conflict_item_done) struct discarded_item now = {0};
-                if (c->content) {
+                if (arg_given(&c->cli->args, "--content")) {
                         print_content(&state->item);
                         if (state->incomplete)
                                 (void)print_failure(c->cli, state,
@@ -226,7 +223,7 @@ static int convert(struct command *c) {
         g_ptr_array_set_size(c->selected, 0);
         for (size_t i = 0; i < c->legacy->len; i++) {
                 if (legacy_convert(c->cli, c->dir, c->target.root, c->legacy->pdata[i], chosen,
-                                   c->keep) != 0)
+                                   arg_given(&c->cli->args, "--keep")) != 0)
                         exit = CTL_FAILED;
                 errint_t r = conflict_dir_load(c->dir);
                 if (r < 0)
@@ -246,7 +243,8 @@ static int apply(struct command *c) {
 
         for (size_t i = 0; i < c->selected->len; i++)
                 g_hash_table_add(chosen, ((const struct row *)c->selected->pdata[i])->stored);
-        int exit = apply_records(&c->target, c->dir, chosen, c->keep, &c->summary);
+        int exit = apply_records(&c->target, c->dir, chosen, arg_given(&c->cli->args, "--keep"),
+                                 &c->summary);
         return exit != 0 ? exit : converted;
 }
 
@@ -291,8 +289,7 @@ static int change(struct command *c) {
 }
 
 static int forget(const struct cli *cli, const char *node) {
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        int exit = cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", node}, &result);
+        int exit = cli_ask(cli, 3, (const char *const[]){"conflicts", "forget", node}, NULL);
 
         return exit != 0 ? exit : cli_done(cli, "cleared the conflict alarm for node %s", node);
 }

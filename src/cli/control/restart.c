@@ -27,8 +27,7 @@ static int ask(struct cli *cli, uint64_t within_ms) {
 
 static int cli_restart(struct cli *cli) {
         /* A daemon that is stopped or hangs is reported within the usual time. */
-        CLEANUP(ctl_result_done) struct ctl_result alive = {0};
-        int exit = cli_ask(cli, 1, (const char *const[]){"status"}, &alive);
+        int exit = cli_ask(cli, 1, (const char *const[]){"status"}, NULL);
         return exit != 0 ? exit : ask(cli, arg_number(&cli->args, "--within"));
 }
 

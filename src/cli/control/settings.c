@@ -73,12 +73,11 @@ static int cli_get(struct cli *cli) {
 }
 
 static int set_one(const struct cli *cli, const char *assignment, bool check) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
         size_t n = strcspn(assignment, "=");
         cleanup_free char *name = strndup(assignment, n);
 
         POST(name != NULL);
-        return cli_ask(cli, check ? 4 : 3, (const char *const[]){"set", name, assignment + n + 1, "check"}, &r);
+        return cli_ask(cli, check ? 4 : 3, (const char *const[]){"set", name, assignment + n + 1, "check"}, NULL);
 }
 
 static void warn_of_plain_names(const struct cli *cli, const char *list) {

@@ -23,7 +23,7 @@ static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
         cli_bytes(home - MIN_OF(home, s->home_bytes), bytes, sizeof(bytes));
         if (!status)
                 (void)snprintf(buf, PROGRESS_TOLD, "the daemon is not responding");
-        else if (!json_is_true(json_object_get(status, "writable")))
+        else if (!cli_flag(status, "writable"))
                 (void)snprintf(buf, PROGRESS_TOLD, "%s",
                                cli_text(status, "reason")); /* cut if need be */
         else if (flushed < appended)
@@ -35,7 +35,6 @@ static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
 }
 
 static int cli_sync(struct cli *cli) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
         struct syncing s = {.cli = cli};
         const bool checkpoint = arg_given(&cli->args, "--checkpoint");
 
@@ -48,7 +47,7 @@ static int cli_sync(struct cli *cli) {
                 progress_ask(tell_sync, &s);
         }
         int exit =
-                cli_ask(cli, checkpoint ? 2 : 1, (const char *const[]){"sync", "checkpoint"}, &r);
+                cli_ask(cli, checkpoint ? 2 : 1, (const char *const[]){"sync", "checkpoint"}, NULL);
         progress_end();
         return exit != 0 ? exit
                          : cli_done(cli, "all changes are on disk%s",

@@ -63,12 +63,12 @@ void check_corosync(struct doctor *d) {
         if (d->text && conf_is_debian_example(&d->conf))
                 found(d, LEVEL_FAULT, "corosync", "run `coterie cluster create NAME` on one node, and `coterie cluster add HOST` there",
                       "%s is Debian's example: this node is alone in a cluster named debian, on the loopback address", d->corosync);
-        if (d->text && json_is_true(json_object_get(d->status, "primary"))) /* else the mount may keep us waiting */
+        if (d->text && cli_flag(d->status, "primary")) /* else the mount may keep us waiting */
                 check_age(d);
         if (!d->text && !d->corosync_is_faulty)
                 found(d, c ? LEVEL_ADVICE : LEVEL_UNSEEN, "corosync", "give the file with --corosync-conf",
                       "%s is missing: its settings were not checked", d->corosync);
-        if (c && json_is_true(json_object_get(c, "connected")))
+        if (c && cli_flag(c, "connected"))
                 found(d, LEVEL_OK, "corosync", "", "connected, cluster %s", cli_text(c, "name"));
         else if (c)
                 found(d, LEVEL_FAULT, "corosync", "coteried connects by itself once corosync runs; see journalctl -u corosync",
@@ -135,9 +135,9 @@ void check_quorum(struct doctor *d) {
                 return;
         if (d->text)
                 check_settings(d);
-        if (!c || !json_is_true(json_object_get(c, "connected")))
+        if (!c || !cli_flag(c, "connected"))
                 return;
-        if (!json_is_true(json_object_get(c, "quorate")))
+        if (!cli_flag(c, "quorate"))
                 found(d, LEVEL_FAULT, "quorum", "bring the other nodes back online", "%" PRIu64 " of %s, %" PRIu64 " needed",
                       cli_number(c, "votes"), counted(expected, "vote", "votes").text, cli_number(c, "votes_needed"));
         else if (cli_number(c, "votes") < expected && key_of(d, "quorum.device.model")[0] &&
@@ -291,7 +291,7 @@ static const char *unsynced_remedy(const struct doctor *d) {
         const json_t *holder;
 
         for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
-                if (json_is_true(json_object_get(holder, "save_failed")))
+                if (cli_flag(holder, "save_failed"))
                         return "see the conflicts check below";
         return "wait; if this persists, check that node's log";
 }
@@ -301,17 +301,17 @@ void check_members(struct doctor *d) {
         size_t i, synced = 0, compared = 0;
         bool clocks = true;
 
-        if (!json_is_true(json_object_get(cluster_of(d), "connected")))
+        if (!cli_flag(cluster_of(d), "connected"))
                 return; /* check_corosync reports that */
         json_array_foreach((json_t *)(uintptr_t)members, i, m) {
-                if (json_is_true(json_object_get(m, "expelled")))
+                if (cli_flag(m, "expelled"))
                         found(d, LEVEL_FAULT, "members", "check its disk and load; it rejoins automatically when it keeps up",
                               "node %" PRIu64 " was expelled: it makes no progress", cli_number(m, "node"));
-                synced += json_is_true(json_object_get(m, "synced"));
+                synced += cli_flag(m, "synced");
                 compared += json_object_get(m, "clock_behind_ms") != NULL;
                 clocks = !check_their_clock(d, m) && clocks;
         }
-        if (!json_is_true(json_object_get(cluster_of(d), "quorate")))
+        if (!cli_flag(cluster_of(d), "quorate"))
                 return; /* nobody is synced, and check_quorum says why */
         if (synced < json_array_size(members))
                 found(d, LEVEL_ADVICE, "members", unsynced_remedy(d), "%zu of %zu members are synced", synced, json_array_size(members));

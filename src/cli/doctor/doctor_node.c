@@ -67,9 +67,9 @@ void check_version(struct doctor *d) {
 static const char *read_only_remedy(const struct doctor *d) {
         const json_t *c = cluster_of(d);
 
-        if (c && !json_is_true(json_object_get(c, "connected")))
+        if (c && !cli_flag(c, "connected"))
                 return "see the corosync check below";
-        if (c && !json_is_true(json_object_get(c, "quorate")))
+        if (c && !cli_flag(c, "quorate"))
                 return "see the members and quorum checks below";
         return cli_text(d->status, "reason")[0] ? "look up the reason in MESSAGES.md" : "start coteried without the option read_only";
 }
@@ -80,12 +80,12 @@ void check_writable(struct doctor *d) {
 
         if (!d->status)
                 return;
-        if (json_is_true(json_object_get(store, "failed")))
+        if (cli_flag(store, "failed"))
                 found(d, LEVEL_FAULT, "database", "free space or replace the disk, then restart coteried",
                       "the database has failed: %s", cli_text(store, "reason"));
-        else if (!json_is_true(json_object_get(d->status, "writable")))
+        else if (!cli_flag(d->status, "writable"))
                 found(d, LEVEL_FAULT, "writable", read_only_remedy(d), "read-only%s%s", reason[0] ? ": " : "", reason);
-        else if (!json_is_true(json_object_get(d->status, "primary")))
+        else if (!cli_flag(d->status, "primary"))
                 found(d, LEVEL_ADVICE, "writable", "run `coterie doctor` again in a few seconds", "writes are waiting: %s", reason);
         else
                 found(d, LEVEL_OK, "writable", "", "writable, epoch %" PRIu64, cli_number(d->status, "adopted"));
@@ -148,7 +148,7 @@ void check_conflicts(struct doctor *d) {
                       "discarded changes saved on this node: %" PRIu64, cli_number(c, "records"));
         const json_t *holder;
         for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
-                if (json_is_true(json_object_get(holder, "save_failed")))
+                if (cli_flag(holder, "save_failed"))
                         found(d, LEVEL_FAULT, "conflicts", "run `coterie status` there; free space in, or repair, the directory it names",
                               "node %" PRIu64 " (%s) cannot save its discarded changes and stays read-only", cli_number(holder, "node"),
                               cli_text(holder, "name"));
@@ -178,7 +178,7 @@ void check_kernel(struct doctor *d) {
         if (uname(&u) < 0 || sscanf(u.release, "%u.%u", &major, &minor) != 2)
                 return;
         const json_t *has = json_object_get(d->status, "kernel");
-        bool prunes = has ? json_is_true(json_object_get(has, "prune")) : major * 1000 + minor >= PRUNE_KERNEL;
+        bool prunes = has ? cli_flag(has, "prune") : major * 1000 + minor >= PRUNE_KERNEL;
         if (json_is_false(json_object_get(has, "expire")) && !d->standalone)
                 found(d, LEVEL_ADVICE, "kernel", "install the current kernel update; see Platform in LIMITS.md",
                       "Linux %s cannot expire cached names: a directory that another node renames loses its mounts if the herald cannot move it",

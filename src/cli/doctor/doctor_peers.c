@@ -57,8 +57,7 @@ static json_t *members_to_ask(const struct doctor *d) {
         for (size_t i = 0; i < json_array_size(members); i++) {
                 json_t *m = json_array_get(members, i);
                 if (cli_number(m, "node") != cli_number(cluster_of(d), "node") &&
-                    json_is_true(json_object_get(m, "synced")) &&
-                    cli_number(m, "feature_level_max") > 1)
+                    cli_flag(m, "synced") && cli_number(m, "feature_level_max") > 1)
                         (void)json_array_append(list, m); /* fails only without memory */
         }
         return list;

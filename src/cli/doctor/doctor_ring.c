@@ -85,9 +85,9 @@ static void check_stall_timeout(struct doctor *d) {
 }
 
 void check_ring(struct doctor *d) {
-        bool stalled = json_is_true(json_object_get(d->status, "stalled"));
+        bool stalled = cli_flag(d->status, "stalled");
 
-        if (!json_is_true(json_object_get(cluster_of(d), "connected")))
+        if (!cli_flag(cluster_of(d), "connected"))
                 return; /* check_corosync() reports that */
         cleanup_free struct ring_stats *stats = NEW(struct ring_stats);
         errint_t error = ring_stats_read(stats);

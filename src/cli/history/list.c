@@ -277,12 +277,11 @@ static void print_json(const struct listing *l) {
 /* Other nodes may have versions that this one lacks or cannot read, so it is sent in any case. */
 static int forget(struct listing *l) {
         struct session *s = l->session;
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
         cleanup_free char *shown = session_shown(s, s->path);
 
         s->quiet = true;
         (void)session_ask(s, (const char *const[]){"list", s->path, ""}, 3, false, take_item, l);
-        int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, &result);
+        int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
         if (exit != 0)
                 return exit;
         if (s->cli->json) {

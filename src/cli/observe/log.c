@@ -15,7 +15,6 @@
 #define SEVERITIES "emerg, alert, crit, err, warning, notice, info, debug"
 
 struct log_options {
-        bool append, follow;
         const char *severity, *tag;
         uint64_t count, since; /* 0: all */
 };
@@ -42,14 +41,13 @@ static errint_t severity_number(const char *text, uint64_t *ret) {
 /* --- adding */
 
 static int append_one(const struct cli *cli, const struct log_options *o, const char *text) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
         const char *tag = o->tag;
         if (!tag || !tag[0])
                 tag = getenv("SUDO_USER");
         if (!tag || !tag[0])
                 tag = getenv("USER");
         return cli_ask(cli, 5,
-                       (const char *const[]){"log", "append", o->severity ? o->severity : "info", tag && tag[0] ? tag : "root", text}, &r);
+                       (const char *const[]){"log", "append", o->severity ? o->severity : "info", tag && tag[0] ? tag : "root", text}, NULL);
 }
 
 /* A message per line of standard input; empty ones are left out. */
@@ -131,31 +129,29 @@ static int follow(const struct cli *cli, const struct log_options *o, uint64_t l
 }
 
 static int cli_log(struct cli *cli) {
-        struct log_options o = {.append = arg_given(&cli->args, "--append"),
-                                .follow = arg_given(&cli->args, "--follow"),
-                                .tag = arg_text(&cli->args, "--tag"),
-                                .count = arg_number(&cli->args, "-n"),
-                                .since = arg_number(&cli->args, "--since")};
+        struct log_options o = {
+                .tag = arg_text(&cli->args, "--tag"), .count = arg_number(&cli->args, "-n"), .since = arg_number(&cli->args, "--since")};
+        const bool appends = arg_given(&cli->args, "--append"), follows = arg_given(&cli->args, "--follow");
         json_auto_t *root = NULL;
 
         if (arg_given(&cli->args, "--severity"))
                 o.severity = clusterlog_severity_text((uint8_t)arg_number(&cli->args, "--severity"));
-        if (o.append ? o.follow || o.count || o.since : cli->args.n > 0 || o.tag)
-                return cli_usage(cli, o.append ? "--append does not take --since, -n or --follow" : "a MESSAGE or --tag needs --append");
-        if (o.append)
+        if (appends ? follows || o.count || o.since : cli->args.n > 0 || o.tag)
+                return cli_usage(cli, appends ? "--append does not take --since, -n or --follow" : "a MESSAGE or --tag needs --append");
+        if (appends)
                 return append(cli, &o);
-        if (o.follow)
+        if (follows)
                 interrupt_catch();
         int exit = ask(cli, &o, 0, &root);
         if (exit != 0)
                 return exit;
         json_t *list = json_object_get(root, "entries");
         uint64_t last = cli_number(root, "last");
-        if (cli->json && !o.follow)
+        if (cli->json && !follows)
                 cli_print_json(list);
         else
                 print_entries(cli, list);
-        if (!o.follow)
+        if (!follows)
                 return 0;
         (void)fflush(stdout); /* told by the next one */
         return follow(cli, &o, last);

@@ -5,10 +5,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-static bool flag(const json_t *o, const char *key) {
-        return json_is_true(json_object_get(o, key));
-}
-
 static void line(struct table *t, const char *name, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 static void line(struct table *t, const char *name, const char *fmt, ...) {
         char value[1024];
@@ -48,13 +44,13 @@ static void cluster_lines(struct table *t, const json_t *c) {
 
         if (!c)
                 return;
-        if (!flag(c, "connected")) {
+        if (!cli_flag(c, "connected")) {
                 line(t, "cluster", "not connected to corosync");
                 return;
         }
         line(t, "cluster", "%s, node %" PRIu64 ", ring %" PRIu64 ".%" PRIu64, cli_text(c, "name"), cli_number(c, "node"),
              cli_number(ring, "node"), cli_number(ring, "sequence"));
-        line(t, "quorum", "%s: %" PRIu64 " of %s, %" PRIu64 " needed", flag(c, "quorate") ? "yes" : "no",
+        line(t, "quorum", "%s: %" PRIu64 " of %s, %" PRIu64 " needed", cli_flag(c, "quorate") ? "yes" : "no",
              cli_number(c, "votes"), counted(cli_number(c, "votes_expected"), "vote", "votes").text, cli_number(c, "votes_needed"));
         if (weak[0])
                 line(t, "", "weak: %s; two partitions may both have been writable", weak);
@@ -70,23 +66,23 @@ static void progress_line(struct table *t, const json_t *p) {
         line(t, "catching up",
              "with node %" PRIu64 " by %s, to sequence %" PRIu64 ": %s received, missing objects: %" PRIu64 "%s",
              cli_number(p, "from_node"), cli_text(p, "by"), cli_number(p, "to_sequence"), received, cli_number(p, "missing_objects"),
-             flag(p, "writing") ? ", writing it" : "");
+             cli_flag(p, "writing") ? ", writing it" : "");
 }
 
 static void print_status(const json_t *s) {
         struct table *t = table_new(2);
         const json_t *store = json_object_get(s, "store");
         const char *reason = cli_text(s, "reason");
-        bool stalled = flag(s, "stalled") && strncmp(reason, "stalled", strlen("stalled")) == 0;
+        bool stalled = cli_flag(s, "stalled") && strncmp(reason, "stalled", strlen("stalled")) == 0;
 
         line(t, "mount", "%s (%s, pid %" PRIu64 ")", cli_text(s, "mountpoint"), cli_text(s, "mode"), cli_number(s, "pid"));
         line(t, "database", "%s", cli_text(s, "database"));
         line(t, "state", "%s%s%s%s",
              stalled                ? "" /* the reason begins with that word */
-             : !flag(s, "writable") ? "read-only"
-             : flag(s, "primary")   ? "writable"
+             : !cli_flag(s, "writable") ? "read-only"
+             : cli_flag(s, "primary")   ? "writable"
                                     : "waiting",
-             reason[0] && !stalled ? ": " : "", reason, flag(store, "waiting") ? " (waiting for the disk)" : "");
+             reason[0] && !stalled ? ": " : "", reason, cli_flag(store, "waiting") ? " (waiting for the disk)" : "");
         cluster_lines(t, json_object_get(s, "cluster"));
         progress_line(t, json_object_get(s, "catching_up"));
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,
@@ -105,7 +101,7 @@ static void print_status(const json_t *s) {
                 line(t, "conflicts", "%" PRIu64 ": discarded changes are saved on this node; run `coterie conflicts`", conflicts);
         const json_t *holder;
         for (size_t i = 0; (holder = json_array_get(json_object_get(s, "conflicts_elsewhere"), i)); i++)
-                if (flag(holder, "save_failed"))
+                if (cli_flag(holder, "save_failed"))
                         line(t, "conflicts", "node %" PRIu64 " (%s) cannot save its discarded changes; run `coterie status` there",
                              cli_number(holder, "node"), cli_text(holder, "name"));
                 else
@@ -126,7 +122,7 @@ static void print_status(const json_t *s) {
 static const char *member_state(const json_t *m, bool quorate) {
         if (json_is_false(json_object_get(m, "online")))
                 return "offline";
-        return flag(m, "expelled") ? "expelled" : flag(m, "synced") ? "synced" : quorate ? "joining" : "no-quorum";
+        return cli_flag(m, "expelled") ? "expelled" : cli_flag(m, "synced") ? "synced" : quorate ? "joining" : "no-quorum";
 }
 
 static void member_row(struct table *t, const json_t *m, const char *state) {
@@ -171,7 +167,7 @@ static int cli_members(struct cli *cli) {
         if (exit != 0)
                 return exit;
         const json_t *c = json_object_get(s, "cluster");
-        bool blind = c && !flag(c, "connected");
+        bool blind = c && !cli_flag(c, "connected");
         json_array_foreach(json_object_get(s, "members"), i, m) {
                 insert_by_node(list, m, true);
         }
@@ -189,7 +185,7 @@ static int cli_members(struct cli *cli) {
         struct table *t = table_new(5);
         table_row(t, (const char *const[]){"NODE", "NAME", "PID", "STATE", "CONFIRMED"});
         json_array_foreach(list, i, m) {
-                member_row(t, m, blind ? "unknown" : member_state(m, !c || flag(c, "quorate")));
+                member_row(t, m, blind ? "unknown" : member_state(m, !c || cli_flag(c, "quorate")));
         }
         table_print(t, stdout);
         table_free(t);

@@ -177,7 +177,7 @@ static void draw(const json_t *now, const json_t *before, double seconds) {
         cli_bytes(cli_number(usage, "bytes"), used, sizeof(used));
         cli_bytes(cli_number(usage, "bytes_max"), max, sizeof(max));
         (void)printf("\033[H");
-        line(&s, "%s: %s%s%s", cli_text(now, "mountpoint"), json_is_true(json_object_get(now, "writable")) ? "writable" : "read-only",
+        line(&s, "%s: %s%s%s", cli_text(now, "mountpoint"), cli_flag(now, "writable") ? "writable" : "read-only",
              cli_text(now, "reason")[0] ? ": " : "", cli_text(now, "reason"));
         line(&s, "epoch %" PRIu64 ", sequence %" PRIu64 ", committed %" PRIu64 ", on disk %" PRIu64 ", pending %" PRIu64,
              cli_number(now, "epoch"), cli_number(now, "sequence"), cli_number(now, "stable_sequence"),
@@ -189,8 +189,8 @@ static void draw(const json_t *now, const json_t *before, double seconds) {
         line(&s, "%-6s %-20s %-9s %14s %14s", "NODE", "NAME", "STATE", "CONFIRMED", "ON DISK");
         json_array_foreach((json_t *)(uintptr_t)members, i, m) {
                 line(&s, "%-6" PRIu64 " %-20.20s %-9s %14" PRIu64 " %14" PRIu64, cli_number(m, "node"), cli_text(m, "name"),
-                     json_is_true(json_object_get(m, "expelled")) ? "expelled"
-                     : json_is_true(json_object_get(m, "synced")) ? "synced"
+                     cli_flag(m, "expelled") ? "expelled"
+                     : cli_flag(m, "synced") ? "synced"
                                                                   : "joining",
                      cli_number(m, "acked_sequence"), cli_number(m, "flushed_sequence"));
         }

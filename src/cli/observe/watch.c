@@ -85,9 +85,8 @@ static void set_bytes(const char *name, const json_t *o, const char *key) {
 /* In the child: what happened is told in variables, so that no name is ever taken for a part of a command. */
 static void set_environment(const struct watch *w, const json_t *o) {
         cleanup_free char *path = bytes_of(o, "path");
-        cleanup_free char *file = xmalloc(strlen(w->mountpoint) + strlen(path) + 1);
+        g_autofree char *file = g_strconcat(path[0] ? w->mountpoint : "", strcmp(path, "/") == 0 ? "" : path, NULL);
 
-        (void)sprintf(file, "%s%s", path[0] ? w->mountpoint : "", strcmp(path, "/") == 0 ? "" : path);
         (void)setenv("COTERIE_PATH", path, 1);
         (void)setenv("COTERIE_FILE", file, 1);
         set_bytes("COTERIE_FROM", o, "from");
@@ -96,7 +95,7 @@ static void set_environment(const struct watch *w, const json_t *o) {
         (void)setenv("COTERIE_AFTER", cli_text(o, "after"), 1);
         (void)setenv("COTERIE_KIND", cli_text(o, "kind"), 1);
         (void)setenv("COTERIE_TIME", cli_text(o, "time"), 1);
-        (void)setenv("COTERIE_DIRECTORY", json_is_true(json_object_get(o, "directory")) ? "1" : "0", 1);
+        (void)setenv("COTERIE_DIRECTORY", cli_flag(o, "directory") ? "1" : "0", 1);
         set_number("COTERIE_SIZE", o, "size");
         set_number("COTERIE_NODE", o, "node");
         set_number("COTERIE_UID", o, "uid");

@@ -36,14 +36,6 @@ static void print_words(const struct cli_command *c) {
                 (void)printf("%s%s", i ? " " : "", (char *)words->pdata[i]);
 }
 
-static void print_quoted(const char *s) { /* between single quotes, for zsh and fish */
-        for (; *s; s++)
-                if (*s == '\'')
-                        (void)printf("'\\''");
-                else
-                        (void)putchar(*s);
-}
-
 static int bash(struct cli *cli) {
         (void)cli;
         (void)printf("# bash completion of coterie\n"
@@ -86,9 +78,8 @@ static int zsh(struct cli *cli) {
                      "        local -a commands\n"
                      "        commands=(\n");
         FOR_COMMANDS (c) {
-                (void)printf("                '%s:", c->name);
-                print_quoted(c->summary);
-                (void)printf("'\n");
+                g_autofree char *summary = g_shell_quote(c->summary);
+                (void)printf("                %s:%s\n", c->name, summary);
         }
         (void)printf("        )\n"
                      "        if ((CURRENT == 2)); then\n"
@@ -120,15 +111,13 @@ static int fish(struct cli *cli) {
         (void)printf("# fish completion of coterie\n");
         FOR_OPTIONS (o, &command_coterie) {
                 g_autofree char *name = option_name(o);
-                (void)printf("complete -c coterie -n __fish_use_subcommand -l %s%s -d '", name + 2, strchr(o->spec, ' ') ? " -r" : "");
-                print_quoted(o->help);
-                (void)printf("'\n");
+                g_autofree char *help = g_shell_quote(o->help);
+                (void)printf("complete -c coterie -n __fish_use_subcommand -l %s%s -d %s\n", name + 2, strchr(o->spec, ' ') ? " -r" : "", help);
         }
         FOR_COMMANDS (c) {
                 g_autoptr(GPtrArray) words = words_of(c);
-                (void)printf("complete -c coterie -n __fish_use_subcommand -a %s -d '", c->name);
-                print_quoted(c->summary);
-                (void)printf("'\n");
+                g_autofree char *summary = g_shell_quote(c->summary);
+                (void)printf("complete -c coterie -n __fish_use_subcommand -a %s -d %s\n", c->name, summary);
                 for (size_t i = 0; i < words->len; i++) {
                         const char *word = words->pdata[i];
                         size_t dashes = strspn(word, "-");

@@ -23,17 +23,20 @@ static errint_t read_source(const struct cli *cli, const char *file, const char 
         return r < 0 ? r : rows_read(source, problems, ret, fault);
 }
 
-static int import(struct cli *cli, const char *file, const char *db, bool with_rule) {
+static int cli_import(struct cli *cli) {
+        const char *file = cli->args.words[0], *db = arg_text(&cli->args, "--db");
         struct problems problems = {.out = stderr};
         g_autoptr(GPtrArray) rows = NULL;
         CLEANUP(state_done) struct state state = {0};
         struct summary summary = {0};
         char fault[SQL_FAULT_MAX];
 
+        if (restore_check_absent(cli, db) != 0)
+                return CTL_FAILED;
         if (read_source(cli, file, db, &problems, &rows, fault) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s; nothing was imported", file, fault);
         if (problems.count == 0)
-                convert_rows(rows, with_rule, &problems, &state);
+                convert_rows(rows, !arg_given(&cli->args, "--no-rules"), &problems, &state);
         if (problems.count > 0)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s: %zu problem%s, see above; nothing was imported: correct %s "
@@ -49,15 +52,6 @@ static int import(struct cli *cli, const char *file, const char *db, bool with_r
         if (exit == 0)
                 summary_print(cli, db, &summary);
         return exit;
-}
-
-static int cli_import(struct cli *cli) {
-        const char *db = arg_text(&cli->args, "--db");
-        int exit = restore_check_absent(cli, db);
-
-        return exit != 0
-                       ? exit
-                       : import(cli, cli->args.words[0], db, !arg_given(&cli->args, "--no-rules"));
 }
 
 const struct cli_command command_import = COMMAND(

@@ -14,7 +14,6 @@
 struct apply {
         const struct cli *cli;
         const char *source, *to;
-        bool delete, dry_run, times;
         struct txn_node owner;
         unsigned owner_set;
         int source_fd, root;
@@ -107,16 +106,13 @@ static int make_plan(const struct apply *a) {
         for (size_t i = 0; exit == 0 && i < todo->len; i++)
                 if (!g_str_has_suffix(todo->pdata[i], "/" IGNORED))
                         exit = want(a, todo->pdata[i], todo);
-        return exit == 0 && a->delete ? plan_prune(a->plan, a->target) : exit;
+        return exit == 0 && arg_given(&a->cli->args, "--delete") ? plan_prune(a->plan, a->target)
+                                                                 : exit;
 }
 
 static int cli_apply(struct cli *cli) {
-        struct apply a = {.cli = cli,
-                          .source = cli->args.words[0],
-                          .to = arg_text(&cli->args, "--to"),
-                          .delete = arg_given(&cli->args, "--delete"),
-                          .dry_run = arg_given(&cli->args, "--dry-run"),
-                          .times = arg_given(&cli->args, "--times")};
+        struct apply a = {
+                .cli = cli, .source = cli->args.words[0], .to = arg_text(&cli->args, "--to")};
         cleanup_free char *target = NULL;
         cleanup_fd int root = -1, source = -1;
         char why[RESOLVE_WHY];
@@ -133,7 +129,9 @@ static int cli_apply(struct cli *cli) {
                 return submit_fail_path(cli, CTL_FAILED, target, "its directory does not exist");
         CLEANUP(plan_freep)
         struct plan *plan =
-                plan_new(cli, root, (struct plan_options){.times = a.times, .spared = IGNORED});
+                plan_new(cli, root,
+                         (struct plan_options){.times = arg_given(&cli->args, "--times"),
+                                               .spared = IGNORED});
         a.source_fd = source;
         a.root = root;
         a.target = target;
@@ -143,7 +141,7 @@ static int cli_apply(struct cli *cli) {
         exit = load_rules(&a);
         if (exit == 0)
                 exit = make_plan(&a);
-        if (exit == 0 && !a.dry_run)
+        if (exit == 0 && !arg_given(&cli->args, "--dry-run"))
                 exit = plan_submit(plan);
         if (exit == 0)
                 plan_print(plan);

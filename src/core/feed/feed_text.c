@@ -49,15 +49,6 @@ static void put(struct enc *e, const char *text) {
         enc_raw(e, text, strlen(text));
 }
 
-static void put_number(struct enc *e, uint64_t v) {
-        char digits[20];
-        size_t at = sizeof(digits);
-        do
-                digits[--at] = (char)('0' + v % 10);
-        while ((v /= 10) > 0);
-        enc_raw(e, digits + at, sizeof(digits) - at);
-}
-
 static const char hex[] = "0123456789abcdef";
 
 /* Between quotes. False: some of it was replaced. */
@@ -112,7 +103,7 @@ static void member_text(struct enc *e, const char *key, struct feed_text t) {
 
 static void member_number(struct enc *e, const char *key, uint64_t v) {
         put_key(e, key);
-        put_number(e, v);
+        enc_decimal(e, v);
 }
 
 static void member_paths(struct enc *e, const struct feed_event *ev) {
@@ -204,7 +195,7 @@ void feed_event_json(const struct feed_event *ev, struct enc *e) {
         put_key(e, "pid");
         if (ev->pid < 0)
                 enc_u8(e, '-');
-        put_number(e, ev->pid < 0 ? (uint64_t) - (int64_t)ev->pid : (uint64_t)ev->pid);
+        enc_decimal(e, ev->pid < 0 ? (uint64_t) - (int64_t)ev->pid : (uint64_t)ev->pid);
         member_text(e, "program", (struct feed_text){ev->program, strlen(ev->program)});
         put(e, "}\n");
 }

@@ -1,15 +1,9 @@
 /* orphans.c: see core/orphans.h. */
 #include "core/orphans.h"
 
+#include "base/array.h"
 #include "core/sparse.h"
 #include "tree_internal.h"
-
-static int compare_numbers(const void *a, const void *b) {
-        uint64_t x = *(const uint64_t *)a;
-        uint64_t y = *(const uint64_t *)b;
-
-        return (x > y) - (x < y);
-}
 
 size_t orphans_list(const struct tree *t, uint64_t **ret) {
         uint64_t *inos = xcalloc((size_t)t->orphans.n + 1, sizeof(*inos));
@@ -20,7 +14,7 @@ size_t orphans_list(const struct tree *t, uint64_t **ret) {
                 if (in)
                         inos[n++] = in->ino;
         }
-        qsort(inos, n, sizeof(*inos), compare_numbers);
+        qsort(inos, n, sizeof(*inos), compare_u64);
         *ret = inos;
         return n;
 }

@@ -17,10 +17,7 @@ static const char *const fixed_options[] = {
 static char *absolute(const char *directory, const char *path) {
         if (path[0] == '/' || path[0] == '\0' || directory[0] == '\0')
                 return xstrdup(path);
-        size_t size = strlen(directory) + strlen(path) + 2;
-        char *full = xmalloc(size);
-        (void)snprintf(full, size, "%s/%s", directory, path);
-        return full;
+        return g_strconcat(directory, "/", path, NULL);
 }
 
 /* The path as it was executed: if it leads through a symlink, an upgrade may change that link. */

@@ -9,19 +9,15 @@
 #define POLL_NS    100000L
 #define BLOCKED_MS 5u /* a notification that takes longer may be waiting for a held request */
 
-static uint64_t now_ms(void) {
-        return env_monotonic_ms(env_system());
-}
-
 /* False: the time is over. */
 static bool poll_wait(const struct quiesce *q) {
         (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL); /* shorter is fine */
         q->heartbeat(q->ctx);
-        return now_ms() < q->deadline_ms;
+        return env_now_ms() < q->deadline_ms;
 }
 
 errint_t quiesce_commands(struct quiesce *q, struct fault *f) {
-        q->deadline_ms = now_ms() + q->timeout_ms;
+        q->deadline_ms = env_now_ms() + q->timeout_ms;
         ctl_server_pause(q->ctl, true);
         while (!ctl_server_is_drained(q->ctl))
                 if (!poll_wait(q))
@@ -60,7 +56,7 @@ static bool engine_is_idle(const struct quiesce *q) {
 
 /* With no message coming in, waits briefly for the last notifications. */
 static bool freeze(struct quiesce *q) {
-        q->silent_at_ms = now_ms();
+        q->silent_at_ms = env_now_ms();
         intake_set(q->intake, INTAKE_WAIT);
         do {
                 herald_pause(q->herald,
@@ -68,7 +64,7 @@ static bool freeze(struct quiesce *q) {
                 if (herald_is_paused(q->herald) && engine_is_idle(q) && operations_have_ended(q) &&
                     fuse_edge_freeze(q->edge))
                         return true;
-        } while (poll_wait(q) && now_ms() <= q->silent_at_ms + BLOCKED_MS);
+        } while (poll_wait(q) && env_now_ms() <= q->silent_at_ms + BLOCKED_MS);
         intake_set(q->intake, INTAKE_OPEN);
         return false;
 }
@@ -84,7 +80,7 @@ errint_t quiesce_stalled(struct fault *f) {
 }
 
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
-        q->deadline_ms = now_ms() + q->timeout_ms;
+        q->deadline_ms = env_now_ms() + q->timeout_ms;
         herald_pause(q->herald, true);
         while (!herald_is_paused(q->herald))
                 if (!poll_wait(q))
@@ -93,7 +89,7 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
         fs_flush_gathered(q->fs); /* the bulk of it, while callers still run */
         fs_pause(q->fs, true);
         fuse_edge_hold(q->edge);
-        q->paused_at_ms = now_ms();
+        q->paused_at_ms = env_now_ms();
         uint64_t clear_at_ms = q->paused_at_ms;
         for (;;) {
                 bool ended = operations_have_ended(q);
@@ -102,10 +98,10 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
                 if (engine_ring_stalled(q->engine))
                         return quiesce_stalled(f);
                 if (!ended && !fuse_edge_is_notifying(q->edge)) {
-                        clear_at_ms = now_ms();
-                } else if (now_ms() > clear_at_ms + BLOCKED_MS) {
+                        clear_at_ms = env_now_ms();
+                } else if (env_now_ms() > clear_at_ms + BLOCKED_MS) {
                         fuse_edge_release(q->edge);
-                        clear_at_ms = now_ms();
+                        clear_at_ms = env_now_ms();
                 }
                 if (!poll_wait(q))
                         return too_busy(f);

@@ -32,10 +32,6 @@ struct resume {
         uint64_t reply_by_ms;
 };
 
-static uint64_t now_ms(void) {
-        return env_monotonic_ms(env_system());
-}
-
 static errint_t read_options(struct handover *state, bool old, struct origin *origin,
                              struct options *options, struct fault *f) {
         origin_decode(origin, &state->sections[SECTION_ORIGIN]);
@@ -155,7 +151,7 @@ static struct repl_continuation continuation(const struct daemon *d, const struc
         struct repl_continuation c = r->machine.continuation;
 
         c.in_place = c.in_place && !r->changed && r->call.link.peer > 0 &&
-                     now_ms() - r->process.silent_at_ms < d->options->ack_timeout.number / 2;
+                     env_now_ms() - r->process.silent_at_ms < d->options->ack_timeout.number / 2;
         return c;
 }
 
@@ -200,7 +196,7 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
 
 /* Before its first view the machine refuses writes, and does not know the node's id. */
 static void await_view(struct daemon *d) {
-        struct timespec until = env_until((now_ms() + CONNECT_MS) * 1000000u);
+        struct timespec until = env_until((env_now_ms() + CONNECT_MS) * 1000000u);
 
         (void)pthread_mutex_lock(&d->lock);
         while (!d->reason && pthread_cond_timedwait(&d->changed, &d->lock, &until) != ETIMEDOUT)
@@ -252,7 +248,7 @@ errint_t daemon_resume(struct daemon *d, struct fault *f) {
         intake_set(d->intake, INTAKE_OPEN);
         handover_done(&r->state);
         cleanup_fdp_(&r->call.link.file);
-        r->reply_by_ms = now_ms() + r->process.timeout_ms;
+        r->reply_by_ms = env_now_ms() + r->process.timeout_ms;
         return error < 0 ? error : daemon_start_ctl(d, r->process.listener, f);
 }
 
@@ -272,7 +268,7 @@ static enum ctl_status outcome(struct daemon *d, char *text, size_t size) {
         } else {
                 (void)snprintf(text, size, "restarted as coteried %s after a pause of %llu ms",
                                COTERIE_VERSION,
-                               (unsigned long long)(now_ms() - r->process.paused_at_ms));
+                               (unsigned long long)(env_now_ms() - r->process.paused_at_ms));
                 status = CTL_OK;
         }
         (void)pthread_mutex_unlock(&d->lock);
@@ -282,7 +278,7 @@ static enum ctl_status outcome(struct daemon *d, char *text, size_t size) {
 int daemon_resume_finish(struct daemon *d) {
         struct resume *r = d->resume;
         char text[CTL_MESSAGE_MAX];
-        uint64_t now = now_ms();
+        uint64_t now = env_now_ms();
 
         if (!r)
                 return -1;

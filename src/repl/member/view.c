@@ -106,7 +106,6 @@ static void round_reset(struct repl *r) {
         r->barrier_due = r->barrier_told = 0;
         r->flush_wanted = 0; /* asked for again where it is still wanted */
         r->want_adopted = 0;
-        r->round_began = r->quiet;
         r->work_traffic = r->work_replay = r->work_late = false;
         order_queue_drop(&r->late);
         order_queue_drop(&r->replay);
@@ -228,7 +227,6 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
         if (!now || repl_phase(r) == PHASE_LEFT)
                 return;
         if (!was_known && repl_phase(r) == PHASE_WAITING) { /* others' STATEs may be here already: they stay */
-                r->round_began = r->quiet;
                 repl_move(r, PHASE_COLLECT, "a membership change is in progress");
                 send_state(r);
         } else if (!now->quorate && repl_phase(r) == PHASE_MINORITY) {

@@ -17,7 +17,6 @@
 struct vfs;
 struct vfs *vfs_new(struct disk *disk, struct metrics *metrics, bool frozen);
 void vfs_free(struct vfs *v); /* after the connection is closed */
-DEFINE_FREEP(vfs_free, struct vfs)
 const char *vfs_name(const struct vfs *v);
 void vfs_freeze(struct vfs *v);
 void vfs_thaw(struct vfs *v); /* while no connection is open: undoes vfs_freeze, and forgets what was written since */

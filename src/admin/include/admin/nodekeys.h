@@ -16,6 +16,7 @@ uint32_t nodekeys_self(struct nodekeys *k); /* this node's id; 0: not known yet 
 errint_t nodekeys_set(struct nodekeys *k, const char *key, const void *value, size_t n);
 /* Appends a node's encoded pairs to e. Returns -ENOENT if the node is not a member. */
 errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e);
+char *nodekeys_value(struct nodekeys *k, uint32_t node, const char *key); /* or ""; g_free it */
 /* Lists the members, this node first, and returns their number: 0 until the node id is known. */
 size_t nodekeys_members(struct nodekeys *k, struct fs_member list[FS_MEMBERS_MAX]);
 /* For the main thread, when a node status arrives: answers pings (ctl/ping.h). */

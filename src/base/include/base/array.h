@@ -1,4 +1,4 @@
-/* array.h: growth of arrays from xrealloc. */
+/* array.h: growing and sorting plain arrays. */
 #pragma once
 
 #include "base/base.h"
@@ -12,3 +12,9 @@
                         (items) = xrealloc((items), (cap) * sizeof(__typeof__(*(items))));         \
                 }                                                                                  \
         } while (0)
+
+static inline int compare_u64(const void *a, const void *b) {
+        uint64_t x = *(const uint64_t *)a;
+        uint64_t y = *(const uint64_t *)b;
+        return (x > y) - (x < y);
+}

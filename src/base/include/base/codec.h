@@ -33,6 +33,7 @@ void enc_hash128(struct enc *e, struct hash128 h); /* lo, hi */
 void enc_raw(struct enc *e, const void *p, size_t n);
 void enc_bytes(struct enc *e, const void *p, size_t n); /* varint length, then the bytes */
 void enc_text(struct enc *e, const char *text);         /* as enc_bytes, without the NUL; NULL is "" */
+void enc_decimal(struct enc *e, uint64_t n); /* as digits, for text */
 uint8_t *enc_space(struct enc *e, size_t n);            /* n bytes to fill in; NULL after an error */
 void enc_patch_u32(struct enc *e, size_t at, uint32_t v); /* overwrite 4 bytes written before */
 

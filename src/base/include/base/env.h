@@ -17,6 +17,7 @@ const struct env *env_system(void);
 void env_random_bytes(void *p, size_t n); /* from the system; n is at most 256 */
 static inline uint64_t env_monotonic_ns(const struct env *e) { return e->monotonic_ns(e->ctx); }
 static inline uint64_t env_monotonic_ms(const struct env *e) { return env_monotonic_ns(e) / 1000000u; }
+static inline uint64_t env_now_ms(void) { return env_monotonic_ms(env_system()); }
 static inline double env_seconds(void) { return (double)env_monotonic_ns(env_system()) / 1e9; }
 /* A time of CLOCK_MONOTONIC, as timed waits that go by it take it. */
 static inline struct timespec env_until(uint64_t ns) {

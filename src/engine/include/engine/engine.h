@@ -104,7 +104,6 @@ bool engine_quiesce(struct engine *e, uint64_t timeout_ms);
 errint_t engine_stop(struct engine *e);
 struct repl_continuation engine_continuation(const struct engine *e); /* after engine_stop */
 void engine_free(struct engine *e); /* never started, or stopped */
-DEFINE_FREEP(engine_free, struct engine)
 
 /* The request layer's backend; the functions that the engine does not know (program, virtual_text, invalidate_inode) are left NULL. */
 struct fs_backend engine_backend(struct engine *e);

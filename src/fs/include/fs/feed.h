@@ -17,7 +17,6 @@
 struct feed;
 struct feed *feed_new(uint64_t bytes, struct metrics *metrics); /* rounded down to a power of two; memory is taken when it is used */
 void feed_free(struct feed *f);
-DEFINE_FREEP(feed_free, struct feed)
 
 /* --- the writer. begin, applied and replaced under the state's write lock, in order; stable in between. */
 void feed_begin(struct feed *f, struct position pos); /* once, first: what came before pos is not known */

@@ -161,7 +161,6 @@ struct fs_config {
 struct fs;
 struct fs *fs_new(const struct fs_config *config);
 void fs_free(struct fs *fs); /* after fs_shutdown, when the backend has answered everything */
-DEFINE_FREEP(fs_free, struct fs)
 void fs_set_gather(struct fs *fs, uint64_t ms); /* also what is gathered already waits no longer than that */
 void fs_tick(struct fs *fs, uint64_t now_ms);  /* flushes what has been gathered for gather_ms */
 errint_t fs_limit(struct fs *fs, const char *setting, errint_t error); /* it refused a request: logs that soon, and returns error */

@@ -193,7 +193,6 @@ struct repl_config {
 struct repl;
 struct repl *repl_new(const struct repl_config *config, struct state *state); /* state stays the driver's; repl_step changes it */
 void repl_free(struct repl *r);
-DEFINE_FREEP(repl_free, struct repl)
 struct repl_effects repl_step(struct repl *r, const struct repl_event *ev);
 /* Where the transport has to tell who we are: a machine made with node 0 gets its number here, once, before REPL_START. */
 void repl_set_node(struct repl *r, uint32_t node);

@@ -64,7 +64,6 @@ struct store_loaded {
         uint64_t replayed;  /* operations */
         uint64_t promised, adopted;
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* zeros: none yet */
-        uint32_t schema;
         /* Opened for rescue: regular files whose content could not be read back, ascending; free() it. They are in the tree, empty and
          * without permissions: whoever serves it answers EIO to open, read and readlink of them. */
         uint64_t *damaged;
