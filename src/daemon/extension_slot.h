@@ -3,7 +3,7 @@
 #pragma once
 
 #include "daemon/extension.h"
-#include "fault.h"
+#include "daemon/fault.h"
 #include "restart/handover.h"
 
 struct extension_slot {

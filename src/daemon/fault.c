@@ -1,5 +1,5 @@
-/* fault.c: see fault.h. */
-#include "fault.h"
+/* fault.c: see daemon/fault.h. */
+#include "daemon/fault.h"
 
 #include <stdarg.h>
 #include <stdio.h>

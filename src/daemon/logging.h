@@ -4,7 +4,7 @@
  * open until the process exits. */
 #pragma once
 
-#include "fault.h"
+#include "daemon/fault.h"
 
 errint_t logging_start(const struct options *o, const char *run_dir, struct fault *f);
 /* The descriptor of the log file, or -1 if there is none. */

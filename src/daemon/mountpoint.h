@@ -3,7 +3,7 @@
  * Called at startup on the main thread. Keeps no state. */
 #pragma once
 
-#include "fault.h"
+#include "daemon/fault.h"
 
 /* Requires a directory that no running daemon serves. A dead mount is accepted. */
 errint_t mountpoint_check(const char *path, struct fault *f);

@@ -3,7 +3,7 @@
  * Main thread only. The object owns the lock and the pid file. */
 #pragma once
 
-#include "fault.h"
+#include "daemon/fault.h"
 
 struct rundir;
 

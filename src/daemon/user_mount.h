@@ -3,8 +3,8 @@
 #pragma once
 
 #include "config/options.h"
+#include "daemon/fault.h"
 #include "engine/engine.h"
-#include "fault.h"
 
 /* Refuses what such a mount cannot do, before anything is written. */
 errint_t user_mount_check(const struct options *o, struct fault *f);

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "admin/commands.h"
+#include "daemon/fault.h"
 #include "extension_slot.h"
-#include "fault.h"
 #include "liveness.h"
 #include "restart/intake.h"
 #include "restart/origin.h"

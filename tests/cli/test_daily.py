@@ -177,11 +177,11 @@ def dump_is_interrupted(t):
     d.freeze()
     with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), '--timeout=86400', 'dump', str(t.dir / 'x.tar')]) as dump:
         wait_until(lambda: waits_in(dump.pid, 'recvfrom'), 100, 'a question')
-        eq((t.dir / 'x.tar').exists(), True)
+        meanwhile = [p.name for p in t.dir.glob('x.tar*')]
         dump.terminate()
         eq(dump.wait(100), -signal.SIGTERM)
     d.signal(signal.SIGCONT)
-    eq((t.dir / 'x.tar').exists(), False)
+    eq((meanwhile, list(t.dir.glob('x.tar*'))), (['x.tar.coterie-partial'], []))
 
 
 @test

@@ -1,7 +1,7 @@
 /* fuzz_image.c: what backups and conflict records are read with, against any bytes. Input: a choice, then a stream in pieces as the choice
  * says; or a record. */
 #include "core/conflict.h"
-#include "../lib/image_take.h"
+#include "../unit/repl/image_take.h"
 
 #include <string.h>
 

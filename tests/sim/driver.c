@@ -1,5 +1,5 @@
 /* driver.c: what coteried's executor does, in virtual time: feeds the machine one event at a time and carries out its effects. */
-#include "../lib/change_copy.h"
+#include "change_copy.h"
 #include "client.h"
 #include "cluster_faults.h"
 #include "history.h"

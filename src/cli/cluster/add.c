@@ -17,8 +17,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PATIENCE_MS  60000u /* without any progress of the new node */
-#define CREATE_FIRST "run `coterie cluster create NAME` first, or run this on a member"
+#define STALL_TIMEOUT_MS 60000u /* without any progress of the new node */
+#define CREATE_FIRST     "run `coterie cluster create NAME` first, or run this on a member"
 
 struct adding {
         struct cli *cli;
@@ -262,7 +262,7 @@ static int await_sync(struct adding *a) {
                         moved_ms = now_ms;
                         progress_done(received);
                 }
-                if (now_ms - moved_ms < MAX_OF(PATIENCE_MS, a->cli->timeout_ms))
+                if (now_ms - moved_ms < MAX_OF(STALL_TIMEOUT_MS, a->cli->timeout_ms))
                         continue;
                 return give_up(a, status);
         }

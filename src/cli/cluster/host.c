@@ -52,7 +52,7 @@ static char *read_corosync_conf(struct host *h) {
         return NULL;
 }
 
-static char *look_at_database(struct host *h) {
+static char *inspect_database(struct host *h) {
         struct cli service = *h->cli;
 
         service.run_dir = h->options.run_dir.text;
@@ -88,7 +88,7 @@ char *host_inspect(const struct cli *cli, struct host *ret) {
                 return g_strdup_printf("%s needs absolute paths for db and mountpoint",
                                        config_installed());
         problem = read_corosync_conf(ret);
-        return problem ? problem : look_at_database(ret);
+        return problem ? problem : inspect_database(ret);
 }
 
 void host_done(struct host *h) {

@@ -13,7 +13,7 @@ static int ask(struct cli *cli, uint64_t within_ms) {
         char limit[32];
 
         (void)snprintf(limit, sizeof(limit), "%" PRIu64 "ms", within_ms);
-        cli->timeout_ms += PHASES * within_ms; /* a restart gives no signs of life */
+        cli->timeout_ms += PHASES * within_ms; /* a restart sends no heartbeats */
         progress_step(cli, "restarting the daemon", 0, PROGRESS_SHARE);
         int exit = cli_request(cli, 2, (const char *const[]){"restart", limit}, &r);
         progress_end();

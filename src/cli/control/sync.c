@@ -2,7 +2,7 @@
 #include "commands.h"
 #include "common/progress.h"
 
-#define TELL_MS 500u /* for a status reply while the sync runs */
+#define STATUS_TIMEOUT_MS 500u
 
 struct syncing {
         const struct cli *cli;
@@ -11,9 +11,10 @@ struct syncing {
 };
 
 /* Describes the remaining work, from the daemon's status. */
-static void tell_sync(void *ctx, char buf[PROGRESS_TOLD]) {
+static void describe_sync(void *ctx, char buf[PROGRESS_TOLD]) {
         struct syncing *s = ctx;
-        json_auto_t *status = cli_ask_quietly(s->cli, TELL_MS, 1, (const char *const[]){"status"});
+        json_auto_t *status =
+                cli_ask_quietly(s->cli, STATUS_TIMEOUT_MS, 1, (const char *const[]){"status"});
         const json_t *store = json_object_get(status, "store");
         uint64_t appended = cli_number(store, "appended_sequence"),
                  flushed = cli_number(store, "flushed_sequence");
@@ -41,10 +42,10 @@ static int cli_sync(struct cli *cli) {
         progress_step(cli, checkpoint ? "checkpointing" : "flushing to disk", 0, PROGRESS_SHARE);
         if (progress_active()) {
                 json_auto_t *status =
-                        cli_ask_quietly(cli, TELL_MS, 1, (const char *const[]){"status"});
+                        cli_ask_quietly(cli, STATUS_TIMEOUT_MS, 1, (const char *const[]){"status"});
                 s.home_bytes = cli_number(json_object_get(status, "counters"), "home_bytes");
                 s.checkpoint = checkpoint;
-                progress_ask(tell_sync, &s);
+                progress_ask(describe_sync, &s);
         }
         int exit =
                 cli_ask(cli, checkpoint ? 2 : 1, (const char *const[]){"sync", "checkpoint"}, NULL);

@@ -43,15 +43,15 @@ static bool holds_excluded(const struct session *s, const char *path) {
 enum parent { PARENT_STAYS, PARENT_GOES, PARENT_MISSING };
 static enum parent parent_of(const struct revert *r, const char *path) {
         g_autofree char *dir = g_path_get_dirname(path);
-        gpointer fate = NULL;
+        gpointer outcome = NULL;
 
-        if (g_hash_table_lookup_extended(r->directories, dir, NULL, &fate))
-                return (enum parent)GPOINTER_TO_INT(fate);
+        if (g_hash_table_lookup_extended(r->directories, dir, NULL, &outcome))
+                return (enum parent)GPOINTER_TO_INT(outcome);
         return is_directory_now(r->session, dir) ? PARENT_STAYS : PARENT_MISSING;
 }
 
-static void set_fate(struct revert *r, const char *path, enum parent fate) {
-        g_hash_table_insert(r->directories, g_strdup(path), GINT_TO_POINTER(fate));
+static void set_outcome(struct revert *r, const char *path, enum parent outcome) {
+        g_hash_table_insert(r->directories, g_strdup(path), GINT_TO_POINTER(outcome));
 }
 
 static int give_up(struct revert *r, const char *path) {
@@ -73,14 +73,14 @@ static int want(struct revert *r, const char *path, const struct path_change *c)
         bool kept = false;
 
         if (parent == PARENT_GOES) { /* whatever was pruned: it did not exist then */
-                set_fate(r, path, PARENT_GOES);
+                set_outcome(r, path, PARENT_GOES);
                 return 0;
         }
         if (!is_known(r->session, &c->from) || (parent == PARENT_MISSING && then->mode != 0))
                 return give_up(r, path);
-        const enum parent fate = S_ISDIR(then->mode) ? PARENT_STAYS : PARENT_GOES;
+        const enum parent outcome = S_ISDIR(then->mode) ? PARENT_STAYS : PARENT_GOES;
         if (path_state_equal(then, &c->to.state)) {
-                set_fate(r, path, fate);
+                set_outcome(r, path, outcome);
                 return 0;
         }
         if (S_ISDIR(c->to.state.mode) && !S_ISDIR(then->mode) && r->session->exclude[0] &&
@@ -89,7 +89,7 @@ static int want(struct revert *r, const char *path, const struct path_change *c)
         int exit = session_content(r->session, &c->from, &content, &kept);
         if (exit != 0 || !kept)
                 return exit != 0 ? exit : give_up(r, path);
-        set_fate(r, path, fate);
+        set_outcome(r, path, outcome);
         r->links += !S_ISDIR(then->mode) && then->nlink > 1;
         return plan_want(r->plan, path,
                          &(struct txn_node){.mode = then->mode,

@@ -10,7 +10,7 @@
 #include <pwd.h>
 #include <sys/mman.h>
 
-#define PATIENCE_MS_PER_MIB 1000U /* the daemon may give no sign of life while it applies */
+#define TIMEOUT_MS_PER_MIB 1000U /* the daemon may send no heartbeat while it applies */
 
 int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why) {
         char quoted[1024];
@@ -46,8 +46,8 @@ int submit_txn(const struct cli *cli, struct txn_builder *b) {
                 return cli_fail(cli, CTL_FAILED, "cannot prepare the transaction: %s",
                                 strerror(-r));
         (void)snprintf(table_len, sizeof(table_len), "%zu", op.txn.table_len);
-        r = ctl_connect(cli->run_dir,
-                        cli->timeout_ms + b->content_bytes / MIB * PATIENCE_MS_PER_MIB, &socket);
+        r = ctl_connect(cli->run_dir, cli->timeout_ms + b->content_bytes / MIB * TIMEOUT_MS_PER_MIB,
+                        &socket);
         if (r == 0)
                 r = ctl_send_attached(socket, 2, (const char *const[]){"txn", table_len}, memfd);
         if (r < 0)

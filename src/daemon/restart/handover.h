@@ -10,7 +10,7 @@
 #pragma once
 
 #include "base/fdlist.h"
-#include "fault.h"
+#include "daemon/fault.h"
 #include "repl/repl.h"
 
 #define HANDOVER_VERSION 1u

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/codec.h"
-#include "fault.h"
+#include "daemon/fault.h"
 
 struct origin {
         char *program;   /* absolute; an upgrade replaces the file there */

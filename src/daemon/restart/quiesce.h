@@ -9,7 +9,7 @@
 #pragma once
 
 #include "admin/commands.h"
-#include "fault.h"
+#include "daemon/fault.h"
 #include "intake.h"
 
 struct quiesce {

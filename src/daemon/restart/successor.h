@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/fdlist.h"
-#include "fault.h"
+#include "daemon/fault.h"
 
 /* `coteried --can-resume FD` prints PROBE_ANSWER if it could take over, and else why not. */
 #define PROBE_ARGUMENT "--can-resume"

@@ -29,7 +29,7 @@ enum mapping_mode {
 struct mapping {
         unsigned claimed, direct; /* handles in these modes */
         unsigned unlocks;         /* of record locks, since the claim began */
-        bool may_hold;            /* a claim was granted, or its fate is not known yet */
+        bool may_hold;            /* a claim was granted, or the answer is still pending */
         bool granted;             /* further opens need not ask */
         bool stored;              /* a page was written back under this claim */
         bool announcing;          /* MAPPING_STORED is being taken */

@@ -1,5 +1,5 @@
 /* Change sets and settings. */
-#include "../../lib/change_copy.h"
+#include "../../sim/change_copy.h"
 #include "helper.h"
 
 START_TEST(names_stay) {

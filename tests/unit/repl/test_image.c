@@ -1,7 +1,7 @@
 /* test_image.c: a state with something of everything as one stream, and what it has besides its tree. The bytes are pinned by image/small
  * and rest/small in tests/fuzz/corpus, which are also what the fuzz targets begin from; COTERIE_GOLDEN_WRITE=1 writes those that are
  * missing. */
-#include "../../lib/image_take.h"
+#include "image_take.h"
 #include "repl/image.h"
 #include "suites.h"
 
