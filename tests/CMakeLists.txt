@@ -59,6 +59,9 @@ set_tests_properties(unit.profile PROPERTIES LABELS quick) # slow under ASan, so
 set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-too")
 # Minutes each under ASan, so only the nightly tier runs them there.
 set_tests_properties(unit.fs unit.repl unit.store PROPERTIES LABELS quick)
+if(COTERIE_SANITIZE AND COTERIE_TIER STREQUAL "full")
+  set_target_properties(unit_fs unit_repl unit_store PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
 # Drops the kernel's caches and occupies a processor at real-time priority.
 set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON)
 

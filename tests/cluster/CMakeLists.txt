@@ -25,6 +25,7 @@ endforeach()
 # The groups mostly wait, so they run side by side. COST starts the long ones first.
 set_tests_properties(cluster.faults cluster.stale_nodes cluster.upgrade PROPERTIES COST 140)
 set_tests_properties(cluster.matrix cluster.badinput PROPERTIES COST 60 PROCESSORS 2)
+set_property(TEST cluster.matrix APPEND PROPERTY ENVIRONMENT COTERIE_SECONDS=5)
 # Overloads every processor on purpose.
 set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)
 set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
@@ -64,6 +65,11 @@ set_tests_properties(cluster.stall_long PROPERTIES LABELS nightly SKIP_RETURN_CO
 add_test(NAME cluster.open_files_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} open_files)
 set_tests_properties(cluster.open_files_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 ENVIRONMENT COTERIE_LONG=1)
+
+# Also a restart from version 0.2.0.
+add_test(NAME cluster.upgrade_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} upgrade)
+set_tests_properties(cluster.upgrade_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 ENVIRONMENT COTERIE_LONG=1)
 
 # 10,000 contended replaces, 20,000 racing creates.
 add_test(NAME cluster.mounts_long

@@ -267,5 +267,6 @@ TESTS = [(a_new_cluster_has_the_newest_level, 600),
          (a_standalone_database_is_raised_on_request, 120),
          (a_cluster_is_upgraded_node_by_node, 240),
          (changes_that_lose_against_an_old_node_are_saved, 240),
-         (doctor_pings_no_released_node, 240),
-         (version_0_2_0_hands_its_mounts_over, 600)]
+         (doctor_pings_no_released_node, 240)]
+if os.environ.get('COTERIE_LONG'):  # builds another release
+    TESTS.append((version_0_2_0_hands_its_mounts_over, 600))

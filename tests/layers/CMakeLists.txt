@@ -26,3 +26,4 @@ add_test(NAME layers.cleanups COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cleanups.sh ${
 
 set_tests_properties(layers.includes layers.purity layers.planted layers.map layers.cleanups PROPERTIES
   LABELS quick ENVIRONMENT "CC=${CMAKE_C_COMPILER};NM=${CMAKE_NM}")
+set_tests_properties(layers.planted PROPERTIES LABELS nightly)

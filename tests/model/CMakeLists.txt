@@ -9,7 +9,7 @@ target_link_libraries(model_core PRIVATE coterie_reftree)
 add_test(NAME model.core COMMAND model_core 1 5 50000)
 set_tests_properties(model.core PROPERTIES LABELS full TIMEOUT 600)
 add_test(NAME model.txn COMMAND model_core 1 2 10000 txn)
-set_tests_properties(model.txn PROPERTIES LABELS "quick;asan-too" TIMEOUT 600)
+set_tests_properties(model.txn PROPERTIES LABELS "quick;asan-nightly" TIMEOUT 600)
 
 # The digest of one history is the same in every process and from every compiler.
 add_executable(digest_print digest_print.c)

@@ -9,6 +9,7 @@ add_test(NAME posix.suite COMMAND ${posix} suite)
 add_test(NAME posix.exercise COMMAND ${posix} exercise)
 add_test(NAME posix.concurrent COMMAND ${posix} concurrent)
 set_tests_properties(posix.suite posix.exercise posix.concurrent PROPERTIES LABELS "full;asan" SKIP_RETURN_CODE 77 TIMEOUT 900)
+set_tests_properties(posix.suite posix.exercise PROPERTIES LABELS "full;asan-nightly")
 set_property(TEST posix.concurrent APPEND PROPERTY LABELS tsan)
 
 # That the exercisers ask for nothing that ext4 does not do; and longer at night.
