@@ -25,7 +25,7 @@ foreach(kind powercut faults lives flip threads)
   set_tests_properties(store.${kind} PROPERTIES LABELS full TIMEOUT 2400)
 endforeach()
 # The short runs make the same assertions on a sample.
-set_tests_properties(store.faults store.flip store.powercut PROPERTIES LABELS nightly)
+set_tests_properties(store.faults store.flip store.lives store.powercut PROPERTIES LABELS nightly)
 # Slow under ASan, so only the nightly tier runs them there.
 set_tests_properties(store.lives-short store.powercut-short PROPERTIES LABELS quick)
 target_include_directories(store_lives PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # what the content file holds

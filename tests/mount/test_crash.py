@@ -14,7 +14,7 @@ from pathlib import Path
 from daemon import wait_until
 from harness import at_most, eq, fails, test
 from machine import need_program, run
-from workload import carry_out, difference, outcomes, read_journal, snapshot, work
+from workload import carry_out, content_of, difference, outcomes, read_journal, snapshot, work
 
 KILLS = int(os.environ.get('COTERIE_KILLS', '200'))
 
@@ -29,6 +29,15 @@ def start_worker(*arguments, **kw):
             os._exit(1)
         os._exit(0)
     return pid
+
+
+def write_first_page(root, op):
+    """The kernel sends a write(2) that begins within an uncached page as two requests. A sync can come between them."""
+    path = root / op[1]
+    if path.is_file():
+        data, offset = (content_of(op[2], op[3]), op[4]) if op[0] == 'edit' else (content_of(op[2], op[3] // 8), path.stat().st_size)
+        with open(path, 'r+b') as f:
+            os.pwrite(f.fileno(), data[:-offset % os.sysconf('SC_PAGESIZE')], offset)
 
 
 class Worker:
@@ -51,7 +60,7 @@ class Worker:
         eq(os.waitpid(self.pid, 0)[1], 0, 'status of the worker')
 
     def check(self):
-        """What was acknowledged is there; of the last step, all or nothing. The model then continues from what is there."""
+        """What was acknowledged is there; of the last request, all or nothing. The model then continues from what is there."""
         done = read_journal(self.journal)
         self.operations += len(done)
         for op, _, result in done[:-1]:
@@ -67,10 +76,13 @@ class Worker:
                 raise AssertionError('lost, of %d acknowledged operations, the last %r:\n%s' % (len(done), op, lost))
             return
         reasons = []
-        for upto in outcomes(self.model, op, finished):
+        for upto in outcomes(self.model, op, finished) + ['page'] * (op[0] in ('edit', 'append')):
             spare = self.model.with_name('spare%d' % self.index)
             run('cp', '-a', self.model, spare)
-            carry_out(spare, op, upto=upto)
+            if upto == 'page':
+                write_first_page(spare, op)
+            else:
+                carry_out(spare, op, upto=upto)
             reasons.append(difference(got, snapshot(spare)))
             if not reasons[-1]:
                 shutil.rmtree(self.model)

@@ -99,5 +99,6 @@ void command_options(const struct cli_command *c, GPtrArray *into);
 /* All of these return text to g_free. */
 char *command_synopsis(const struct cli_command *c); /* what follows its name */
 /* "PROBLEM; usage: ...; see coterie COMMAND --help" */
-char *usage_error(const struct arguments *a, const char *format, ...) G_GNUC_PRINTF(2, 3);
+char *usage_error(const struct arguments *a, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
 char *bad_value_error(const char *name, const char *value, const char *valid);
