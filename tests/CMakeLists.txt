@@ -56,7 +56,8 @@ endif()
 coterie_unit(profile profile_rig)
 set_tests_properties(unit.profile PROPERTIES LABELS quick) # slow under ASan, so only nightly there
 # These count heap bytes or install signal handlers, which a sanitizer prevents.
-set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-too")
+set_tests_properties(unit.core PROPERTIES LABELS "quick;asan-nightly")
+set_tests_properties(unit.guardian PROPERTIES LABELS "quick;asan-too")
 # Minutes each under ASan, so only the nightly tier runs them there.
 set_tests_properties(unit.fs unit.repl unit.store PROPERTIES LABELS quick)
 if(COTERIE_SANITIZE AND COTERIE_TIER STREQUAL "full")

@@ -422,6 +422,7 @@ def a_name_that_is_held_up_pauses_its_directory(c):
 
 
 TESTS = [(what_is_known_is_not_asked_for, LIMIT), (mounts_and_directories_in_use_stay, LIMIT), (moved_on_without_a_look, LIMIT),
-         (a_busy_machine_detaches_nothing, LIMIT), (a_name_that_is_held_up_pauses_its_directory, LIMIT),
+         *([(a_busy_machine_detaches_nothing, LIMIT)] if 'COTERIE_HOSTILE' in os.environ else []),  # nightly
+         (a_name_that_is_held_up_pauses_its_directory, LIMIT),
          (nothing_is_stale_under_hostile_load, LIMIT + ROUNDS // 10),
          (nothing_is_stale_beside_repeated_events, LIMIT + ROUNDS // 10), (nothing_is_stale_on_old_kernels, LIMIT + ROUNDS // 10)]
