@@ -53,8 +53,12 @@ static bool is_requested(struct nodekeys *nodekeys, const char *request) {
         size_t n = nodekeys_members(nodekeys, members);
 
         for (size_t i = 0; i < n; i++) {
-                g_autofree char *value = nodekeys_value(nodekeys, members[i].node, ROLLOUT_REQUEST);
-                if (strcmp(value, request) == 0)
+                CLEANUP(enc_done) struct enc keys;
+                struct nodestatus_item item;
+                enc_init(&keys, NODESTATUS_MAX);
+                if (nodekeys_get(nodekeys, members[i].node, &keys) == 0 &&
+                    nodestatus_find(keys.data, keys.len, ROLLOUT_REQUEST, &item) &&
+                    item.len == strlen(request) && memcmp(item.value, request, item.len) == 0)
                         return true;
         }
         return false;

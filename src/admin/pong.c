@@ -9,8 +9,6 @@
 
 static_assert(FS_MEMBERS_MAX * (PING_VALUE_LEN + 1) <= NODESTATUS_VALUE_MAX, "all pings fit");
 
-/* "" if the node does not have the key. */
-
 void pong_answer(struct nodekeys *nodekeys) {
         struct fs_member members[FS_MEMBERS_MAX];
         size_t n = nodekeys_members(nodekeys, members);
