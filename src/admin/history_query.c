@@ -47,7 +47,7 @@ static bool fail(struct ctl_call *c, errint_t error) {
                               "the history is not available while the database is read-only");
         else
                 ctl_call_fail(c, CTL_FAILED, "the history cannot be read: %s",
-                              error == -EBADMSG ? "it is damaged; try another node"
+                              error == -EBADMSG ? "it is damaged; try again, or ask another node"
                                                 : strerror(-error));
         return false;
 }
@@ -92,6 +92,8 @@ static bool top_is_known(struct query *q) {
         struct history_path any;
         char quoted[300], utc[UTC_TEXT];
 
+        if (history_view_lost(q->view).pos.seq != 0)
+                return true; /* it may be one of the lost paths */
         errint_t r = q->live.mode != 0 ? 0 : history_view_next(q->view, "", end, &any);
         if (r != -ENOENT)
                 return r == 0 || fail(q->call, r);
@@ -202,7 +204,10 @@ static bool resolve_last_change(struct query *q) {
         if (r != -ENOENT)
                 return fail(q->call, r);
         if (last.seq == 0) {
-                ctl_call_fail(q->call, CTL_FAILED, "this node's history has no changes to it");
+                ctl_call_fail(q->call, CTL_FAILED, "this node's history has no changes to it%s",
+                              history_view_lost(q->view).pos.seq != 0
+                                      ? ", but a part of the history is damaged; ask another node"
+                                      : "");
                 return false;
         }
         r = find_write_begin(q, before_last->str, &last);
@@ -215,6 +220,12 @@ static bool resolve_last_change(struct query *q) {
 static void begin_item(struct query *q, enum history_item kind, const char *path, size_t len) {
         enc_u8(&q->page, (uint8_t)kind);
         enc_bytes(&q->page, path, len);
+}
+
+static void put_mark(struct query *q, enum history_item kind, const char *path,
+                     struct history_mark mark) {
+        begin_item(q, kind, path, strlen(path));
+        history_mark_encode(mark, &q->page);
 }
 
 static void begin_page(struct query *q) {
@@ -253,15 +264,41 @@ static bool is_pruned(const struct history_path *p, const struct moment *m) {
                timestamp_cmp(p->floor.time, m->at.time) > 0;
 }
 
+static bool floor_is_damage(const struct query *q, const struct history_path *p) {
+        return position_cmp(p->floor.pos, history_view_lost(q->view).pos) == 0;
+}
+
+/* The top as the view has it, or as a path without a row. */
+static errint_t find_top(struct query *q, struct history_path *ret) {
+        errint_t r = history_view_next(q->view, "", q->from.at.pos, ret);
+
+        if (r < 0 || strcmp(ret->path, q->top) != 0)
+                *ret = (struct history_path){.path = q->top, .floor = history_view_lost(q->view)};
+        return r == -ENOENT ? 0 : r;
+}
+
+/* False: no version after FROM has lost its path. */
+static bool put_lost(struct query *q) {
+        const struct history_path any = {.floor = history_view_lost(q->view)};
+
+        if (is_pruned(&any, &q->from))
+                put_mark(q, HISTORY_LOST, q->top, any.floor);
+        return is_pruned(&any, &q->from);
+}
+
 /* --- list */
 
 static void put_versions(struct query *q, const struct history_path *p) {
-        if (is_pruned(p, &q->from)) {
-                begin_item(q, HISTORY_PRUNED, p->path, strlen(p->path));
-                history_mark_encode(p->floor, &q->page);
-        }
+        if (is_pruned(p, &q->from) && !floor_is_damage(q, p))
+                put_mark(q, HISTORY_PRUNED, p->path, p->floor);
         for (size_t i = 0; i < p->n; i++) {
                 struct history_version v = p->versions[i];
+                if (v.what == VERSION_LOST) {
+                        put_mark(q, HISTORY_DAMAGED, p->path, v.at);
+                        continue;
+                }
+                if (v.content_damaged)
+                        put_mark(q, HISTORY_DAMAGED_CONTENT, p->path, v.at);
                 v.was.xattrs_len = v.temp_states_len = 0;
                 begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
                 history_version_encode(&v, &q->page);
@@ -276,7 +313,9 @@ void history_answer_list(const struct history_sources *s, struct ctl_call *c) {
         if (!query_open(&q) || !top_is_known(&q) ||
             (since[0] && !resolve(&q, since, true, &q.from)))
                 return;
+        history_view_verify_contents(q.view);
         begin_page(&q);
+        (void)put_lost(&q); /* the item says it all */
         fill_page(&q, ctl_call_word(c, 3), put_versions);
 }
 
@@ -323,8 +362,9 @@ static void put_state(struct query *q, const struct history_path *p, const struc
                 if (position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
                         break;
                 first = &p->versions[i];
-                known = known && !(first->what & VERSION_TOO_DEEP);
+                known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
         }
+        known = known && !(first && first->what == VERSION_LOST);
         if (first || !known) {
                 /* Not the moment itself: pruned versions may lie between that and a given time. */
                 struct position before = first ? first->at.pos : m->at.pos;
@@ -335,9 +375,22 @@ static void put_state(struct query *q, const struct history_path *p, const struc
         }
 }
 
+static void put_damage(struct query *q, const struct history_path *p, const struct moment *m) {
+        size_t i = 0;
+
+        while (i < p->n && position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
+                i++;
+        if (!m->present && is_pruned(p, m) && floor_is_damage(q, p))
+                put_mark(q, HISTORY_DAMAGED, p->path, p->floor);
+        else if (!m->present && i < p->n && p->versions[i].what == VERSION_LOST)
+                put_mark(q, HISTORY_DAMAGED, p->path, p->versions[i].at);
+}
+
 static void put_states(struct query *q, const struct history_path *p) {
         if (p->n == 0 && !is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
                 return;
+        put_damage(q, p, &q->from);
+        put_damage(q, p, &q->to);
         begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
         put_state(q, p, &q->from);
         put_state(q, p, &q->to);
@@ -373,6 +426,9 @@ void history_answer_compare(const struct history_sources *s, struct ctl_call *c)
                 return;
         }
         begin_page(&q);
+        struct history_path top;
+        if (put_lost(&q) && !ctl_call_word(c, 4)[0] && find_top(&q, &top) == 0 && top.path == q.top)
+                put_states(&q, &top); /* it has no row, so the page would lack it */
         fill_page(&q, ctl_call_word(c, 4), put_states);
 }
 
@@ -383,12 +439,10 @@ void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
         if (!query_open(&q) || !top_is_known(&q) ||
             !resolve(&q, ctl_call_word(c, 2), false, &q.from))
                 return;
-        errint_t r = history_view_next(q.view, "", q.from.at.pos, &p);
-        if (r < 0 || strcmp(p.path, q.top) != 0)
-                p = (struct history_path){.path = q.top};
+        errint_t r = find_top(&q, &p);
         begin_page(&q);
         put_states(&q, &p);
-        send_page(&q, r == -ENOENT ? 0 : r);
+        send_page(&q, r);
 }
 
 /* --- content */
@@ -422,7 +476,7 @@ void history_answer_content(const struct history_sources *s, struct ctl_call *c)
 
         errint_t r = history_content(s->history, &wanted, at, live, live_pos, &content);
         if (r == -ENODATA || r == -EBADMSG) { /* an empty answer: the client says which path */
-                ctl_call_reply(c, CTL_OK, "", NULL, 0);
+                ctl_call_reply(c, CTL_OK, r == -EBADMSG ? HISTORY_DAMAGED_TEXT : "", NULL, 0);
                 return;
         }
         size_t n = (size_t)MIN_OF(wanted.size - offset, (uint64_t)HISTORY_CONTENT_BYTES);

@@ -374,14 +374,18 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
         memcpy(c->meta.database_id, s->meta.database_id, sizeof(c->meta.database_id));
         store_boot_mark(s, c->meta.boot_id);
         c->meta.log_size = s->log_size;
+        if (history_needs_rewrite(s->history))
+                (void)store_repair_history_locked(s, false); /* else the commit drops the history */
         r = commit_once(s, c);
+        if (r < 0 && history_was_at_fault(s->history) && store_repair_history_locked(s, r == -EBADMSG) == 0 && r == -EBADMSG)
+                r = commit_once(s, c); /* after an I/O error, that is left to the rescue */
         if (disk_is_full(r) && store_make_room(s))
                 r = commit_once(s, c);
         while (disk_is_full(r) && store_shed_history_locked(s)) {
                 (void)content_shrink(s->content); /* there may be nothing to return */
                 r = commit_once(s, c);
         }
-        if ((disk_is_full(r) || r == -EBADMSG) && history_drop_all(s->history))
+        if ((disk_is_full(r) || (r == -EBADMSG && history_was_at_fault(s->history))) && history_drop_all(s->history))
                 r = commit_once(s, c);
         if (disk_is_full(r) && c->maybe_committed && store_fresh_home(s) == 0) /* other salts prove that it was rolled back */
                 c->maybe_committed = memcmp(s->meta.salt, c->meta.salt, sizeof(s->meta.salt)) == 0;
@@ -542,7 +546,7 @@ errint_t store_checkpoint_run(struct store *base) {
         capture_done(c);
         (void)pthread_mutex_unlock(&s->lock);
         if (r == 0 && !nothing) {
-                history_committed(s->history, tick);
+                store_history_committed(s, tick);
                 content_home_durable(s->content, tick);
                 metric_add(s->metrics, METRIC_CHECKPOINTS, 1);
                 store_compact(s); /* first: it needs the free units that the ballast would get */

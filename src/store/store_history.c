@@ -17,11 +17,16 @@ static errint_t write_version(void *ctx, const void *p, size_t n, struct oplog_e
         return r;
 }
 
+static errint_t repair(void *store) {
+        return store_repair_history_locked(store, false);
+}
+
 errint_t store_open_history(struct sqlite_store *s, const struct state *state) {
         const struct history_config config = {.home = s->home,
                                               .home_lock = &s->home_lock,
                                               .content = s->content,
                                               .write = write_version,
+                                              .repair = repair,
                                               .ctx = s};
         return history_open(&config, state, &s->history);
 }
@@ -61,13 +66,14 @@ void store_history_end(struct sqlite_store *s, const struct store_record *r) {
         version_list_done(versions_of(r));
 }
 
-static errint_t shed_once(struct sqlite_store *s, bool all) {
+/* A transaction that changes only the history. */
+static errint_t transact(struct sqlite_store *s, errint_t (*change)(struct history *h)) {
         errint_t r = store_fresh_home(s);
 
         if (r == 0)
                 r = home_begin(s->home);
         if (r == 0)
-                r = history_shed(s->history, all);
+                r = change(s->history);
         if (r == 0)
                 r = home_commit(s->home, &s->meta);
         if (r < 0) {
@@ -77,14 +83,47 @@ static errint_t shed_once(struct sqlite_store *s, bool all) {
         return r;
 }
 
+static errint_t shed_some(struct history *h) {
+        return history_shed(h, false);
+}
+
+static errint_t shed_all(struct history *h) {
+        return history_shed(h, true);
+}
+
+void store_history_committed(struct sqlite_store *s, uint64_t tick) {
+        history_committed(s->history, tick);
+        if (history_take_abandoned(s->history) && home_vacuum(s->home) < 0)
+                s->home_doubtful = true; /* the pages stay unused, which only `check` notices */
+}
+
+static bool takes_writes(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return !s->read_only && !s->failed[0] && !s->deferred;
+}
+
+errint_t store_repair_history_locked(struct sqlite_store *s, bool suspect) {
+        const bool writable = takes_writes(s);
+        errint_t r = s->history && writable ? store_fresh_home(s) : 0;
+
+        if (r == 0 && s->history)
+                r = history_examine(s->history, suspect);
+        if (r < 0 || !history_needs_rewrite(s->history))
+                return r;
+        r = writable ? transact(s, history_rewrite) : -EBADMSG;
+        if (r == 0)
+                store_history_committed(s, 0); /* no record of the log names the freed extents */
+        return r;
+}
+
 bool store_shed_history_locked(struct sqlite_store *s) {
         if (!history_has_stored(s->history))
                 return false;
-        errint_t r = shed_once(s, false);
+        errint_t r = transact(s, shed_some);
         if (r < 0)
-                r = shed_once(s, true);
+                r = transact(s, shed_all);
         if (disk_is_full(r) && store_make_room(s))
-                r = shed_once(s, true);
+                r = transact(s, shed_all);
         if (r == 0)
                 history_committed(s->history, 0); /* no record of the log names those extents */
         return r == 0;

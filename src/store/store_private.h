@@ -316,6 +316,9 @@ void store_history_begin(struct sqlite_store *s, const struct store_record *r); 
 void store_history_end(struct sqlite_store *s, const struct store_record *r);
 void store_history_keep(struct sqlite_store *s, struct file *f);  /* under lock; may take the extents of f's only piece */
 bool store_shed_history(struct sqlite_store *s);                  /* on a full disk; true: some was pruned, try again */
+/* Under home_lock. Scans the history's tables and, if they have faults or are `suspect`, writes them again with all that is sound. */
+errint_t store_repair_history_locked(struct sqlite_store *s, bool suspect);
+void store_history_committed(struct sqlite_store *s, uint64_t tick); /* under home_lock, after a commit with the history's rows */
 bool store_shed_history_locked(struct sqlite_store *s);           /* under home_lock */
 
 /* store_space.c */

@@ -1,5 +1,6 @@
 /* store_sqlite.c: the store of store.h: log, content file and home put together; see store_private.h for how. Opening. */
 #include "cut_copy.h"
+#include "history/history_scan.h"
 #include "store_private.h"
 
 #include "base/log.h"
@@ -477,6 +478,9 @@ errint_t store_inspect(const struct store_config *config, struct state *state, v
         errint_t r = open_all(&o, state);
         if (r == 0)
                 r = home_integrity(s->home, fault, ctx, config->progress, &faults);
+        if (r == 0 && !home_damage(s->home))
+                r = history_verify(s->home, s->content, s->meta.pos, &(struct history_scan_ops){.fault = fault, .ctx = ctx},
+                                   &(struct history_faults){0});
         if (r < 0)
                 (void)snprintf(ret_reason, reason_size, "%s", loaded.reason[0] ? loaded.reason : strerror(-r)); /* cut if need be */
         out->log_records = loaded.replayed;

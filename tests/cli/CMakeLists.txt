@@ -22,6 +22,7 @@ coterie_cli_group(options 900 quick asan-nightly)
 coterie_cli_group(words 900 quick asan)
 coterie_cli_group(daily 900 quick asan)
 coterie_cli_group(history 900 full asan-nightly)
+coterie_cli_group(history_damage 900 full asan-nightly)
 coterie_cli_group(history_limits 900 nightly)
 coterie_cli_group(watch 900 full asan-too)
 coterie_cli_group(txn 900 full asan-nightly)
@@ -45,6 +46,10 @@ set_tests_properties(cli.conflict_paths_long PROPERTIES LABELS nightly SKIP_RETU
 add_test(NAME cli.history_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history)
 set_tests_properties(cli.history_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=40)
+
+add_test(NAME cli.history_damage_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history_damage)
+set_tests_properties(cli.history_damage_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=500)
 
 add_test(NAME cli.repo_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} repo repo_disk)

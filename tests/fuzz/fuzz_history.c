@@ -2,7 +2,7 @@
  * decoder, with a CRC that fits.
  *
  * Checked: what is decoded encodes to something that decodes again; a patch between the input's
- * halves gives the first from the second. */
+ * halves gives the first from the second; a flipped bit in a block is corrected. */
 #include "history/history_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -11,6 +11,24 @@ static void sealed(struct enc *e, uint32_t key_crc, const uint8_t *data, size_t 
         enc_reset(e);
         enc_u32(e, crc32c(key_crc, data, size));
         enc_raw(e, data, size);
+}
+
+/* Of a sound block with the key 2. */
+static void check_damage(const struct enc *sound, size_t seed) {
+        cleanup_free uint8_t *value = memcpy(xmalloc(sound->len), sound->data, sound->len);
+        const size_t bit = seed % (8 * sound->len);
+        uint8_t key[8] = {2};
+        struct history_block block;
+
+        value[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        if (history_block_salvage(2, value, sound->len, &block) == 0) {
+                const struct history_item *last = &block.items[block.n - 1];
+                POST(last->inlined_at + last->inlined_len <= block.contents.len);
+                history_block_done(&block);
+        }
+        if (sound->len <= 64 * KIB)
+                POST(history_value_correct(key, sizeof(key), value, sound->len) &&
+                     memcmp(value, sound->data, sound->len) == 0);
 }
 
 static void check_values(const uint8_t *data, size_t size) {
@@ -53,11 +71,14 @@ static void check_values(const uint8_t *data, size_t size) {
                 const struct history_item *last = &block.items[block.n - 1];
                 POST(last->record_at + last->record_len <= block.records.len);
                 POST(last->inlined_at + last->inlined_len <= block.contents.len);
-                history_block_encode(&block, &out);
+                history_block_encode(&block, size % 2, &out);
                 history_block_done(&block);
                 POST(history_block_decode(2, out.data, out.len, &block) == 0);
                 history_block_done(&block);
+                check_damage(&out, data[0] * (size_t)257 + data[size - 1]);
         }
+        if (history_block_salvage(2, data, size, &block) == 0)
+                history_block_done(&block);
 }
 
 static void check_patches(const uint8_t *data, size_t size) {

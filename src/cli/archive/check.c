@@ -110,6 +110,6 @@ static int cli_check(struct cli *cli) {
 
 const struct cli_command command_check = COMMAND(
         "check", "DATABASE", cli_check, "check a database that is not in use",
-        .help = "Prints one line per error. The exit status is 1 if there are errors or the database cannot be checked.",
+        .help = "Checks the tree, the log, the content file and the history, and prints one line per error. The exit status is 1 if there are errors or the database cannot be checked.",
         .examples = "coterie check /var/lib/coterie/tree.db",
         .options = OPTIONS(OPTION_JSON));

@@ -10,23 +10,25 @@
 
 struct row {
         const char *path;
-        struct history_version version; /* of a pruned path: only `at` */
+        struct history_version version; /* of what is pruned or damaged: only `at` */
         bool temporary;
+        bool only_content; /* is damaged */
 };
 
 struct listing {
         struct session *session;
         GStringChunk *paths;
-        GArray *versions, *pruned; /* struct row */
+        GArray *versions, *pruned, *damaged; /* struct row */
 };
 
 static void take_item(void *ctx, enum history_item kind, const char *path, struct dec *d) {
         struct listing *l = ctx;
         struct row row = {.path = g_string_chunk_insert_const(l->paths, path)};
 
-        if (kind == HISTORY_PRUNED) {
+        if (kind != HISTORY_VERSION) {
                 row.version.at = history_mark_decode(d);
-                g_array_append_val(l->pruned, row);
+                row.only_content = kind == HISTORY_DAMAGED_CONTENT;
+                g_array_append_val(kind == HISTORY_PRUNED ? l->pruned : l->damaged, row);
                 return;
         }
         row.version = history_version_decode(d);
@@ -147,6 +149,21 @@ static void print_notes(const struct listing *l) {
                              l->pruned->len - PRUNED_SHOWN);
 }
 
+static void print_damage(const struct listing *l) {
+        g_autofree char *lost = session_lost_text(l->session);
+        char mark[MARK_TEXT];
+
+        for (guint i = 0; i < l->damaged->len; i++) {
+                const struct row *row = &g_array_index(l->damaged, struct row, i);
+                cleanup_free char *shown = session_shown(l->session, row->path);
+                (void)printf(row->only_content ? "The content of %s before %s is damaged.\n"
+                                               : "A version of %s up to %s is damaged.\n",
+                             shown, mark_text(row->version.at, mark));
+        }
+        if (lost)
+                (void)printf("Incomplete: %s.\n", lost);
+}
+
 static void print_table(const struct listing *l) {
         struct table *t = table_new(7);
 
@@ -160,6 +177,7 @@ static void print_table(const struct listing *l) {
                 (void)puts("No changes.");
         table_free(t);
         print_notes(l);
+        print_damage(l);
 }
 
 /* --- as JSON */
@@ -200,6 +218,13 @@ static json_t *pruned_json(const struct row *row) {
         json_t *o = mark_json(row->version.at);
 
         set_bytes(o, "path", row->path, strlen(row->path));
+        return o;
+}
+
+static json_t *damaged_json(const struct row *row) {
+        json_t *o = pruned_json(row);
+
+        set(o, "part", json_string(row->only_content ? "content" : "version"));
         return o;
 }
 
@@ -268,6 +293,9 @@ static void print_json(const struct listing *l) {
         (void)fputs(",\n \"gaps\": ", stdout);
         dump(gaps);
         dump_rows("pruned", l->pruned, pruned_json);
+        dump_rows("damaged", l->damaged, damaged_json);
+        (void)fputs(",\n \"damaged_until\": ", stdout);
+        dump(s->lost.pos.seq != 0 ? mark_json(s->lost) : json_null());
         dump_rows("versions", l->versions, version_json);
         (void)puts("}");
 }
@@ -304,7 +332,8 @@ static int cli_history(struct cli *cli) {
         g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
         g_autoptr(GArray) versions = g_array_new(FALSE, FALSE, sizeof(struct row));
         g_autoptr(GArray) pruned = g_array_new(FALSE, FALSE, sizeof(struct row));
-        struct listing l = {&s, paths, versions, pruned};
+        g_autoptr(GArray) damaged = g_array_new(FALSE, FALSE, sizeof(struct row));
+        struct listing l = {&s, paths, versions, pruned, damaged};
         char since[WHEN_TEXT];
         const bool forgets = cli->args.command != &command_history;
 

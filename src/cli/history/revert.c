@@ -86,7 +86,7 @@ static int want(struct revert *r, const char *path, const struct path_change *c)
         if (S_ISDIR(c->to.state.mode) && !S_ISDIR(then->mode) && r->session->exclude[0] &&
             holds_excluded(r->session, path))
                 return then->mode == 0 ? 0 : give_up(r, path);
-        int exit = session_content(r->session, &c->from, &content, &kept);
+        int exit = session_content(r->session, path, &c->from, &content, &kept);
         if (exit != 0 || !kept)
                 return exit != 0 ? exit : give_up(r, path);
         set_outcome(r, path, outcome);
@@ -132,6 +132,16 @@ static int want_ancestors(struct revert *r, const char *when) {
         return 0;
 }
 
+static const char *why_missing(const struct revert *r) {
+        guint damaged = 0;
+
+        for (guint i = 0; i < r->missing->len; i++)
+                damaged += session_is_damaged(r->session, r->missing->pdata[i]);
+        return damaged == 0                 ? "was pruned, forgotten or not recorded"
+               : damaged == r->missing->len ? "is damaged"
+                                            : "is damaged or missing";
+}
+
 /* Why the result will not be the state of that time; NULL if it will. `listed`: the missing paths
  * were printed before. */
 static char *shortfall(const struct revert *r, bool listed) {
@@ -145,10 +155,12 @@ static char *shortfall(const struct revert *r, bool listed) {
         if (excluded && session_may_be_directory(s, r->changes))
                 return g_strdup_printf("until %s, %s was not recorded",
                                        mark_text(excluded->to, mark), excluded->patterns);
+        if (s->lost.pos.seq != 0 && session_may_be_directory(s, r->changes))
+                return session_lost_text(s);
         if (r->missing->len == 0)
                 return NULL;
-        GString *text = g_string_new(
-                "the version from that time was pruned, forgotten or not recorded for");
+        GString *text = g_string_new(NULL);
+        g_string_printf(text, "the version from that time %s for", why_missing(r));
         if (listed) {
                 g_string_append_printf(text, " the path%s above", r->missing->len == 1 ? "" : "s");
                 return g_string_free(text, FALSE);

@@ -19,6 +19,7 @@ void session_done(struct session *s) {
         free(s->path);
         if (s->pages)
                 g_ptr_array_unref(s->pages);
+        g_clear_pointer(&s->damaged, g_hash_table_destroy);
 }
 
 /* --- texts */
@@ -115,6 +116,7 @@ int session_open(struct session *s, const char *argument) {
         if (!s->mountpoint)
                 s->mountpoint = g_strdup("");
         s->pages = g_ptr_array_new_with_free_func(free);
+        s->damaged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         for (guint i = 0; exit == 0 && i < unfollowed->len; i++)
                 exit = refuse_ambiguous(s, unfollowed->pdata[i]);
         return exit;
@@ -201,6 +203,8 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
                                 dec_fail(&d);
                         else if (kind == HISTORY_MORE)
                                 cursor = g_steal_pointer(&path);
+                        else if (kind == HISTORY_LOST)
+                                s->lost = history_mark_decode(&d);
                         else
                                 fn(ctx, kind, path, &d);
                 }
@@ -231,7 +235,30 @@ static gint by_path(gconstpointer a, gconstpointer b, gpointer unused) {
 struct comparison {
         const struct session *session;
         GTree *changes;
+        struct path_change *single; /* instead */
 };
+
+static bool take_damage(const struct session *s, enum history_item kind, const char *path,
+                        struct dec *d) {
+        if (kind != HISTORY_DAMAGED)
+                return false;
+        (void)history_mark_decode(d); /* `coterie history` shows it */
+        g_hash_table_add(s->damaged, g_strdup(path));
+        return true;
+}
+
+bool session_is_damaged(const struct session *s, const char *path) {
+        return g_hash_table_contains(s->damaged, path);
+}
+
+char *session_lost_text(const struct session *s) {
+        char mark[MARK_TEXT];
+
+        return s->lost.pos.seq == 0
+                       ? NULL
+                       : g_strdup_printf("up to %s, the versions of some unknown paths are damaged",
+                                         mark_text(s->lost, mark));
+}
 
 /* A temporary file's item and its path's own may come in either order. The path's own says that
  * it did not exist while the temporary file had the name. */
@@ -242,6 +269,9 @@ static void merge_side(struct side *into, struct side side, bool temporary) {
 
 static void take_change(void *ctx, enum history_item kind, const char *path, struct dec *d) {
         struct comparison *c = ctx;
+
+        if (take_damage(c->session, kind, path, d))
+                return;
         const struct side from = decode_side(d), to = decode_side(d);
         struct path_change *change = g_tree_lookup(c->changes, path);
 
@@ -270,7 +300,7 @@ static int refuse_excluded(const struct session *s, const char *path) {
 int session_compare(struct session *s, const char *from, const char *to, GTree **ret) {
         g_autoptr(GTree) changes = g_tree_new_full(by_path, NULL, NULL, change_free);
         int exit = session_ask(s, (const char *const[]){"compare", s->path, from, to}, 4, false,
-                               take_change, &(struct comparison){s, changes});
+                               take_change, &(struct comparison){s, changes, NULL});
 
         if (exit == 0)
                 exit = refuse_excluded(s, s->path);
@@ -285,25 +315,26 @@ int session_compare(struct session *s, const char *from, const char *to, GTree *
 }
 
 static void take_state(void *ctx, enum history_item kind, const char *path, struct dec *d) {
-        struct path_change *change = ctx;
+        const struct comparison *c = ctx;
 
-        (void)kind;
-        (void)path;
-        change->from = decode_side(d);
-        change->to = decode_side(d);
+        if (take_damage(c->session, kind, path, d))
+                return;
+        c->single->from = decode_side(d);
+        c->single->to = decode_side(d);
 }
 
 int session_state(struct session *s, const char *path, const char *at, struct path_change *ret) {
         *ret = (struct path_change){0};
-        int exit =
-                session_ask(s, (const char *const[]){"state", path, at}, 3, true, take_state, ret);
+        int exit = session_ask(s, (const char *const[]){"state", path, at}, 3, true, take_state,
+                               &(struct comparison){s, NULL, ret});
         if (exit != 0)
                 return exit;
         ret->from.known = ret->from.known && !session_excluded_since(s, path);
         return refuse_excluded(s, path);
 }
 
-int session_content(struct session *s, const struct side *side, struct blob **ret, bool *ret_kept) {
+int session_content(struct session *s, const char *path, const struct side *side, struct blob **ret,
+                    bool *ret_kept) {
         const struct path_state *state = &side->state;
         g_autoptr(GByteArray) bytes = g_byte_array_new();
         char ino[24], size[24], check[24], at[POSITION_TEXT], offset[24];
@@ -321,6 +352,8 @@ int session_content(struct session *s, const struct side *side, struct blob **re
                         return exit;
                 g_byte_array_append(bytes, (const guint8 *)part.body, (guint)part.len);
                 *ret_kept = part.len > 0;
+                if (strcmp(part.message, HISTORY_DAMAGED_TEXT) == 0)
+                        g_hash_table_add(s->damaged, g_strdup(path));
         }
         errint_t r = blob_from_bytes(bytes->data, *ret_kept ? bytes->len : 0, ret);
         return r < 0 ? cli_fail(s->cli, CTL_FAILED, "%s", strerror(-r)) : 0;

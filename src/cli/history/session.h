@@ -17,10 +17,12 @@ struct session {
         const struct cli *cli;
         int root, socket; /* the mount, and the connection to the daemon */
         char *mountpoint;
-        char *path;       /* in the tree */
-        bool quiet;       /* failed requests print nothing */
-        bool forgets;     /* it acts on the history of other nodes too */
-        GPtrArray *pages; /* decoded items point into them */
+        char *path;               /* in the tree */
+        bool quiet;               /* failed requests print nothing */
+        bool forgets;             /* it acts on the history of other nodes too */
+        GPtrArray *pages;         /* decoded items point into them */
+        GHashTable *damaged;      /* paths of which a state or content was found damaged */
+        struct history_mark lost; /* up to here, versions of unknown paths are; zeros: none */
         /* Of the first page of the last request: */
         struct history_span span;
         struct history_mark from, to;
@@ -60,8 +62,12 @@ struct path_change {
  * Excluded paths are left out. */
 int session_compare(struct session *s, const char *from, const char *to, GTree **ret);
 int session_state(struct session *s, const char *path, const char *at, struct path_change *ret);
-/* *ret_kept is false if the content was pruned. */
-int session_content(struct session *s, const struct side *side, struct blob **ret, bool *ret_kept);
+/* *ret_kept is false if the content was pruned or is damaged. */
+int session_content(struct session *s, const char *path, const struct side *side, struct blob **ret,
+                    bool *ret_kept);
+/* Whether damage is why a side of that path was not known, or its content not kept. */
+bool session_is_damaged(const struct session *s, const char *path);
+char *session_lost_text(const struct session *s); /* NULL: nothing is lost; g_free it */
 
 /* The gap that hides the state at that moment because the node was away; else NULL. */
 const struct history_gap *session_away_at(const struct session *s, struct history_mark m);

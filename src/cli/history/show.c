@@ -16,6 +16,11 @@ static int refuse_away(const struct session *s, struct history_mark m) {
 static int say_unknown(const struct session *s, const char *path) {
         cleanup_free char *shown = session_shown(s, path);
 
+        if (session_is_damaged(s, path))
+                return cli_fail(s->cli, CTL_FAILED,
+                                "%s: its version from that time is damaged on this node; try "
+                                "another node or time",
+                                shown);
         return cli_fail(
                 s->cli, CTL_FAILED,
                 "%s: its version from that time was %s; `coterie history` lists what is left",
@@ -35,7 +40,7 @@ static int cli_show(struct cli *cli) {
                                   : cli_usage(cli, "there is no JSON output");
         if (exit != 0 || (exit = session_state(&s, s.path, at, &change)) != 0 ||
             (exit = refuse_away(&s, s.from)) != 0 ||
-            (exit = session_content(&s, &change.from, &content, &kept)) != 0)
+            (exit = session_content(&s, s.path, &change.from, &content, &kept)) != 0)
                 return exit;
         if (!change.from.known || !kept)
                 return say_unknown(&s, s.path);
@@ -104,8 +109,8 @@ static int print_change(struct differ *d, const struct path_change *c) {
         int exit = 0;
 
         if (has_old && has_new && !same_content &&
-            ((exit = session_content(d->session, &c->from, &old, &has_old)) != 0 ||
-             (exit = session_content(d->session, &c->to, &new, &has_new)) != 0))
+            ((exit = session_content(d->session, c->path, &c->from, &old, &has_old)) != 0 ||
+             (exit = session_content(d->session, c->path, &c->to, &new, &has_new)) != 0))
                 return exit;
         if (!has_old || !has_new) {
                 d->incomplete = say_unknown(d->session, c->path) != 0;
@@ -159,6 +164,9 @@ static int cli_diff(struct cli *cli) {
                 (void)cli_fail(cli, 0, "this is only the last change; --from WHEN shows more");
         if (d.exit == 0)
                 session_warn_if_behind(&s);
+        g_autofree char *lost = session_lost_text(&s);
+        if (d.exit == 0 && lost && session_may_be_directory(&s, changes))
+                return cli_fail(cli, CTL_FAILED, "incomplete: %s", lost);
         gap = session_excluded_since(&s, NULL);
         if (d.exit == 0 && gap && session_may_be_directory(&s, changes))
                 return cli_fail(cli, CTL_FAILED, "incomplete: until %s, %s was not recorded",

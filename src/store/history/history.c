@@ -22,10 +22,13 @@
  *   checkpoints, the history starts anew instead.
  * - On a full disk, a content that does not fit is left out. If the commit does not fit, stored
  *   versions are pruned a quarter at a time, and at last all versions are dropped.
- * - Tables that are damaged, or end at another position, are dropped by the next checkpoint.
+ * - Tables that end at another position are dropped by the next checkpoint.
+ * - Damaged tables are replaced by what history_scan.c can save of them. A start, a checkpoint and
+ *   a reader may each find the damage. If that fails, the next checkpoint drops them.
  * - A node that catches up by state transfer records a gap, with one version per path that differs.
  *   If its position does not advance, or it has missed a request to forget, it starts anew.
- * - A content whose chain of patches has lost a step fails its digest, and counts as pruned. */
+ * - A content whose chain of patches has lost a step fails its digest, and counts as pruned,
+ *   or as damaged if a step was. */
 #include "history_private.h"
 
 #include "base/env.h"
@@ -143,16 +146,39 @@ void history_capture(struct history *h, struct position pos) {
 
 /* --- opening */
 
+/* Extents that are not in the file, or that the tree uses, cannot hold an old content. */
+static gboolean is_unusable(gpointer id, gpointer place, gpointer content) {
+        const struct history_place *p = &((struct scanned_place *)place)->place;
+
+        (void)id;
+        return content_mark_used(content, p->extents, p->n_extents) < 0;
+}
+
+static errint_t load_damaged(struct history *h, struct position pos, struct history_meta *meta) {
+        errint_t r = history_examine(h, true);
+
+        if (r < 0 || !h->salvage)
+                return r < 0 ? r : -EBADMSG;
+        *meta = h->salvage->meta;
+        if (position_cmp(meta->span.end.pos, pos) != 0) {
+                g_clear_pointer(&h->salvage, history_scan_free);
+                return -ESTALE;
+        }
+        (void)g_hash_table_foreach_remove(h->salvage->places, is_unusable, h->config.content);
+        return 0;
+}
+
 static errint_t load(struct history *h, struct position pos, struct history_meta *meta) {
         g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         errint_t r = history_db_get_meta(h->config.home, meta);
 
         if (r == 0 && position_cmp(meta->span.end.pos, pos) != 0)
-                r = -ESTALE;
+                return -ESTALE;
         if (r == 0)
                 r = history_db_extents(h->config.home, extents);
-        return r < 0 ? r
-                     : content_mark_used(h->config.content, (void *)extents->data, extents->len);
+        if (r == 0)
+                r = content_mark_used(h->config.content, (void *)extents->data, extents->len);
+        return r == -EBADMSG || r == -EIO ? load_damaged(h, pos, meta) : r;
 }
 
 errint_t history_open(const struct history_config *config, const struct state *state,
@@ -168,14 +194,16 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->batches = g_ptr_array_new_with_free_func(batch_free);
         h->captured = g_ptr_array_new();
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        h->block_checks = h->settings.feature_level > FEATURE_LEVEL_HISTORY;
+        struct batch *first = batch_add(h, 0);
         errint_t r = load(h, state->pos, &meta);
         if (r < 0 && r != -ENOENT && r != -ESTALE && r != -EBADMSG) {
                 history_close(h);
                 return r;
         }
-        if (r < 0 && r != -ENOENT)
+        if (r == -ESTALE)
                 log_warning("store: the history is damaged and starts anew; the tree is intact");
-        (void)batch_add(h, meta.serial + 1);
+        first->serial = meta.serial + 1;
         h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
         h->unowned = r < 0 && r != -ENOENT;
         h->fresh = r < 0;
@@ -192,6 +220,7 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->captured);
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
+        history_scan_free(h->salvage);
         enc_done(&h->version);
         enc_done(&h->temp_states);
         (void)pthread_mutex_destroy(&h->lock);

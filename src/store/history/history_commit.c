@@ -203,12 +203,19 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         return r == 0 && b->forget[0] ? prune_forget(p, b->forget) : r;
 }
 
+errint_t history_drop_tables(struct history *h) {
+        h->abandons = h->pages_damaged;
+        return h->abandons ? history_db_abandon(h->config.home) : history_db_drop(h->config.home);
+}
+
 /* Extents of damaged tables stay in use until the next start. */
 static errint_t clear(struct history *h, struct pruning *p, bool exists, bool create) {
-        errint_t r = exists && !h->unowned ? history_db_extents(p->home, p->freed) : 0;
+        errint_t r =
+                exists && !h->unowned && !h->salvage ? history_db_extents(p->home, p->freed) : 0;
 
-        if (r == 0 || r == -EBADMSG)
-                r = exists ? history_db_drop(p->home) : 0;
+        if (r == 0 && exists)
+                r = history_drop_tables(h);
+        p->meta.lost = (struct history_mark){0};
         p->meta.count = p->meta.bytes = 0;
         p->meta.next_id = MAX_OF(p->meta.next_id, UINT64_C(1));
         p->meta.span.begin = p->meta.span.end;
@@ -216,18 +223,26 @@ static errint_t clear(struct history *h, struct pruning *p, bool exists, bool cr
         return r == 0 && create ? history_db_create(p->home) : r;
 }
 
-static void pruning_free(struct pruning *p) {
+struct pruning *pruning_new(struct history *h) {
+        struct pruning *p = NEW(struct pruning);
+
+        p->home = p->rows.home = h->config.home;
+        p->rows.checks = h->block_checks;
+        p->freed = g_array_set_size(h->freed, 0);
+        h->abandons = false;
+        return p;
+}
+
+void pruning_free(struct pruning *p) {
         history_rows_done(&p->rows);
         free(p);
 }
-DEFINE_FREEP(pruning_free, struct pruning)
 
-/* The meta row is read each time, as a commit that failed may have happened. */
+/* The meta row is read each time, as a commit that failed may have happened. Damaged tables are not
+ * read at all, since SQLite may refuse all writes of a transaction that has met damage. */
 static errint_t begin(struct history *h, struct pruning *p) {
-        *p = (struct pruning){
-                .home = h->config.home, .rows.home = h->config.home, .freed = h->freed};
-        g_array_set_size(h->freed, 0);
-        errint_t r = history_db_get_meta(p->home, &p->meta);
+        errint_t r =
+                h->salvage || h->pages_damaged ? -EBADMSG : history_db_get_meta(p->home, &p->meta);
         if (r < 0)
                 p->meta = (struct history_meta){0};
         return r;
@@ -242,16 +257,16 @@ bool history_has_large_move(const struct history *h) {
 
 /* Erasing needs more room in the journal, so the last resort on a full disk does without. */
 errint_t history_prepare(struct history *h) {
+        if (h)
+                h->at_fault = false;
         for (guint i = 0; h && !h->drops_all && i < h->captured->len; i++)
                 if (((const struct batch *)h->captured->pdata[i])->forget[0])
                         return history_db_erase(h->config.home);
         return 0;
 }
 
-errint_t history_put(struct history *h) {
-        if (!h)
-                return 0;
-        CLEANUP(pruning_freep) struct pruning *p = NEW(struct pruning);
+static errint_t put(struct history *h) {
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
         const struct settings *settings = &h->captured_settings;
         const guint first = first_valid(h), n = h->captured->len;
         const struct batch *last = h->captured->pdata[n - 1];
@@ -259,6 +274,7 @@ errint_t history_put(struct history *h) {
         errint_t found = begin(h, p), r = found == -ENOENT || found == -EBADMSG ? 0 : found;
 
         h->shedding = false;
+        p->rows.checks = settings->feature_level > FEATURE_LEVEL_HISTORY;
         const struct batch *valid = first < n ? h->captured->pdata[first] : NULL;
         if (r == 0 && (found < 0 || !valid || (valid->reset && valid->serial > p->meta.serial))) {
                 p->meta.span.end = valid ? valid->begin : last->end;
@@ -283,6 +299,14 @@ errint_t history_put(struct history *h) {
         return r == 0 && on ? history_db_put_meta(p->home, &p->meta) : r;
 }
 
+errint_t history_put(struct history *h) {
+        if (!h)
+                return 0;
+        errint_t r = put(h);
+        h->at_fault = r == -EBADMSG || r == -EIO;
+        return r;
+}
+
 bool history_drop_all(struct history *h) {
         if (!h || h->drops_all || !versions_enabled(&h->captured_settings))
                 return false;
@@ -295,7 +319,7 @@ bool history_has_stored(struct history *h) {
 }
 
 errint_t history_shed(struct history *h, bool all) {
-        CLEANUP(pruning_freep) struct pruning *p = NEW(struct pruning);
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
         errint_t r = begin(h, p);
 
         h->shedding = true;
@@ -313,9 +337,13 @@ void history_committed(struct history *h, uint64_t tick) {
         g_array_unref(h->freed);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         atomic_store(&h->stored, h->stored_after);
+        g_clear_pointer(&h->salvage, history_scan_free);
+        h->abandoned = h->abandoned || h->abandons;
+        h->pages_damaged = false;
         if (h->shedding)
                 return;
         h->unowned = h->drops_all = false;
+        h->block_checks = h->captured_settings.feature_level > FEATURE_LEVEL_HISTORY;
         HOLD(&h->lock);
         g_ptr_array_remove_range(h->batches, 0, h->captured->len);
         g_ptr_array_set_size(h->captured, 0);

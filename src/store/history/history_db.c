@@ -127,6 +127,64 @@ errint_t history_db_drop(struct home *h) {
                             "DROP TABLE IF EXISTS history_extents");
 }
 
+errint_t history_db_abandon(struct home *h) {
+        errint_t r = home_exec(h, "PRAGMA writable_schema = ON;"
+                                  "DELETE FROM sqlite_master WHERE name GLOB 'history_*'");
+        errint_t reset = home_exec(h, "PRAGMA writable_schema = RESET");
+
+        for (size_t i = 0; i < STATEMENTS; i++)
+                (void)sqlite3_finalize(steal_pointer(&h->history[i])); /* they name the old pages */
+        return r < 0 ? r : reset;
+}
+
+bool history_db_exists(struct home *h) {
+        QUERY(has, h, HAS_TABLES);
+        return fetch(&has) != -ENOENT;
+}
+
+static void statement_end(sqlite3_stmt **st) {
+        (void)sqlite3_finalize(*st); /* repeats the error of step */
+}
+
+static errint_t prepare(struct home *h, const char *text, sqlite3_stmt **ret) {
+        return h->db ? home_error(h, sqlite3_prepare_v2(h->db, text, -1, ret, NULL)) : -EIO;
+}
+
+errint_t history_db_check(struct home *h, const char *table) {
+        g_autofree char *text = g_strdup_printf("PRAGMA integrity_check(%s)", table ? table : "1");
+        CLEANUP(statement_end) sqlite3_stmt *st = NULL;
+        errint_t r = prepare(h, text, &st);
+
+        if (r == 0)
+                r = home_error(h, sqlite3_step(st));
+        const char *verdict = r == 0 ? (const char *)sqlite3_column_text(st, 0) : NULL;
+        return r < 0 ? r : verdict && strcmp(verdict, "ok") == 0 ? 0 : -EBADMSG;
+}
+
+errint_t history_db_each(struct home *h, const char *table, bool backwards,
+                         void (*fn)(void *ctx, const struct history_raw_row *row), void *ctx) {
+        const bool is_index = strcmp(table, "history_contents") == 0;
+        const int key_type = strcmp(table, "history_paths") == 0 ? SQLITE_BLOB : SQLITE_INTEGER;
+        g_autofree char *text =
+                g_strdup_printf("SELECT * FROM %s ORDER BY 1 %s", table, backwards ? "DESC" : "");
+        CLEANUP(statement_end) sqlite3_stmt *st = NULL;
+        struct query q = {.home = h, .error = prepare(h, text, &st)};
+        errint_t r = 0;
+
+        q.st = st;
+        while ((r = fetch(&q)) == 0) {
+                struct history_raw_row row = {
+                        .well_typed = sqlite3_column_type(st, 0) == key_type &&
+                                      (!is_index || sqlite3_column_type(st, 1) == SQLITE_INTEGER)};
+                row.number = (uint64_t)sqlite3_column_int64(st, 0);
+                row.second_number = is_index ? (uint64_t)sqlite3_column_int64(st, 1) : 0;
+                row.key = column(&q, 0, &row.key_len);
+                row.value = column(&q, 1, &row.len);
+                fn(ctx, &row);
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
 errint_t history_db_erase(struct home *h) {
         return home_exec(h, "PRAGMA secure_delete = ON");
 }
@@ -220,12 +278,12 @@ errint_t history_db_next_block(struct home *h, enum history_table table, uint64_
 }
 
 errint_t history_db_put_block(struct home *h, enum history_table table,
-                              const struct history_block *block) {
+                              const struct history_block *block, bool checks) {
         CLEANUP(enc_done) struct enc e;
         QUERY(q, h, table == HISTORY_PLACES ? PUT_PLACES : PUT_VERSIONS);
 
         enc_init(&e, HISTORY_VALUE_MAX);
-        history_block_encode(block, &e);
+        history_block_encode(block, checks, &e);
         bind_number(&q, history_block_key(block));
         bind_value(&q, &e);
         return run(&q);
@@ -251,18 +309,27 @@ static errint_t append_extents(const struct history_block *b, GArray *extents) {
         return 0;
 }
 
-errint_t history_db_extents(struct home *h, GArray *extents) {
-        errint_t r = 0;
+struct gathering {
+        GArray *extents;
+        errint_t error;
+};
 
-        for (uint64_t id = 0; r == 0 && id <= INT64_MAX;) {
-                CLEANUP(history_block_done) struct history_block b = {0};
-                r = history_db_next_block(h, HISTORY_PLACES, id, &b);
-                if (r == 0) {
-                        r = append_extents(&b, extents);
-                        id = history_block_key(&b) + 1;
-                }
-        }
-        return r == -ENOENT ? 0 : r;
+static void gather_extents(void *ctx, const struct history_raw_row *row) {
+        CLEANUP(history_block_done) struct history_block b = {0};
+        struct gathering *g = ctx;
+
+        if (g->error == 0)
+                g->error = history_block_decode(row->number, row->value, row->len, &b);
+        if (g->error == 0)
+                g->error = append_extents(&b, g->extents);
+}
+
+/* With the check, no damaged page can hide a block now that a scan finds later. */
+errint_t history_db_extents(struct home *h, GArray *extents) {
+        struct gathering g = {extents, history_db_check(h, "history_extents")};
+        errint_t r = history_db_each(h, "history_extents", false, gather_extents, &g);
+
+        return r < 0 ? r : g.error;
 }
 
 /* --- contents */

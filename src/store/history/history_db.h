@@ -6,8 +6,26 @@
 #include "home/home.h"
 
 errint_t history_db_create(struct home *h);
-errint_t history_db_drop(struct home *h);  /* needs almost no room in the journal */
+errint_t history_db_drop(struct home *h); /* needs almost no room in the journal */
+/* Instead, if pages are damaged: only the schema forgets the tables. SQLite would refuse to drop
+ * them, or free the pages of the tree that a damaged pointer leads to. */
+errint_t history_db_abandon(struct home *h);
 errint_t history_db_erase(struct home *h); /* until the transaction ends, zero what it frees */
+
+bool history_db_exists(struct home *h);
+/* SQLite's check of the pages of a table, or with NULL of the whole database. */
+errint_t history_db_check(struct home *h, const char *table);
+
+/* A row as it is. Key and value are never NULL. */
+struct history_raw_row {
+        const void *key, *value;
+        size_t key_len, len;
+        uint64_t number, second_number; /* the same columns as integers */
+        bool well_typed;
+};
+/* The rows in the order in which they lie, up to the first page that cannot be read. */
+errint_t history_db_each(struct home *h, const char *table, bool backwards,
+                         void (*fn)(void *ctx, const struct history_raw_row *row), void *ctx);
 
 errint_t history_db_get_meta(struct home *h, struct history_meta *ret); /* -ENOENT: no tables */
 errint_t history_db_put_meta(struct home *h, const struct history_meta *m);
@@ -26,7 +44,7 @@ enum history_table { HISTORY_VERSIONS, HISTORY_PLACES };
 errint_t history_db_next_block(struct home *h, enum history_table table, uint64_t id,
                                struct history_block *ret);
 errint_t history_db_put_block(struct home *h, enum history_table table,
-                              const struct history_block *block);
+                              const struct history_block *block, bool checks);
 errint_t history_db_delete_block(struct home *h, enum history_table table, uint64_t key);
 /* Appends all extents that the places name, as struct oplog_extent. */
 errint_t history_db_extents(struct home *h, GArray *extents);

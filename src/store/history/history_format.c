@@ -7,6 +7,11 @@
 #include "core/temp_names.h"
 
 #define FORMAT_VERSION 1u
+#define CHECKS_VERSION 1u
+#define CHECKS_TAIL    7u          /* u16 count, u8 version, u32 CRC */
+#define TAIL_LOST      4u          /* of a record: kind 0 with a raw length */
+#define CRC32C_POLY    0x82f63b78u /* reflected */
+#define CORRECT_MAX    (64 * KIB)  /* other damage passes for one bit once in 2^32 / bits times */
 
 bool history_path_within(const char *path, const char *top) {
         size_t n = strlen(top);
@@ -172,6 +177,35 @@ static struct dec unseal(const void *p, size_t n, uint32_t key_crc) {
         return d;
 }
 
+/* The CRC is linear: a flipped bit changes it by a value that depends only on the bit's distance
+ * from the end, and no two distances have the same one. */
+bool history_value_correct(void *key, size_t key_len, uint8_t *value, size_t len) {
+        struct dec d;
+
+        if (len < 4 || len > CORRECT_MAX)
+                return false;
+        dec_init(&d, value, len);
+        const uint32_t actual = crc32c(crc32c(0, key, key_len), value + 4, len - 4);
+        const uint32_t syndrome = dec_u32(&d) ^ actual;
+        if (syndrome == 0)
+                return false;
+        if ((syndrome & (syndrome - 1)) == 0) {
+                le_put(value, actual, 4);
+                return true;
+        }
+        uint32_t effect = 1;
+        for (size_t bit = 8 * (key_len + len - 4); bit-- > 0;) {
+                effect = effect >> 1 ^ (effect & 1 ? CRC32C_POLY : 0);
+                if (effect != syndrome)
+                        continue;
+                const size_t at = bit / 8;
+                uint8_t *byte = at < key_len ? (uint8_t *)key + at : value + 4 + (at - key_len);
+                *byte ^= (uint8_t)(1u << bit % 8);
+                return true;
+        }
+        return false;
+}
+
 void history_meta_encode(const struct history_meta *m, struct enc *e) {
         enc_u32(e, 0);
         enc_u8(e, FORMAT_VERSION);
@@ -181,6 +215,8 @@ void history_meta_encode(const struct history_meta *m, struct enc *e) {
         enc_varint(e, m->bytes);
         enc_varint(e, m->versions_max);
         history_span_encode(&m->span, e);
+        if (position_cmp(m->lost.pos, m->span.begin.pos) > 0)
+                history_mark_encode(m->lost, e);
         seal(e, 0);
 }
 
@@ -195,6 +231,7 @@ errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) 
         ret->bytes = dec_varint(&d);
         ret->versions_max = dec_varint(&d);
         history_span_decode(&d, &ret->span);
+        ret->lost = dec_left(&d) > 0 ? history_mark_decode(&d) : (struct history_mark){0};
         return dec_finish(&d);
 }
 
@@ -243,7 +280,7 @@ void history_record_encode(struct dec version, const struct history_place *place
         } else {
                 enc_raw(e, version.p, dec_left(&version));
         }
-        enc_varint(e, (packed ? place->raw_len : 0) << 2 | place->kind);
+        enc_varint(e, place->lost ? TAIL_LOST : (packed ? place->raw_len : 0) << 2 | place->kind);
 }
 
 errint_t history_record_decode(const void *p, size_t n, const uint8_t *inlined, size_t inlined_len,
@@ -257,7 +294,8 @@ errint_t history_record_decode(const void *p, size_t n, const uint8_t *inlined, 
         *ret_place = (struct history_place){.kind = (enum content_kind)(tail & 3),
                                             .form = raw_len > 0 ? FORM_ZSTD : FORM_RAW,
                                             .raw_len = raw_len > 0 ? raw_len : inlined_len,
-                                            .stored_len = inlined_len};
+                                            .stored_len = inlined_len,
+                                            .lost = tail == TAIL_LOST};
         if (dec_finish(&d) < 0 || !inlined || !is_verbatim(ret_place))
                 return dec_finish(&d);
         errint_t r = blob_from_bytes(inlined, inlined_len, &content);
@@ -328,7 +366,7 @@ void history_block_add(struct history_block *b, uint64_t id, const void *record,
         enc_varint(&b->records, inlined_len);
         enc_varint(&b->records, record_len);
         push_item(b, (struct history_item){id, b->records.len, record_len, b->contents.len,
-                                           inlined_len});
+                                           inlined_len, false});
         enc_raw(&b->records, record, record_len);
         if (inlined_len > 0)
                 enc_raw(&b->contents, inlined, inlined_len);
@@ -345,50 +383,130 @@ static void enc_compressed(struct enc *e, const struct enc *raw) {
         enc_bytes(e, packed ? packed : raw->data, len);
 }
 
-static void dec_compressed(struct dec *d, struct enc *ret) {
+/* False: the stream is damaged; `ret` has what could be decoded, and zeros. */
+static bool dec_compressed(struct dec *d, struct enc *ret) {
         size_t raw_len = (size_t)dec_at_most(d, HISTORY_VALUE_MAX), len = 0;
         const uint8_t *stored = dec_bytes(d, raw_len, &len);
 
         enc_init(ret, HISTORY_VALUE_MAX);
-        if (d->err < 0 || raw_len == 0)
-                return;
-        uint8_t *raw = enc_space(ret, raw_len);
-        if (raw && len == raw_len)
-                memcpy(raw, stored, len);
-        else if (!raw || decompress_zstd(stored, len, raw, raw_len) < 0)
-                dec_fail(d);
+        uint8_t *raw = d->err < 0 || raw_len == 0 ? NULL : enc_space(ret, raw_len);
+        if (!raw)
+                return d->err == 0 && raw_len == 0;
+        if (len == raw_len)
+                return memcpy(raw, stored, len);
+        memset(raw, 0, raw_len);
+        return decompress_zstd(stored, len, raw, raw_len) == 0;
 }
 
-void history_block_encode(const struct history_block *b, struct enc *e) {
+static uint32_t inlined_crc(const struct history_block *b, const struct history_item *x) {
+        return crc32c(0, b->contents.data + x->inlined_at, x->inlined_len);
+}
+
+void history_block_encode(const struct history_block *b, bool checks, struct enc *e) {
+        const uint32_t key_crc = id_crc(history_block_key(b));
+        uint16_t count = 0;
+
         enc_u32(e, 0);
         enc_compressed(e, &b->records);
+        const size_t records_end = e->len;
         enc_compressed(e, &b->contents);
-        seal(e, id_crc(history_block_key(b)));
+        const size_t checks_at = e->len;
+        for (size_t i = 0; checks && b->n > 1 && i < b->n; i++)
+                if (b->items[i].inlined_len > 0) {
+                        enc_u32(e, inlined_crc(b, &b->items[i]));
+                        count++;
+                }
+        if (count > 0) {
+                enc_u16(e, count);
+                enc_u8(e, CHECKS_VERSION);
+        }
+        if (count > 0 && e->err == 0)
+                enc_u32(e, crc32c(crc32c(key_crc, e->data + 4, records_end - 4),
+                                  e->data + checks_at, e->len - checks_at));
+        seal(e, key_crc);
 }
 
-errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret) {
-        struct dec d = unseal(p, n, id_crc(key));
-        struct history_block b = {0};
+/* Lists the items of b->records, whose inline contents have at most so many bytes. */
+static errint_t find_items(struct history_block *b, uint64_t key, size_t contents_len) {
         struct history_item x = {0};
+        struct dec d;
 
-        dec_compressed(&d, &b.records);
-        dec_compressed(&d, &b.contents);
-        if (dec_finish(&d) == 0 && b.records.len > 0)
-                dec_init(&d, b.records.data, b.records.len);
+        if (b->records.len == 0)
+                return -EBADMSG;
+        dec_init(&d, b->records.data, b->records.len);
         while (d.err == 0 && dec_left(&d) > 0) {
                 x.id += dec_at_most(&d, key - x.id);
                 x.inlined_at += x.inlined_len;
-                x.inlined_len = (size_t)dec_at_most(&d, b.contents.len - x.inlined_at);
+                x.inlined_len = (size_t)dec_at_most(&d, contents_len - x.inlined_at);
                 const uint8_t *record = dec_bytes(&d, HISTORY_VALUE_MAX, &x.record_len);
-                x.record_at = record ? (size_t)(record - b.records.data) : 0;
-                push_item(&b, x);
+                x.record_at = record ? (size_t)(record - b->records.data) : 0;
+                push_item(b, x);
         }
-        if (d.err < 0 || b.n == 0 || x.id != key) {
-                history_block_done(&b);
+        return d.err < 0 || x.id != key ? -EBADMSG : 0;
+}
+
+/* The CRCs of the inline contents, at the end of a value whose records end at `records_end`. */
+static bool find_checks(uint64_t key, const uint8_t *p, size_t n, const uint8_t *records_end,
+                        struct dec *ret) {
+        const size_t left = (size_t)(p + n - records_end);
+        struct dec d;
+
+        if (left < CHECKS_TAIL)
+                return false;
+        dec_init(&d, p + n - CHECKS_TAIL, CHECKS_TAIL);
+        const size_t len = 4 * (size_t)dec_u16(&d);
+        if (dec_u8(&d) != CHECKS_VERSION || len > left - CHECKS_TAIL)
+                return false;
+        dec_init(ret, p + n - CHECKS_TAIL - len, len);
+        return dec_u32(&d) == crc32c(crc32c(id_crc(key), p + 4, (size_t)(records_end - p) - 4),
+                                     ret->p, len + CHECKS_TAIL - 4);
+}
+
+errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret) {
+        CLEANUP(history_block_done) struct history_block b = {0};
+        struct dec d = unseal(p, n, id_crc(key)), checks;
+
+        if (!dec_compressed(&d, &b.records))
                 return -EBADMSG;
-        }
+        const uint8_t *records_end = d.p;
+        if (!dec_compressed(&d, &b.contents) || find_items(&b, key, b.contents.len) < 0)
+                return -EBADMSG;
+        if (dec_left(&d) > 0 && (!find_checks(key, p, n, records_end, &checks) || checks.p != d.p))
+                return -EBADMSG;
         *ret = b;
+        memset(&b, 0, sizeof(b)); /* moved */
         return 0;
+}
+
+errint_t history_block_salvage(uint64_t key, const void *p, size_t n, struct history_block *ret) {
+        CLEANUP(history_block_done) struct history_block b = {0};
+        struct dec d, checks;
+
+        dec_init(&d, p, n);
+        (void)dec_u32(&d); /* known to be wrong */
+        if (!dec_compressed(&d, &b.records) || !find_checks(key, p, n, d.p, &checks) ||
+            find_items(&b, key, HISTORY_VALUE_MAX) < 0)
+                return -EBADMSG;
+        (void)dec_compressed(&d, &b.contents); /* the checks tell what is left */
+        const size_t len = b.items[b.n - 1].inlined_at + b.items[b.n - 1].inlined_len;
+        const size_t missing = len - MIN_OF(len, b.contents.len);
+        uint8_t *padding = missing > 0 ? enc_space(&b.contents, missing) : NULL;
+        if (padding)
+                memset(padding, 0, missing);
+        if (b.contents.err < 0)
+                return b.contents.err;
+        for (struct history_item *x = b.items; x < b.items + b.n; x++)
+                x->damaged = x->inlined_len > 0 && dec_u32(&checks) != inlined_crc(&b, x);
+        *ret = b;
+        memset(&b, 0, sizeof(b)); /* moved */
+        return 0;
+}
+
+errint_t history_item_decode(const struct history_block *b, const struct history_item *x,
+                             struct history_version *ret, struct history_place *ret_place) {
+        return history_record_decode(b->records.data + x->record_at, x->record_len,
+                                     x->inlined_len > 0 ? b->contents.data + x->inlined_at : NULL,
+                                     x->inlined_len, ret, ret_place);
 }
 
 /* --- patches: varint bytes of the next content that stay, varint size, then ranges to the end,

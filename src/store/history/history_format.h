@@ -14,6 +14,7 @@ struct history_meta {
         uint64_t next_id, count, bytes;
         uint64_t versions_max; /* that all paths comply with */
         struct history_span span;
+        struct history_mark lost; /* see history_view_lost */
 };
 
 enum content_kind {
@@ -30,7 +31,12 @@ struct history_place {
         uint32_t crc;                 /* of what the extents hold */
         struct oplog_extent *extents; /* malloc'ed */
         size_t n_extents;
+        bool lost; /* with kind 0: there was a content, but it was found damaged */
 };
+/* Whether its version has a row in history_contents. */
+static inline bool history_place_is_indexed(const struct history_place *place) {
+        return place->kind != CONTENT_NONE || place->lost;
+}
 
 struct history_ref {
         uint64_t id, bytes;
@@ -42,6 +48,9 @@ struct history_entry {
         size_t n;
         struct history_ref refs[2 * HISTORY_VERSIONS_MAX]; /* oldest first; half is for new ones */
 };
+
+/* If one flipped bit in the key or the value explains a wrong CRC, flips it back: true. */
+bool history_value_correct(void *key, size_t key_len, uint8_t *value, size_t len);
 
 /* Encoders fill an empty `e`. Decoders return -EBADMSG, or -ENOTSUP for a newer format. */
 void history_meta_encode(const struct history_meta *m, struct enc *e);
@@ -63,6 +72,7 @@ struct history_block {
         struct history_item {
                 uint64_t id;
                 size_t record_at, record_len, inlined_at, inlined_len;
+                bool damaged; /* its inline content; only after history_block_salvage */
         } *items;
         size_t n, cap;
         struct enc records, contents;
@@ -73,8 +83,15 @@ static inline uint64_t history_block_key(const struct history_block *b) {
 }
 void history_block_add(struct history_block *b, uint64_t id, const void *record, size_t record_len,
                        const void *inlined, size_t inlined_len);
-void history_block_encode(const struct history_block *b, struct enc *e); /* it is not empty */
+/* It is not empty. `checks` adds a CRC for the records and one for each inline content, which
+ * programs know from the feature level after FEATURE_LEVEL_HISTORY on. */
+void history_block_encode(const struct history_block *b, bool checks, struct enc *e);
 errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret);
+/* Of a block with a wrong CRC. -EBADMSG: it has no checks, or its records are damaged. */
+errint_t history_block_salvage(uint64_t key, const void *p, size_t n, struct history_block *ret);
+/* history_record_decode for an item. The results point into the block. */
+errint_t history_item_decode(const struct history_block *b, const struct history_item *x,
+                             struct history_version *ret, struct history_place *ret_place);
 
 /* Appends what the temporary file was before operation `seq`, which is of the replace's epoch. */
 void history_temp_states_add(const struct history_version *replace, uint64_t seq,

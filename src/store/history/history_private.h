@@ -3,6 +3,7 @@
 #pragma once
 
 #include "history_rows.h"
+#include "history_scan.h"
 #include "history_store.h"
 #include "hold.h"
 
@@ -83,10 +84,17 @@ struct history {
         /* protected by home_lock: */
         bool unowned;          /* the tables' extents are not marked as used */
         bool drops_all;        /* see history_drop_all */
-        bool shedding;         /* the transaction is that of history_shed */
+        bool shedding;         /* the transaction is that of history_shed or history_rewrite */
+        bool block_checks;     /* the database's feature level allows them */
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */
         _Atomic uint64_t stored;
+        /* Damage; likewise: */
+        struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
+        bool pages_damaged;           /* the tables must be abandoned, not dropped */
+        bool abandons, abandoned;     /* the transaction does that; one has done it */
+        bool at_fault;                /* the tables made the last history_put fail */
+        uint64_t check_due_ms;        /* when a reader scans the tables again */
 };
 
 /* history.c. Those that take the history need its lock. */
@@ -114,6 +122,11 @@ struct pruning {
         GArray *freed;
         struct history_entry entry; /* scratch */
 };
+struct pruning *pruning_new(struct history *h); /* history_commit.c, as the next two */
+void pruning_free(struct pruning *p);
+DEFINE_FREEP(pruning_free, struct pruning)
+errint_t history_drop_tables(struct history *h);
+errint_t prune_restore(struct pruning *p, const char *path); /* adds p->entry as a new row */
 /* Adds versions, oldest first, to a path, and removes those beyond its limit. `floor` is that of
  * newer versions that were not stored; NULL if there are none. */
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,

@@ -41,7 +41,7 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
         errint_t r = history_db_get_entry(p->home, path, x);
 
         if (r == -ENOENT) {
-                x->floor = (struct history_mark){0};
+                x->floor = p->meta.lost; /* it may have had a row before */
                 x->n = 0;
                 p->meta.bytes += ENTRY_BYTES + strlen(path);
         } else if (r < 0) {
@@ -56,6 +56,17 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
         r = remove_oldest(p, x, x->n - MIN_OF(x->n, versions_max));
         if (floor)
                 x->floor = *floor;
+        return r < 0 ? r : history_db_put_entry(p->home, path, x);
+}
+
+errint_t prune_restore(struct pruning *p, const char *path) {
+        struct history_entry *x = &p->entry;
+
+        p->meta.bytes += ENTRY_BYTES + strlen(path);
+        p->meta.count += x->n;
+        for (size_t i = 0; i < x->n; i++)
+                p->meta.bytes += x->refs[i].bytes;
+        errint_t r = remove_oldest(p, x, x->n - MIN_OF(x->n, (size_t)HISTORY_VERSIONS_MAX));
         return r < 0 ? r : history_db_put_entry(p->home, path, x);
 }
 

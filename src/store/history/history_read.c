@@ -1,6 +1,8 @@
 /* history_read.c: views of the history. Holds home_lock for one path or content at a time. */
 #include "history_private.h"
 
+#include "base/env.h"
+
 #include <unistd.h>
 
 #define RECORD_WAIT_MS 5000u
@@ -14,6 +16,8 @@ struct history_view {
         struct history *history;
         char *top;
         struct history_span span;
+        struct history_mark lost;
+        bool verifies; /* contents */
         uint64_t versions_max;
         uint64_t end_id;    /* stored versions from here on are in `pending`, or came later */
         GPtrArray *pending; /* copies of struct pending, by path */
@@ -56,12 +60,25 @@ static guint first_pending(const struct history *h, uint64_t serial, bool *ret_t
         return first;
 }
 
+/* A lookup cannot tell a row that damage hides from one that never was, so readers scan the tables
+ * as often as that costs little. */
 static errint_t read_meta(struct history *h, struct history_meta *meta) {
-        errint_t r = h->unowned ? -ENOENT : history_db_get_meta(h->config.home, meta);
+        errint_t r = 0;
 
+        if (h->salvage || env_now_ms() >= h->check_due_ms)
+                r = h->config.repair(h->config.ctx);
+        if (r == 0)
+                r = h->unowned ? -ENOENT : history_db_get_meta(h->config.home, meta);
         if (r < 0)
                 *meta = (struct history_meta){0};
         return r == -ENOENT ? 0 : r;
+}
+
+/* After a read has met damage, the next view begins with a scan. Under home_lock. */
+static errint_t noting_damage(struct history *h, errint_t r) {
+        if (r == -EBADMSG || r == -EIO)
+                h->check_due_ms = 0;
+        return r;
 }
 
 /* --- views */
@@ -114,13 +131,14 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         HOLD_AS(home, h->config.home_lock);
         errint_t r = read_meta(h, &meta);
         if (r < 0)
-                return r;
+                return noting_damage(h, r);
         HOLD(&h->lock);
         v->span = meta.span;
         for (guint i = first_pending(h, meta.serial, &tables_count); i < h->batches->len; i++)
                 copy_batch(v, h->batches->pdata[i]);
         v->span.end = h->end;
         v->end_id = tables_count ? meta.next_id : 0;
+        v->lost = tables_count ? meta.lost : (struct history_mark){0};
         v->versions_max = h->settings.history_versions_max;
         *ret_age = h->settings.history_age_max;
         return 0;
@@ -180,6 +198,15 @@ const struct history_span *history_view_span(const struct history_view *v) {
         return &v->span;
 }
 
+struct history_mark history_view_lost(const struct history_view *v) {
+        return position_cmp(v->lost.pos, v->span.begin.pos) > 0 ? v->lost
+                                                                : (struct history_mark){0};
+}
+
+void history_view_verify_contents(struct history_view *v) {
+        v->verifies = true;
+}
+
 errint_t history_view_position(struct history_view *v, struct timestamp time,
                                struct position *ret) {
         struct history_mark found = v->span.begin;
@@ -195,7 +222,7 @@ errint_t history_view_position(struct history_view *v, struct timestamp time,
                 HOLD(v->history->config.home_lock);
                 errint_t r = history_rows_find_time(&v->stored, v->end_id, time, &id, &found);
                 if (r < 0)
-                        return r;
+                        return noting_damage(v->history, r);
         }
         for (size_t g = 0; g < v->span.n_gaps; g++)
                 if (timestamp_cmp(v->span.gaps[g].to.time, time) <= 0 &&
@@ -214,7 +241,7 @@ static errint_t stored_neighbors(struct history_view *v, struct position pos,
                 const uint64_t middle = low + (high - low) / 2;
                 errint_t r = history_rows_next(&v->stored, middle - 1, &row);
                 if (r < 0 && r != -ENOENT)
-                        return r;
+                        return noting_damage(v->history, r);
                 if (r == 0 && position_cmp(row.version.at.pos, pos) <= 0) {
                         *before = row.version.at.pos;
                         low = row.id + 1;
@@ -328,6 +355,10 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
                 g_array_append_val(v->rows, row);
                 if (!collect(c, &row.version))
                         break;
+                g_array_index(v->versions, struct history_version, 0).content_damaged =
+                        row.place.lost ||
+                        (v->verifies && row.place.n_extents > 0 &&
+                         history_verify_place(v->history->config.content, &row.place) == -EBADMSG);
         }
         return 0;
 }
@@ -343,10 +374,10 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
         HOLD(v->history->config.home_lock);
         errint_t r = next_stored(v, copy);
         if (r < 0 && (r != -ENOENT || !pending))
-                return r;
+                return noting_damage(v->history, r);
         if (pending && (r < 0 || strcmp(pending->path, v->path) < 0)) {
                 (void)g_strlcpy(v->path, pending->path, sizeof(v->path));
-                v->entry.floor = (struct history_mark){0};
+                v->entry.floor = v->lost;
                 v->entry.n = 0;
         }
         struct collection c = {.view = v, .after = after, .floor = v->entry.floor};
@@ -364,7 +395,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                                      .floor = c.floor,
                                      .versions = (void *)v->versions->data,
                                      .n = v->versions->len};
-        return r;
+        return noting_damage(v->history, r);
 }
 
 /* --- contents */
@@ -382,6 +413,7 @@ struct chain {
         struct position at, live_pos;
         GArray *steps; /* oldest first */
         bool complete; /* the last step depends on nothing */
+        bool damaged;  /* some step is */
 };
 
 static void chain_add(struct chain *c, struct position pos, struct step step, bool depends) {
@@ -400,7 +432,7 @@ static errint_t chain_add_stored(struct chain *c) {
                 if (r < 0)
                         return r == -ENOENT ? 0 : r;
                 chain_add(c, row.version.at.pos, (struct step){.id = id},
-                          row.place.kind == CONTENT_PATCH);
+                          row.place.kind == CONTENT_PATCH || row.place.lost);
         }
         return 0;
 }
@@ -434,41 +466,52 @@ static errint_t chain_find(struct chain *c) {
         return r;
 }
 
-static errint_t restore(struct history *h, const struct history_place *place, const uint8_t *data,
+/* Damaged bytes are used as they are: the wanted content may not depend on them, and its digest
+ * tells. -EBADMSG: they give no content at all. */
+static errint_t restore(struct chain *c, const struct history_place *place, const uint8_t *data,
                         struct blob *next, struct blob **ret) {
         cleanup_free uint8_t *stored = NULL, *raw = NULL;
-        errint_t r = place->kind == CONTENT_NONE ? -ENODATA : 0;
 
-        if (r == 0 && place->n_extents > 0) {
-                data = stored = try_malloc(place->stored_len);
-                r = !stored ? -ENOMEM
-                            : content_read(h->config.content, place->extents, place->n_extents,
-                                           stored, place->stored_len, place->crc);
+        if (place->kind == CONTENT_NONE)
+                return place->lost ? -EBADMSG : -ENODATA;
+        if (place->n_extents > 0) {
+                if (!(stored = try_malloc(place->stored_len)))
+                        return -ENOMEM;
+                data = memset(stored, 0, place->stored_len);
+                c->damaged |=
+                        content_read(c->history->config.content, place->extents, place->n_extents,
+                                     stored, place->stored_len, place->crc) < 0;
         }
-        if (r == 0 && place->form == FORM_ZSTD) {
-                raw = try_malloc(place->raw_len);
-                r = raw ? decompress_zstd(data, place->stored_len, raw, place->raw_len) : -ENOMEM;
+        if (place->form == FORM_ZSTD) {
+                if (!(raw = try_malloc(place->raw_len)))
+                        return -ENOMEM;
+                memset(raw, 0, place->raw_len);
+                errint_t r = decompress_zstd(data, place->stored_len, raw, place->raw_len);
+                if (r == -ENOMEM)
+                        return r;
+                c->damaged |= r < 0;
                 data = raw;
         }
-        if (r < 0)
-                return r;
         return place->kind == CONTENT_PLAIN ? blob_from_bytes(data, place->raw_len, ret)
                                             : history_patch_apply(data, place->raw_len, next, ret);
 }
 
-static errint_t step_back(const struct chain *c, struct step step, struct blob *next,
-                          struct blob **ret) {
-        struct history *h = c->history;
+static errint_t step_back(struct chain *c, struct step step, struct blob *next, struct blob **ret) {
         CLEANUP(history_row_done) struct history_row row = {0};
 
         if (step.pending && step.pending->blob) {
                 *ret = blob_ref(step.pending->blob);
                 return 0;
         }
-        if (step.pending)
-                return restore(h, &step.pending->place, step.pending->data, next, ret);
-        errint_t r = history_rows_get(c->stored, step.id, &row);
-        return r < 0 ? r : restore(h, &row.place, row.inlined, next, ret);
+        errint_t r = step.pending ? 0 : history_rows_get(c->stored, step.id, &row);
+        if (r == 0)
+                r = step.pending ? restore(c, &step.pending->place, step.pending->data, next, ret)
+                                 : restore(c, &row.place, row.inlined, next, ret);
+        if (r != -EBADMSG)
+                return r;
+        c->damaged = true;
+        *ret = blob_ref(next); /* an older step may replace all that this one would have */
+        return 0;
 }
 
 /* An append leaves no content behind, so the result may have to be cut off. The digest tells
@@ -497,14 +540,15 @@ errint_t history_content(struct history *h, const struct path_state *state, stru
         g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct step));
         CLEANUP(blob_unrefp) struct blob *content = blob_ref(live);
         CLEANUP(history_rows_done) struct history_rows stored = {.home = h->config.home};
-        struct chain c = {h, &stored, state->ino, at, live_pos, steps, false};
+        struct chain c = {h, &stored, state->ino, at, live_pos, steps, false, false};
         HOLD(h->config.home_lock);
-        r = chain_find(&c);
+        r = noting_damage(h, chain_find(&c));
         for (guint i = steps->len; r == 0 && i-- > 0;) {
                 struct blob *older = NULL;
                 r = step_back(&c, g_array_index(steps, struct step, i), content, &older);
                 blob_unref(content);
                 content = older;
         }
-        return r < 0 ? r : cut_to(state, content, ret);
+        r = r < 0 ? r : cut_to(state, content, ret);
+        return r == -ENODATA && c.damaged ? -EBADMSG : r;
 }

@@ -115,7 +115,7 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct 
 /* Empties the block. */
 static errint_t write_block(struct history_rows *r, enum history_table table,
                             struct history_block *block) {
-        errint_t error = block->n > 0 ? history_db_put_block(r->home, table, block) : 0;
+        errint_t error = block->n > 0 ? history_db_put_block(r->home, table, block, r->checks) : 0;
 
         history_block_done(block);
         return error;
@@ -150,7 +150,7 @@ errint_t history_rows_add(struct history_rows *r, const struct history_new_row *
                 history_place_encode(place, begin_record(r));
                 error = add_record(r, HISTORY_PLACES, row->id, NULL, 0);
         }
-        if (error < 0 || place->kind == CONTENT_NONE)
+        if (error < 0 || !history_place_is_indexed(place))
                 return error;
         return history_db_put_content(r->home, row->ino, row->id);
 }
@@ -169,7 +169,7 @@ static errint_t delete_content(struct history_rows *r, uint64_t id, GArray *free
         CLEANUP(history_row_done) struct history_row row = {0};
         errint_t error = history_rows_get(r, id, &row);
 
-        if (error < 0 || row.place.kind == CONTENT_NONE)
+        if (error < 0 || !history_place_is_indexed(&row.place))
                 return error;
         if (row.place.n_extents > 0)
                 delete_later(r, HISTORY_PLACES, id);

@@ -15,9 +15,10 @@ struct history_row {
 void history_row_done(struct history_row *row);
 
 /* Keeps the blocks that were read last, and changes that are not written yet. Begin with all zeros
- * but `home`. */
+ * but the first two fields. */
 struct history_rows {
         struct home *home;
+        bool checks; /* for history_block_encode */
         struct history_pending_table {
                 struct history_block read, added;
                 GArray *deleted; /* ids */

@@ -12,6 +12,7 @@ struct history_config {
         /* Writes for the running checkpoint, as store_write_content does. -ENOSPC: no room. */
         errint_t (*write)(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,
                           size_t *ret_n);
+        errint_t (*repair)(void *ctx); /* store_repair_history_locked */
         void *ctx;
 };
 /* After the database was loaded into `state`, before replay. Marks the history's extents as used.
@@ -46,10 +47,20 @@ errint_t history_prepare(struct history *h); /* first in the transaction */
 errint_t history_put(struct history *h);     /* in the transaction; may be repeated */
 /* From now on `put` drops all versions. False: that would gain nothing. */
 bool history_drop_all(struct history *h);
-/* After the commit of `put` or `shed`. What they freed is superseded at `tick`. */
+/* After the commit of `put`, `shed` or `rewrite`. What they freed is superseded at `tick`. */
 void history_committed(struct history *h, uint64_t tick);
 
 /* --- a full disk; under home_lock */
 bool history_has_stored(struct history *h); /* also without the lock */
 /* In a transaction of its own: prunes a quarter of the stored versions, or all. */
 errint_t history_shed(struct history *h, bool all);
+
+/* --- damage; under home_lock */
+/* Scans the tables, outside of a transaction. If they have faults or are `suspect`, logs it and
+ * keeps what is sound for history_rewrite. */
+errint_t history_examine(struct history *h, bool suspect);
+bool history_needs_rewrite(const struct history *h);
+errint_t history_rewrite(struct history *h);        /* in a transaction of its own */
+bool history_was_at_fault(const struct history *h); /* for the failure of the last `put` */
+/* True once after a commit has left pages that belong to no table. */
+bool history_take_abandoned(struct history *h);

@@ -106,5 +106,6 @@ uint64_t home_unused_bytes(struct home *h); /* in free pages; 0 if unknown */
 /* If the filesystem has less than `wanted_free` bytes: returns free pages to it, if there are many and there is room to do so, and the
  * journal's space. After an error, call home_reopen. */
 errint_t home_shrink(struct home *h, uint64_t wanted_free);
+errint_t home_vacuum(struct home *h); /* copies the tables to new pages, if the disk has room. After an error, call home_reopen */
 
 char *home_path_with(const char *path, const char *suffix); /* of a file beside the database; the caller frees it */

@@ -43,3 +43,13 @@ errint_t home_shrink(struct home *h, uint64_t wanted_free) {
                 r = journal->ops->truncate(journal, 0);
         return r;
 }
+
+errint_t home_vacuum(struct home *h) {
+        PRE(!h->in_transaction);
+        struct disk_info info = {0};
+        errint_t r = h->disk->ops->info(h->disk, h->path, &info);
+
+        if (r == 0 && 3 * pragma_bytes(h, "PRAGMA page_count") >= info.fs_free)
+                return -ENOSPC; /* see home_shrink */
+        return r < 0 ? r : home_exec(h, "VACUUM");
+}

@@ -6,7 +6,8 @@
  *                                 FROM for the moment before the last change up to TO
  *   state PATH AT                 as compare, for PATH alone
  *   known PATH                    whether PATH or anything below it has a history
- *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on
+ *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
+ *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
  *   forget PATH
  *
  * The first four answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
@@ -15,6 +16,7 @@
 
 #define HISTORY_PAGE_BYTES    (1u << 20)
 #define HISTORY_CONTENT_BYTES (7u << 20) /* of one answer */
+#define HISTORY_DAMAGED_TEXT  "damaged"
 
 enum history_item {
         HISTORY_MORE = 1,    /* the last item: ask again with this path as the cursor */
@@ -25,4 +27,9 @@ enum history_item {
         /* Likewise, of a temporary file. What is known here replaces what another item says. */
         HISTORY_TEMPORARY = 5,
         HISTORY_KNOWN = 6, /* nothing more */
+        /* In a list: the latest mark that a damaged version can have. In a comparison: the same
+         * before a HISTORY_STATES item whose unknown sides are due to damage. */
+        HISTORY_DAMAGED = 7,
+        HISTORY_DAMAGED_CONTENT = 8, /* the mark of a version whose old content is damaged */
+        HISTORY_LOST = 9,            /* history_view_lost, if it is after FROM; first item */
 };

@@ -9,6 +9,10 @@
 
 #define HISTORY_GAPS_MAX 32u
 
+/* The `what` of a placeholder for a damaged version. Its mark is the latest that the version can
+ * have had, and its state means nothing. No change has these bits together. */
+#define VERSION_LOST (VERSION_CREATED | VERSION_DELETED | VERSION_TOO_DEEP)
+
 struct history;
 struct store;
 
@@ -29,6 +33,7 @@ struct history_version {
          * `other` is then its name alone. */
         const uint8_t *temp_states;
         size_t temp_states_len;
+        bool content_damaged; /* not encoded; see history_view_verify_contents */
 };
 
 /* Changes between two marks that were not recorded one by one. */
@@ -77,6 +82,11 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
 void history_view_close(struct history_view *v);
 DEFINE_FREEP(history_view_close, struct history_view)
 const struct history_span *history_view_span(const struct history_view *v);
+/* Up to this mark, damage has taken the versions of paths that cannot be named; zeros: none. It is
+ * the floor of every path that may be one of them. */
+struct history_mark history_view_lost(const struct history_view *v);
+/* From now on history_view_next reads the versions' contents, to set content_damaged. */
+void history_view_verify_contents(struct history_view *v);
 /* Of the last version of any path at or before that time; at least the span's beginning. */
 errint_t history_view_position(struct history_view *v, struct timestamp time, struct position *ret);
 /* -ENOENT: the versions around this position show that its epoch never had this sequence. */
@@ -87,6 +97,6 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                            struct history_path *ret);
 
 /* The content that `state` had at position `at`. `live` is the content of state->ino at
- * `live_pos`, or NULL. -ENODATA: it was pruned. */
+ * `live_pos`, or NULL. -ENODATA: it was pruned. -EBADMSG: it depends on damaged bytes. */
 errint_t history_content(struct history *h, const struct path_state *state, struct position at,
                          struct blob *live, struct position live_pos, struct blob **ret);

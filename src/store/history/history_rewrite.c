@@ -1,0 +1,184 @@
+/* history_rewrite.c: replaces damaged tables by new ones with all that a scan could save.
+ *
+ * What is lost is written down, so that readers and pruning only ever meet sound rows: a version
+ * that a path names becomes a placeholder (VERSION_LOST), a content is marked as lost in its
+ * record, and meta.lost covers the paths whose rows are gone. */
+#include "history_private.h"
+
+#include "base/env.h"
+#include "base/log.h"
+
+#include <sys/stat.h>
+
+#define CHECK_SHARE 20u /* checks take at most one part in so many of the time */
+
+struct rewriting {
+        struct pruning *pruning;
+        const struct history_scan *scan;
+        struct history_block block;
+        guint next_block;
+        size_t next_item;
+        struct enc version;
+        errint_t error;
+};
+
+/* Ids must ascend from call to call. */
+static const struct history_item *item_of(struct rewriting *w, uint64_t id) {
+        for (;;) {
+                for (; w->next_item < w->block.n; w->next_item++)
+                        if (w->block.items[w->next_item].id == id)
+                                return &w->block.items[w->next_item];
+                if (w->next_block == w->scan->blocks->len)
+                        return NULL;
+                const struct scanned_block *b = w->scan->blocks->pdata[w->next_block++];
+                history_block_done(&w->block);
+                w->next_item = 0;
+                if (history_block_decode(b->key, b->value, b->len, &w->block) < 0 &&
+                    history_block_salvage(b->key, b->value, b->len, &w->block) < 0)
+                        return NULL;
+        }
+}
+
+static errint_t put_version(struct rewriting *w, const struct scanned_version *v) {
+        const struct scanned_place *extents = g_hash_table_lookup(w->scan->places, &v->id);
+        const struct history_item *item = v->lost ? NULL : item_of(w, v->id);
+        struct history_version version = {
+                .at = v->at, .what = VERSION_LOST, .was = {.mode = S_IFREG, .ino = v->ino}};
+        struct history_new_row row = {.id = v->id, .ino = v->ino};
+        uint64_t bytes = 0;
+
+        if (!v->lost && (!item || history_item_decode(&w->block, item, &version, &row.place) < 0))
+                return -EBADMSG;
+        if (v->lost || v->content_lost || (v->in_extents && !extents))
+                row.place = (struct history_place){.lost = v->indexed};
+        else if (v->in_extents)
+                row.place = extents->place;
+        else if (item->inlined_len > 0)
+                row.inlined = w->block.contents.data + item->inlined_at;
+        enc_reset(&w->version);
+        history_version_encode(&version, &w->version);
+        dec_init(&row.version, w->version.data, w->version.len);
+        return history_rows_add(&w->pruning->rows, &row, &bytes);
+}
+
+/* A path that had two rows may have more versions than one row holds; the oldest are pruned. */
+static gboolean put_path(gpointer path, gpointer value, gpointer ctx) {
+        struct rewriting *w = ctx;
+        const struct scanned_path *x = value;
+        struct history_entry *entry = &w->pruning->entry;
+
+        entry->floor = x->floor;
+        entry->deleted = x->deleted;
+        entry->n = MIN_OF((size_t)x->refs->len, ARRAY_LEN(entry->refs));
+        if (entry->n > 0)
+                memcpy(entry->refs,
+                       &g_array_index(x->refs, struct history_ref, x->refs->len - entry->n),
+                       entry->n * sizeof(entry->refs[0]));
+        w->error = prune_restore(w->pruning, path);
+        return w->error < 0;
+}
+
+static void free_unused_extents(const struct history_scan *scan, GArray *freed) {
+        GHashTableIter places;
+        gpointer value = NULL;
+
+        g_hash_table_iter_init(&places, scan->places);
+        while (g_hash_table_iter_next(&places, NULL, &value)) {
+                const struct scanned_place *p = value;
+                const struct scanned_version *v = history_scan_find(scan, p->id);
+                if (!v || !v->path || !v->in_extents)
+                        g_array_append_vals(freed, p->place.extents, (guint)p->place.n_extents);
+        }
+}
+
+static errint_t put_all(struct pruning *p, const struct history_scan *scan) {
+        struct rewriting w = {.pruning = p, .scan = scan};
+
+        enc_init(&w.version, HISTORY_VALUE_MAX);
+        for (guint i = 0; w.error == 0 && i < scan->versions->len; i++) {
+                const struct scanned_version *v = &g_array_index(scan->versions, typeof(*v), i);
+                if (v->path)
+                        w.error = put_version(&w, v);
+        }
+        history_block_done(&w.block);
+        enc_done(&w.version);
+        if (w.error == 0)
+                w.error = history_rows_flush(&p->rows, p->freed);
+        if (w.error == 0)
+                g_tree_foreach(scan->paths, put_path, &w);
+        return w.error < 0 ? w.error : history_rows_flush(&p->rows, p->freed);
+}
+
+errint_t history_rewrite(struct history *h) {
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
+
+        h->shedding = true;
+        p->meta = h->salvage->meta;
+        p->meta.count = p->meta.bytes = 0;
+        errint_t r = history_drop_tables(h);
+        if (r == 0)
+                r = history_db_create(p->home);
+        if (r == 0)
+                r = put_all(p, h->salvage);
+        free_unused_extents(h->salvage, p->freed);
+        h->stored_after = p->meta.count;
+        return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
+}
+
+/* --- when */
+
+static void keep_first(void *first, const char *line) {
+        if (!*(char **)first)
+                *(char **)first = xstrdup(line);
+}
+
+/* Without its meta row, nothing says what the tables cover. */
+static void start_anew(struct history *h) {
+        log_warning("store: the history is damaged and starts anew; the tree is intact");
+        h->unowned = true;
+        HOLD(&h->lock);
+        history_reset(h);
+}
+
+errint_t history_examine(struct history *h, bool suspect) {
+        CLEANUP(history_scan_freep) struct history_scan *scan = NULL;
+        cleanup_free char *first = NULL;
+
+        if (h->unowned && suspect)
+                h->pages_damaged = history_db_check(h->config.home, NULL) < 0;
+        if (h->salvage || h->unowned)
+                return 0;
+        const uint64_t began_ms = env_now_ms();
+        errint_t r =
+                history_scan(h->config.home,
+                             &(struct history_scan_ops){.fault = keep_first, .ctx = &first}, &scan);
+        h->check_due_ms = began_ms + CHECK_SHARE * (env_now_ms() - began_ms);
+        if (r < 0 || (scan->faults == 0 && !suspect))
+                return r == -ENOENT ? 0 : r;
+        h->pages_damaged = history_db_check(h->config.home, NULL) < 0;
+        if (!scan->has_meta) {
+                start_anew(h);
+                return 0;
+        }
+        log_warning("store: the history is damaged (%s); what is sound is kept, and the tree is "
+                    "intact",
+                    first ? first + strlen("history: ") : "a row cannot be found or written");
+        h->salvage = steal_pointer(&scan);
+        return 0;
+}
+
+bool history_needs_rewrite(const struct history *h) {
+        return h && h->salvage;
+}
+
+bool history_take_abandoned(struct history *h) {
+        const bool abandoned = h && h->abandoned;
+
+        if (h)
+                h->abandoned = false;
+        return abandoned;
+}
+
+bool history_was_at_fault(const struct history *h) {
+        return h && h->at_fault;
+}
