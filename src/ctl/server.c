@@ -1,6 +1,7 @@
 /* server.c: the control socket's thread. */
 #include "access.h"
 #include "attachment.h"
+#include "reader_thread.h"
 
 #include "base/altstack.h"
 #include "base/env.h"
@@ -34,6 +35,8 @@ struct client {
         uint64_t begun_ms; /* of an unfinished request or answer; 0: idle */
         uint64_t idle_ms;  /* since when, if it is */
         uint64_t told_ms;  /* of a busy one: when it heard of us last */
+        bool polls;        /* its last command was one that readers may use */
+        struct ctl_call *queued; /* of a reader: waits for the readers' thread */
 };
 
 struct ctl_call {
@@ -42,6 +45,8 @@ struct ctl_call {
         uint64_t client;
         struct ctl_peer peer;
         struct ctl_request request;
+        const struct ctl_command *command;
+        uint64_t number; /* in the order of arrival */
         int attached;
         struct enc reply;
 };
@@ -56,7 +61,9 @@ struct ctl_server {
         bool stopping, ending;     /* protected by lock */
         bool quiet;                /* protected by lock: the thread has seen `stopping` and runs no command any more */
         bool paused, drained;      /* protected by lock */
+        uint64_t paused_ms;        /* protected by lock: since when */
         pthread_cond_t changed;
+        struct reader_thread *readers;
         _Atomic uint64_t turns;
         _Atomic uint32_t group; /* CTL_NO_GROUP: none */
         /* The thread's own: */
@@ -126,6 +133,8 @@ static void client_close(struct client *c) {
         if (c->fd >= 0)
                 cleanup_fdp_(&c->attached);
         cleanup_fdp_(&c->fd);
+        if (c->queued)
+                call_free(c->queued);
         free(c->in);
         free(c->out);
         *c = (struct client){.fd = -1};
@@ -205,17 +214,18 @@ static void turn_away(int fd, bool reader) {
         (void)!send(fd, e.data, e.len, MSG_NOSIGNAL);         /* a fresh socket takes it whole */
 }
 
-static void accept_one(struct ctl_server *s) {
+/* False: the backlog is empty, or the newcomer may have taken the last place. */
+static bool accept_one(struct ctl_server *s) {
         cleanup_fd int fd = accept4(s->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         uint32_t group = atomic_load(&s->group);
         struct ctl_peer peer;
 
         if (fd < 0 || !access_peer(fd, group, &peer))
-                return;
+                return fd >= 0;
         struct client *c = peer.reader ? slot_for_reader(s) : slot_for_newcomer(s);
         if (!c) {
                 turn_away(fd, peer.reader);
-                return;
+                return peer.reader;
         }
         client_close(c);
         *c = (struct client){.fd = steal_fd(&fd),
@@ -225,6 +235,7 @@ static void accept_one(struct ctl_server *s) {
                              .attached = -1,
                              .in_want = CTL_HEADER,
                              .idle_ms = env_monotonic_ms(env_system())};
+        return false;
 }
 
 /* Its patience ended before we came to read what it asked: it was told that nothing came of it. */
@@ -249,11 +260,16 @@ static void run_request(struct ctl_server *s, struct client *c, struct ctl_reque
                 const struct ctl_command *command = &s->config.commands[i];
                 if (strcmp(command->name, request->words[0]) != 0)
                         continue;
-                if (call->peer.reader && !access_reads(command, request))
+                c->polls = access_reads(command, request);
+                call->command = command;
+                call->number = ++s->next_id;
+                if (call->peer.reader && !c->polls)
                         ctl_call_fail(call, CTL_FAILED, "permission denied: members of the control group cannot use this command (run as "
                                                         "root)");
                 else if (request->n - 1 < command->words_min || request->n - 1 > command->words_max)
                         ctl_call_fail(call, CTL_USAGE, "usage: %s", command->usage);
+                else if (call->peer.reader)
+                        c->queued = call;
                 else
                         command->run(call);
                 return;
@@ -356,6 +372,20 @@ static void take_answers(struct ctl_server *s) {
         }
 }
 
+static void run_next_reader(struct ctl_server *s) {
+        struct client *next = NULL;
+
+        for (struct client *c = s->clients; c < s->clients + CTL_CLIENTS_MAX; c++)
+                if (c->queued && (!next || c->queued->number < next->queued->number))
+                        next = c;
+        if (!next || !reader_thread_is_idle(s->readers))
+                return;
+        struct ctl_call *call = steal_pointer(&next->queued);
+        errint_t error = reader_thread_run(s->readers, call->command->run, call);
+        if (error < 0)
+                ctl_call_fail(call, CTL_FAILED, "the command cannot be run: %s", strerror(-error));
+}
+
 /* --- the thread */
 
 struct poll_set {
@@ -382,16 +412,28 @@ static bool may_accept(struct ctl_server *s, struct poll_set *p, uint64_t now) {
         return now >= until;
 }
 
+/* When a pause ends the connection. A reader's ends whatever it does, and one that polls gains no time by asking again. */
+static uint64_t closes_at_ms(const struct ctl_server *s, const struct client *c) {
+        if (c->peer.reader)
+                return s->paused_ms + CTL_PAUSED_READER_MS;
+        if (c->busy || c->begun_ms != 0)
+                return UINT64_MAX;
+        return c->polls ? s->paused_ms + CTL_PAUSED_READER_MS : c->idle_ms + CTL_PAUSED_MS;
+}
+
 /* True: it is paused. */
 static bool drain(struct ctl_server *s, struct poll_set *p, uint64_t now) {
+        bool no_reader_runs = reader_thread_is_idle(s->readers);
+
         (void)pthread_mutex_lock(&s->lock);
-        bool paused = s->drained = s->paused;
+        bool paused = s->paused;
+        s->drained = paused && no_reader_runs;
         for (struct client *c = s->clients; paused && c < s->clients + CTL_CLIENTS_MAX; c++) {
-                bool idle = c->fd >= 0 && !c->busy && c->begun_ms == 0;
-                if (idle && now >= c->idle_ms + CTL_PAUSED_MS)
+                uint64_t at = c->fd >= 0 ? closes_at_ms(s, c) : UINT64_MAX;
+                if (now >= at)
                         client_close(c);
-                else if (idle)
-                        wake_after(p, c->idle_ms + CTL_PAUSED_MS - now);
+                else if (at != UINT64_MAX)
+                        wake_after(p, at - now);
                 s->drained = s->drained && c->fd < 0;
         }
         (void)pthread_mutex_unlock(&s->lock);
@@ -404,6 +446,8 @@ static void gather(struct ctl_server *s, struct poll_set *p, bool stopping) {
         p->n = 0;
         p->timeout_ms = -1;
         bool accepts = !drain(s, p, now) && !stopping;
+        if (!stopping)
+                run_next_reader(s);
         p->fds[p->n++] = (struct pollfd){.fd = s->wake, .events = POLLIN};
         for (size_t i = 0; i < CTL_CLIENTS_MAX; i++) {
                 struct client *c = &s->clients[i];
@@ -439,8 +483,10 @@ static void serve(struct ctl_server *s, struct poll_set *p) {
                 else
                         client_read(s, c);
         }
-        if (p->fds[p->n - 1].revents)
-                accept_one(s);
+        /* Readers who are turned away must not keep the backlog full, in which root waits too. */
+        for (unsigned i = 0; p->fds[p->n - 1].revents && i < 4 * CTL_CLIENTS_MAX; i++)
+                if (!accept_one(s))
+                        break;
 }
 
 static void *server_main(void *arg) {
@@ -511,9 +557,11 @@ errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, 
                 error = -errno;
         if (error == 0)
                 error = waker_open(&s->wake);
+        s->readers = reader_thread_new(s->wake);
         if (error == 0)
                 error = -pthread_create(&s->thread, NULL, server_main, s);
         if (error < 0) {
+                reader_thread_free(s->readers);
                 if (s->listener >= 0)
                         (void)unlink(s->path);
                 cleanup_fdp_(&s->listener);
@@ -541,6 +589,7 @@ int ctl_server_listener(const struct ctl_server *s) {
 void ctl_server_pause(struct ctl_server *s, bool on) {
         (void)pthread_mutex_lock(&s->lock);
         s->paused = on;
+        s->paused_ms = env_monotonic_ms(env_system());
         s->drained = false;
         (void)pthread_mutex_unlock(&s->lock);
         waker_wake(s->wake);
@@ -571,6 +620,7 @@ void ctl_server_stop(struct ctl_server *s) {
         while (!s->quiet)
                 (void)pthread_cond_wait(&s->changed, &s->lock);
         (void)pthread_mutex_unlock(&s->lock);
+        reader_thread_wait(s->readers);
 }
 
 void ctl_server_free(struct ctl_server *s) {
@@ -582,6 +632,7 @@ void ctl_server_free(struct ctl_server *s) {
         (void)pthread_mutex_unlock(&s->lock);
         waker_wake(s->wake);
         (void)pthread_join(s->thread, NULL);
+        reader_thread_free(s->readers);
         take_answers(s);
         for (size_t i = 0; i < CTL_CLIENTS_MAX; i++) {
                 if (s->clients[i].out)

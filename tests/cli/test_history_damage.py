@@ -207,6 +207,7 @@ def random_damage_gives_no_wrong_answer(t):
         try:
             faulty = d.check().returncode != 0
             noticed += faulty
+            d.log.write_text('')
             d.start()
             done = d.coterie('revert', d.mnt / 'app', '--to', s.at, '--partial', check=False)
             now_has = {name: s.path(name).read_bytes() for name in every}
@@ -214,7 +215,7 @@ def random_damage_gives_no_wrong_answer(t):
             if done.returncode == 0:
                 eq(now_has == every, True, 'a revert that reports success')
             else:
-                told = 'damaged' in done.stderr or 'starts anew' in d.log_tail(300)
+                told = 'damaged' in done.stderr or 'starts anew' in d.log_tail()
                 eq((faulty, told), (True, True), done.stderr)
             s.goes_on()
         except AssertionError as e:

@@ -4,6 +4,7 @@
 #include "ctl/client.h"
 #include "ctl/server.h"
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -46,18 +47,25 @@ static _Atomic int taken;
 static void run_take(struct ctl_call *c) {
         taken = ctl_call_take(c);
 }
+static sem_t running, may_end;
+static void run_long(struct ctl_call *c) {
+        sem_post(&running);
+        sem_wait(&may_end);
+        ctl_call_reply(c, CTL_OK, "", NULL, 0);
+}
 static const struct ctl_command commands[] = {{"echo", 1, 1, "echo WORD", run_echo},
                                               {"keep", 0, 0, "keep", run_keep},
                                               {"fail", 0, 0, "fail", run_fail},
                                               {"huge", 0, 0, "huge", run_huge},
-                                              {"take", 0, 0, "take", run_take}};
+                                              {"take", 0, 0, "take", run_take},
+                                              {"long", 0, 0, "long", run_long, ""}};
 
 static void setup(void) {
         strcpy(dir, "/tmp/coterie-ctl-XXXXXX");
         ck_assert_ptr_nonnull(mkdtemp(dir));
         snprintf(path, sizeof(path), "%s/" CTL_SOCKET, dir);
         kept = NULL;
-        struct ctl_server_config config = {.path = path, .commands = commands, .n_commands = 5, .ctx = context};
+        struct ctl_server_config config = {.path = path, .commands = commands, .n_commands = ARRAY_LEN(commands), .ctx = context};
         ck_assert_int_eq(ctl_server_adopt(&config, -1, &server), 0);
 }
 static void teardown(void) {
@@ -85,9 +93,32 @@ START_TEST(socket_is_private) {
 }
 END_TEST
 
+START_TEST(a_readers_command_keeps_nobody_waiting) {
+        if (!unit_needs(geteuid() == 0, "root, to connect as another user"))
+                return;
+        sem_init(&running, 0, 0);
+        sem_init(&may_end, 0, 0);
+        ck_assert_int_eq(chmod(dir, 0755), 0);
+        ck_assert_int_eq(ctl_server_set_group(server, getegid()), 0);
+        ck_assert_int_eq(syscall(SYS_setresuid, -1, 65534, -1), 0); /* of this thread alone */
+        cleanup_fd int reader = connected();
+        ck_assert_int_eq(syscall(SYS_setresuid, -1, 0, -1), 0);
+        ck_assert_int_eq(ctl_send(reader, 1, (const char *const[]){"long"}), 0);
+        sem_wait(&running);
+
+        cleanup_fd int root = connected();
+        struct ctl_result r = ask(root, 2, (const char *const[]){"echo", "word"});
+        ck_assert_str_eq(r.body, "word");
+        ctl_result_done(&r);
+        sem_post(&may_end);
+        ck_assert_int_eq(ctl_next(reader, &r), 0);
+        ctl_result_done(&r);
+}
+END_TEST
+
 /* One that has stopped has no path any more: what lies there is the next one's. */
 START_TEST(the_next_one_keeps_its_socket) {
-        struct ctl_server_config config = {.path = path, .commands = commands, .n_commands = 5, .ctx = context};
+        struct ctl_server_config config = {.path = path, .commands = commands, .n_commands = ARRAY_LEN(commands), .ctx = context};
         struct ctl_server *next;
         ctl_server_stop(server);
         ck_assert_int_eq(access(path, F_OK), -1);
@@ -354,6 +385,7 @@ static Suite *suite(void) {
         tcase_add_test(t, bounded_clients);
         tcase_add_test(t, idle_clients_give_way);
         tcase_add_test(t, given_away);
+        tcase_add_test(t, a_readers_command_keeps_nobody_waiting);
         suite_add_tcase(s, t);
         return s;
 }

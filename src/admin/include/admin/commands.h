@@ -1,6 +1,7 @@
 /* commands.h: the command table of the control socket.
  *
- * Commands run on the control thread. The context of the control server must be a struct
+ * Commands run on the control thread; those of readers on a second one.
+ * The context of the control server must be a struct
  * command_targets. Only the dispatcher sees it: each module is passed its own object. The
  * targets are borrowed until every call has been answered. */
 #pragma once

@@ -2,7 +2,8 @@
  * ask for everything. A group may be let in as well, as readers, who are answered what its commands allow in so many words (ctl_command.reads) and nothing
  * else. Who is who say the peer's credentials; the socket's mode keeps out the others besides.
  *
- * A command runs on the server's thread and must not wait: it answers at once, or keeps the call and answers later from any thread. */
+ * A command runs on the server's thread and must not wait: it answers at once, or keeps the call and answers later from any thread.
+ * A reader's command runs on a second thread instead, beside those of root. */
 #pragma once
 
 #include "ctl/protocol.h"
@@ -11,6 +12,7 @@
 #define CTL_READERS_MAX 8u    /* places of these that readers may have at a time: the others are root's whatever they do */
 #define CTL_CROWDED_MS  1000u  /* when all places are taken, a client that was idle for so long loses its place to a newcomer */
 #define CTL_PAUSED_MS   1000u
+#define CTL_PAUSED_READER_MS 100u
 #define CTL_WAIT_MS     1000u  /* between two signs of life to a client whose command runs */
 #define CTL_IDLE_MS     30000u /* a client that has begun a request and does not finish it is closed */
 
@@ -50,7 +52,8 @@ struct ctl_server;
 /* Starts the server. `listener` is -1, or a socket that listens at the path already, which it takes. */
 errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, struct ctl_server **ret);
 int ctl_server_listener(const struct ctl_server *s); /* borrowed */
-/* While it is paused, new clients wait in the socket's backlog, and idle ones are closed after CTL_PAUSED_MS. Any one thread. */
+/* While it is paused, new clients wait in the socket's backlog, and idle ones are closed after CTL_PAUSED_MS. Readers, and others between two
+ * commands that readers may use, are closed CTL_PAUSED_READER_MS after the pause began. Any one thread. */
 void ctl_server_pause(struct ctl_server *s, bool on);
 bool ctl_server_is_drained(struct ctl_server *s); /* it is paused and has no clients */
 /* Why it would find no place for its socket there; 0: it would. Leaves nothing behind. */
