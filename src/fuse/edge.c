@@ -95,6 +95,7 @@ static errint_t worker_start(struct worker *w) {
 }
 
 static errint_t workers_new(struct fuse_edge *e) {
+        const size_t page = (size_t)sysconf(_SC_PAGESIZE);
         e->n_workers = thread_count(&e->config) + 1;
         e->workers = aligned_alloc(_Alignof(struct worker), e->n_workers * sizeof(struct worker));
         if (!e->workers)
@@ -104,7 +105,8 @@ static errint_t workers_new(struct fuse_edge *e) {
                 struct worker *w = &e->workers[i];
                 w->edge = e;
                 w->size = EDGE_MAX_WRITE + EDGE_REQUEST_HEAD;
-                w->memory = aligned_alloc(EDGE_REQUEST_HEAD, w->size + EDGE_REQUEST_HEAD);
+                w->allocated = (EDGE_HEADROOM + w->size + page - 1) / page * page;
+                w->memory = aligned_alloc(page, w->allocated);
                 if (!w->memory)
                         return -ENOMEM;
         }

@@ -23,7 +23,7 @@
 
 #define EDGE_THREADS_MAX 16u
 #define EDGE_MAX_WRITE (1024u * 1024u)
-#define EDGE_MAX_WRITE_OLD (128u * 1024u) /* kernels without FUSE_MAX_PAGES: 32 pages */
+#define EDGE_MAX_PAGES_OLD 32u            /* of a request, in kernels without FUSE_MAX_PAGES */
 #define EDGE_HEADROOM 64u                 /* in front of a request: room to move its header up */
 #define EDGE_REQUEST_HEAD 4096u           /* headers and names in front of a WRITE's payload; READDIR fills what lies behind */
 #define EDGE_FOREVER_S UINT64_C(1000000000)
@@ -70,6 +70,7 @@ struct worker {
         pthread_t thread;
         bool started;
         char *memory; /* EDGE_HEADROOM, then the request */
+        size_t allocated; /* of `memory`: whole pages of this machine, which it shares with nothing */
         size_t size;
         const struct fuse_in_header *raw; /* the request that is being handled, as the kernel sent it */
         uint32_t setxattr_flags;          /* of a SETXATTR with the extended header */

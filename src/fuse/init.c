@@ -50,7 +50,7 @@ void edge_init_patch(struct fuse_edge *e, const struct fuse_init_in *in, size_t 
         unsigned most = out->max_write;
         unsigned page = (unsigned)sysconf(_SC_PAGESIZE);
         if (!(out->flags & FUSE_MAX_PAGES))
-                most = MIN_OF(most, EDGE_MAX_WRITE_OLD);
+                most = MIN_OF(most, EDGE_MAX_PAGES_OLD * page);
         else
                 most = (unsigned)MIN_OF((uint64_t)most, (uint64_t)MIN_OF(pages_limit(), (unsigned)out->max_pages) * page);
         e->max_write = most;

@@ -192,7 +192,8 @@ static void give_back(struct worker *w, size_t n) {
         if (w->warm_until_ns == 0 || w->taken_ns < w->warm_until_ns)
                 return;
         w->warm_until_ns = 0;
-        (void)madvise(w->memory + WARM_BYTES, w->size - WARM_BYTES, MADV_DONTNEED); /* a hint; memory is aligned to pages */
+        const size_t warm = MAX_OF((size_t)WARM_BYTES, (size_t)sysconf(_SC_PAGESIZE)); /* a multiple of both: the kernel zeroes whole pages */
+        (void)madvise(w->memory + warm, w->allocated - warm, MADV_DONTNEED); /* a hint */
 }
 
 void *worker_main(void *arg) {

@@ -35,6 +35,7 @@ coterie_cli_group(doctor 900 quick asan)
 coterie_cli_group(inputs 900 quick asan)
 coterie_cli_group(group 900 quick asan)
 coterie_cli_group(readers 900 full asan-nightly)
+coterie_cli_group(pages 900 full)
 coterie_cli_group(messages 900 quick asan)
 coterie_cli_group(observe 900 quick asan-too)
 coterie_cli_group(monitoring 900 full)
@@ -61,3 +62,8 @@ set_tests_properties(cli.repo_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77
 add_library(slowread MODULE slowread.c)
 target_link_libraries(slowread PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(slowread PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+
+# Loaded before the daemon, to imitate a kernel with larger pages.
+add_library(largepages MODULE largepages.c)
+target_link_libraries(largepages PRIVATE ${CMAKE_DL_LIBS})
+set_target_properties(largepages PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
