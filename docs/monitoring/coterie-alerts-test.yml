@@ -11,6 +11,13 @@ tests:
       - {series: 'coterie_store_failed{instance="a"}', values: '0x180'}
       - {series: 'coterie_store_waiting{instance="a"}', values: '0x180'}
       - {series: 'coterie_store_errors_total{instance="a"}', values: '3x180'}
+      - {series: 'coterie_repairs_total{instance="a"}', values: '2x180'}
+      - {series: 'coterie_scrub_failed{instance="a"}', values: '0x180'}
+      - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '0x180'}
+      - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '600000+60x180'}
+      - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
+      - {series: 'coterie_scrub_age_seconds{instance="b"}', values: '9000000+60x180'}
+      - {series: 'coterie_scrub_interval_seconds{instance="b"}', values: '0x180'}
       - {series: 'coterie_database_free_bytes{instance="a"}', values: '1000000000x180'}
       - {series: 'coterie_writable{instance="a"}', values: '1x180'}
       - {series: 'coterie_stalled{instance="a"}', values: '0x180'}
@@ -61,6 +68,11 @@ tests:
       - {series: 'coterie_store_failed{instance="a"}', values: '0x170 1x10'}
       - {series: 'coterie_store_waiting{instance="a"}', values: '1x180'}
       - {series: 'coterie_store_errors_total{instance="a"}', values: '0x175 1x5'}
+      - {series: 'coterie_repairs_total{instance="a"}', values: '0x170 1x10'}
+      - {series: 'coterie_scrub_failed{instance="a"}', values: '1x180'}
+      - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '1x180'}
+      - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '700000+60x180'}
+      - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
       - {series: 'coterie_database_free_bytes{instance="a"}', values: '100000000x180'}
       - {series: 'coterie_writable{instance="a"}', values: '0x180'}
       - {series: 'coterie_stalled{instance="a"}', values: '1x180'}
@@ -101,6 +113,10 @@ tests:
           - {labels: '{alertname="CoterieStoreFailed"}', value: 1}
           - {labels: '{alertname="CoterieStoreWaits"}', value: 1}
           - {labels: '{alertname="CoterieStoreErrors"}', value: 1}
+          - {labels: '{alertname="CoterieRepaired"}', value: 1}
+          - {labels: '{alertname="CoterieScrubFailed"}', value: 1}
+          - {labels: '{alertname="CoterieScrubOverdue"}', value: 1}
+          - {labels: '{alertname="CoterieHistoryDamaged"}', value: 1}
           - {labels: '{alertname="CoterieDiskFull"}', value: 1}
           - {labels: '{alertname="CoterieNotWritable"}', value: 1}
           - {labels: '{alertname="CoterieStalled"}', value: 1}

@@ -21,7 +21,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the database cannot be written, the node is read-only"
-          remedy: "coterie status has the reason: free space or replace the disk, then restart coteried"
+          remedy: "coterie status has the reason: free space or repair the disk, then run coterie scrub"
       - alert: CoterieStoreWaits
         expr: coterie_store_waiting == 1
         for: 1m
@@ -35,6 +35,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: I/O on the database failed"
           remedy: "check coteried's log, the kernel log and the disk"
+      - alert: CoterieRepaired
+        expr: increase(coterie_repairs_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the database was damaged, and was repaired from memory"
+          remedy: "coterie status says what was damaged; check the disk, and what else writes to that directory"
+      - alert: CoterieScrubFailed
+        expr: coterie_scrub_failed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the database could not be verified or repaired"
+          remedy: "keep coteried running and take a backup; coterie status has the cause; fix it, then run coterie scrub"
+      - alert: CoterieScrubOverdue
+        expr: coterie_scrub_age_seconds > (coterie_scrub_interval_seconds > 0) + 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: no scrub has ended for {{ $value | humanizeDuration }}"
+          remedy: "run coterie scrub; check that the disk responds"
+      - alert: CoterieHistoryDamaged
+        expr: coterie_scrub_damaged_versions > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value }} old versions in the history are damaged"
+          remedy: "check the disk; coterie history lists them, and coterie history forget removes them"
       - alert: CoterieDiskFull
         expr: coterie_database_free_bytes < 256 * 1024 * 1024
         for: 5m

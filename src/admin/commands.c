@@ -382,6 +382,10 @@ static void run_txn(struct ctl_call *c) {
         txn_command(targets_of(c)->cluster, targets_of(c)->fs, c);
 }
 
+static void run_scrub(struct ctl_call *c) {
+        scrubber_command(targets_of(c)->scrubber, c);
+}
+
 static void run_image(struct ctl_call *c) {
         images_command(targets_of(c)->images, c);
 }
@@ -395,6 +399,7 @@ const struct ctl_command daemon_commands[] = {
         {"locks", 0, 0, "locks", run_locks, ""},
         {"usage", 0, 0, "usage", run_usage, NULL},
         {"sync", 0, 1, "sync [checkpoint]", run_sync, NULL},
+        {"scrub", 0, 0, "scrub", run_scrub, NULL},
         {"set", 2, 3, "set NAME VALUE [check]", run_set, NULL},
         {"get", 0, 1, "get [NAME]", run_get, ""},
         {"rule", 1, 5, RULE_USAGE, run_rule, NULL},

@@ -123,6 +123,7 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "flushed_sequence", number(s->flushed_seq));
         set(o, "waiting", json_boolean(s->stalled));
         set(o, "failed", json_boolean(s->store_failed && !src->looks));
+        set(o, "unrepaired", json_boolean(s->unrepaired));
         set(o, "reason", report_text(s->store_reason));
         return o;
 }
@@ -262,6 +263,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "offline", offline(src, &s.repl));
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
+        set(root, "scrub", scrubber_status(src->scrubber));
         set(root, "conflicts", conflicts_object(src));
         set(root, "conflicts_save_failed", json_boolean(conflict_alarm_save_failed(src->alarm)));
         set(root, "conflicts_elsewhere", other_holders(src));

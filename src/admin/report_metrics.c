@@ -122,6 +122,20 @@ static void print_disk(const struct report_sources *src, FILE *f) {
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }
 
+static void print_scrub(const struct report_sources *src, FILE *f) {
+        const struct scrubber_gauges g = scrubber_gauges(src->scrubber);
+        const struct gauge gauges[] = {
+                {"scrub_age_seconds", "time since the last scrub, or since the start if there was none", g.age_seconds},
+                {"scrub_interval_seconds", "time between background scrubs; 0 if there are none", g.interval_seconds},
+                {"scrub_failed", "1 if the last scrub could not verify or repair the database", g.failed},
+                {"scrub_damaged_versions", "damaged old versions that the last scrub found in the history", g.damaged_versions},
+                {"last_repair_timestamp_seconds", "time of the last repair from memory; 0 if there was none", g.last_repair_time},
+        };
+        print_gauges(f, gauges, ARRAY_LEN(gauges));
+        head(f, "repairs_total", "counter", "repairs of the database from memory, also by earlier daemons");
+        (void)fprintf(f, PREFIX "repairs_total %llu\n", (unsigned long long)g.repairs);
+}
+
 static void print_progress(FILE *f, const struct repl_progress *p) {
         const struct gauge gauges[] = {
                 {"catching_up", "1 if this node is catching up", p->donor != 0},
@@ -298,6 +312,7 @@ char *report_metrics(const struct report_sources *src) {
         print_notify(src, f);
         print_conflicts(src, f);
         print_disk(src, f);
+        print_scrub(src, f);
         print_counters(f, src->metrics);
         print_errors(f, src->metrics);
         print_kinds(f, src->metrics);

@@ -4,7 +4,7 @@
 const struct command_group command_groups[] = {
         {"Check the state", {&command_status, &command_members, &command_doctor, &command_usage, &command_locks}},
         {"Manage the cluster and the daemon",
-         {&command_cluster, &command_get, &command_set, &command_rule, &command_sync, &command_restart, &command_stop}},
+         {&command_cluster, &command_get, &command_set, &command_rule, &command_sync, &command_scrub, &command_restart, &command_stop}},
         {"Change files and undo changes",
          {&command_put, &command_apply, &command_history, &command_show, &command_diff, &command_revert, &command_conflicts}},
         {"Back up, restore and migrate",

@@ -227,6 +227,8 @@ errint_t daemon_start_engine(struct daemon *d, struct fault *f) {
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         d->engine_started = true;
+        if ((error = scrubber_start(d->admin.scrubber)) < 0)
+                return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         if (d->loaded.read_only || d->loaded.waits_for_room ||
             !d->options->standalone.number) /* in a cluster it can be read at once, and written when there is a quorum */
                 return 0;
@@ -372,6 +374,10 @@ static void make_admin(struct daemon *d) {
                                        .fs = d->fs,
                                        .damage = d->loaded.read_only && !d->looks ? d->loaded.reason : NULL,
                                        .wake = d->wake};
+        struct scrubber_config scrubber = {.engine = d->engine,
+                                           .db = d->options->db.text,
+                                           .interval_ms = d->options->scrub_interval.number,
+                                           .read_only = d->loaded.read_only};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
 
         d->admin = (struct command_targets){.cluster = &d->cluster,
@@ -386,6 +392,7 @@ static void make_admin(struct daemon *d) {
                                             .nodekeys = nodekeys,
                                             .history = history_server_new(&d->cluster, d->state, store_history(d->store)),
                                             .images = images_new(&images),
+                                            .scrubber = scrubber_new(&scrubber),
                                             .stop = stop_asked,
                                             .restart = daemon_request_restart,
                                             .stop_ctx = d};
@@ -397,6 +404,7 @@ static void make_admin(struct daemon *d) {
                                             .metrics = d->metrics,
                                             .conflicts = d->conflicts,
                                             .alarm = d->admin.alarm,
+                                            .scrubber = d->admin.scrubber,
                                             .edge = &d->edge,
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,
@@ -561,6 +569,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 guardian_rest(d->guardian);
         if (d->ctl)
                 ctl_server_stop(d->ctl);
+        scrubber_stop(d->admin.scrubber);
         history_server_free(steal_pointer(&d->admin.history));
         extension_stop(&d->extension, false);
         lease_server_stop(d->admin.leases);

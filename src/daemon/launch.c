@@ -109,6 +109,7 @@ static void done(struct daemon *d) {
         (void)pthread_cond_destroy(&d->changed);
         free(d->reason);
         extension_free(&d->extension);
+        scrubber_free(d->admin.scrubber);
         images_free(d->admin.images);
         feed_free(d->feed);
         conflict_alarm_free(d->admin.alarm);

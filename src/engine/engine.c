@@ -27,6 +27,7 @@ void engine_kick(struct engine *e, unsigned budget) {
 
 void engine_post(struct engine *e, struct event *ev, bool urgent) {
         engine_lock(e);
+        urgent = urgent || (ev->kind == EVENT_REQUEST && atomic_load(&e->unrepaired)); /* to be refused */
         queue_push(urgent ? &e->urgent : &e->queue, ev);
         bool mine = !e->running && engine_has_work(e);
         if (mine)
@@ -183,9 +184,9 @@ static void step_seq(struct engine *e, enum repl_event_kind kind, uint64_t seq) 
         engine_step(e, &ev);
 }
 
-/* The machine does not run yet: this node does not know who it is in the cluster. */
+/* The machine does not run yet: this node does not know who it is in the cluster. Or it stands still until a repair. */
 static bool refuse_early(struct engine *e, struct request *q) {
-        if (e->opened)
+        if (e->opened && !atomic_load(&e->unrepaired))
                 return false;
         engine_finish(e, q, &(struct op_result){.error = -EROFS});
         return true;
@@ -426,7 +427,7 @@ static void settle_call(struct engine *e, void *ctx) {
 static errint_t reserve(struct engine *e, uint64_t bytes, bool frees) {
         static_assert(FS_RESERVE_UNIT == STORE_RESERVE_UNIT, "the request layer adds up reservations");
         struct store *store = e->config.store;
-        errint_t error = store->ops->reserve(store, bytes, frees);
+        errint_t error = atomic_load(&e->unrepaired) ? -EROFS : store->ops->reserve(store, bytes, frees);
 
         if (error == -ENOSPC && store->ops->wants_checkpoint(store))
                 engine_post_call(e, settle_call, NULL);

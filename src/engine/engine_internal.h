@@ -1,7 +1,7 @@
 /* engine_internal.h: what the engine's files share.
  * engine.c: queue, monitor, requests. engine_life.c: making, stopping, status. engine_effects.c: carrying out effects, the transport's
  * callbacks. engine_store.c: the store's thread, barriers, checkpoints, trouble. engine_jobs.c: what the store does while nothing is
- * stepped. engine_timer.c: the engine's own thread. engine_latency.c: where the time of an operation goes. */
+ * stepped. engine_repair.c: scrubs and repairs. engine_timer.c: the engine's own thread. engine_latency.c: where the time of an operation goes. */
 #pragma once
 
 #include "engine/engine.h"
@@ -133,7 +133,7 @@ struct engine {
         enum sync_level level;
         bool quiescing;
         bool waits_for_room; /* stalled until a checkpoint finds room */
-        char store_reason[160];
+        char store_reason[480];
 
         pthread_t engine_thread, store_thread;
         bool started;
@@ -171,6 +171,8 @@ struct engine {
         _Atomic bool ring_stalled;
         _Atomic uint64_t primary_epoch; /* 0: not primary */
         _Atomic bool troubled, failed; /* of the store */
+        _Atomic bool unrepaired;       /* both of them, until a repair succeeds; written under lock */
+        struct engine_repair *repair;  /* NULL: the store is never repaired */
 };
 
 /* For what is rare: formatting takes longer than many operations. */
@@ -233,6 +235,15 @@ struct waiter *waiter_new(void (*done)(void *ctx, errint_t error), void *ctx);
 void engine_post_queued_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx);
 void waiters_done(struct waiter *w, errint_t error);
 errint_t engine_bring_home(struct engine *e); /* after the threads have ended: the clean stop */
+void engine_checkpointed(struct engine *e, uint64_t seq);    /* runner: the home has everything up to seq */
+void engine_end_trouble(struct engine *e);                   /* runner */
+void engine_refuse_waiting(struct engine *e, errint_t error); /* runner */
+/* engine_repair.c */
+bool engine_is_damaged(const struct engine *e);
+void engine_start_repair(struct engine *e);   /* runner, in trouble, when it may checkpoint */
+void engine_abandon_repair(struct engine *e); /* runner: the store has failed for good */
+void engine_remember_note(struct engine *e, const uint8_t note[REPL_NOTE_SIZE]); /* the store's thread */
+errint_t engine_close_store(struct engine *e); /* the last checkpoint and the last scrub */
 /* engine_jobs.c: all as the runner */
 void engine_persist(struct engine *e, const struct repl_effect *f);
 void engine_replace(struct engine *e, const struct repl_effect *f);

@@ -16,12 +16,12 @@ static bool retry_later(struct engine *e, struct store_job *job, errint_t error,
         }
         job->next = e->retry;
         e->retry = job;
-        if (++job->tries >= ENGINE_JOB_TRIES && !disk_is_full(error)) {
+        if (++job->tries >= ENGINE_JOB_TRIES && !disk_is_full(error) && !engine_is_damaged(e)) {
                 engine_failed(e, error); /* a rescue works, this never does */
                 return true;
         }
         engine_trouble(e, error, what);
-        if (job->tries >= ENGINE_JOB_TRIES)
+        if (job->tries >= ENGINE_JOB_TRIES && !engine_is_damaged(e))
                 engine_disk_full(e); /* with pauses from now on */
         return true;
 }
@@ -133,6 +133,7 @@ void engine_save(struct engine *e, const struct repl_effect *f) {
 }
 
 static errint_t note_run(struct engine *e, struct store_job *job) {
+        engine_remember_note(e, job->note);
         note_write(e->config.note_db, job->note, job->flush);
         return 0;
 }

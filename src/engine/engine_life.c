@@ -172,7 +172,7 @@ static void stop_machine(struct engine *e) {
         engine_post(e, stop, false);
         until = engine_deadline(engine_now_ms(e) + ENGINE_STOP_MS);
         engine_lock(e);
-        while (!e->left && !e->waits_for_room)
+        while (!e->left && !e->waits_for_room && !atomic_load(&e->unrepaired))
                 if (pthread_cond_timedwait(&e->quiet_cond, &e->lock, &until) == ETIMEDOUT)
                         break;
         engine_unlock(e);
@@ -230,6 +230,7 @@ void engine_free(struct engine *e) {
         g_hash_table_destroy(e->requests);
         enc_done(&e->head);
         latency_free(e->latency);
+        free(e->repair);
         (void)pthread_cond_destroy(&e->engine_cond);
         (void)pthread_cond_destroy(&e->store_cond);
         (void)pthread_cond_destroy(&e->quiet_cond);
@@ -276,6 +277,8 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         ret->stalled = e->stalled;
         ret->queued = e->urgent.n + e->queue.n;
         ret->store_failed = atomic_load(&e->failed);
+        ret->unrepaired = atomic_load(&e->unrepaired);
+        ret->repl.primary = ret->repl.primary && !ret->unrepaired; /* the machine learns of it afterwards */
         memcpy(ret->store_reason, e->store_reason, sizeof(ret->store_reason));
         if (e->waits_for_room)
                 (void)snprintf(ret->store_reason, sizeof(ret->store_reason), "%s", ENGINE_DISK_FULL);

@@ -5,8 +5,8 @@
  * after commit_bytes. Nothing is written while nothing changes.
  *
  * Trouble: the first failed call stops stepping (the machine's deadlines show it to the others); a rescue checkpoint brings all home from
- * memory. If that fails for want of room, it is tried again until there is some. If it fails otherwise, the store has failed: the machine
- * is told, and the node is read-only from there on. */
+ * memory. If that fails for want of room, it is tried again until there is some. If it fails otherwise, the store is damaged, and a repair
+ * follows (engine/scrub.h). A store that cannot be repaired has failed: the machine is told, and the node is read-only from there on. */
 #include "engine_internal.h"
 
 #include "base/altstack.h"
@@ -98,6 +98,7 @@ void engine_failed(struct engine *e, errint_t error) {
                 free(job);
         }
         waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        engine_abandon_repair(e);
         ev = event_new(EVENT_REPL, 0);
         ev->repl.kind = REPL_STORE_FAILED;
         engine_post(e, ev, true);
@@ -121,9 +122,8 @@ static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
         return error;
 }
 
-static void rescue_over(struct engine *e) {
+void engine_end_trouble(struct engine *e) {
         atomic_store(&e->troubled, false);
-        log_notice("store: the write succeeded at another location; resuming");
         while (e->retry) {
                 struct store_job *job = e->retry;
                 e->retry = job->next;
@@ -132,7 +132,7 @@ static void rescue_over(struct engine *e) {
 }
 
 /* Requests that have not begun: they surely did not happen. */
-static void refuse_waiting(struct engine *e, errint_t error) {
+void engine_refuse_waiting(struct engine *e, errint_t error) {
         struct event_queue all, refused;
         struct event *ev;
 
@@ -165,7 +165,7 @@ void engine_disk_full(struct engine *e) {
         e->no_room_told = e->pauses = true;
         e->no_room = atomic_load(&e->troubled);
         if (e->no_room)
-                refuse_waiting(e, -ENOSPC);
+                engine_refuse_waiting(e, -ENOSPC);
         engine_answer_withdrawn(e);
         engine_lock(e);
         bool waits = e->no_room || e->full, overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
@@ -177,18 +177,40 @@ void engine_disk_full(struct engine *e) {
                 engine_suspend_net(e, true);
 }
 
+void engine_checkpointed(struct engine *e, uint64_t seq) {
+        e->checkpoint_seq = seq;
+        e->no_room_told = e->pauses = false;
+        engine_lock(e);
+        e->waits_for_room = false;
+        engine_mark_written(e, seq);
+        engine_mark_flushed(e, seq);
+        engine_unlock(e);
+}
+
+/* Those who wait for the checkpoint wait for the repair, too. */
+static void wait_for_repair(struct engine *e, struct waiter *waiters) {
+        struct waiter **last = &e->checkpoint_waiters;
+
+        while (*last)
+                last = &(*last)->next;
+        *last = waiters;
+        atomic_store(&e->troubled, true);
+        engine_update_stall(e);
+}
+
 static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
         e->checkpoint_running = false;
+        if (engine_is_damaged(e)) {
+                wait_for_repair(e, job->waiters);
+                free(job);
+                return;
+        }
         if (error == 0) {
-                e->checkpoint_seq = job->seq;
-                e->no_room_told = e->pauses = false;
-                engine_lock(e);
-                e->waits_for_room = false;
-                engine_mark_written(e, job->seq);
-                engine_mark_flushed(e, job->seq);
-                engine_unlock(e);
-                if (job->kind == CHECKPOINT_RESCUE)
-                        rescue_over(e);
+                engine_checkpointed(e, job->seq);
+                if (job->kind == CHECKPOINT_RESCUE) {
+                        log_notice("store: the write succeeded at another location; resuming");
+                        engine_end_trouble(e);
+                }
         }
         waiters_done(job->waiters, error);
         if (disk_is_full(error))
@@ -203,6 +225,10 @@ static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_
 }
 
 static void checkpoint_start(struct engine *e, enum store_checkpoint_kind kind) {
+        if (kind == CHECKPOINT_RESCUE && engine_is_damaged(e)) {
+                engine_start_repair(e);
+                return;
+        }
         struct store *store = e->config.store;
         struct store_job *job = NEW(struct store_job);
         const struct state *state = shared_state_read(e->config.state);
@@ -229,7 +255,8 @@ void engine_trouble(struct engine *e, errint_t error, const char *what) {
         engine_update_stall(e);
         metric_add(e->config.metrics, METRIC_STORE_ERRORS, 1);
         engine_trace(e, "store: %s failed: %d", what, error);
-        log_error("store: %s failed: %s", what, strerror(-error));
+        if (!engine_is_damaged(e)) /* else the repair reports it */
+                log_error("store: %s failed: %s", what, strerror(-error));
 }
 
 /* Between steps, so that a rescue captures all that the store was given. */
@@ -515,7 +542,7 @@ void engine_post_queued_call(struct engine *e, void (*call)(struct engine *e, vo
         struct event *ev = event_new(EVENT_CALL, 0);
         ev->call = call;
         ev->call_ctx = ctx;
-        engine_post(e, ev, false);
+        engine_post(e, ev, atomic_load(&e->unrepaired)); /* it is refused at once then */
 }
 
 void engine_set_commit_interval(struct engine *e, uint64_t ms) {
@@ -550,8 +577,6 @@ void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error)
 /* --- the end: this thread is the only one left */
 
 errint_t engine_bring_home(struct engine *e) {
-        struct store *store = e->config.store;
-
         for (;;) {
                 engine_kick(e, UINT32_MAX);
                 engine_lock(e);
@@ -560,10 +585,5 @@ errint_t engine_bring_home(struct engine *e) {
                 if (!worked)
                         break;
         }
-        if (atomic_load(&e->failed))
-                return -EROFS;
-        const struct state *state = shared_state_read(e->config.state);
-        errint_t error = store->ops->checkpoint_prepare(store, state, CHECKPOINT_CLEAN_STOP);
-        shared_state_done_read(e->config.state);
-        return error < 0 ? error : store->ops->checkpoint_run(store);
+        return atomic_load(&e->failed) && !atomic_load(&e->unrepaired) ? -EROFS : engine_close_store(e);
 }

@@ -2,6 +2,7 @@
 #include "engine/note.h"
 
 #include "base/log.h"
+#include "store/disk.h"
 #include <fcntl.h>
 #include <glib.h>
 #include <unistd.h>
@@ -26,4 +27,26 @@ void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush) 
                 log_warning("cannot write %s-note: %s; after a restart this node may wait for the "
                             "others",
                             db, strerror(errno));
+}
+
+bool note_matches(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
+        g_autofree char *path = g_strconcat(db, NOTE_SUFFIX, NULL);
+        CLEANUP(disk_closep) struct disk_file *f = NULL;
+        uint8_t found[REPL_NOTE_SIZE + 1];
+        size_t n = 0;
+
+        return disk_open(disk_system(), path, DISK_READ_ONLY | DISK_UNCACHED, &f) == 0 &&
+               disk_pread(f, found, sizeof(found), 0, &n) == 0 && n == REPL_NOTE_SIZE &&
+               memcmp(found, data, n) == 0;
+}
+
+errint_t note_replace(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
+        g_autofree char *path = g_strconcat(db, NOTE_SUFFIX, NULL);
+
+        (void)unlink(path); /* it may be missing */
+        cleanup_fd int fd = note_open(db, O_WRONLY | O_CREAT | O_EXCL);
+        errint_t r = fd < 0 ? -errno : io_write_all(fd, data, REPL_NOTE_SIZE);
+        if (r == 0 && fsync(fd) < 0)
+                r = -errno;
+        return r < 0 ? r : io_flush_parent(AT_FDCWD, path);
 }

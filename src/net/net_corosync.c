@@ -204,7 +204,7 @@ static bool suspending(struct net_corosync *c) {
         c->suspend_pending = false;
         unlock(c);
         if (pending)
-                disconnected(c, "waiting for disk space");
+                disconnected(c, "waiting for the disk");
         return suspended;
 }
 

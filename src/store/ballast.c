@@ -157,3 +157,8 @@ bool ballast_give_up(struct ballast *b) {
                 b->database_path);
         return true;
 }
+
+void ballast_lost(struct ballast *b) {
+        HOLD(&b->lock);
+        atomic_store(&b->held, false);
+}

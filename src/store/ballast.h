@@ -25,3 +25,5 @@ void ballast_set_credit(struct ballast *b, uint64_t bytes);
 
 /* Deletes the file, even one that an earlier process left. True: there was one. */
 bool ballast_give_up(struct ballast *b);
+/* Somebody else has removed or truncated the file: the next ballast_make creates it again. */
+void ballast_lost(struct ballast *b);

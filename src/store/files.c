@@ -16,6 +16,13 @@ const struct store_file store_files[] = {
         {"-shm", false},
         {CUT_SUFFIX OPLOG_SUFFIX, false},
         {CUT_SUFFIX CONTENT_SUFFIX, false},
+        {DAMAGED_SUFFIX, false},
+        {REPAIR_SUFFIX, false},
+        {REPAIR_SUFFIX OPLOG_SUFFIX, false},
+        {REPAIR_SUFFIX CONTENT_SUFFIX, false},
+        {REPAIR_SUFFIX JOURNAL_SUFFIX, false},
+        {REPAIRED_SUFFIX, true},
+        {REPAIRS_SUFFIX, false},
         {NOTE_SUFFIX, false},
         {CONFLICTS_SUFFIX, false},
 };
@@ -38,7 +45,10 @@ errint_t store_files_move_at(int from_dir, const char *from, int to_dir, const c
 unsigned store_files_absent(const char *db) {
         unsigned mask = 0;
         struct stat st;
+        g_autofree char *repaired = g_strconcat(db, REPAIRED_SUFFIX, NULL);
 
+        if (lstat(repaired, &st) == 0) /* opening makes that the database */
+                return 0;
         for (size_t i = 0; i < STORE_FILES; i++) {
                 g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);
                 if (lstat(path, &st) < 0 ? errno == ENOENT

@@ -230,6 +230,8 @@ errint_t store_write_out(struct store *base, uint64_t *ret_seq) {
         if (r == 0)
                 r = oplog_write_out(s->log, &seq);
         (void)pthread_rwlock_unlock(&s->log_use);
+        if (r == 0 && durable)
+                r = store_check_files(s);
         if (r < 0)
                 return store_trouble(s, r);
         (void)pthread_mutex_lock(&s->lock);
@@ -250,6 +252,8 @@ errint_t store_barrier(struct store *base, uint64_t *ret_seq) {
         if (r < 0)
                 return r;
         r = store_flush_all(s, ret_seq);
+        if (r == 0)
+                r = store_check_files(s);
         if (r < 0)
                 return store_trouble(s, r);
         metric_add(s->metrics, METRIC_BARRIERS, 1);
@@ -271,6 +275,8 @@ static errint_t append_epoch(struct sqlite_store *s, enum oplog_kind kind, uint6
         (void)pthread_mutex_unlock(&s->lock);
         if (r == 0)
                 r = store_flush_all(s, &seq);
+        if (r == 0)
+                r = store_check_files(s);
         return r < 0 && r != -EROFS ? store_trouble(s, r) : r;
 }
 
@@ -308,6 +314,7 @@ errint_t store_set_level(struct store *base, enum sync_level level, enum sync_me
                 return r;
         (void)pthread_rwlock_wrlock(&s->log_use);
         r = oplog_set_level(s->log, level, method, direct, padding);
+        store_ignore_close(s);
         (void)pthread_rwlock_unlock(&s->log_use);
         (void)pthread_mutex_lock(&s->lock);
         if (r == 0) {

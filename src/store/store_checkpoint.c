@@ -511,7 +511,10 @@ static errint_t judge_failure(struct sqlite_store *s, const struct capture *c, e
         (void)pthread_mutex_unlock(&s->lock);
         if (full)
                 (void)store_make_room(s); /* for the next one */
-        if (rescue && !c->first_replace && !full)
+        bool hopeless = rescue && !c->first_replace && !full;
+        if (s->scrub && (hopeless || r == -EBADMSG))
+                store_set_damaged(s, "%s: a checkpoint failed: %s", s->path, r == -EBADMSG ? "the database is damaged" : strerror(-r));
+        else if (hopeless)
                 store_fail_with(s, "operations that did not fit in the log could not be written to the database either", r);
         else if (!told)
                 log_warning("store: %s: checkpoint failed: %s", s->path, strerror(-r));
@@ -521,9 +524,10 @@ static errint_t judge_failure(struct sqlite_store *s, const struct capture *c, e
 errint_t store_checkpoint_run(struct store *base) {
         struct sqlite_store *s = STORE_OF(base);
         struct capture *c = &s->capture;
+        errint_t r = c->error < 0 ? 0 : store_check_files(s); /* nothing is built on another copy */
         (void)pthread_mutex_lock(&s->home_lock);
         (void)pthread_mutex_lock(&s->lock);
-        errint_t r = s->failed[0] ? -EROFS : !c->active ? -EINVAL : c->error;
+        r = s->failed[0] ? -EROFS : !c->active ? -EINVAL : r < 0 ? r : c->error;
         if (r == 0 && c->kind == CHECKPOINT_RESCUE && s->content_lost < 0)
                 r = -EAGAIN; /* the capture believes in extents that a flush has lost since */
         bool nothing = r == 0 && c->nothing;
@@ -553,5 +557,5 @@ errint_t store_checkpoint_run(struct store *base) {
                 store_restore_ballast(s);
         }
         (void)pthread_mutex_unlock(&s->home_lock);
-        return r;
+        return r == 0 && !nothing ? store_check_files(s) : r;
 }

@@ -32,6 +32,7 @@
 #include "placement.h"
 #include "pool.h"
 #include "reuse.h"
+#include "scrub/scrub_private.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -190,6 +191,8 @@ struct sqlite_store {
         struct oplog *log;
         struct content *content; /* serialised inside */
         struct ballast *ballast; /* likewise */
+        struct scrub_state *scrub;    /* NULL: it is never repaired */
+        struct content_sharing share; /* for loading */
         struct history *history; /* likewise; NULL: none is kept */
 
         pthread_mutex_t lock;
@@ -346,6 +349,8 @@ errint_t store_replay(struct sqlite_store *s, const struct store_config *config,
 /* Opens for reading, tells every fault, closes. Errors as store_open_sqlite. */
 errint_t store_inspect(const struct store_config *config, struct state *state, void (*fault)(void *ctx, const char *line), void *ctx,
                        struct store_check_result *out, char *ret_reason, size_t reason_size);
+/* Opens `s`, which is read-only, without logging its faults: the first is in out->reason. */
+errint_t store_load_quietly(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out);
 struct sqlite_store *sqlite_store_new(const struct store_config *config);
 void sqlite_store_free(struct sqlite_store *s);
 DEFINE_FREEP(sqlite_store_free, struct sqlite_store)

@@ -1,5 +1,6 @@
 /* store_sqlite.c: the store of store.h: log, content file and home put together; see store_private.h for how. Opening. */
 #include "cut_copy.h"
+#include "scrub/repair_files.h"
 #include "history/history_scan.h"
 #include "store_private.h"
 
@@ -83,6 +84,7 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
 void sqlite_store_free(struct sqlite_store *s) {
         if (!s)
                 return;
+        scrub_state_free(s->scrub);
         capture_done(&s->capture);
         reuse_done(&s->reuse);
         history_close(s->history);
@@ -192,6 +194,7 @@ static errint_t open_home(struct opening *o, bool *ret_fresh) {
         store_boot_mark(s, s->meta.boot_id); /* of a file that is new */
         s->meta.salt[0] = store_random();
         s->meta.salt[1] = store_random();
+        config.path = s->path;
         config.disk = s->disk;
         config.metrics = s->metrics;
         config.may_wait = s->deferred;
@@ -289,7 +292,7 @@ static errint_t open_log(struct opening *o) {
 
 static errint_t load(struct opening *o, struct state *state, uint64_t **ret_bad, size_t *ret_n_bad) {
         struct sqlite_store *s = o->s;
-        struct home_load_ops ops = {.fault = on_fault, .piece = on_piece, .ctx = o, .progress = o->config->progress};
+        struct home_load_ops ops = {.fault = on_fault, .piece = on_piece, .ctx = o, .progress = o->config->progress, .share = s->share};
         struct home_loaded loaded = {0};
         struct state fresh;
         errint_t r = home_load(s->home, &s->meta, s->content, &ops, tree_hash_seed_of(state->tree), &fresh, &loaded);
@@ -434,11 +437,27 @@ static errint_t start_deferred(struct opening *o) {
         return 0;
 }
 
+/* A repair that was committed is completed. A reader opens its files where they are. */
+static errint_t find_files(struct opening *o) {
+        struct sqlite_store *s = o->s;
+        if (s->read_only) {
+                cleanup_free char *path = s->path, *log_path = s->log_path, *content_path = s->content_path;
+                s->path = repair_files_locate(s->disk, path, "");
+                s->log_path = repair_files_locate(s->disk, path, OPLOG_SUFFIX);
+                s->content_path = repair_files_locate(s->disk, path, CONTENT_SUFFIX);
+                return 0;
+        }
+        errint_t r = repair_files_finish(s->disk, s->path, true);
+        return r < 0 ? refuse(o, r, s->path, r == -EBUSY ? "is in use by another process" : strerror(-r)) : 0;
+}
+
 static errint_t open_all(struct opening *o, struct state *state) {
         struct sqlite_store *s = o->s;
         struct store_loaded *out = o->out;
         struct replayed x = {0};
-        errint_t r = open_home(o, &out->fresh);
+        errint_t r = find_files(o);
+        if (r == 0)
+                r = open_home(o, &out->fresh);
         s->ballast = ballast_new(s->disk, s->path, s->log_size);
         if (r == 0)
                 r = open_content(o, out->fresh);
@@ -456,6 +475,8 @@ static errint_t open_all(struct opening *o, struct state *state) {
         bool forgetful = s->meta.boot_id[0] == BOOT_FORGETFUL, flushed = s->meta.boot_id[0] == BOOT_FLUSHES;
         out->boot_changed = out->unclean && strcmp(s->meta.boot_id + (forgetful || flushed), s->boot_id) != 0;
         out->forgetful = s->forgetful = out->fresh || forgetful || (out->boot_changed && !flushed);
+        const bool unrepaired = repair_files_marked(s->disk, s->path); /* the files may be an older copy */
+        out->forgetful = s->forgetful = s->forgetful || unrepaired;
         out->replayed = x.operations;
         memcpy(out->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
         out->promised = s->promised;
@@ -466,7 +487,21 @@ static errint_t open_all(struct opening *o, struct state *state) {
                 save_cut(s, &x);
         s->feature_level = state_feature_level(state);
         s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
-        return s->deferred ? start_deferred(o) : start(o, state, &x);
+        if (unrepaired)
+                repair_files_discard(s->disk, s->path);
+        r = s->deferred ? start_deferred(o) : start(o, state, &x);
+        if (r == 0 && unrepaired && !s->deferred)
+                (void)repair_files_unmark(s->disk, s->path); /* else the next start is careful, too */
+        return r;
+}
+
+static void ignore_fault(void *ctx, const char *line) {
+        (void)ctx;
+        (void)line;
+}
+
+errint_t store_load_quietly(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out) {
+        return open_all(&(struct opening){.s = s, .config = config, .out = out, .told = ignore_fault}, state);
 }
 
 errint_t store_inspect(const struct store_config *config, struct state *state, void (*fault)(void *ctx, const char *line), void *ctx,

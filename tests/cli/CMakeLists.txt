@@ -31,6 +31,7 @@ coterie_cli_group(rules 900 full asan)
 coterie_cli_group(pmxcfs 900 full asan)
 coterie_cli_group(lock 900 quick asan)
 coterie_cli_group(restart 900 full asan)
+coterie_cli_group(scrub 900 full asan-nightly)
 coterie_cli_group(doctor 900 quick asan)
 coterie_cli_group(inputs 900 quick asan)
 coterie_cli_group(group 900 quick asan)
@@ -52,6 +53,10 @@ set_tests_properties(cli.history_long PROPERTIES LABELS nightly SKIP_RETURN_CODE
 add_test(NAME cli.history_damage_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history_damage)
 set_tests_properties(cli.history_damage_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=500)
+
+add_test(NAME cli.scrub_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} scrub)
+set_tests_properties(cli.scrub_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=300)
 
 add_test(NAME cli.repo_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} repo repo_disk)

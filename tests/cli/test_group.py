@@ -138,7 +138,7 @@ def every_other_command_is_refused(t):
 def commands_say_it_in_a_line(t):
     d = daemon(t)
     (d.mnt / 'file').write_text('x')
-    wanted = {'sync': [], 'set': ['file_size_max=1M'], 'stop': [], 'trace': [], 'watch': [], 'lock': ['a', '--', 'true'], 'cluster': ['init'],
+    wanted = {'sync': [], 'scrub': [], 'set': ['file_size_max=1M'], 'stop': [], 'trace': [], 'watch': [], 'lock': ['a', '--', 'true'], 'cluster': ['init'],
               'backup': ['/tmp/none'], 'dump': [], 'log': ['--append', 'x'], 'node': ['set', 'a', 'b']}
     for name, words in wanted.items():
         done = coterie(d, name, *words)

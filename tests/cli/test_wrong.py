@@ -12,7 +12,7 @@ from metrics import ROOT
 ASK = {'status': [], 'members': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
        'put': ['PATH'], 'apply': ['DIR'],
-       'restart': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],
+       'restart': [], 'scrub': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],
        'history': [], 'show': ['x', '--at', '1.1'], 'diff': ['x'], 'revert': ['x', '--to', '1.1']}
 ALONE = {'import', 'check', 'restore', 'doctor', 'bench', 'probe-sync', 'completion', 'version', 'repo'}
 # Arguments that are none, beside an option and a row of words.

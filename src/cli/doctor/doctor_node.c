@@ -80,7 +80,10 @@ void check_writable(struct doctor *d) {
 
         if (!d->status)
                 return;
-        if (cli_flag(store, "failed"))
+        if (cli_flag(store, "unrepaired"))
+                found(d, LEVEL_FAULT, "database", "keep coteried running, take a backup, fix the cause, then run `coterie scrub`", "%s",
+                      cli_text(store, "reason"));
+        else if (cli_flag(store, "failed"))
                 found(d, LEVEL_FAULT, "database", "free space or replace the disk, then restart coteried",
                       "the database has failed: %s", cli_text(store, "reason"));
         else if (!cli_flag(d->status, "writable"))

@@ -69,6 +69,21 @@ static void progress_line(struct table *t, const json_t *p) {
              cli_flag(p, "writing") ? ", writing it" : "");
 }
 
+static void scrub_lines(struct table *t, const json_t *scrub) {
+        const json_t *last = json_object_get(scrub, "last"), *repair;
+        const char *running = cli_flag(scrub, "running") ? "; one is running" : "", *failure = cli_text(last, "failure");
+
+        if (json_is_object(last))
+                line(t, "last scrub", "%s: %s%s%s%s", cli_text(last, "time"), cli_text(last, "result"), failure[0] ? ": " : "", failure, running);
+        else if (scrub) /* an older daemon has none */
+                line(t, "last scrub", "none since the start%s", running);
+        if (cli_number(last, "damaged_versions") > 0)
+                line(t, "history", "damaged old versions: %" PRIu64, cli_number(last, "damaged_versions"));
+        for (size_t i = 0; (repair = json_array_get(json_object_get(scrub, "repairs"), i)); i++)
+                line(t, "repaired", "%s: %s%s", cli_text(repair, "time"), cli_text(repair, "damage"),
+                     cli_number(repair, "lost_versions") > 0 ? "; old versions were lost" : "");
+}
+
 static void print_status(const json_t *s) {
         struct table *t = table_new(2);
         const json_t *store = json_object_get(s, "store");
@@ -95,6 +110,7 @@ static void print_status(const json_t *s) {
              cli_text(s, "commit_interval"), cli_text(s, "commit_bytes"));
         usage_lines(t, json_object_get(s, "usage"));
         written_line(t, json_object_get(s, "counters"));
+        scrub_lines(t, json_object_get(s, "scrub"));
         uint64_t conflicts =
                 cli_number(json_object_get(s, "conflicts"), "records") + cli_number(json_object_get(s, "conflicts"), "waiting");
         if (conflicts > 0)

@@ -27,6 +27,7 @@ enum handover_tag {
         SECTION_MOUNT = 9,
         SECTION_FILES = 10,
         SECTION_MACHINE = 11, /* written last: with it, the state is complete */
+        SECTION_SCRUB = 12,
         SECTION_EXTENSION = 15,
         SECTION_TAGS
 };

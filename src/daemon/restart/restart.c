@@ -4,8 +4,8 @@
  * process, and passes it the connection and all state that the kernel and clients rely on.
  *
  * The ordinary path:
- * 1. While it serves the mount, the daemon checkpoints, lets other commands finish, and asks the
- *    installed program whether it could take over (successor.h).
+ * 1. While it serves the mount, the daemon checkpoints, scrubs, lets other commands finish, and
+ *    asks the installed program whether it could take over (successor.h).
  * 2. It holds new requests that could start an operation, waits until no operation or notification
  *    is under way, and stops taking the cluster's messages (quiesce.h).
  * 3. It starts a standby, a process of the old program that shares the descriptors (standby.h). In
@@ -19,7 +19,8 @@
  *
  * What can fail:
  * - Up to step 3, a failure is undone in place and the client gets the reason: the database cannot
- *   be written, the ring is stalled, a backup runs, the program refuses, or a step times out.
+ *   be written or repaired, the ring is stalled, a backup runs, the program refuses, or a step
+ *   times out.
  * - If the daemon dies or cannot save its state before the standby is armed, the mount ends.
  * - If execve(2) or step 5 fails, the old program is executed with the same state and its old
  *   options. It resumes as a successor would, and reports the failure.
@@ -36,6 +37,7 @@
 #include "completion.h"
 #include "ctl/client.h"
 #include "daemon/daemon.h"
+#include "engine/scrub.h"
 #include "fs/handover.h"
 #include "fuse/handover.h"
 #include "handover.h"
@@ -90,11 +92,11 @@ static void heartbeat(void *daemon) {
 
 /* --- while the mount is served */
 
-static errint_t check_ready(struct daemon *d, struct fault *f) {
+static errint_t check_ready(struct daemon *d, bool scrubbed, struct fault *f) {
         struct engine_status status;
 
         engine_status(d->engine, &status);
-        if (status.store_reason[0] && !d->loaded.read_only)
+        if (status.store_reason[0] && !d->loaded.read_only && (scrubbed || !status.unrepaired))
                 return fault_set(f, 1, -EROFS, "the database cannot be written: %s",
                                  status.store_reason);
         if (status.repl.stalled)
@@ -117,6 +119,24 @@ static void checkpoint(struct daemon *d) {
         engine_checkpoint(d->engine, checkpoint_done, done);
         while (!completion_wait(done, HEARTBEAT_MS) && env_monotonic_ms(env_system()) < deadline_ms)
                 heartbeat(d);
+}
+
+/* Memory may have the only good copy, and the successor has only the disk. */
+static errint_t scrub(struct daemon *d, struct fault *f) {
+        CLEANUP(completion_releasep) struct completion *done = completion_new();
+        uint64_t deadline_ms = env_now_ms() + d->restart.timeout_ms;
+        char reason[sizeof(f->text)];
+
+        scrubber_request(d->admin.scrubber, completion_signal, done);
+        while (!completion_wait(done, HEARTBEAT_MS)) {
+                if (env_now_ms() >= deadline_ms)
+                        return fault_set(f, 1, -ETIMEDOUT,
+                                         "the database was not verified in time; raise --within");
+                heartbeat(d);
+        }
+        if (scrubber_succeeded(d->admin.scrubber, reason, sizeof(reason)))
+                return 0;
+        return fault_set(f, 1, -EIO, "%s", reason);
 }
 
 static errint_t cannot_save(errint_t error, struct fault *f) {
@@ -191,10 +211,12 @@ static errint_t start_standby(struct restart *r, struct fault *f) {
 }
 
 static errint_t prepare(struct restart *r, struct fault *f) {
-        errint_t error = check_ready(r->daemon, f);
+        errint_t error = check_ready(r->daemon, false, f);
 
-        if (error == 0 && !r->daemon->loaded.read_only)
+        if (error == 0 && !r->daemon->loaded.read_only) {
                 checkpoint(r->daemon);
+                error = scrub(r->daemon, f);
+        }
         if (error == 0)
                 error = quiesce_commands(&r->quiesce, f);
         if (error == 0)
@@ -202,7 +224,7 @@ static errint_t prepare(struct restart *r, struct fault *f) {
         if (error == 0)
                 error = quiesce_mount(&r->quiesce, f);
         if (error == 0)
-                error = check_ready(r->daemon, f);
+                error = check_ready(r->daemon, true, f);
         if (error == 0 && atomic_load(&r->daemon->stop))
                 error = fault_set(f, 1, -ESHUTDOWN, "the daemon is stopping");
         return error < 0 ? error : start_standby(r, f);
@@ -220,6 +242,8 @@ static void shut_down(struct restart *r) {
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_detach(r->quiesce.edge);
         fs_wake_pollers(d->fs);
+        scrubber_stop(d->admin.scrubber);
+        engine_skip_last_scrub(d->engine);
         errint_t error = engine_stop(d->engine);
         if (error < 0 && !d->loaded.read_only)
                 log_error("the database could not be closed properly: %s; the next start replays "
@@ -246,6 +270,8 @@ static errint_t save(struct restart *r) {
         handover_put(w, SECTION_MOUNT);
         fs_save(d->fs, &w->body);
         handover_put(w, SECTION_FILES);
+        scrubber_save(d->admin.scrubber, &w->body);
+        handover_put(w, SECTION_SCRUB);
         extension_save(&d->extension, w);
         machine_record_encode(&machine, &w->body);
         handover_put(w, SECTION_MACHINE);

@@ -141,6 +141,7 @@ static errint_t load_clients(struct daemon *d, struct resume *r, struct fault *f
         feed_server_pause(d->admin.feed);
         feed_server_load(d->admin.feed, &sections[SECTION_WATCHERS], &r->state.fds);
         nodekeys_load(d->admin.nodekeys, &sections[SECTION_NODE_KEYS]);
+        scrubber_load(d->admin.scrubber, &sections[SECTION_SCRUB]); /* it may be missing */
         for (size_t i = 0; i < ARRAY_LEN(tags) && error == 0; i++)
                 error = handover_check(&r->state, tags[i], f);
         return error;

@@ -172,11 +172,13 @@ static errint_t direct_file(struct content *c, struct disk_file **ret) {
         HOLD(&c->growing);
         if (!c->direct && !c->direct_refused) {
                 struct disk_file *f = NULL;
-                cleanup_free uint8_t *probe = aligned(CONTENT_UNIT);
+                cleanup_free uint8_t *probe = memset(aligned(CONTENT_UNIT), 0, CONTENT_UNIT);
                 size_t got;
                 errint_t r = disk_open(c->disk, c->path, DISK_DIRECT | DISK_UNTIMED, &f);
                 if (r == 0) /* some refuse only the transfer */
                         r = disk_pread(f, probe, c->sector, 0, &got);
+                if (r == 0 && header_check(c->file, probe + sizeof magic + 4) == -EXDEV) /* another database has the name now */
+                        r = -ESTALE;
                 if (r < 0)
                         disk_close(f);
                 if (r < 0 && r != -EINVAL)

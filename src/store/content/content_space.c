@@ -74,7 +74,9 @@ static errint_t grow(struct content *c, uint64_t need) {
         uint64_t total = c->map.total;
         (void)pthread_mutex_unlock(&c->lock);
         errint_t r = c->disk->ops->info(c->disk, c->path, &info);
-        if (r < 0)
+        if (r == -ENOENT || r == -ENOTDIR) /* the directory is gone, which the next barrier has repaired; the file can still grow */
+                info.fs_free = need * CONTENT_UNIT + GROW_MAX;
+        else if (r < 0)
                 return r;
         (void)pthread_mutex_lock(&c->lock);
         c->fs_used_up_at = total - c->holes.free + info.fs_free / CONTENT_UNIT;

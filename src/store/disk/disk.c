@@ -255,6 +255,10 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
         bool untimed = (flags & DISK_UNTIMED) && make_untimed(path, how, &fd);
         if (flags & DISK_NO_READAHEAD)
                 (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* only a hint */
+        if (flags & DISK_UNCACHED) {
+                (void)fcntl(fd, F_SETFL, how | O_NOATIME);          /* refused for another user's file */
+                (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* fails only for bad arguments */
+        }
         struct system_file *sf = NEW(struct system_file);
         sf->drop_cache = flags & DISK_DROP_CACHE;
         sf->untimed = untimed;

@@ -114,6 +114,10 @@ void history_span_add(struct history_span *span, const struct batch *b);
 void history_span_begin_at(struct history_span *span, struct history_mark begin);
 gint pending_by_path(gconstpointer a, gconstpointer b); /* for g_ptr_array_sort */
 
+/* history_rewrite.c. Creates the tables in a transaction of `home`, with what the scan has saved.
+ */
+errint_t history_put_scan(struct history *h, const struct history_scan *scan, struct home *home);
+
 /* history_prune.c: one transaction on the tables. */
 struct pruning {
         struct home *home;

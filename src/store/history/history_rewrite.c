@@ -109,20 +109,28 @@ static errint_t put_all(struct pruning *p, const struct history_scan *scan) {
         return w.error < 0 ? w.error : history_rows_flush(&p->rows, p->freed);
 }
 
-errint_t history_rewrite(struct history *h) {
+errint_t history_put_scan(struct history *h, const struct history_scan *scan, struct home *home) {
         CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
 
-        h->shedding = true;
-        p->meta = h->salvage->meta;
+        p->home = p->rows.home = home;
+        p->meta = scan->meta;
         p->meta.count = p->meta.bytes = 0;
-        errint_t r = history_drop_tables(h);
+        errint_t r = history_db_create(home);
         if (r == 0)
-                r = history_db_create(p->home);
-        if (r == 0)
-                r = put_all(p, h->salvage);
-        free_unused_extents(h->salvage, p->freed);
+                r = put_all(p, scan);
+        free_unused_extents(scan, p->freed);
         h->stored_after = p->meta.count;
         return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
+}
+
+errint_t history_rewrite(struct history *h) {
+        errint_t r = history_drop_tables(h);
+
+        h->shedding = true;
+        if (r == 0)
+                r = history_put_scan(h, h->salvage, h->config.home);
+        h->abandons = h->pages_damaged; /* a new pruning has cleared it */
+        return r;
 }
 
 /* --- when */

@@ -57,11 +57,16 @@ const char *home_damage(const struct home *h); /* NULL: none known so far */
 
 /* --- loading: tree, settings and sessions into *state (tree and sessions are new; position and history are meta's). Damage is no
  * error: each fault is told once, and the state is what could be saved, which a writer must not go on from. */
+struct content_sharing { /* may exchange a content that was read for an equal one, to save memory */
+        void (*fn)(void *ctx, uint64_t ino, struct blob **content);
+        void *ctx;
+};
 struct home_load_ops {
         void (*fault)(void *ctx, const char *line);
         void (*piece)(void *ctx, uint64_t ino, const struct piece *p); /* each one with extents, and each edit; may be NULL */
         void *ctx;
         const struct store_progress *progress; /* may be NULL */
+        struct content_sharing share;          /* fn may be NULL */
 };
 struct home_loaded {
         uint64_t faults, inodes, entries, content_bytes;

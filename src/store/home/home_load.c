@@ -115,6 +115,8 @@ static errint_t load_inode(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
                 r = take_content(l, p, &s, check, &content);
         if (r < 0)
                 return r;
+        if (content && l->ops->share.fn)
+                l->ops->share.fn(l->ops->share.ctx, s.attr.ino, &content);
         s.content = content;
         store_show(l->ops->progress, STORE_CHECK_INODES, s.attr.ino, l->meta->next_ino); /* they come in this order */
         r = tree_restore_inode(l->tree, &s, xattrs, xattrs_len);

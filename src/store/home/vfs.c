@@ -29,6 +29,7 @@ struct vfs {
         bool keep; /* the next close of the database keeps the locked file for the next open */
         struct disk_file *kept;
         errint_t error;
+        _Atomic uint64_t database_size;
         vfs_read_fn watch;
         void *watch_ctx;
         struct layer *layers;
@@ -223,6 +224,8 @@ static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 of
         } else if (r == 0) {
                 r = disk_pwrite(f->file, p, (size_t)n, (uint64_t)offset);
                 count_bytes(f, (uint64_t)offset, (uint64_t)n);
+                if (r == 0 && f->database && (uint64_t)(offset + n) > f->vfs->database_size)
+                        f->vfs->database_size = (uint64_t)(offset + n);
         }
         return r < 0 ? fail(f->vfs, r, SQLITE_IOERR_WRITE) : SQLITE_OK;
 }
@@ -232,6 +235,8 @@ static int file_truncate(sqlite3_file *base, sqlite3_int64 size) {
         errint_t r = freeze_file(f);
         if (r == 0)
                 r = f->layer ? layer_truncate(f, (uint64_t)size) : f->file->ops->truncate(f->file, (uint64_t)size);
+        if (f->database && (uint64_t)size < f->vfs->database_size)
+                f->vfs->database_size = (uint64_t)size;
         return r < 0 ? fail(f->vfs, r, SQLITE_IOERR_TRUNCATE) : SQLITE_OK;
 }
 
@@ -260,6 +265,8 @@ static int file_size(sqlite3_file *base, sqlite3_int64 *ret) {
         errint_t r = f->layer ? 0 : f->file->ops->size(f->file, &size);
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_FSTAT);
+        if (f->database && !f->layer)
+                f->vfs->database_size = size;
         *ret = (sqlite3_int64)size;
         return SQLITE_OK;
 }
@@ -486,6 +493,10 @@ void vfs_keep(struct vfs *v) {
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx) {
         v->watch = fn;
         v->watch_ctx = ctx;
+}
+
+uint64_t vfs_database_size(const struct vfs *v) {
+        return v->database_size;
 }
 
 errint_t vfs_take_error(struct vfs *v) {

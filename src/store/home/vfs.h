@@ -24,5 +24,7 @@ void vfs_keep(struct vfs *v); /* the database is closed and opened again: its lo
 /* Told of every read, with its bytes; NULL: of none. */
 typedef void (*vfs_read_fn)(void *ctx, uint64_t bytes);
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx);
+/* The size of the database file as SQLite has last seen or made it. Any thread. */
+uint64_t vfs_database_size(const struct vfs *v);
 /* The first error that the disk answered since the last call; 0 for none. SQLite's own codes say less. */
 errint_t vfs_take_error(struct vfs *v);

@@ -30,6 +30,7 @@ struct command_targets {
         struct history_server *history;
         struct lease_server *leases;
         struct images *images;
+        struct scrubber *scrubber;
         void (*stop)(void *ctx); /* requests a shutdown; must not block */
         /* Requests a restart; must not block. Takes the client's connection, and answers there. */
         void (*restart)(void *ctx, int client, uint64_t timeout_ms);

@@ -6,6 +6,7 @@
 
 #include "admin/cluster.h"
 #include "admin/conflict_alarm.h"
+#include "admin/scrubber.h"
 #include "admin/settings.h"
 #include "engine/conflicts.h"
 #include "inotify/herald.h"
@@ -19,6 +20,7 @@ struct report_sources {
         const struct metrics *metrics;
         struct conflicts *conflicts;
         struct conflict_alarm *alarm;
+        struct scrubber *scrubber;
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;

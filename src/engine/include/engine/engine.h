@@ -145,7 +145,8 @@ struct engine_status {
         uint64_t unsent;    /* messages that the transport did not take yet */
         bool stalled;       /* waits for the store */
         bool store_failed;
-        char store_reason[160]; /* why it failed, or that it waits for disk space; else "" */
+        bool unrepaired;   /* with store_failed: until a repair succeeds (engine/scrub.h) */
+        char store_reason[480]; /* why it failed, or that it waits for disk space; else "" */
 };
 /* How far a member's clock is behind this node's, as its operations tell; false: none came yet, or standalone. Any thread. */
 bool engine_clock_behind(const struct engine *e, uint32_t node, int64_t *ret_ms);

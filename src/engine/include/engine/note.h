@@ -9,3 +9,7 @@
 void note_read(const char *db, uint8_t ret[REPL_NOTE_SIZE]);
 /* Overwrites the file in place, which needs no free space on most filesystems. Logs a failure. */
 void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush);
+/* Whether the file on the device holds exactly these bytes. */
+bool note_matches(const char *db, const uint8_t data[REPL_NOTE_SIZE]);
+/* Puts a new file in its place, durably. */
+errint_t note_replace(const char *db, const uint8_t data[REPL_NOTE_SIZE]);

@@ -24,7 +24,8 @@ enum {
         /* Hints for a file that is rewritten page by page. Readahead and large writes leave large folios in the page cache, and ext4
          * walks all buffers of a folio at each write to it. */
         DISK_NO_READAHEAD = 128,
-        DISK_DROP_CACHE = 256 /* at close */
+        DISK_DROP_CACHE = 256, /* at close */
+        DISK_UNCACHED = 512 /* for verifying: opening drops the clean pages of the cache, and reads leave the access time alone */
 };
 struct disk_info {
         uint64_t fs_free, fs_size; /* bytes; free: that this process may still use, with its privileges */

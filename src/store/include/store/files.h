@@ -3,12 +3,17 @@
 
 #include "base/io.h"
 
-#define OPLOG_SUFFIX     "-oplog"
-#define CONTENT_SUFFIX   "-content"
-#define JOURNAL_SUFFIX   "-journal"
-#define BALLAST_SUFFIX   "-ballast"
-#define CUT_SUFFIX       "-cut" /* followed by the suffix of the file that was truncated */
-#define NOTE_SUFFIX      "-note"
+#define OPLOG_SUFFIX   "-oplog"
+#define CONTENT_SUFFIX "-content"
+#define JOURNAL_SUFFIX "-journal"
+#define BALLAST_SUFFIX "-ballast"
+#define CUT_SUFFIX     "-cut" /* followed by the suffix of the file that was truncated */
+#define NOTE_SUFFIX    "-note"
+#define DAMAGED_SUFFIX "-damaged"
+#define REPAIR_SUFFIX  "-repair" /* alone, or followed by the suffix of the file that it replaces  \
+                                  */
+#define REPAIRED_SUFFIX  "-repaired"
+#define REPAIRS_SUFFIX   "-repairs"
 #define CONFLICTS_SUFFIX "-conflicts" /* a directory */
 
 struct store_file {
@@ -17,7 +22,7 @@ struct store_file {
 };
 
 /* The first is PATH itself, with an empty suffix. */
-#define STORE_FILES 11u
+#define STORE_FILES 18u
 extern const struct store_file store_files[STORE_FILES];
 
 /* Renames the files that exist, and PATH last, so that a database at `to` is always complete.

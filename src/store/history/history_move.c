@@ -1,0 +1,80 @@
+/* history_move.c: see history_move.h. */
+#include "history_move.h"
+
+#include "content/content_move.h"
+#include "history_private.h"
+
+/* Those of an older copy of the database lack the versions since. */
+static bool is_current(struct history *h, const struct history_scan *scan) {
+        HOLD(&h->lock);
+        const struct batch *oldest = h->batches->pdata[0];
+
+        return scan && scan->has_meta && scan->meta.serial + 1 >= oldest->serial;
+}
+
+static uint64_t count_lost(const struct history_scan *scan) {
+        uint64_t lost = 0;
+
+        for (guint i = 0; scan->faults > 0 && i < scan->versions->len; i++) {
+                const struct scanned_version *v = &g_array_index(scan->versions, typeof(*v), i);
+                lost += !v->path || v->lost || v->content_lost ||
+                        (v->in_extents && !g_hash_table_contains(scan->places, &v->id));
+        }
+        return lost;
+}
+
+static void add_pending_extents(struct history *h, GArray *extents) {
+        HOLD(&h->lock);
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                for (guint k = 0; k < b->versions->len; k++) {
+                        const struct pending *v = b->versions->pdata[k];
+                        if (v->content)
+                                g_array_append_vals(extents, v->content->place.extents,
+                                                    (guint)v->content->place.n_extents);
+                }
+        }
+}
+
+errint_t history_copy(struct history *h, struct position pos, struct home *home,
+                      struct content *content, struct history_copy *ret) {
+        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        CLEANUP(history_scan_freep) struct history_scan *scanned = NULL;
+
+        if (!h)
+                return 0;
+        errint_t r =
+                h->salvage || h->unowned
+                        ? 0
+                        : history_scan(h->config.home, &(struct history_scan_ops){0}, &scanned);
+        if (r == -ENOMEM)
+                return r;
+        const struct history_scan *scan = h->salvage ? h->salvage : scanned;
+        *ret = (struct history_copy){.tables = is_current(h, scan), .pos = pos};
+        ret->lost = ret->tables ? count_lost(scan) : h->unowned ? 0 : atomic_load(&h->stored);
+        r = ret->tables ? history_put_scan(h, scan, home) : 0;
+        if (r == 0 && ret->tables)
+                r = history_db_extents(home, extents);
+        if (r < 0)
+                return r;
+        add_pending_extents(h, extents);
+        return content_copy(h->config.content, content, (void *)extents->data, extents->len);
+}
+
+void history_moved(struct history *h, const struct history_copy *copied) {
+        if (!h)
+                return;
+        h->unowned = h->drops_all = h->pages_damaged = h->abandoned = false;
+        g_clear_pointer(&h->salvage, history_scan_free);
+        atomic_store(&h->stored, copied->tables ? h->stored_after : 0);
+        if (copied->tables)
+                return;
+        HOLD(&h->lock);
+        struct batch *oldest = h->batches->pdata[0];
+        if (oldest->reset)
+                return;
+        oldest->reset = true; /* the pending versions are all there is */
+        oldest->begin = (struct history_mark){copied->pos, history_now()};
+        if (oldest->versions->len > 0)
+                oldest->begin.time = ((struct pending *)oldest->versions->pdata[0])->at.time;
+}

@@ -1,0 +1,17 @@
+/* history_move.h (private to store): carries the history over to the new files of a repair. The
+ * caller holds home_lock throughout, and nothing is recorded meanwhile. `h` may be NULL. */
+#pragma once
+
+#include "history_store.h"
+
+struct history_copy {
+        bool tables; /* they were copied */
+        struct position pos;
+        uint64_t lost; /* versions that were not */
+};
+/* In a transaction of `home`: stores what a scan can save of the tables, and copies the extents of
+ * stored and pending versions. `pos` is that of the old database. The history does not change. */
+errint_t history_copy(struct history *h, struct position pos, struct home *home,
+                      struct content *content, struct history_copy *ret);
+/* The history's home and content have the new files now. */
+void history_moved(struct history *h, const struct history_copy *copied);

@@ -1,0 +1,45 @@
+/* scrub.h: a running store verifies its own files, and writes them again from memory. Only for a
+ * store from store_open_sqlite that is not read-only. scrub/repair.c has an overview. */
+#pragma once
+
+#include "store/store.h"
+
+#define STORE_DAMAGE_MAX 512u
+
+/* The state that the store keeps. `hold` is not nested, and `release` follows it soon. */
+struct store_memory_access {
+        const struct state *(*hold)(void *ctx);
+        void (*release)(void *ctx);
+        void *ctx;
+};
+/* Call once, before other threads use the store and before the functions below. From then on a
+ * store that could not go on is damaged instead of failed. With `watch`, which needs
+ * disk_system(), every barrier and checkpoint also checks that it wrote to the files that the
+ * next start would open, and fails with -ESTALE if not. */
+void store_enable_repair(struct store *s, const struct store_memory_access *memory, bool watch);
+
+struct scrub_request {
+        /* Called after each read; it may sleep. False cancels. May be NULL. */
+        bool (*pace)(void *ctx, uint64_t bytes);
+        void *ctx;
+        bool exclusive; /* checkpoints wait, instead of making it fail with -EAGAIN */
+};
+struct scrub_findings {
+        uint64_t bytes;                /* read */
+        uint64_t damaged_versions;     /* of the history; no repair can restore them */
+        char damage[STORE_DAMAGE_MAX]; /* the first that a repair would mend; empty: none */
+};
+/* Reads the files from the device as the next start would, and writes nothing to them. Any thread
+ * that does not hold the state. Damage is no error; the store remembers it. -EAGAIN: a checkpoint
+ * came between. -ECANCELED. -ENOMEM and the like: nothing is known. */
+errint_t store_verify(struct store *s, const struct scrub_request *request,
+                      struct scrub_findings *ret);
+
+/* True: it needs store_repair, and barriers and checkpoints fail until then. Any thread. */
+bool store_is_damaged(struct store *s, char ret_damage[STORE_DAMAGE_MAX]);
+
+/* Writes new files and puts them in the place of the old ones. Call it instead of a rescue
+ * checkpoint, while the state does not change; success ends any trouble. After an error the store
+ * stays damaged, and the call may be repeated. -EBUSY: another process uses a database at the
+ * path. *ret_lost is raised by the number of old versions that could not be carried over. */
+errint_t store_repair(struct store *s, uint64_t *ret_lost);

@@ -1,0 +1,113 @@
+/* file_watch.c: see file_watch.h. */
+#include "file_watch.h"
+
+#include "base/log.h"
+#include "hold.h"
+#include "store/files.h"
+
+#include <glib.h>
+#include <sys/inotify.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+struct identity {
+        bool exists;
+        dev_t device;
+        uint64_t inode;
+};
+
+struct file_watch {
+        char *paths[WATCH_FILES];
+        int inotify; /* -1: none was to be had */
+
+        pthread_mutex_t lock; /* guards what follows */
+        struct identity files[WATCH_FILES];
+        int watches[WATCH_FILES];
+};
+
+static errint_t identify(const char *path, struct identity *ret, uint64_t *ret_size) {
+        struct statx st;
+
+        if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_SIZE, &st) < 0)
+                return -errno;
+        *ret = (struct identity){true, makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino};
+        *ret_size = st.stx_size;
+        return 0;
+}
+
+struct file_watch *file_watch_new(const char *database_path) {
+        static const char *const suffixes[] = {"", OPLOG_SUFFIX, CONTENT_SUFFIX, JOURNAL_SUFFIX};
+        struct file_watch *w = NEW(struct file_watch);
+
+        for (size_t i = 0; i < WATCH_FILES; i++) {
+                w->paths[i] = g_strconcat(database_path, suffixes[i], NULL);
+                w->watches[i] = -1;
+        }
+        w->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+        (void)pthread_mutex_init(&w->lock, NULL); /* default attributes: cannot fail */
+        file_watch_reset(w);
+        return w;
+}
+
+void file_watch_free(struct file_watch *w) {
+        if (!w)
+                return;
+        for (size_t i = 0; i < WATCH_FILES; i++)
+                g_free(w->paths[i]);
+        cleanup_fdp_(&w->inotify);
+        (void)pthread_mutex_destroy(&w->lock); /* nobody holds it */
+        free(w);
+}
+
+void file_watch_reset(struct file_watch *w) {
+        bool watched = true;
+
+        for (size_t i = 0; i < WATCH_FILES; i++) {
+                struct identity found = {0};
+                uint64_t size = 0;
+                (void)identify(w->paths[i], &found, &size); /* else it does not exist */
+                int watch = -1;
+                if (w->watches[i] >= 0)
+                        (void)inotify_rm_watch(w->inotify, w->watches[i]); /* it may be gone */
+                if (i != WATCH_JOURNAL) { /* which the store opens and closes now and then */
+                        watch = inotify_add_watch(w->inotify, w->paths[i], IN_CLOSE_WRITE);
+                        watched = watched && watch >= 0;
+                }
+                HOLD(&w->lock);
+                w->files[i] = found;
+                w->watches[i] = watch;
+        }
+        if (!watched)
+                log_warning("store: cannot watch %s with inotify, so only a scrub finds a file "
+                            "that was overwritten in place; raise the fs.inotify limits",
+                            w->paths[WATCH_DATABASE]);
+        (void)file_watch_take_closed(w); /* of the files before */
+}
+
+const char *file_watch_path(const struct file_watch *w, enum watched_file file) {
+        return w->paths[file];
+}
+
+errint_t file_watch_check(struct file_watch *w, enum watched_file file, uint64_t *ret_size) {
+        struct identity found = {0};
+        errint_t r = identify(w->paths[file], &found, ret_size);
+
+        HOLD(&w->lock);
+        const struct identity *ours = &w->files[file];
+        if (!ours->exists) {
+                *ret_size = UINT64_MAX;
+                return 0;
+        }
+        if (r < 0)
+                return r;
+        return found.device == ours->device && found.inode == ours->inode ? 0 : -ESTALE;
+}
+
+bool file_watch_take_closed(struct file_watch *w) {
+        char events[16 * sizeof(struct inotify_event)];
+        bool closed = false;
+
+        while (w->inotify >= 0 && read(w->inotify, events, sizeof(events)) > 0)
+                closed = true;
+        return closed;
+}

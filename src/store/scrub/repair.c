@@ -1,0 +1,242 @@
+/* repair.c: writes a damaged store again from memory.
+ *
+ * There is one repair for every kind of damage, and it trusts none of the old files:
+ * 1. It leaves a mark, so that a start after a crash does not vouch for the old files.
+ * 2. It creates a second store beside them, with a new database id, and copies the history there.
+ *    Old versions keep their offsets in the content file, so their rows need no change.
+ * 3. It writes the whole state to that store, as a takeover does.
+ * 4. The running store takes over the new files. A checkpoint adds the pending old versions.
+ * 5. It renames the new files to the names of the old ones (repair_files.h), and removes the mark.
+ *
+ * What can fail:
+ * - Up to step 3, the new files are removed, and the store keeps the old ones open.
+ * - After that, the store keeps the new ones open, and the next attempt copies the history from
+ *   them. In both cases it stays damaged.
+ * - A crash leaves either the old files with the mark, or a repair that the next start completes.
+ * - Rows of the history that cannot be read are left out. */
+#include "content/content_move.h"
+#include "file_watch.h"
+#include "history/history_move.h"
+#include "hold.h"
+#include "home/home_move.h"
+#include "oplog/oplog_move.h"
+#include "repair_files.h"
+#include "store/files.h"
+#include "store_private.h"
+#include "swap.h"
+
+#include "base/env.h"
+#include "base/failpoint.h"
+
+#include <signal.h>
+#include <string.h>
+
+/* Tests end or fail a repair between its steps. */
+static errint_t next_step(errint_t r) {
+        if (failpoint("store.repair.kill") < 0)
+                (void)raise(SIGKILL);
+        return r < 0 ? r : failpoint("store.repair.step");
+}
+
+/* After the directory was renamed, another daemon may have been started at the path. */
+static errint_t check_path_is_free(struct sqlite_store *s) {
+        CLEANUP(disk_closep) struct disk_file *f = NULL;
+        uint64_t size = 0;
+
+        if (!s->scrub->watch || file_watch_check(s->scrub->watch, WATCH_DATABASE, &size) != -ESTALE)
+                return 0;
+        if (s->scrub->committed || disk_open(s->disk, s->path, DISK_READ_ONLY, &f) < 0)
+                return 0;
+        return f->ops->lock(f) == -EBUSY ? -EBUSY : 0;
+}
+
+/* So that an attempt which cannot succeed does not fill the disk. */
+static errint_t check_room(struct sqlite_store *s) {
+        const uint64_t needed = s->log_size + content_live_bytes(s->content);
+        struct disk_info info = {0};
+        errint_t r = s->disk->ops->info(s->disk, s->path, &info);
+
+        if (r == 0 && info.fs_free < needed && store_make_room(s))
+                r = s->disk->ops->info(s->disk, s->path, &info);
+        return r == 0 && info.fs_free < needed ? -ENOSPC : r;
+}
+
+static errint_t prepare(struct sqlite_store *s) {
+        errint_t r = check_path_is_free(s);
+
+        if (r == 0)
+                r = repair_files_mark(s->disk, s->path);
+        if (r == 0)
+                r = repair_files_finish(s->disk, s->path, false);
+        if (r < 0)
+                return r;
+        repair_files_discard(s->disk, s->path);
+        store_check_ballast(s);
+        return check_room(s);
+}
+
+/* It borrows the ballast. */
+static void staged_free(struct sqlite_store *staged) {
+        if (staged)
+                staged->ballast = NULL;
+        sqlite_store_free(staged);
+}
+DEFINE_FREEP(staged_free, struct sqlite_store)
+
+static errint_t create_staged(struct sqlite_store *s, struct sqlite_store **ret) {
+        g_autofree char *path = g_strconcat(s->path, REPAIR_SUFFIX, NULL);
+        const struct store_config config = {.path = path,
+                                            .level = s->level,
+                                            .direct = s->direct,
+                                            .log_size = s->log_size,
+                                            .disk = s->disk,
+                                            .metrics = s->metrics};
+        CLEANUP(staged_freep) struct sqlite_store *n = sqlite_store_new(&config);
+        char reason[STORE_REASON];
+        bool fresh = false;
+
+        n->ballast = s->ballast;
+        n->record_max = s->record_max;
+        n->meta.log_size = s->log_size;
+        env_random_bytes(n->meta.database_id, sizeof(n->meta.database_id));
+        errint_t r = home_open(&config, &n->home, &n->meta, &fresh, reason, sizeof(reason));
+        if (r == 0 && !fresh)
+                r = -EEXIST;
+        if (r == 0)
+                r = content_open(n->disk, n->content_path, n->meta.database_id, true, false,
+                                 n->metrics, &n->content);
+        if (r == 0)
+                r = oplog_create_like(s->log, n->log_path, n->meta.database_id, &n->log);
+        if (r < 0)
+                return r;
+        memcpy(n->meta.cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
+        *ret = steal_pointer(&n);
+        return 0;
+}
+
+static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n,
+                             struct history_copy *ret) {
+        const struct home_meta meta = s->meta;
+
+        (void)store_fresh_home(s); /* else little of it can be read */
+        s->meta = meta;            /* what the file says may be of another copy */
+        home_allow_spill(n->home);
+        errint_t r = home_begin(n->home);
+        if (r == 0)
+                r = history_copy(s->history, meta.pos, n->home, n->content, ret);
+        if (r < 0) {
+                home_rollback(n->home);
+                return r;
+        }
+        n->content_new = true;
+        return home_commit(n->home, &n->meta);
+}
+
+static errint_t write_state(struct sqlite_store *s, struct sqlite_store *n) {
+        const struct store_memory_access *memory = &s->scrub->memory;
+
+        (void)pthread_mutex_lock(&s->lock);
+        n->tick = s->tick;
+        n->promised = s->promised;
+        const uint64_t adopted = s->adopted;
+        (void)pthread_mutex_unlock(&s->lock);
+        return store_replace(&n->base, memory->hold(memory->ctx), adopted, memory->release,
+                             memory->ctx);
+}
+
+/* `n` is left with the old files. Other threads know the home and the content by their addresses,
+ * so those stay. */
+static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
+        home_swap(s->home, n->home);
+        content_swap(s->content, n->content);
+        s->meta = n->meta;
+        s->home_doubtful = n->home_doubtful;
+        s->rescue_bytes = 0;
+        reuse_done(&s->reuse);
+        (void)pthread_rwlock_wrlock(&s->log_use);
+        (void)pthread_mutex_lock(&s->lock);
+        SWAP(s->log, n->log);
+        SWAP(s->files, n->files);
+        dirty_done(&s->dirty);
+        content_release(s->content, s->compaction.reserved);
+        s->compaction = (struct compaction){0};
+        s->half = n->half;
+        s->tick = MAX_OF(s->tick, n->tick);
+        s->content_lost = 0;
+        s->replacing = false;
+        (void)pthread_mutex_unlock(&s->lock);
+        (void)pthread_rwlock_unlock(&s->log_use);
+}
+
+/* Steps 2 and 3, and the first half of 4. The lock keeps a full disk from pruning the history. */
+static errint_t move_to_new_files(struct sqlite_store *s, uint64_t *ret_lost) {
+        CLEANUP(staged_freep) struct sqlite_store *n = NULL;
+        struct history_copy copied = {0};
+
+        HOLD(&s->home_lock);
+        errint_t r = next_step(create_staged(s, &n));
+        if (r == 0)
+                r = next_step(copy_history(s, n, &copied));
+        if (r == 0)
+                r = next_step(write_state(s, n));
+        if (r < 0) {
+                repair_files_discard(s->disk, s->path);
+                return r;
+        }
+        take_files(s, n);
+        history_moved(s->history, &copied);
+        *ret_lost += copied.lost;
+        return 0;
+}
+
+static errint_t checkpoint(struct sqlite_store *s) {
+        const struct store_memory_access *memory = &s->scrub->memory;
+        errint_t r = store_prepare(&s->base, memory->hold(memory->ctx), CHECKPOINT_RESCUE);
+
+        memory->release(memory->ctx);
+        return r < 0 ? r : store_checkpoint_run(&s->base);
+}
+
+static errint_t switch_names(struct sqlite_store *s) {
+        HOLD(&s->home_lock);
+        errint_t r = repair_files_commit(s->disk, s->path);
+
+        s->scrub->committed = s->scrub->committed || r == 0;
+        r = next_step(r);
+        if (r == 0)
+                r = repair_files_finish(s->disk, s->path, false);
+        if (r < 0)
+                return r;
+        oplog_renamed(s->log, s->log_path);
+        content_renamed(s->content, s->content_path);
+        home_renamed(s->home, s->path);
+        s->home_doubtful = true; /* SQLite knows the journal by its old name */
+        r = next_step(store_fresh_home(s));
+        if (s->scrub->watch)
+                file_watch_reset(s->scrub->watch);
+        s->scrub->committed = false;
+        return r < 0 ? r : repair_files_unmark(s->disk, s->path);
+}
+
+errint_t store_repair(struct store *base, uint64_t *ret_lost) {
+        struct sqlite_store *s = STORE_OF(base);
+
+        PRE(store_is_damaged(base, NULL));
+        s->scrub->repairing = true;
+        (void)pthread_mutex_lock(&s->lock);
+        s->stopped = false; /* a clean stop has found the damage */
+        (void)pthread_mutex_unlock(&s->lock);
+        errint_t r = next_step(prepare(s));
+        if (r == 0)
+                r = move_to_new_files(s, ret_lost);
+        if (r == 0)
+                r = next_step(checkpoint(s));
+        if (r == 0)
+                r = switch_names(s);
+        s->scrub->repairing = false;
+        HOLD(&s->lock);
+        s->trouble = r;
+        if (r == 0)
+                s->scrub->damage[0] = '\0';
+        return r;
+}

@@ -1,0 +1,27 @@
+/* scrub_private.h (private to store): what verifying and repairing share, and what the rest of the
+ * store calls of them. */
+#pragma once
+
+#include "store/scrub.h"
+
+struct sqlite_store;
+
+struct scrub_state {
+        struct store_memory_access memory;
+        struct file_watch *watch; /* NULL: none */
+        bool repairing; /* of the thread that flushes: the files are not at their names yet */
+        bool committed; /* likewise: the new database may be at its name, and the watch is old */
+        char damage[STORE_DAMAGE_MAX]; /* protected by the store's lock */
+};
+void scrub_state_free(struct scrub_state *x);
+
+/* Remembers the first damage; the store is in trouble from then on. Takes the store's lock. */
+void store_set_damaged(struct sqlite_store *s, const char *format, ...)
+        __attribute__((format(printf, 2, 3)));
+/* -ESTALE: the store is damaged. Cheap unless another process has touched a file. Call it without
+ * locks, on the thread that flushes. */
+errint_t store_check_files(struct sqlite_store *s);
+/* The store has closed a file itself, which is no reason to verify it. */
+void store_ignore_close(struct sqlite_store *s);
+/* Has the ballast made again if it was removed or truncated. */
+void store_check_ballast(struct sqlite_store *s);

@@ -1,0 +1,285 @@
+/* verify.c: finds out whether the next start would get back what the running store has written.
+ *
+ * The files are loaded and replayed by the code of a start, into a second state. That shares the
+ * contents of the first, so it costs only the memory of the metadata. Operations are appended
+ * meanwhile, which does no harm: replay has to reach those that were written at the beginning. A
+ * write to the database voids the result, as it frees log and extents for reuse. */
+#include "content/content_move.h"
+#include "file_watch.h"
+#include "history/history_scan.h"
+#include "hold.h"
+#include "home/home_move.h"
+#include "oplog/oplog_move.h"
+#include "scrub_disk.h"
+#include "store/files.h"
+#include "store_private.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+void store_enable_repair(struct store *base, const struct store_memory_access *memory, bool watch) {
+        struct sqlite_store *s = STORE_OF(base);
+
+        PRE(!s->scrub && !s->read_only);
+        s->scrub = NEW(struct scrub_state);
+        s->scrub->memory = *memory;
+        s->scrub->watch = watch ? file_watch_new(s->path) : NULL;
+}
+
+void scrub_state_free(struct scrub_state *x) {
+        if (x)
+                file_watch_free(x->watch);
+        free(x);
+}
+
+void store_set_damaged(struct sqlite_store *s, const char *format, ...) {
+        va_list args;
+
+        HOLD(&s->lock);
+        va_start(args, format);
+        if (!s->scrub->damage[0])
+                (void)vsnprintf(s->scrub->damage, STORE_DAMAGE_MAX, format, args); /* may be cut */
+        va_end(args);
+        if (s->trouble == 0)
+                s->trouble = -ESTALE;
+}
+
+bool store_is_damaged(struct store *base, char ret_damage[STORE_DAMAGE_MAX]) {
+        struct sqlite_store *s = STORE_OF(base);
+
+        HOLD(&s->lock);
+        if (ret_damage)
+                memcpy(ret_damage, s->scrub->damage, STORE_DAMAGE_MAX);
+        return s->scrub->damage[0] != '\0';
+}
+
+/* --- names and sizes */
+
+/* Returns true if a file is shorter than it should be. The store may be shrinking it just now. */
+static bool check_names(struct sqlite_store *s) {
+        struct file_watch *w = s->scrub->watch;
+        const uint64_t least[WATCH_FILES] = {[WATCH_DATABASE] = home_known_size(s->home),
+                                             [WATCH_LOG] = s->log_size + OPLOG_PAGE,
+                                             [WATCH_CONTENT] = content_file_size(s->content) -
+                                                               CONTENT_UNIT + 1};
+        bool shorter = false;
+
+        for (enum watched_file file = 0; w && file < WATCH_FILES; file++) {
+                uint64_t size = UINT64_MAX;
+                errint_t r = file_watch_check(w, file, &size);
+                if (r < 0 && r != -ENOMEM)
+                        store_set_damaged(s, "%s: %s", file_watch_path(w, file),
+                                          r == -ENOENT   ? "was removed or renamed"
+                                          : r == -ESTALE ? "was replaced by another file"
+                                                         : strerror(-r));
+                shorter = shorter || size < least[file];
+        }
+        return shorter;
+}
+
+errint_t store_check_files(struct sqlite_store *s) {
+        struct scrub_findings findings;
+
+        if (!s->scrub || s->scrub->repairing)
+                return 0;
+        bool suspect = check_names(s);
+        if (s->scrub->watch && file_watch_take_closed(s->scrub->watch))
+                suspect = true;
+        if (suspect) {
+                errint_t r = store_verify(&s->base, &(struct scrub_request){.exclusive = true},
+                                          &findings);
+                if (r < 0)
+                        store_set_damaged(s, "%s: was changed, and cannot be verified: %s", s->path,
+                                          strerror(-r));
+        }
+        return store_is_damaged(&s->base, NULL) ? -ESTALE : 0;
+}
+
+void store_ignore_close(struct sqlite_store *s) {
+        if (s->scrub && s->scrub->watch)
+                (void)file_watch_take_closed(s->scrub->watch); /* that was the store's own */
+}
+
+/* --- contents */
+
+struct verification {
+        struct sqlite_store *store;
+        const struct scrub_request *request;
+        struct scrub_findings findings;
+        /* What the store knew at the beginning: */
+        uint64_t home_writes;
+        struct home_meta meta;
+        bool meta_known;
+        uint64_t written_seq, promised, adopted;
+};
+
+/* Under home_lock, this changes with every transaction. */
+static uint64_t home_writes(const struct sqlite_store *s) {
+        return metric_get(s->metrics, METRIC_HOME_BYTES);
+}
+
+static errint_t after_read(void *ctx, uint64_t bytes) {
+        struct verification *v = ctx;
+
+        v->findings.bytes += bytes;
+        if (v->request->pace && !v->request->pace(v->request->ctx, bytes))
+                return -ECANCELED;
+        return home_writes(v->store) == v->home_writes ? 0 : -EAGAIN;
+}
+
+static void share_content(void *ctx, uint64_t ino, struct blob **content) {
+        const struct store_memory_access *memory = ctx;
+        struct tree_inode_state live;
+        const struct state *state = memory->hold(memory->ctx);
+        struct blob *blob = tree_inode_state(state->tree, ino, &live) == 0 ? live.content : NULL;
+
+        (void)blob_ref(blob);
+        memory->release(memory->ctx);
+        bool same = blob && blob_equal(blob, *content);
+        blob_unref(same ? *content : blob);
+        if (same)
+                *content = blob;
+}
+
+__attribute__((format(printf, 2, 3))) static void found(struct verification *v, const char *format,
+                                                        ...) {
+        va_list args;
+
+        va_start(args, format);
+        if (!v->findings.damage[0])
+                (void)vsnprintf(v->findings.damage, STORE_DAMAGE_MAX, format,
+                                args); /* may be cut */
+        va_end(args);
+}
+
+static void found_by_sqlite(void *ctx, const char *line) {
+        struct verification *v = ctx;
+        g_autofree char *flat = g_strdelimit(g_strdup(line), "\n", ' ');
+
+        found(v, "%s: %s", v->store->path, flat);
+}
+
+/* The files are sound by themselves. Are they those that the store has written? */
+static void compare(struct verification *v, const struct sqlite_store *copy, uint64_t seq) {
+        const struct sqlite_store *s = v->store;
+
+        if (v->meta_known && !home_meta_equal(&copy->meta, &v->meta))
+                found(v, "%s: was overwritten by another copy", s->path);
+        if (content_was_truncated(s->content))
+                found(v, "%s: was truncated", s->content_path);
+        if (seq < v->written_seq)
+                found(v, "%s: operations up to %ju were written, but replay ends after %ju",
+                      s->log_path, (uintmax_t)v->written_seq, (uintmax_t)seq);
+        if (copy->promised < v->promised || copy->adopted < v->adopted)
+                found(v, "%s: the record of an epoch is unreadable", s->log_path);
+}
+
+/* A repair mends rows, but no old content. */
+static errint_t verify_history(struct verification *v, const struct sqlite_store *copy) {
+        struct history_faults faults = {0};
+        errint_t r = history_verify(copy->home, copy->content, copy->meta.pos,
+                                    &(struct history_scan_ops){0}, &faults);
+
+        v->findings.damaged_versions = faults.contents;
+        if (faults.rows > 0)
+                found(v, "%s: rows of the history are damaged", v->store->path);
+        return r == -ENOTSUP ? 0 : r; /* of a newer program; they are void once this one writes */
+}
+
+/* Removes the advice for a start, and the name of a file in the tree: all users read the status. */
+static void trim_reason(char *reason) {
+        char *advice = g_strrstr(reason, ". Nothing was changed"), *name = strstr(reason, " (\"");
+
+        if (advice)
+                *advice = '\0';
+        if (name)
+                *name = '\0';
+}
+
+static errint_t load_and_compare(struct verification *v) {
+        struct sqlite_store *s = v->store;
+        struct store_loaded loaded = {0};
+        struct scrub_disk disk;
+        struct state state;
+        uint64_t faults = 0;
+
+        scrub_disk_init(&disk, s->disk, after_read, v);
+        const struct store_config config = {
+                .path = s->path, .level = LEVEL_FILESYSTEM, .read_only = true, .disk = &disk.base};
+        CLEANUP(sqlite_store_freep) struct sqlite_store *copy = sqlite_store_new(&config);
+        copy->share = (struct content_sharing){share_content, &s->scrub->memory};
+        state_init(&state);
+        errint_t r = store_load_quietly(copy, &config, &state, &loaded);
+        free(loaded.damaged);
+        trim_reason(loaded.reason);
+        if (loaded.reason[0])
+                found(v, "%s", loaded.reason);
+        if (r == 0 && !v->findings.damage[0]) {
+                compare(v, copy, state.pos.seq);
+                r = home_integrity(copy->home, found_by_sqlite, v, NULL, &faults);
+        }
+        state_done(&state);
+        if (r == 0 && !v->findings.damage[0])
+                r = verify_history(v, copy);
+        if (disk.error < 0 || r == -ENOMEM)
+                return disk.error < 0 ? disk.error : r;
+        if (r < 0)
+                found(v, "%s: %s", s->path, strerror(-r));
+        return 0;
+}
+
+/* Under home_lock. */
+static void begin(struct verification *v) {
+        struct sqlite_store *s = v->store;
+
+        (void)check_names(s); /* the sizes are compared later */
+        v->home_writes = home_writes(s);
+        v->meta = s->meta;
+        v->meta_known = !s->home_doubtful;
+        HOLD(&s->lock);
+        v->written_seq = MIN_OF(MAX_OF(oplog_written_seq(s->log), s->opened_seq), s->pos.seq);
+        v->promised = s->replacing ? 0 : s->promised;
+        v->adopted = s->replacing ? 0 : s->adopted;
+}
+
+/* The ballast has no content to verify. The next reservation makes it again. */
+void store_check_ballast(struct sqlite_store *s) {
+        g_autofree char *path = g_strconcat(s->path, BALLAST_SUFFIX, NULL);
+        CLEANUP(disk_closep) struct disk_file *f = NULL;
+        uint64_t size = 0;
+        errint_t r = disk_open(s->disk, path, DISK_READ_ONLY, &f);
+
+        if (r == 0)
+                r = f->ops->size(f, &size);
+        if (r == -ENOENT || (r == 0 && size < s->log_size && ballast_is_whole(s->ballast)))
+                ballast_lost(s->ballast);
+}
+
+errint_t store_verify(struct store *base, const struct scrub_request *request,
+                      struct scrub_findings *ret) {
+        struct sqlite_store *s = STORE_OF(base);
+        struct verification v = {.store = s, .request = request};
+        errint_t r = 0;
+
+        HOLD(&s->home_lock);
+        if (!store_is_damaged(base, NULL))
+                begin(&v);
+        if (!store_is_damaged(base, NULL)) {
+                if (!request->exclusive)
+                        (void)pthread_mutex_unlock(&s->home_lock);
+                r = load_and_compare(&v);
+                if (!request->exclusive)
+                        (void)pthread_mutex_lock(&s->home_lock);
+                if (r == 0 && home_writes(s) != v.home_writes)
+                        r = -EAGAIN;
+        }
+        if (r < 0)
+                return r;
+        if (v.findings.damage[0])
+                store_set_damaged(s, "%s", v.findings.damage);
+        store_check_ballast(s);
+        (void)store_is_damaged(base, v.findings.damage);
+        *ret = v.findings;
+        return 0;
+}

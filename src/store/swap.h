@@ -1,0 +1,9 @@
+/* swap.h (private to store): exchanges two variables of the same type. */
+#pragma once
+
+#define SWAP(a, b)                                                                                 \
+        do {                                                                                       \
+                __typeof__(a) swapped = (a);                                                       \
+                (a) = (b);                                                                         \
+                (b) = swapped;                                                                     \
+        } while (0)
