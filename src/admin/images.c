@@ -2,6 +2,9 @@
  * `image next` until an answer is empty. One at a time: a frozen image keeps old contents in memory. It is dropped when the client says
  * `image end`, or has not asked for a while; another one may have its turn earlier. The client fetches, so a slow one fills no queue here.
  *
+ * A rescue mount refuses `image begin`, but takes `image salvage` from a client that has asked with `image damage` what the state lacks:
+ * the answer is empty for a sound database, else text reason, varint count and numbers of the files without content, and texts of faults.
+ *
  * The main loop freezes it, a portion per turn, so writers never wait for more than one portion. */
 #include "admin/images.h"
 
@@ -175,9 +178,27 @@ static void flushed(void *ctx) {
         waker_wake(i->config.wake);
 }
 
-static void begin(struct ctl_call *c, struct images *i) {
-        if (i->config.damage) {
-                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read", i->config.damage);
+static void tell_damage(struct ctl_call *c, const struct images_config *config) {
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, CTL_REPLY_MAX);
+        if (config->damage) {
+                enc_text(&e, config->damage);
+                enc_varint(&e, config->n_damaged);
+                for (size_t i = 0; i < config->n_damaged; i++)
+                        enc_varint(&e, config->damaged[i]);
+                if (config->faults->len > 0)
+                        enc_raw(&e, config->faults->data, config->faults->len);
+        }
+        if (e.err < 0)
+                ctl_call_fail(c, CTL_FAILED, "the damage cannot be listed: %s", strerror(-e.err));
+        else
+                ctl_call_reply(c, CTL_OK, "", e.data, e.len);
+}
+
+static void begin(struct ctl_call *c, struct images *i, bool salvage) {
+        if (i->config.damage && !salvage) {
+                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read, or use `coterie dump`", i->config.damage);
                 return;
         }
         (void)pthread_mutex_lock(&i->lock);
@@ -228,7 +249,11 @@ void images_command(struct images *i, struct ctl_call *c) {
         uint64_t token = ctl_call_count(c) > 1 ? strtoull(ctl_call_word(c, 1), NULL, 16) : 0;
 
         if (strcmp(what, "begin") == 0 && ctl_call_count(c) == 1)
-                begin(c, i);
+                begin(c, i, false);
+        else if (strcmp(what, "salvage") == 0 && ctl_call_count(c) == 1)
+                begin(c, i, true);
+        else if (strcmp(what, "damage") == 0 && ctl_call_count(c) == 1)
+                tell_damage(c, &i->config);
         else if (strcmp(what, "next") == 0 && ctl_call_count(c) == 2)
                 next(c, i, token, false);
         else if (strcmp(what, "next-sparse") == 0 && ctl_call_count(c) == 2)
@@ -236,5 +261,5 @@ void images_command(struct images *i, struct ctl_call *c) {
         else if (strcmp(what, "end") == 0 && ctl_call_count(c) == 2)
                 end(c, i, token);
         else
-                ctl_call_fail(c, CTL_USAGE, "usage: image begin | next[-sparse] TOKEN | end TOKEN");
+                ctl_call_fail(c, CTL_USAGE, "usage: image begin | damage | salvage | next[-sparse] TOKEN | end TOKEN");
 }

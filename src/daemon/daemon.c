@@ -373,6 +373,9 @@ static void make_admin(struct daemon *d) {
                                        .state = d->state,
                                        .fs = d->fs,
                                        .damage = d->loaded.read_only && !d->looks ? d->loaded.reason : NULL,
+                                       .faults = store_faults(d->store),
+                                       .damaged = d->loaded.damaged,
+                                       .n_damaged = d->loaded.n_damaged,
                                        .wake = d->wake};
         struct scrubber_config scrubber = {.engine = d->engine,
                                            .db = d->options->db.text,

@@ -194,6 +194,7 @@ struct sqlite_store {
         struct scrub_state *scrub;    /* NULL: it is never repaired */
         struct content_sharing share; /* for loading */
         struct history *history; /* likewise; NULL: none is kept */
+        struct enc faults;       /* see store_faults */
 
         pthread_mutex_t lock;
         /* protected by lock: */

@@ -32,6 +32,9 @@ static void store_set_barrier_bytes(struct store *base, uint64_t bytes) {
 struct history *store_history(struct store *s) {
         return STORE_OF(s)->history;
 }
+const struct enc *store_faults(struct store *s) {
+        return &STORE_OF(s)->faults;
+}
 static void store_close_sqlite(struct store *base) {
         sqlite_store_free(STORE_OF(base));
 }
@@ -74,6 +77,7 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         s->flushes = config->level == LEVEL_FILE;
         s->direct = config->direct;
         s->read_only = config->read_only;
+        enc_init(&s->faults, STORE_FAULTS_BYTES);
         (void)pthread_mutex_init(&s->home_lock, NULL);
         (void)pthread_rwlock_init(&s->log_use, NULL);
         (void)pthread_mutex_init(&s->lock, NULL);
@@ -86,6 +90,7 @@ void sqlite_store_free(struct sqlite_store *s) {
                 return;
         scrub_state_free(s->scrub);
         capture_done(&s->capture);
+        enc_done(&s->faults);
         reuse_done(&s->reuse);
         history_close(s->history);
         oplog_close(s->log);
@@ -121,6 +126,7 @@ static void say(struct opening *o, const char *path, const char *line) {
         char text[512];
         if (!o->told) {
                 log_warning("store: %s: %s", path, line);
+                enc_text(&o->s->faults, line); /* as many as fit */
                 return;
         }
         (void)snprintf(text, sizeof(text), "%s: %s", path, line); /* cut if need be */

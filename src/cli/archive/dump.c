@@ -1,5 +1,6 @@
 /* dump.c: `coterie dump`: the tree as a tar stream. */
 #include "commands.h"
+#include "damage.h"
 #include "image.h"
 #include "common/output.h"
 #include "common/progress.h"
@@ -28,6 +29,7 @@ void tar_print_counts(const struct cli *cli, FILE *f, const struct tar_counts *c
 /* To standard output if file is NULL. */
 static int dump(const struct cli *cli, const char *file, const char *from) {
         CLEANUP(output_done) struct io_file f = {.fd = STDOUT_FILENO};
+        CLEANUP(damage_freep) struct damage *damage = NULL;
         struct tar_counts counts = {0};
         struct tree_usage usage;
         struct state state;
@@ -36,12 +38,14 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
         if (!file && isatty(STDOUT_FILENO))
                 return cli_fail(cli, CTL_USAGE, "refusing to write an archive to a terminal; name a file, or redirect the output");
         int exit = file ? output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "; choose another name, or - for standard output") : 0;
-        if (exit != 0 || (exit = image_get_state(cli, from, &state)) != 0)
+        if (exit == 0 && !from)
+                exit = damage_ask(cli, &damage);
+        if (exit != 0 || (exit = damage ? image_fetch_state(cli, true, &state) : image_get_state(cli, from, &state)) != 0)
                 return exit;
         tar_locale();
         tree_usage(state.tree, &usage);
         progress_step(cli, "writing", usage.inodes, PROGRESS_SHARE);
-        errint_t r = tar_write(state.tree, f.fd, &counts, fault, sizeof(fault));
+        errint_t r = tar_write(state.tree, damage, f.fd, &counts, fault, sizeof(fault));
         state_done(&state);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file ? file : "standard output", fault);
@@ -49,7 +53,7 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
                 return exit;
         progress_end();
         tar_print_counts(cli, file ? stdout : stderr, &counts);
-        return 0;
+        return damage ? damage_report(damage) : 0;
 }
 
 static int cli_dump(struct cli *cli) {
@@ -61,7 +65,8 @@ static int cli_dump(struct cli *cli) {
 const struct cli_command command_dump = COMMAND(
         "dump", "[FILE]", cli_dump, "write the tree as a tar archive",
         .help = "Writes a consistent snapshot in pax format to FILE or standard output, with owners, modes, times, hard links, holes, "
-                "extended attributes and ACLs. Sockets are skipped.",
+                "extended attributes and ACLs. Sockets are skipped. From a damaged database it writes what is sound, names the rest on "
+                "standard error, and exits with 6.",
         .examples = "coterie dump | zstd > tree.tar.zst\n"
                     "coterie dump /var/backups/tree.tar\n"
                     "coterie dump --from coterie.backup | tar -t",

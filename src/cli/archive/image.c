@@ -12,9 +12,9 @@ static bool parse_digest(const char *text, struct hash128 *ret) {
         return text && sscanf(text, "%16" SCNx64 "%16" SCNx64, &ret->hi, &ret->lo) == 2;
 }
 
-static int begin_image(const struct cli *cli, struct image_told *told, char token[32]) {
+static int begin_image(const struct cli *cli, const char *how, struct image_told *told, char token[32]) {
         json_auto_t *o = NULL;
-        int exit = cli_ask_json(cli, 2, (const char *const[]){"image", "begin"}, &o);
+        int exit = cli_ask_json(cli, 2, (const char *const[]){"image", how}, &o);
 
         if (exit != 0)
                 return exit;
@@ -47,12 +47,12 @@ static int fetch(const struct cli *cli, const char *token, bool sparse, image_si
         }
 }
 
-int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct image_told *told), image_sink_fn sink, void *ctx,
-                struct image_told *ret) {
+static int begin_and_fetch(const struct cli *cli, const char *how, errint_t (*begin)(void *ctx, const struct image_told *told),
+                           image_sink_fn sink, void *ctx, struct image_told *ret) {
         char token[32];
 
         progress_step(cli, "requesting a snapshot", 0, PROGRESS_SHARE);
-        int exit = begin_image(cli, ret, token);
+        int exit = begin_image(cli, how, ret, token);
 
         if (exit != 0)
                 return exit;
@@ -66,19 +66,26 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
         return exit != 0 ? exit : end;
 }
 
+int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct image_told *told), image_sink_fn sink, void *ctx,
+                struct image_told *ret) {
+        return begin_and_fetch(cli, "begin", begin, sink, ctx, ret);
+}
+
 static errint_t build(void *ctx, const void *p, size_t n) {
         return image_builder_add(ctx, p, n);
 }
 
-int image_fetch_state(const struct cli *cli, struct state *ret, uint64_t *ret_adopted, struct image_told *ret_told) {
+int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret) {
+        struct image_told told;
+        uint64_t adopted;
         CLEANUP(image_builder_freep) struct image_builder *b = image_builder_new();
         char fault[256];
-        int exit = image_fetch(cli, NULL, build, b, ret_told);
+        int exit = begin_and_fetch(cli, salvage ? "salvage" : "begin", NULL, build, b, &told);
 
         if (exit != 0)
                 return exit;
         progress_step(cli, "rebuilding the tree", 0, PROGRESS_SHARE);
-        return image_builder_end(b, ret, ret_adopted, fault, sizeof(fault)) < 0
+        return image_builder_end(b, ret, &adopted, fault, sizeof(fault)) < 0
                        ? cli_fail(cli, CTL_FAILED, "the data from the daemon is damaged: %s", fault)
                        : 0;
 }
@@ -87,5 +94,5 @@ int image_get_state(const struct cli *cli, const char *from, struct state *ret) 
         struct image_told told;
         uint64_t adopted;
 
-        return from ? backup_load_file(cli, from, ret, &adopted, &told) : image_fetch_state(cli, ret, &adopted, &told);
+        return from ? backup_load_file(cli, from, ret, &adopted, &told) : image_fetch_state(cli, false, ret);
 }

@@ -3,6 +3,7 @@
 #include "pax.h"
 #include "common/progress.h"
 #include "tar.h"
+#include "damage.h"
 
 #include "base/codec.h"
 #include <archive.h>
@@ -35,6 +36,7 @@ struct name {
 };
 struct writer {
         const struct tree *tree;
+        const struct damage *damage;
         int fd;
         struct archive *a;             /* the one in use, of: */
         struct archive *text, *binary; /* both write to fd, unbuffered; see choose_writer */
@@ -229,6 +231,8 @@ static void write_inode(struct writer *w, uint64_t ino) {
         w->err = tree_inode_state(w->tree, ino, &s);
         if (w->err < 0)
                 return;
+        if (damage_leaves_out(w->damage, ino, w->path + 1))
+                return;
         if (S_ISSOCK(s.attr.mode)) {
                 w->counts.left_out++;
                 return;
@@ -309,8 +313,8 @@ static void walk(struct writer *w) {
         free(stack);
 }
 
-errint_t tar_write(const struct tree *t, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
-        struct writer w = {.tree = t, .fd = fd, .fault = fault, .fault_size = fault_size};
+errint_t tar_write(const struct tree *t, const struct damage *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
+        struct writer w = {.tree = t, .damage = damage, .fd = fd, .fault = fault, .fault_size = fault_size};
 
         w.first = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
         (void)snprintf(fault, fault_size, "the tree cannot be read");

@@ -1,6 +1,6 @@
 /* home_salvage.c: rows that do not make a tree, because some are damaged or missing: as much of it as hangs together from the root, for
  * a mount that only reads. Inodes without a good row, entries without a good row, and what no name leads to any more are left out; links
- * are counted anew. A lost root is replaced by an empty one with the old entries. */
+ * are counted anew. A directory whose own row is lost is replaced by one that only root may enter, with the old entries. */
 #include "home_load.h"
 
 #include <glib.h>
@@ -8,14 +8,16 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#define UNREACHED_TOLD 10000u
+
 struct salvaged_entry {
         uint64_t parent, ino, cookie;
         char *name;
         size_t len;
 };
 struct salvaged_inode {
-        uint64_t ino, next_cookie;
-        bool dir, reached;
+        uint64_t ino, next_cookie, parent;
+        bool dir, reached, stand_in;
         uint32_t names, subdirs;
 };
 struct salvage {
@@ -36,6 +38,15 @@ static void add_inode(struct salvage *s, uint64_t ino, bool dir, uint64_t next_c
         *in = (struct salvaged_inode){.ino = ino, .dir = dir, .next_cookie = next_cookie};
         g_hash_table_insert(s->inodes, &in->ino, in);
         s->last_ino = MAX_OF(s->last_ino, ino);
+}
+
+static struct salvaged_inode *add_stand_in(struct salvage *s, uint64_t ino, uint64_t parent) {
+        g_hash_table_remove(s->inodes, &ino);
+        add_inode(s, ino, true, UINT64_MAX >> 2);
+        struct salvaged_inode *in = find(s, ino);
+        in->stand_in = true;
+        in->parent = parent;
+        return in;
 }
 
 static errint_t see_inode(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
@@ -78,7 +89,9 @@ static void reach_children(struct salvage *s, struct salvaged_inode *dir, GPtrAr
                 struct salvaged_entry *e = list->pdata[i];
                 struct salvaged_inode *child = find(s, e->ino);
                 const struct salvaged_entry *before = s->kept->len > first ? s->kept->pdata[s->kept->len - 1] : NULL;
-                if (!child)
+                if (!child && g_hash_table_contains(s->children, &e->ino))
+                        child = add_stand_in(s, e->ino, dir->ino);
+                if (!child || child->stand_in)
                         g_ptr_array_add(s->lost, e);
                 if (!child || child->ino == INO_ROOT || (child->dir && child->reached) || e->cookie >= dir->next_cookie)
                         continue;
@@ -109,39 +122,41 @@ static void reach(struct salvage *s) {
 
 static bool fix_inode(void *ctx, struct tree_inode_state *state) {
         const struct salvaged_inode *in = find(ctx, state->attr.ino);
-        if (!in || !in->reached || in->dir != S_ISDIR(state->attr.mode))
+        if (!in || !in->reached || in->stand_in || in->dir != S_ISDIR(state->attr.mode))
                 return false;
         state->attr.nlink = in->dir ? 2 + in->subdirs : in->names;
         return true;
 }
 
-/* The root's row is lost: one that only root may enter stands in. */
-static void stand_in_root(struct salvage *s) {
-        const struct salvaged_inode *root = find(s, INO_ROOT);
-        if (root && root->dir)
-                return;
-        g_hash_table_remove(s->inodes, &(uint64_t){INO_ROOT});
-        add_inode(s, INO_ROOT, true, UINT64_MAX >> 2);
+static errint_t restore_stand_ins(struct home_loader *l, struct salvage *s) {
+        GHashTableIter all;
+        gpointer value = NULL;
+        errint_t r = 0;
+        g_hash_table_iter_init(&all, s->inodes);
+        while (r == 0 && g_hash_table_iter_next(&all, NULL, &value)) {
+                const struct salvaged_inode *in = value;
+                if (!in->stand_in || !in->reached)
+                        continue;
+                struct tree_inode_state dir = {
+                        .attr = {.ino = in->ino, .mode = S_IFDIR | 0700, .nlink = 2 + in->subdirs},
+                        .parent = in->parent,
+                        .next_cookie = in->next_cookie,
+                };
+                r = tree_restore_inode(l->tree, &dir, NULL, 0);
+                l->counts.inodes++;
+        }
+        return r;
 }
 
-static errint_t build(struct home_loader *l, struct salvage *s, bool root_lost) {
+static errint_t build(struct home_loader *l, struct salvage *s) {
         char fault[256];
         l->tree = tree_restore_begin();
         tree_hash_seed(l->tree, l->hash_seed);
         errint_t r = loader_inodes(l, fix_inode, s);
-        if (r < 0 && r != -EBADMSG)
+        if (r == 0 || r == -EBADMSG)
+                r = restore_stand_ins(l, s);
+        if (r < 0)
                 return r;
-        if (root_lost) {
-                struct tree_inode_state root = {
-                        .attr = {.ino = INO_ROOT, .mode = S_IFDIR | 0700, .nlink = 2 + find(s, INO_ROOT)->subdirs},
-                        .parent = INO_ROOT,
-                        .next_cookie = UINT64_MAX >> 2,
-                };
-                r = tree_restore_inode(l->tree, &root, NULL, 0);
-                if (r < 0)
-                        return r;
-                l->counts.inodes++;
-        }
         for (guint i = 0; i < s->kept->len; i++) {
                 const struct salvaged_entry *e = s->kept->pdata[i];
                 r = tree_restore_entry(l->tree, e->parent, e->name, e->len, e->ino, e->cookie);
@@ -163,8 +178,20 @@ static void tell_lost(struct home_loader *l, const struct salvage *s) {
                 (void)tree_path(l->tree, e->parent, path, sizeof(path)); /* the name says enough if the path is too long */
                 size_t at = strcmp(path, "/") == 0 ? 0 : strlen(path);
                 (void)snprintf(path + at, sizeof(path) - at, "/%s", e->name); /* cut if need be */
-                loader_fault(l, "inode %ju (%s): it is lost", (uintmax_t)e->ino, log_quote(path, strlen(path), quoted, sizeof(quoted)));
+                loader_fault(l, "inode %ju (%s): %s", (uintmax_t)e->ino, log_quote(path, strlen(path), quoted, sizeof(quoted)),
+                             find(s, e->ino) ? "its owner, mode and times are lost, but not its entries" : "it is lost");
         }
+        uint64_t unreached = 0;
+        for (guint i = 0; i < s->entries->len; i++) {
+                const struct salvaged_entry *e = s->entries->pdata[i];
+                const struct salvaged_inode *dir = find(s, e->parent);
+                char quoted[256];
+                if ((!dir || !dir->reached) && unreached++ < UNREACHED_TOLD)
+                        loader_fault(l, "inode %ju (%s in directory %ju): no path leads to it", (uintmax_t)e->ino,
+                                     log_quote(e->name, e->len, quoted, sizeof(quoted)), (uintmax_t)e->parent);
+        }
+        if (unreached > UNREACHED_TOLD)
+                loader_fault(l, "more names that no path leads to: %ju", (uintmax_t)(unreached - UNREACHED_TOLD));
         l->again = true;
 }
 
@@ -184,16 +211,15 @@ errint_t home_salvage(struct home_loader *l) {
                 .kept = g_ptr_array_new(),
                 .lost = g_ptr_array_new(),
         };
-        bool root_lost = false;
         errint_t r = loader_each(l, "inodes", home_sql_inodes, see_inode, &s);
         if (r == 0 || r == -EBADMSG)
                 r = loader_each(l, "entries", home_sql_entries, see_entry, &s);
         if (r == 0 || r == -EBADMSG) {
                 const struct salvaged_inode *root = find(&s, INO_ROOT);
-                root_lost = !root || !root->dir;
-                stand_in_root(&s);
+                if (!root || !root->dir)
+                        (void)add_stand_in(&s, INO_ROOT, INO_ROOT);
                 reach(&s);
-                r = build(l, &s, root_lost);
+                r = build(l, &s);
         }
         if (r == 0)
                 tell_lost(l, &s);

@@ -12,8 +12,12 @@ struct images_config {
         struct engine *engine;
         struct shared_state *state;
         struct fs *fs;
-        const char *damage; /* what is wrong with the database; if set, snapshots are refused */
-        int wake;           /* waker of the loop that calls images_tick */
+        const char
+                *damage; /* what is wrong with the database; if set, only a dump gets a snapshot */
+        const struct enc *faults; /* with damage: store_faults */
+        const uint64_t *damaged;  /* likewise: files whose content is lost */
+        size_t n_damaged;
+        int wake; /* waker of the loop that calls images_tick */
 };
 
 struct images *images_new(const struct images_config *config);

@@ -119,6 +119,10 @@ struct store {
  * -ENOSPC, -EACCES, -EROFS, -EIO. A damaged database is no error: it loads what it can, read_only is set. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret);
 
+/* What store_open_sqlite has logged about damage, each line as by enc_text; `err` is set if there was more. Valid until the store is closed. */
+#define STORE_FAULTS_BYTES (2 * MIB)
+const struct enc *store_faults(struct store *s);
+
 /* Offline check of a database, its log and content file: structure, checksums, tree invariants, rolling digest = recomputed. Calls
  * `fault` once per fault with one line; 0 when it could be checked at all, else ret->reason says why not. Writes nothing. */
 struct store_check_result {

@@ -1,0 +1,69 @@
+/* damage.c: see damage.h. admin/images.c describes the daemon's answer. */
+#include "damage.h"
+
+#include "common/progress.h"
+#include "store/store.h"
+
+#include <glib.h>
+
+struct damage {
+        const struct cli *cli;
+        char *reason;
+        GHashTable *inodes;
+        GPtrArray *faults;
+};
+
+void damage_free(struct damage *d) {
+        if (!d)
+                return;
+        free(d->reason);
+        g_hash_table_destroy(d->inodes);
+        g_ptr_array_unref(d->faults);
+        free(d);
+}
+
+int damage_ask(const struct cli *cli, struct damage **ret) {
+        CLEANUP(ctl_result_done) struct ctl_result answer = {0};
+        struct dec in;
+        int exit = cli_request(cli, 2, (const char *const[]){"image", "damage"}, &answer);
+
+        /* If there is damage all the same, the request for a snapshot is refused. */
+        if (exit != 0 || answer.status != CTL_OK || answer.len == 0)
+                return exit;
+        CLEANUP(damage_freep) struct damage *d = NEW(struct damage);
+        dec_init(&in, answer.body, answer.len);
+        d->cli = cli;
+        d->reason = dec_text(&in, STORE_REASON);
+        d->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+        d->faults = g_ptr_array_new_with_free_func(free);
+        for (uint64_t n = dec_at_most(&in, dec_left(&in)); n > 0; n--) {
+                const uint64_t ino = dec_varint(&in);
+                g_hash_table_add(d->inodes, g_memdup2(&ino, sizeof(ino)));
+        }
+        if (in.err < 0)
+                return cli_fail_asking(cli, -EPROTO);
+        while (in.err == 0 && dec_left(&in) > 0)
+                g_ptr_array_add(d->faults, dec_text(&in, STORE_REASON));
+        if (in.err < 0) /* the list is cut at a size */
+                g_ptr_array_remove_index(d->faults, d->faults->len - 1);
+        if (answer.len >= STORE_FAULTS_BYTES - STORE_REASON)
+                g_ptr_array_add(d->faults, xstrdup("`coterie check` may list more faults"));
+        *ret = steal_pointer(&d);
+        return 0;
+}
+
+bool damage_leaves_out(const struct damage *d, uint64_t ino, const char *path) {
+        if (!d || !g_hash_table_contains(d->inodes, &ino))
+                return false;
+        cleanup_free char *shown = cli_shown(path);
+        progress_pause();
+        (void)fprintf(stderr, "coterie dump: left out, as its content is damaged: %s\n", shown);
+        progress_resume();
+        return true;
+}
+
+int damage_report(const struct damage *d) {
+        for (guint i = 0; i < d->faults->len; i++)
+                (void)cli_fail(d->cli, 0, "%s", (const char *)d->faults->pdata[i]);
+        return cli_fail(d->cli, EXIT_INCOMPLETE, "INCOMPLETE: %s", d->reason);
+}
