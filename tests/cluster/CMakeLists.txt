@@ -8,6 +8,8 @@ target_link_libraries(nonsense PRIVATE coterie_repl PkgConfig::COROSYNC_CPG)
 
 add_test(NAME cluster.checker COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/check_history.py)
 set_tests_properties(cluster.checker PROPERTIES LABELS quick TIMEOUT 30)
+add_test(NAME cluster.kept_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/kept.py)
+set_tests_properties(cluster.kept_checker PROPERTIES LABELS quick TIMEOUT 30)
 
 # A wall clock that jumps, for the daemons of one nemesis.
 add_library(clockjump MODULE clockjump.c)
@@ -85,7 +87,7 @@ endforeach()
 # Random faults; the seed is printed, COTERIE_SEED repeats it.
 add_test(NAME cluster.nemesis
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} nemesis)
-set_tests_properties(cluster.nemesis PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 900 RUN_SERIAL ON)
+set_tests_properties(cluster.nemesis PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1500 RUN_SERIAL ON ENVIRONMENT COTERIE_SECONDS=180)
 
 # 20,000 observations by members, after a call elsewhere had returned.
 add_test(NAME cluster.stale

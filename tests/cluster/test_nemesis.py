@@ -1,11 +1,17 @@
 """Random faults, one after another and overlapping, while every node writes; then all is healed, and nothing acknowledged may be missing.
+Some clients keep locks and descriptors across the faults; kept.py says what must hold for them.
 
 COTERIE_SEED and COTERIE_SECONDS choose the run; the seed is printed."""
+import json
 import os
 import random
+import subprocess
+import sys
 import time
+from pathlib import Path
 
-from harness import eq
+import kept
+from harness import at_least, eq
 from test_faults import Writer
 
 ALL = (1, 2, 3)
@@ -40,6 +46,17 @@ def stop(c, r, what):
     return 'stop %s %d' % (what, n), lambda: c.script('cont', n, what)
 
 
+def outlasted(fault, what):
+    """The fault goes on until the other two have continued without the node, and have had time to take its locks."""
+    def begin(c, r):
+        c.wait_primary(ALL, 60, synced=3)
+        text, undo = fault(c, r, what)
+        c.wait_primary([n for n in ALL if n != int(text.split()[-1])], 60, synced=2)
+        time.sleep(1)
+        return text + ', until it is excluded', undo
+    return begin
+
+
 def kill_all_daemons(c, r):
     for n in ALL:
         c.script('kill', n, 'daemon')
@@ -48,6 +65,36 @@ def kill_all_daemons(c, r):
 
 FAULTS = [partition, partition, cut, lambda c, r: kill(c, r, 'daemon'), lambda c, r: kill(c, r, 'corosync'), lambda c, r: stop(c, r, 'daemon'),
           lambda c, r: stop(c, r, 'corosync'), kill_all_daemons]
+IN_EVERY_RUN = [outlasted(stop, 'corosync'), outlasted(stop, 'daemon'), outlasted(kill, 'corosync')]
+
+
+class Keepers:
+    """keeper.py on every node."""
+
+    def __init__(self, c, seed):
+        self.c = c
+        (c.mnt(1) / 'kept').mkdir()
+        for name in ('%s-%s' % (kind, n) for kind in kept.LOCKS for n in kept.NODES):
+            c.write(1, 'kept/' + name, '')
+        self.logs = {n: c.dir / ('keeper-%d' % n) for n in ALL}
+        self.processes = [subprocess.Popen([sys.executable, Path(__file__).parent / 'keeper.py', c.mnt(n) / 'kept', str(n), str(seed), log],
+                                           stdin=subprocess.PIPE) for n, log in self.logs.items()]
+
+    def end(self):
+        for process in self.processes:
+            process.stdin.close()
+        eq([self.c.wait_ended(process, 'a keeper ends') for process in self.processes], [0] * len(ALL), 'exit statuses of the keepers')
+
+    def check(self):
+        sessions = {s['id']: s for log in self.logs.values() for s in map(json.loads, log.read_text().splitlines())}
+        for n in ALL:
+            found = kept.faults(sessions.values(), lambda name: self.c.read(n, 'kept/' + name))
+            shown = {fault.split()[0]: '%s: %s: %s' % (name, fault, sessions.get(name)) for name, fault in found}
+            assert not found, '%d faults on node %d, such as:\n%s' % (len(found), n, '\n'.join(shown.values()))
+        for kind in (*kept.LOCKS, 'rewritten'):
+            hit = [any(error for _, _, error in s['calls']) for name, s in sessions.items() if name.startswith(kind)]
+            self.c.notes.append('%s: %d open files, %d with a failed call' % (kind, len(hit), sum(hit)))
+            at_least(min(sum(hit), len(hit) - sum(hit)), 1, '%s: open files with a failed call, and without' % kind)
 
 
 class Register(Writer):
@@ -72,9 +119,11 @@ def anything(c):
     c.wait_primary(ALL, 30, synced=3)
     began = time.monotonic()
     writers = [Writer(c, n, 'any%d' % n) for n in ALL] + [Register(c, n, 'reg%d' % n) for n in ALL]
-    while time.monotonic() - began < seconds:
+    keepers = Keepers(c, seed)
+    due = r.sample(IN_EVERY_RUN, len(IN_EVERY_RUN))
+    while due or time.monotonic() - began < seconds:
         time.sleep(r.uniform(0.2, 2))
-        what, undo = r.choice(FAULTS)(c, r)
+        what, undo = (due.pop() if due else r.choice(FAULTS + IN_EVERY_RUN))(c, r)
         c.notes.append('%6.2f s: %s' % (time.monotonic() - began, what))
         time.sleep(r.choice((0.1, 1, 5, 8)))
         undo()
@@ -85,9 +134,11 @@ def anything(c):
     for w in writers:
         w.goes_on()
         w.end()
+    keepers.end()
     c.wait_equal()
     for w in writers:
         w.check()
+    keepers.check()
     c.notes.append('%d writes acknowledged, %d refused' % (sum(len(w.acknowledged) for w in writers), sum(w.refused for w in writers)))
 
 
