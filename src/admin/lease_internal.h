@@ -39,6 +39,7 @@ struct lease {
 struct lease_server {
         const struct cluster *cluster;
         struct shared_state *state;
+        struct fs *fs;
         int wake; /* a waker */
         pthread_t thread;
         bool running; /* the thread; for whoever starts and stops it */

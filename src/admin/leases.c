@@ -188,8 +188,10 @@ static void taken(struct lease *l, const struct op_result *r, uint64_t now) {
         if (r->error == 0 && r->offset == 0) {
                 l->token = r->ino;
                 l->phase = HELD;
-                if (!l->leaving)
-                        reply(l, CTL_OK, "%llu", (unsigned long long)l->token);
+                if (l->leaving)
+                        return;
+                fs_lease_taken(l->server->fs, l->owner, l->caller.pid);
+                reply(l, CTL_OK, "%llu", (unsigned long long)l->token);
                 return;
         }
         l->phase = WAITING;
@@ -372,6 +374,7 @@ static void drop_gone(struct lease_server *s) {
                         continue;
                 }
                 *link = l->next;
+                fs_lease_ended(s->fs, l->owner);
                 cleanup_fdp_(&l->fd);
                 free(l);
                 (void)pthread_mutex_lock(&s->lock);
@@ -425,11 +428,12 @@ errint_t lease_server_continue(struct lease_server *s) {
         return error;
 }
 
-errint_t lease_server_start(const struct cluster *cluster, struct shared_state *state, struct lease_server **ret) {
+errint_t lease_server_start(const struct cluster *cluster, struct shared_state *state, struct fs *fs, struct lease_server **ret) {
         struct lease_server *s = NEW(struct lease_server);
 
         s->cluster = cluster;
         s->state = state;
+        s->fs = fs;
         (void)pthread_mutex_init(&s->lock, NULL);
         errint_t error = waker_open(&s->wake);
         if (error == 0)

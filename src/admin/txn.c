@@ -19,11 +19,13 @@ struct submission {
         void *bytes; /* the mapped memfd */
         size_t len;
         struct op op;
+        struct fs_guard *guard;
 };
 
 static void submission_free(struct submission *s) {
         if (s->bytes)
                 (void)munmap(s->bytes, s->len); /* it is mapped */
+        fs_guard_free(s->guard);
         free(s);
 }
 DEFINE_FREEP(submission_free, struct submission)
@@ -92,6 +94,10 @@ static void answer(void *ctx, const struct op_result *result) {
                 ctl_call_fail(s->call, CTL_FAILED,
                               "the outcome is unknown: the transaction is applied either "
                               "completely or not at all; check `coterie status`");
+        } else if (result->error == -ENOLCK) {
+                ctl_call_fail(s->call, CTL_FAILED,
+                              "this command runs under a lock or lease that has been lost; "
+                              "nothing was changed; take the lock again and retry");
         } else if (result->error == -ENOSPC && result->offset == 0) {
                 ctl_call_fail(s->call, CTL_FAILED,
                               "no space: the disk is full, or the tree would exceed tree_size_max "
@@ -107,7 +113,7 @@ static void submit(void *ctx) {
         struct submission *s = ctx;
 
         env_system()->realtime(NULL, &s->op.time.sec, &s->op.time.nsec);
-        engine_submit(s->cluster->engine, &s->op, answer, s, NULL);
+        engine_submit_fenced(s->cluster->engine, &s->op, fs_guard_fence(s->guard), answer, s);
 }
 
 /* The seals keep the bytes as they were checked, and prove that reading them cannot block. */
@@ -159,6 +165,7 @@ void txn_command(const struct cluster *cluster, struct fs *fs, struct ctl_call *
         }
         if (refuse_virtual(s, fs))
                 return;
+        s->guard = fs_guard_new(fs, s->op.caller.pid);
         r = txn_only_deletes(&s->op) ? fs_removable(fs) : fs_writable(fs);
         if (r < 0 && fs_removable(fs) == 0)
                 ctl_call_fail(c, CTL_FAILED,

@@ -503,7 +503,7 @@ errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuati
         make_fs(d);
         make_admin(d);
         if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
-            (error = lease_server_start(&d->cluster, d->state, &d->admin.leases)) < 0)
+            (error = lease_server_start(&d->cluster, d->state, d->fs, &d->admin.leases)) < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
         return 0;
 }

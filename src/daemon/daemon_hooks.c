@@ -4,6 +4,7 @@
 #include "wiring.h"
 
 #include "admin/caller.h"
+#include "admin/process.h"
 #include "base/waker.h"
 #include "fuse/replay.h"
 #include "service.h"
@@ -218,6 +219,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.invalidate_inode = backend_invalidate_inode;
         b.kernel_knows = backend_kernel_knows;
         b.program = backend_program;
+        b.process = process_of;
         b.is_shell = process_is_shell;
         b.drop_pages = backend_drop_pages;
         b.close_notice = engine_send_close_notice;

@@ -207,6 +207,7 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         ev.request.head = e->head.data;
         ev.request.head_len = e->head.len;
         ev.request.payload = op->payload;
+        ev.request.fence = q->fence;
         g_hash_table_insert(e->requests, &q->token, q);
         engine_step(e, &ev);
 }
@@ -367,6 +368,7 @@ void engine_finish(struct engine *e, struct request *q, const struct op_result *
         free(q->head);
         free((void *)(uintptr_t)q->payload.data);
         blob_unref(q->payload.source);
+        fence_unref(q->fence);
         free(q);
         if (atomic_fetch_sub(&e->in_flight, 1) == 1) {
                 engine_lock(e);
@@ -470,6 +472,14 @@ void engine_submit(struct engine *e, const struct op *op, void (*done)(void *ctx
         submit(e, q, op);
 }
 
+void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *fence,
+                          void (*done)(void *ctx, const struct op_result *result), void *ctx) {
+        struct request *q = request_new(e, REQUEST_OPERATION, done, ctx);
+
+        q->fence = fence_ref(fence);
+        submit(e, q, op);
+}
+
 static void post_barrier(struct engine *e, void (*done)(void *ctx, const struct op_result *result), void *ctx, bool from_backend) {
         struct event *ev = event_new(EVENT_REQUEST, 0);
         ev->request = request_new(e, REQUEST_BARRIER, done, ctx);
@@ -536,10 +546,12 @@ errint_t engine_writable(const struct engine *e) {
 
 /* --- the request layer's backend */
 
-static void backend_submit(void *ctx, struct op *op, void (*done)(void *, const struct op_result *), void *done_ctx, uint64_t *ret_token) {
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, void (*done)(void *, const struct op_result *), void *done_ctx,
+                           uint64_t *ret_token) {
         struct request *q = request_new(ctx, REQUEST_OPERATION, done, done_ctx);
 
         q->from_backend = true;
+        q->fence = fence_ref(fence);
         if (ret_token)
                 *ret_token = q->token;
         submit(ctx, q, op);

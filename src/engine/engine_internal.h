@@ -27,6 +27,7 @@ struct request {
         bool withdrawn;    /* its caller was interrupted */
         bool applied;      /* as this node's own, of which the kernel is not told */
         uint64_t reserved; /* bytes of the store */
+        struct fence *fence;
         /* The operation, copied, where another thread will step it: head as encoded with an empty origin. */
         uint8_t *head;
         size_t head_len;

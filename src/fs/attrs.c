@@ -45,14 +45,15 @@ static void truncate_alone(struct fs *fs, struct node *n, bool close_follows, st
         gate_pass(g);
 }
 
-static errint_t truncate_gather(struct fs *fs, const struct fs_caller *c, struct node *n, const struct fs_set *s, uint64_t fh) {
+static errint_t truncate_gather(struct fs *fs, const struct fs_caller *c, struct node *n, const struct fs_set *s, struct handle *h) {
         struct gather_args w = {.what = GATHER_TRUNCATE,
+                                .handle = h,
                                 .length = s->size,
                                 .kill_suid = (s->set & FS_SET_KILL_SUID) != 0,
                                 .kill_sgid = c->kill_sgid,
                                 .now = fs_now(fs)};
-        if (fh != 0)
-                w.caller = handle_caller(handle_of(fh), c);
+        if (h)
+                w.caller = handle_caller(h, c);
         else
                 fill_caller(fs, c, &w.caller);
         return node_change(n, &w);
@@ -153,15 +154,16 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
                 return;
         CLEANUP(node_unrefp) struct node *n = size ? node_get(fs, ino) : node_find(fs, ino);
         uint64_t seen = n ? errors_seen(n) : 0;
+        bool may_be_opening = size && !more_than_size(s) && fh == 0 && s->size == 0;
+        CLEANUP(handle_unrefp) struct handle *opening = may_be_opening ? opening_take(n, c->pid) : NULL;
         if (size)
-                error = truncate_gather(fs, c, n, s, fh);
+                error = truncate_gather(fs, c, n, s, fh != 0 ? handle_of(fh) : opening);
         if (error < 0) {
                 r->ops->err(r, error);
                 return;
         }
         PRE(n || !size);
         if (size && !more_than_size(s)) {
-                const struct handle *opening = fh == 0 && s->size == 0 ? opening_take(n, c->pid) : NULL;
                 if (opening)
                         redirect_truncated(n, opening);
                 truncate_alone(fs, n, fh != 0 || opening, r);

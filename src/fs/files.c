@@ -69,6 +69,7 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
         struct handle *h = handle_new(steal_pointer(&n), HANDLE_FILE, flags, c);
         if (flags & O_TRUNC) { /* only where the kernel leaves it to us (FUSE_ATOMIC_O_TRUNC) */
                 struct gather_args w = {.what = GATHER_TRUNCATE,
+                                        .handle = h,
                                         .kill_suid = kill_suid,
                                         .kill_sgid = c->kill_sgid,
                                         .now = fs_now(fs),
@@ -152,8 +153,7 @@ void fs_lseek(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, int whe
 static errint_t write_check(struct fs *fs, const struct handle *h, bool writeback) {
         if (h->kind != HANDLE_FILE || (!writeback && !handle_writes(h))) /* the kernel writes back through any handle */
                 return -EBADF;
-        errint_t error = fs_writable(fs);
-        return error == 0 && atomic_load(&h->locks_lost) ? -EIO : error;
+        return fs_writable(fs);
 }
 
 void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t offset, const void *p, size_t n, int flags,
@@ -172,20 +172,30 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         errint_t error = write_check(fs, h, writeback);
         if (error == 0 && writeback)
                 error = mapping_write_back(h);
+        bool by_program = !writeback && h->sequence && n > 0;
+        if (error == 0 && by_program)
+                error = sequence_admit(h, offset, p, n);
         if (error == 0 && !writeback)
                 error = redirect_writing(h, c);
         if (error == 0 && n > 0) {
                 struct gather_args w = {.what = GATHER_WRITE,
+                                        .handle = h,
                                         .p = p,
                                         .offset = offset,
                                         .length = n,
                                         .append = (flags & O_APPEND) && !writeback,
                                         .kill_suid = kill_suid && !writeback,
                                         .kill_sgid = c->kill_sgid,
-                                        .keep_caps = writeback,
+                                        .mapped = writeback,
                                         .now = fs_now(fs),
                                         .caller = handle_caller(h, writeback ? &h->opener : c)};
                 error = writeback ? page_merge_write(h->node, &w) : node_change(h->node, &w);
+        }
+        if (by_program)
+                sequence_written(h, offset, p, n, error);
+        if (writeback && error < 0) { /* the kernel would go on showing the page, and take it for clean */
+                sequence_fail(h->node, h->sequence, "a page of its mapping could not be written back");
+                backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, h->node->ino);
         }
         if (error < 0)
                 r->ops->err(r, error);
@@ -263,7 +273,7 @@ void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64
         if (error == 0) {
                 /* The request does not say whether setuid has to go, as a WRITE does: root may keep it. */
                 struct gather_args w = {
-                        .kill_suid = c->uid != 0, .kill_sgid = c->kill_sgid, .now = fs_now(fs), .caller = handle_caller(h, c)};
+                        .handle = h, .kill_suid = c->uid != 0, .kill_sgid = c->kill_sgid, .now = fs_now(fs), .caller = handle_caller(h, c)};
                 error = allocate(fs, h, mode, offset, length, &w);
         }
         r->ops->err(r, error);
@@ -325,6 +335,7 @@ void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r) {
         uint64_t unused = 0;
         bool truncates = redirect_released(h);
         (void)ino;
+        opening_end(h);
         if (h->kind == HANDLE_FILE && atomic_load(&n->overlay)) {
                 const struct state *s = shared_state_read(fs->config.state);
                 bool orphan = tree_is_orphan(s->tree, n->ino);

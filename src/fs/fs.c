@@ -4,6 +4,8 @@
 
 #include "base/log.h"
 
+#include <stdio.h>
+
 struct fs *fs_new(const struct fs_config *config) {
         struct fs *fs = NEW(struct fs);
         fs->config = *config;
@@ -22,6 +24,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->waiting = g_hash_table_new(g_int64_hash, g_int64_equal);
         fs->budget = budget_new();
         fs->lock_budget = lock_budget_new(fs->budget);
+        fs->grants = grants_new();
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
         fs->rule_locks = rule_locks_new();
@@ -128,6 +131,7 @@ void fs_free(struct fs *fs) {
         past_done(fs);
         history_done(fs);
         events_done(fs);
+        grants_free(fs->grants);
         unlinked_free(fs->unlinked);
         rule_locks_free(fs->rule_locks);
         lock_budget_free(fs->lock_budget);
@@ -156,6 +160,25 @@ void fs_applied(struct fs *fs, void *done_ctx, const struct op_result *result) {
         PRE(f->fs == fs);
         flight_overrules(f);
         flight_applied(f, &fs->config.state->state, result);
+}
+
+const char *fs_log_name(const struct tree *t, uint64_t ino, char name[FS_LOG_NAME]) {
+        char path[LIMIT_PATH] = "";
+        if (t)
+                (void)tree_path(t, ino, path, sizeof(path)); /* else it stays empty */
+        if (path[0] != '\0')
+                return log_quote(path, strlen(path), name, FS_LOG_NAME);
+        (void)snprintf(name, FS_LOG_NAME, "removed inode %llu", (unsigned long long)ino);
+        return name;
+}
+
+uint64_t fs_last_request(struct fs *fs, const struct state *s) {
+        const struct fs_backend *b = backend_of(fs);
+        uint32_t node = 0;
+        uint64_t incarnation = 0;
+        if (b->self)
+                b->self(b->ctx, &node, &incarnation);
+        return sessions_highest(s->sessions, incarnation);
 }
 
 void fs_log_refusals(struct fs *fs) {

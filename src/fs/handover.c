@@ -190,9 +190,10 @@ static void save_handle(const struct handle *h, struct enc *e) {
         enc_varint(e, h->error_seen);
         enc_varint(e, h->n_owners);
         for (size_t i = 0; i < h->n_owners; i++) {
-                enc_u64(e, h->owners[i].owner);
-                enc_u8(e, h->owners[i].flock);
-                enc_u8(e, (uint8_t)h->owners[i].state);
+                struct lock_id id = {h->node->ino, h->owners[i].owner, h->owners[i].flock};
+                enc_u64(e, id.owner);
+                enc_u8(e, id.flock);
+                enc_u8(e, (uint8_t)grants_state(h->node->fs, id));
         }
         if (h->kind == HANDLE_FILE)
                 save_writing(h, e);
@@ -220,6 +221,11 @@ void fs_save(struct fs *fs, struct enc *e) {
         locks_save(fs, e);
         lock_budget_save(fs->lock_budget, e);
         temp_save(fs, e);
+}
+
+void fs_save_writers(struct fs *fs, struct enc *e) {
+        sequences_save(fs, e);
+        grants_save(fs, e);
 }
 
 /* --- loading */
@@ -295,14 +301,14 @@ static void load_owners(struct handle *h, struct dec *d) {
                 uint64_t owner = dec_u64(d);
                 bool flock = dec_u8(d) != 0;
                 unsigned state = dec_u8(d);
-                if (state > OWNER_LOST) {
+                if (state > GRANT_LOST) {
                         dec_fail(d);
                         break;
                 }
                 owner_add(h, owner, flock);
-                h->owners[h->n_owners - 1].state = (enum owner_state)state;
+                grants_restore(h->node->fs, (struct lock_id){h->node->ino, owner, flock},
+                               (enum grant_state)state, h->opener.pid);
         }
-        owners_update_lost(h);
 }
 
 static void load_text(struct fs *fs, struct handle *h, struct dec *d) {
@@ -380,6 +386,7 @@ static errint_t load_rest(struct fs *fs, struct dec *d) {
         lock_budget_load(fs->lock_budget, shared_state_read(fs->config.state), d);
         shared_state_done_read(fs->config.state);
         temp_load(fs, d);
+        atomic_store(&fs->review_due, true);
         return d->err;
 }
 
@@ -397,10 +404,16 @@ errint_t fs_load(struct fs *fs, struct dec *d) {
         return r;
 }
 
+void fs_load_writers(struct fs *fs, struct dec *d) {
+        sequences_load(fs, d);
+        grants_load(fs, d);
+}
+
 static void truncate_again(const struct saved_truncation *t) {
         struct handle *h = t->handle;
         struct node *n = h->node;
         struct gather_args w = {.what = GATHER_TRUNCATE,
+                                .handle = h,
                                 .kill_suid = t->kill_suid,
                                 .kill_sgid = t->kill_sgid,
                                 .now = t->time,
@@ -408,16 +421,13 @@ static void truncate_again(const struct saved_truncation *t) {
         errint_t r = node_change(n, &w);
 
         (void)pthread_mutex_lock(&n->lock);
-        if (r < 0) { /* close(2) reports it, as for any write that fails late */
-                n->error = r;
-                n->error_seq++;
-                n->error_seen = false;
-        } else if (n->g.dirty) {
+        if (r == 0 && n->g.dirty)
                 n->g.redirect = (struct redirect){.handle = h, .held_until_ms = t->held_until_ms};
-        }
         (void)pthread_mutex_unlock(&n->lock);
-        if (r < 0)
-                backend_of(n->fs)->invalidate_inode(backend_of(n->fs)->ctx, n->ino);
+        if (r == 0)
+                return;
+        sequence_fail(n, h->sequence, strerror(-r));
+        backend_of(n->fs)->invalidate_inode(backend_of(n->fs)->ctx, n->ino);
 }
 
 void fs_resume(struct fs *fs) {

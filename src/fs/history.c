@@ -178,5 +178,6 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
                 if (backend_of(fs)->kernel_knows(backend_of(fs)->ctx, ino))
                         inode_is_gone(fs, ino);
         locks_replaced(fs);
+        sequences_replaced(fs, &fs->config.state->state, old->tree);
         rule_locks_restart(fs, fs->base.seq);
 }

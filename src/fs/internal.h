@@ -9,15 +9,18 @@
  *
  * Order: flights of one inode are handed to the backend in the order in which they were queued: one thread at a time launches them
  * (node_pump), the others leave theirs in the queue and go. So a rename comes after the content that was written before it, and
- * nobody waits. */
+ * no thread waits. The queue stands still at a flight that needs the answer to an earlier one (write/sequence.h), and at an unlock that
+ * waits for other files. */
 #pragma once
 
 #include "write/edit.h"
 #include "fs/fs.h"
 #include "handle_table.h"
+#include "lock/guard.h"
 #include "lock/lock_budget.h"
 #include "lock/mapping.h"
 #include "write/redirect.h"
+#include "write/sequence.h"
 #include "temp/temp.h"
 #include "limits/unlinked.h"
 #include "write/writers.h"
@@ -67,6 +70,9 @@ struct gather {
         uint64_t kernel_offset; /* of an append: where the kernel put the first byte in its cache */
         uint64_t reserved;      /* room in the store */
         struct redirect redirect;
+        bool emptied; /* truncated when it was empty already: that counts only if a write follows */
+        struct fs_guard *guard;
+        GSList *sequences;
 };
 struct node {
         struct fs *fs;
@@ -128,9 +134,12 @@ void node_close(struct node *n);
 enum change_what { GATHER_WRITE, GATHER_TRUNCATE, GATHER_ZERO, GATHER_TOUCH /* times alone */ };
 struct gather_args {
         enum change_what what;
+        const struct handle *handle; /* through which; NULL: none */
+        const struct fs_guard *guard; /* node_change makes it */
         const void *p;           /* WRITE */
         uint64_t offset, length; /* TRUNCATE: length is the new size */
-        bool append, kill_suid, kill_sgid, keep_size, keep_caps; /* a store through mmap takes no capabilities away */
+        bool append, kill_suid, kill_sgid, keep_size;
+        bool mapped;             /* a store through mmap: it takes no capabilities away */
         struct timestamp now;
         struct op_caller caller;
         uint64_t want;           /* out, with -EAGAIN: so many bytes more must be reserved (node_reserve) */
@@ -144,6 +153,7 @@ errint_t gather_view(struct node *n, struct blob *base, struct blob **ret); /* b
 void gather_attr(struct node *n, struct blob *base, struct attr *a);        /* what stat shows */
 /* What is gathered becomes a flight at the end of the queue. Nothing gathered: 0. */
 errint_t gather_detach(struct node *n, struct blob *base);
+bool gather_is_refused(const struct node *n); /* its fence is closed, or one of its sequences has failed. node->lock is enough */
 uint64_t gather_allocated(const struct node *n); /* bytes of the view; 0 without one. node->lock is enough */
 uint64_t gather_drop(struct node *n); /* forgets it; returns the bytes to release */
 void gather_orphaned(struct node *n); /* its last name is gone: it will add nothing to the tree. node->lock is enough */
@@ -163,6 +173,7 @@ errint_t quota_fits(struct fs *fs, const struct tree *t, const struct op *op); /
 /* node_io.c: the same with all locks taken inside. */
 errint_t node_change(struct node *n, struct gather_args *w);
 errint_t node_flush(struct node *n); /* detaches and launches; nothing to do is fine */
+void node_flush_refused(struct node *n); /* the same if gather_is_refused, so that readers stop seeing it */
 void node_list_dirty(struct node *n, bool anew); /* for the timer; anew: a gather has begun */
 errint_t node_flush_behind(struct node *n, struct gate *g); /* and g waits for all that is under way */
 errint_t node_content(struct node *n, struct blob **ret); /* as seen here; a reference. -ESTALE */
@@ -183,6 +194,7 @@ struct flight {
         struct waiting w;
         struct flight *next; /* protected by node->lock, as are the flags */
         bool launched, applied, done;
+        bool held_back; /* UNLOCK: changes to other files come first */
         _Atomic unsigned refs;
         struct fs *fs;
         struct node *node; /* NULL: of no inode in use. A reference */
@@ -193,6 +205,10 @@ struct flight {
         struct edit edit;    /* CONTENT, with the content that has its bytes */
         struct blob *source;
         uint64_t reserved, kernel_offset;
+        struct fs_guard *guard;
+        GSList *sequences;   /* CONTENT */
+        struct fence *fence; /* CONTENT: its guard's, if it has one */
+        uint64_t number;     /* CONTENT: of its request, once that was applied here */
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
         struct lock_request *lock;
@@ -233,6 +249,9 @@ errint_t adopt_prepare(struct flight *f); /* names.c: fills an OP_ADOPT from its
 errint_t orphan_set_acl(struct tree *t, uint64_t ino, const struct op *creation, const uint8_t *acl, size_t len); /* len 0: none */
 void fill_caller(struct fs *fs, const struct fs_caller *c, struct op_caller *ret);
 struct timestamp fs_now(struct fs *fs);
+uint64_t fs_last_request(struct fs *fs, const struct state *s); /* the number of this node's newest request in that state */
+#define FS_LOG_NAME 512u
+const char *fs_log_name(const struct tree *t, uint64_t ino, char name[FS_LOG_NAME]); /* its quoted path; without one, or t, its number */
 
 /* --- gates */
 struct gate {
@@ -261,11 +280,9 @@ void waiting_launched(struct fs *fs, struct waiting *w, uint64_t token);
 void waiting_tick(struct fs *fs, uint64_t now_ms); /* acts on interruptions that count by now */
 
 /* --- handles */
-enum owner_state { OWNER_FREE, OWNER_HELD, OWNER_LOST };
 struct handle_owner { /* who locked through a handle */
         uint64_t owner;
         bool flock;
-        enum owner_state state;
 };
 enum handle_kind { HANDLE_FILE, HANDLE_DIR, HANDLE_VIRTUAL };
 struct handle {
@@ -285,7 +302,7 @@ struct handle {
         struct handle *next, **link; /* protected by fs->handles_lock, as are the owners */
         struct handle_owner *owners;
         size_t n_owners;
-        _Atomic bool locks_lost; /* some owner's: nothing is written through it */
+        struct write_sequence *sequence;
         struct handle *lost_next; /* of a flight */
         _Atomic(enum mapping_mode) mapping; /* written under node->lock */
 };
@@ -293,6 +310,7 @@ struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, cons
 struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c, uint64_t fh);
 struct handle *handle_ref(struct handle *h);
 void handle_unref(struct handle *h);
+DEFINE_FREEP(handle_unref, struct handle)
 static inline uint64_t handle_fh(const struct handle *h) { return h->fh; }
 bool handle_writes(const struct handle *h);
 struct op_caller handle_caller(struct handle *h, const struct fs_caller *c);
@@ -321,6 +339,9 @@ struct fs {
         pthread_mutex_t handles_lock;
         struct handle *handles;      /* all; protected by handles_lock */
         _Atomic unsigned n_owners;   /* of all handles */
+        struct grants *grants;       /* protected by handles_lock, as is: */
+        GQueue guards;
+        _Atomic bool review_due;     /* locks or acknowledged writes may have been lost: see locks_review */
         pthread_mutex_t locks_lock;  /* a leaf */
         struct lock_request *lock_requests; /* that are not answered; protected by locks_lock */
         GHashTable *resumed_waits;   /* unique -> a wait that the previous daemon had queued; protected by locks_lock. NULL: none */

@@ -1,7 +1,6 @@
 /* node.c: inodes in use and handles: finding, counting, pinning. */
 #include "internal.h"
 
-#include "base/log.h"
 #include <fcntl.h>
 
 static struct shard *shard_of(struct fs *fs, uint64_t ino) {
@@ -54,8 +53,6 @@ struct node *node_ref(struct node *n) {
 
 static void node_free(struct node *n) {
         PRE(!n->queue && !n->g.dirty && !n->overlay && n->open == 0);
-        if (n->error != 0 && !n->error_seen && n->error != -ENOENT && n->error != -ESTALE)
-                log_warning("writes to inode %llu were lost after its last close: %s", (unsigned long long)n->ino, strerror(-n->error));
         (void)pthread_mutex_destroy(&n->lock);
         free(n);
 }
@@ -176,6 +173,7 @@ struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int fl
         h->node = n;
         h->flags = flags;
         h->opener = *c;
+        h->sequence = handle_writes(h) ? sequence_new(flags) : NULL;
         (void)pthread_mutex_init(&h->lock, NULL);
         (void)pthread_mutex_lock(&n->lock);
         h->error_seen =
@@ -219,6 +217,7 @@ void handle_unref(struct handle *h) {
         node_unref(h->node);
         (void)atomic_fetch_sub(&fs->n_owners, (unsigned)h->n_owners);
         free(h->owners);
+        sequence_unref(h->sequence);
         enc_done(&h->text);
         budget_adjust(fs->budget, BUDGET_TEXT, h->opener.uid, h->text_charge, 0);
         (void)pthread_mutex_destroy(&h->lock);

@@ -78,6 +78,7 @@ struct request {
         bool unsure;           /* absent when an epoch began, but until that epoch has lasted a history that has it may still win */
         struct opbuf *op;
         struct blob *source;                   /* of its payload; see op.h */
+        struct fence *fence;
         size_t sent;                           /* bytes of it handed to the transport in this round */
         uint32_t instance, round, first, last; /* messages that carried it: for FATE_SENT and FATE_UNKNOWN */
         uint64_t seq;
@@ -410,6 +411,8 @@ struct request *request_delivered(struct repl *r, const struct wire_op *op);
 void request_applied(struct repl *r, struct request *q, const struct op_result *result);
 void request_adopted(struct repl *r);
 void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino); /* before `now` is taken over */
+bool request_is_fenced(const struct request *q); /* it must not be sent */
+void request_refuse_fenced(struct repl *r, struct request *q);
 void request_stable(struct repl *r);
 void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_refuse_all(struct repl *r, const char *why);

@@ -37,6 +37,8 @@
         X(IDLE_WINS, "idle-wins", "the highest epoch wins even if only the other side has acknowledged changes")                           \
         X(STALE_WRITES, "stale-writes", "a node that may be stale forms an epoch alone")                                                   \
         X(NO_SHARE, "no-share", "writers do not yield to a node that catches up")                                                          \
+        X(UNFENCED, "unfenced", "a write is sent although the lock that it was made under is lost")                                        \
+        X(LOSS_UNNOTICED, "loss-unnoticed", "later writes through an open file go on after one was lost")                                  \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")
 
 enum repl_variant {

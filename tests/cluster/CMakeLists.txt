@@ -19,7 +19,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 foreach(group stale_nodes upgrade conflicts both_sides rules
         net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
         history
-        mounts rounds recover cut votes full stall open_files temp_names txn)
+        mounts rounds recover cut votes full stall open_files temp_names txn fencing)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -67,6 +67,11 @@ set_tests_properties(cluster.stall_long PROPERTIES LABELS nightly SKIP_RETURN_CO
 add_test(NAME cluster.open_files_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} open_files)
 set_tests_properties(cluster.open_files_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 ENVIRONMENT COTERIE_LONG=1)
+
+# Also a paused daemon, leases and a partition.
+add_test(NAME cluster.fencing_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} fencing)
+set_tests_properties(cluster.fencing_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200 ENVIRONMENT COTERIE_LONG=1)
 
 # Also a restart from version 0.2.0.
 add_test(NAME cluster.upgrade_long

@@ -13,6 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         if (r->error == 0) { /* what was loaded can be handed on */
                 fuse_edge_save(r->edge, &e);
                 fs_save(r->fs, &e);
+                fs_save_writers(r->fs, &e);
                 feed_save(r->feed, &e);
                 POST(e.err == 0);
         }

@@ -53,6 +53,11 @@ static bool kernel_knows(void *ctx, uint64_t ino) {
         return fuse_edge_knows(((struct handover_rig *)ctx)->edge, ino);
 }
 
+static void self(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation) {
+        *ret_node = 1;
+        *ret_incarnation = ((struct handover_rig *)ctx)->machine.incarnation;
+}
+
 static void drop_line(enum log_level level, const char *line, void *ctx) {
         (void)level, (void)line, (void)ctx;
 }
@@ -71,6 +76,7 @@ static errint_t load_mount(struct handover_rig *r) {
                                    .backend = {.realtime = realtime,
                                                .monotonic_ms = monotonic_ms,
                                                .kernel_knows = kernel_knows,
+                                               .self = self,
                                                .ctx = r},
                                    .metrics = &r->metrics,
                                    .feed = r->feed};
@@ -81,7 +87,11 @@ static errint_t load_mount(struct handover_rig *r) {
                 .fs = r->fs, .metrics = &r->metrics, .mountpoint = "/", .threads = 1};
         errint_t error =
                 fuse_edge_adopt(&edge, connection, &r->state.sections[SECTION_MOUNT], &r->edge);
-        return error < 0 ? error : fs_load(r->fs, &r->state.sections[SECTION_FILES]);
+        if (error == 0)
+                error = fs_load(r->fs, &r->state.sections[SECTION_FILES]);
+        if (error == 0 && handover_has(&r->state, SECTION_WRITERS))
+                fs_load_writers(r->fs, &r->state.sections[SECTION_WRITERS]);
+        return error;
 }
 
 static errint_t load_clients(struct handover_rig *r) {
@@ -89,7 +99,7 @@ static errint_t load_clients(struct handover_rig *r) {
         errint_t error = feed_server_start(r->feed, r->fs, &r->watchers);
 
         if (error == 0)
-                error = lease_server_start(NULL, r->shared, &r->leases);
+                error = lease_server_start(NULL, r->shared, r->fs, &r->leases);
         POST(error == 0);
         feed_server_pause(r->watchers);
         feed_server_load(r->watchers, &sections[SECTION_WATCHERS], &r->state.fds);

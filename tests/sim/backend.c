@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static void submit_copy(struct node *x, enum repl_request_kind kind, const struct op *op, bool from_fs,
+static void submit_copy(struct node *x, enum repl_request_kind kind, const struct op *op, struct fence *fence, bool from_fs,
                         void (*done)(void *, const struct op_result *), void *ctx, uint64_t *ret_token, uint64_t *ret_number) {
         struct request *q;
         struct pending_event *ev;
@@ -21,6 +21,7 @@ static void submit_copy(struct node *x, enum repl_request_kind kind, const struc
         q->done = done;
         q->ctx = ctx;
         q->from_fs = from_fs;
+        q->fence = fence_ref(fence);
         q->ret_number = ret_number;
         q->begun = x->sim->now;
         q->frontier = history_frontier(x->sim);
@@ -49,7 +50,7 @@ static void submit_copy(struct node *x, enum repl_request_kind kind, const struc
 
 void driver_submit(struct node *x, const struct op *op, void (*done)(void *ctx, const struct op_result *result), void *ctx,
                    uint64_t *ret_number) {
-        submit_copy(x, REQUEST_OPERATION, op, false, done, ctx, NULL, ret_number);
+        submit_copy(x, REQUEST_OPERATION, op, NULL, false, done, ctx, NULL, ret_number);
 }
 
 /* The request layer is linked as it ships, so its broken variants change what it submits. */
@@ -63,14 +64,15 @@ static void break_adoption(struct op *op) {
         }
 }
 
-static void backend_submit(void *ctx, struct op *op, void (*done)(void *, const struct op_result *), void *done_ctx, uint64_t *ret_token) {
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, void (*done)(void *, const struct op_result *), void *done_ctx,
+                           uint64_t *ret_token) {
         if (op->kind == OP_ADOPT)
                 break_adoption(op);
-        submit_copy(ctx, REQUEST_OPERATION, op, true, done, done_ctx, ret_token, NULL);
+        submit_copy(ctx, REQUEST_OPERATION, op, fence, true, done, done_ctx, ret_token, NULL);
 }
 static void backend_barrier(void *ctx, void (*done)(void *, const struct op_result *), void *done_ctx) {
         sim_probe(((struct node *)ctx)->sim, PROBE_BARRIER);
-        submit_copy(ctx, REQUEST_BARRIER, NULL, true, done, done_ctx, NULL, NULL);
+        submit_copy(ctx, REQUEST_BARRIER, NULL, NULL, true, done, done_ctx, NULL, NULL);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {
         struct pending_event *ev = driver_event(REPL_WITHDRAW, 0);

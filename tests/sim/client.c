@@ -98,6 +98,31 @@ void client_finish(struct client *c, int error) {
                 released(c, 0);
 }
 
+static void pause_ended(struct sim *s, void *object, uint64_t life) {
+        struct client *c = object;
+
+        if (!c->busy || life != c->x->life || !c->after_pause)
+                return;
+        if (c->x->paused) {
+                sim_after(s, 20 * SIM_MS, pause_ended, c, life);
+                return;
+        }
+        c->begun = s->now;
+        void (*next)(struct client *c) = c->after_pause;
+        c->after_pause = NULL;
+        next(c);
+}
+void client_pause(struct client *c, void (*next)(struct client *c)) {
+        struct sim *s = c->x->sim;
+
+        if (!s->config.slow_writers) {
+                next(c);
+                return;
+        }
+        c->after_pause = next;
+        sim_after(s, sim_between(s, 100, sim_chance(s, 25) ? 3 * SIM_S : 300 * SIM_MS), pause_ended, c, c->x->life);
+}
+
 void client_value(struct client *c, uint8_t text[64]) {
         c->value = ++c->x->sim->clients->next_value;
         memset(text, 0, 64);
@@ -313,6 +338,8 @@ static void begin(struct client *c) {
         s->operations++;
         if (s->config.temp_names && sim_chance(s, 70)) {
                 temp_client_begin(c);
+        } else if (s->config.slow_writers && sim_chance(s, 40)) {
+                rewrite_begin(c);
         } else if (dice < 55) { /* a register: one writer of each per node, so that no two writes are gathered into one */
                 bool write = dice < 28;
                 c->name = (unsigned)sim_below(s, REGISTERS / CLIENTS_PER_NODE) * CLIENTS_PER_NODE +
@@ -429,6 +456,7 @@ void clients_node_died(struct node *x) {
                 if (c->x != x || !c->busy)
                         continue;
                 locker_died(c);
+                c->after_pause = NULL;
                 free(steal_pointer(&c->call));
                 c->busy = false;
                 c->error = -ENOTCONN;

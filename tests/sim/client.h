@@ -14,3 +14,5 @@ void lease_desk_events(struct node *x, const struct change_set *changes, uint64_
 void lease_desk_stable(struct node *x, uint64_t seq);
 void lease_desk_replaced(struct node *x);
 void clients_node_died(struct node *x); /* what was asked of it will never be answered */
+
+void rewrite_applied(struct node *x, uint64_t ino); /* checks the content that a write has left */

@@ -85,21 +85,27 @@ static void inside_written(struct client *c, int error) {
                 history_wrote(c->x->sim, c->ino, c->value);
         give_up(c);
 }
+static void inside_close(struct client *c) {
+        fs_flush(c->x->fs, &client_caller, c->ino, c->fh, 0, client_call(c, inside_written));
+}
 static void inside_write(struct client *c, int error) {
         if (error < 0)
                 inside_written(c, error);
         else
-                fs_flush(c->x->fs, &client_caller, c->ino, c->fh, 0, client_call(c, inside_written));
+                client_pause(c, inside_close);
 }
-static void inside_has_read(struct client *c) {
+static void inside_begin_write(struct client *c) {
         uint8_t text[64];
 
-        if (!c->hold->write) {
-                keep_a_while(c);
-                return;
-        }
         client_value(c, text);
+        holds_writing(c->x->sim, c->hold, c->owner, c->value);
         fs_write(c->x->fs, &client_caller, c->ino, c->fh, 0, text, sizeof text, 0, false, false, client_call(c, inside_write));
+}
+static void inside_has_read(struct client *c) {
+        if (c->hold->write)
+                client_pause(c, inside_begin_write);
+        else
+                keep_a_while(c);
 }
 static void inside_read(struct client *c, int error) {
         uint64_t value = client_value_read(c);
@@ -205,17 +211,18 @@ static void ask(struct client *c, int error) {
         lock_ask(c);
 }
 static void found(struct client *c, int error) {
+        struct fs_caller caller = process(c);
         char name[8];
 
         if (error == -ENOENT) {
                 (void)snprintf(name, sizeof name, "g%u", c->name);
-                fs_create(c->x->fs, &client_caller, INO_ROOT, name, S_IFREG | 0644, O_RDWR | O_CREAT, client_call(c, ask));
+                fs_create(c->x->fs, &caller, INO_ROOT, name, S_IFREG | 0644, O_RDWR | O_CREAT, client_call(c, ask));
                 return;
         }
         if (error < 0)
                 client_finish(c, error);
         else
-                fs_open(c->x->fs, &client_caller, c->ino, O_RDWR, false, client_call(c, ask));
+                fs_open(c->x->fs, &caller, c->ino, O_RDWR, false, client_call(c, ask));
 }
 
 void locker_begin(struct client *c) {

@@ -1,4 +1,4 @@
-/* client_private.h: a client's inside, for client.c, client_lock.c and client_temp.c. */
+/* client_private.h: a client's inside, for client.c, client_lock.c, client_rewrite.c and client_temp.c. */
 #pragma once
 
 #include "client.h"
@@ -16,6 +16,11 @@ struct temp_file { /* written under a temporary name */
         uint64_t ino, value, naming_at;
         bool synced;
         char name[32];
+};
+struct rewrite {
+        unsigned steps, index; /* writes that are left; the next piece */
+        uint64_t offset;
+        bool has_lost; /* a close has failed */
 };
 struct client;
 struct call { /* one request under way */
@@ -40,6 +45,8 @@ struct client {
         int error;
         GHashTable *seen; /* ino -> value last read */
         struct temp_file temp;
+        struct rewrite rewrite;
+        void (*after_pause)(struct client *c);
         /* of a locker */
         struct hold want;
         struct hold *hold; /* NULL: it holds nothing */
@@ -64,10 +71,12 @@ struct clients {
 extern const struct fs_caller client_caller;
 struct fs_reply *client_call(struct client *c, void (*next)(struct client *c, int error));
 void client_finish(struct client *c, int error); /* closes the file, thinks, goes on */
+void client_pause(struct client *c, void (*next)(struct client *c)); /* with --slow-writers, long enough for faults to come */
 void client_value(struct client *c, uint8_t text[64]); /* a register's next content */
 uint64_t client_value_read(const struct client *c);    /* of the data that the last reply brought; 0: none */
 
 void temp_client_begin(struct client *c);
+void rewrite_begin(struct client *c);
 void locker_begin(struct client *c);
 void locker_died(struct client *c);
 void locker_answered(struct client *c, int error); /* 0: it has the lock */

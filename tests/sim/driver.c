@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "variant.h"
 
 struct pending_event *driver_event(enum repl_event_kind kind, size_t extra) {
         struct pending_event *e = xcalloc(1, sizeof *e + extra);
@@ -25,6 +26,7 @@ void driver_post(struct node *x, struct pending_event *ev) {
 void request_free(struct request *q) {
         free(q->head);
         free(q->payload);
+        fence_unref(q->fence);
         free(q);
 }
 
@@ -163,8 +165,9 @@ static void effect_reply(struct node *x, const struct repl_effect *f) {
         POST(q != NULL);
         g_hash_table_remove(x->requests, &f->reply.token);
         history_reply(x, q, f);
+        bool unnoticed = repl_variant(VARIANT_LOSS_UNNOTICED) && q->head && q->head[0] == OP_WRITE;
         if (q->done)
-                q->done(q->ctx, &f->reply.result);
+                q->done(q->ctx, unnoticed ? &(struct op_result){0} : &f->reply.result);
         request_free(q);
 }
 
@@ -332,6 +335,7 @@ static void step_request(struct node *x, struct request *q) {
                 ev.request.head = e.data;
                 ev.request.head_len = e.len;
                 ev.request.payload = op.payload;
+                ev.request.fence = q->fence;
                 history_submitted(x, &op.origin, e.data, e.len, &op.payload);
                 if (op.payload.len > 60 * 1024)
                         sim_probe(x->sim, PROBE_FRAGMENTED);

@@ -1,6 +1,7 @@
 /* history.c: see history.h. */
 #include "history_private.h"
 
+#include "client.h"
 #include "cluster.h"
 #include "holds.h"
 #include "simnet.h"
@@ -187,6 +188,10 @@ void history_commit(struct node *x, const struct repl_effect *f) {
                         sim_trace(s, "node %u is first to apply %" G_GUINT64_FORMAT ": %s by node %u, inode %" G_GUINT64_FORMAT, x->i + 1,
                                   r->seq, op_kind_text(r->kind), r->origin.node, r->result.ino);
                 check_bytes(x, r);
+                if (r->value && r->result.error == 0)
+                        holds_applied(x, r->value, &r->origin);
+                if (r->kind == OP_WRITE && s->config.slow_writers)
+                        rewrite_applied(x, f->commit.op->write.ino);
         } else if (r->parent != x->record) {
                 sim_violation(s, VERDICT_SAFETY, "history", "node %u reaches a known state at %" G_GUINT64_FORMAT " from another one",
                               x->i + 1, r->seq);
@@ -285,6 +290,10 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
                 r = r->parent;
         if (!r && (error == -ESTALE || (error == -EOPNOTSUPP && s->cluster->mixed))) { /* rule 14; of a lease ESTALE may also be a result */
                 sim_probe(s, error == -ESTALE ? PROBE_REPLY_ESTALE : PROBE_LEVEL_REFUSED);
+                g_hash_table_add(s->history->refused, history_request_key(&q->origin));
+                return;
+        }
+        if (!r && error == -ENOLCK && fence_is_closed(q->fence)) {
                 g_hash_table_add(s->history->refused, history_request_key(&q->origin));
                 return;
         }

@@ -5,10 +5,15 @@
 
 #define MARGIN(ms) ((ms)*7 / 10) /* clocks differ by a tenth and a fiftieth; what is said takes time */
 
+struct locked_write {
+        uint64_t value, ino, owner;
+        bool flock;
+};
 struct holds {
         GPtrArray *all;       /* struct hold, for the rest of the run */
         GHashTable *tokens;   /* lease -> the highest token that was granted */
         uint32_t away;        /* nodes that the newest epoch began without: what they are told comes from before */
+        GHashTable *writes;   /* struct locked_write, by value */
         GHashTable *disputed; /* ino: somebody writes on who lost the lock without knowing it, or whose write has an unknown outcome */
 };
 
@@ -17,6 +22,7 @@ struct holds *holds_new(void) {
 
         h->all = g_ptr_array_new_with_free_func(free);
         h->tokens = g_hash_table_new_full(g_direct_hash, g_direct_equal, NULL, g_free);
+        h->writes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         h->disputed = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         return h;
 }
@@ -25,6 +31,7 @@ void holds_free(struct holds *h) {
                 return;
         g_ptr_array_free(h->all, TRUE);
         g_hash_table_destroy(h->tokens);
+        g_hash_table_destroy(h->writes);
         g_hash_table_destroy(h->disputed);
         free(h);
 }
@@ -134,6 +141,20 @@ void holds_read(struct sim *s, struct hold *h, uint64_t value) {
                 return;
         sim_probe(s, PROBE_LOCKED_READ);
         history_locked_read(h->x, h->ino, value, h->must_see, disputed(s, h->ino));
+}
+
+void holds_writing(struct sim *s, const struct hold *h, uint64_t owner, uint64_t value) {
+        struct locked_write w = {value, h->ino, owner, h->kind == HOLD_FLOCK};
+
+        g_hash_table_add(s->holds->writes, g_memdup2(&w, sizeof w));
+}
+
+void holds_applied(struct node *x, uint64_t value, const struct op_origin *origin) {
+        const struct locked_write *w = g_hash_table_lookup(x->sim->holds->writes, &value);
+
+        if (w && !locks_held(x->state->locks, w->ino, &(struct lock_owner){origin->node, origin->incarnation, w->owner}, w->flock))
+                sim_violation(x->sim, VERDICT_SAFETY, "fenced", "a write of node %u is applied at %" G_GUINT64_FORMAT " without its lock",
+                              origin->node, x->state->pos.seq);
 }
 
 void holds_wrote(struct sim *s, const struct hold *h, int error) {

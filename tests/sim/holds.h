@@ -29,5 +29,8 @@ void holds_epoch(struct node *x); /* x is primary in a new epoch */
 bool holds_valid(const struct sim *s, const struct hold *h);
 /* A file's content, read and written by who holds its flock: reads see the last write. */
 void holds_read(struct sim *s, struct hold *h, uint64_t value);
+/* The holder writes this value as that owner. Where it is applied, the table must have the lock. */
+void holds_writing(struct sim *s, const struct hold *h, uint64_t owner, uint64_t value);
+void holds_applied(struct node *x, uint64_t value, const struct op_origin *origin);
 void holds_wrote(struct sim *s, const struct hold *h, int error);
 void holds_final(struct sim *s); /* at rest: nothing is held or waited for, by the living or the dead */

@@ -61,6 +61,7 @@ static void usage(FILE *to) {
                     "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed; `all`: the last six\n"
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
+                    "  --slow-writers    the programs keep files open and locked across faults, and write in steps\n"
                     "  --temp-names      the programs mostly write files through temporary names\n"
                     "  --txn             every node also submits transactions\n"
                     "  --flood           writers fill the ring whenever a node catches up\n"
@@ -334,6 +335,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'O':
                 p->config.old_release = true;
                 break;
+        case 'W':
+                p->config.slow_writers = true;
+                break;
         case 'E':
                 p->config.temp_names = true;
                 break;
@@ -387,6 +391,7 @@ int main(int argc, char **argv) {
                                                 {"cluster", 1, 0, 'C'},
                                                 {"old-release", 0, 0, 'O'},
                                                 {"temp-names", 0, 0, 'E'},
+                                                {"slow-writers", 0, 0, 'W'},
                                                 {"flood", 0, 0, 'F'},
                                                 {"txn", 0, 0, 'X'},
                                                 {"variant", 1, 0, 'v'},

@@ -19,6 +19,7 @@ struct request {
         uint64_t token;
         enum repl_request_kind kind;
         bool from_fs;
+        struct fence *fence;
         bool overtaken; /* its node discarded changes while it waited */
         void (*done)(void *ctx, const struct op_result *result);
         void *ctx;

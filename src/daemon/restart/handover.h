@@ -29,6 +29,7 @@ enum handover_tag {
         SECTION_MACHINE = 11, /* written last: with it, the state is complete */
         SECTION_SCRUB = 12,
         SECTION_EXTENSION = 15,
+        SECTION_WRITERS = 16, /* since version 0.3.0 */
         SECTION_TAGS
 };
 

@@ -272,6 +272,8 @@ static errint_t save(struct restart *r) {
         handover_put(w, SECTION_FILES);
         scrubber_save(d->admin.scrubber, &w->body);
         handover_put(w, SECTION_SCRUB);
+        fs_save_writers(d->fs, &w->body);
+        handover_put(w, SECTION_WRITERS);
         extension_save(&d->extension, w);
         machine_record_encode(&machine, &w->body);
         handover_put(w, SECTION_MACHINE);

@@ -127,6 +127,10 @@ static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) 
                 return fault_set(f, 1, error, "cannot restore the mount's open files: %s",
                                  strerror(-error));
         error = handover_check(&r->state, SECTION_MOUNT, f);
+        if (error == 0 && handover_has(&r->state, SECTION_WRITERS)) {
+                fs_load_writers(d->fs, &sections[SECTION_WRITERS]);
+                error = handover_check(&r->state, SECTION_WRITERS, f);
+        }
         return error < 0 ? error : handover_check(&r->state, SECTION_FILES, f);
 }
 

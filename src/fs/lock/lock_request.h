@@ -12,7 +12,8 @@ struct lock_request {
         uint64_t unlocks; /* fs->unlocks when it was handed over */
         unsigned tries;
         struct lock_reservation reservation;
-        bool held_before; /* its owner had a lock on the file already */
+        struct grantees grantees;
+        bool held_before; /* its owner had a lock on the file already, or has lost one */
         /* Protected by fs->locks_lock: */
         struct lock_request *next, **link;
         bool in_flight, interrupted, withdrawing, lost;
@@ -38,8 +39,6 @@ static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool f
 /* lock_owners.c: which owners have locked through each handle. All but the last take
  * fs->handles_lock. */
 void owner_add(struct handle *h, uint64_t owner, bool flock);
-void owner_remove(struct handle *h, uint64_t owner, bool flock);
+bool owner_remove(struct handle *h, uint64_t owner, bool flock); /* false: it was not there */
 bool owner_known(struct fs *fs, uint64_t ino, uint64_t owner, bool flock);
-/* In all handles of the inode. OWNER_LOST applies only to an owner that held the lock. */
-void owner_mark(struct fs *fs, uint64_t ino, uint64_t owner, bool flock, enum owner_state state);
-void owners_update_lost(struct handle *h); /* sets h->locks_lost; the caller holds handles_lock */
+struct handle_owner *owner_find(const struct handle *h, uint64_t owner, bool flock);

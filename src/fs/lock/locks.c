@@ -6,8 +6,7 @@
  * (RELEASE). It does not say which kind of owner one is, so a handle remembers who locked through it: whatever they still hold at its end
  * goes.
  *
- * A node that was not primary for a while may find that its locks were given to others. Then the handles through which they were taken
- * are marked: writing through them is EIO until they are closed, or their owner unlocks or locks anew. */
+ * A node that was not primary for a while may find that its locks were given to others: grants.h and guard.h say what is refused then. */
 #include "internal.h"
 
 #include "lock_request.h"
@@ -39,18 +38,41 @@ static void doubt(struct fs *fs) {
 }
 
 static void unlock_done(struct flight *f, const struct op_result *r) {
-        uint64_t ino = f->op.unlock.ino, owner = f->op.unlock.owner;
-        bool flock = f->op.unlock.flags & LOCK_WHOLE;
         release_reservation(f->fs, &f->op, &f->reservation);
         if (r->error < 0 && r->error != -ENOLCK)
                 doubt(f->fs);
-        if (!held_here(f->fs, ino, owner, flock))
-                owner_mark(f->fs, ino, owner, flock, OWNER_FREE);
         if (f->gate)
                 gate_pass(f->gate);
 }
 
-/* Behind everything that was written to the file before. g: waits for it; NULL: nobody does. reservation: may be NULL. */
+static void other_files_answered(struct gate *g, errint_t error) {
+        struct flight *f = g->ctx; /* its node's queue keeps it until it has been launched */
+        CLEANUP(node_unrefp) struct node *n = node_ref(f->node);
+        (void)error; /* their close tells */
+        (void)pthread_mutex_lock(&n->lock);
+        f->held_back = false;
+        (void)pthread_mutex_unlock(&n->lock);
+        node_pump(n);
+}
+
+/* Sends what was written to other files under the lock, and holds the unlock back for it. The gate is the caller's to pass; NULL: none. */
+static struct gate *flush_other_files(struct flight *f) {
+        GArray *inos = guards_files(f->fs, (struct lock_id){f->op.unlock.ino, f->op.unlock.owner, f->op.unlock.flags & LOCK_WHOLE});
+        if (!inos)
+                return NULL;
+        struct gate *g = gate_new(f->fs, NULL, other_files_answered);
+        g->ctx = f;
+        f->held_back = true;
+        for (guint i = 0; i < inos->len; i++) {
+                CLEANUP(node_unrefp) struct node *n = node_find(f->fs, g_array_index(inos, uint64_t, i));
+                if (n)
+                        (void)node_flush_behind(n, g); /* an error stays with the inode */
+        }
+        g_array_unref(inos);
+        return g;
+}
+
+/* Behind everything that was written to the file before, or to others under the lock. g: waits for it; NULL: nobody does. reservation: may be NULL. */
 static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g,
                       const struct lock_reservation *reservation) {
         static const struct fs_caller nobody;
@@ -67,8 +89,11 @@ static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t s
                 f->reservation = *reservation;
         if (g)
                 (void)atomic_fetch_add(&g->count, 1);
+        struct gate *others = flush_other_files(f);
         (void)atomic_fetch_add(&fs->unlocks, 1);
         flight_go(f);
+        if (others)
+                gate_pass(others);
 }
 
 static void withdraw_only_done(struct flight *f, const struct op_result *r) {
@@ -177,7 +202,7 @@ static bool request_take(struct lock_request *q, errint_t error) {
                         q->next->link = q->link;
                 q->link = NULL;
                 if (error == -ENOLCK && !q->held_before && !q->has_sibling) /* if it is granted after all, settle() releases it */
-                        owner_remove(q->handle, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE);
+                        (void)owner_remove(q->handle, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE);
         }
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         return mine;
@@ -190,8 +215,10 @@ static void request_answer(struct lock_request *q, errint_t error) {
         release_reservation(q->fs, &q->op, &q->reservation);
         if (error == -EAGAIN && q->reservation.must_not_wait)
                 error = fs_refuse(q->fs, q->reservation.exhausted, q->op.caller.uid);
-        if (error == 0)
-                owner_mark(q->fs, q->op.lock.ino, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE, OWNER_HELD);
+        if (error == 0) {
+                grants_locked(q->fs, shared_state_read(q->fs->config.state), &q->op, q->grantees);
+                shared_state_done_read(q->fs->config.state);
+        }
         reply_err(q->w.reply, error);
         request_unref(q);
 }
@@ -236,7 +263,9 @@ void locks_waiting_ref(struct waiting *w) {
 /* Where it was applied: before any operation that could grant it. */
 static void request_applied(struct flight *f, struct state *s, const struct op_result *r) {
         struct lock_request *q = f->lock;
-        (void)s;
+        struct lock_id id = {q->op.lock.ino, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE};
+        if (id.flock && grants_state(q->fs, id) == GRANT_HELD && !lock_is_held(q->fs, s, id)) /* a conversion gives the old lock up first */
+                grants_unlocked(q->fs, id, 0, UINT64_MAX);
         (void)pthread_mutex_lock(&q->fs->locks_lock);
         q->number = r->error == 0 ? r->offset : 0;
         q->granted_seq = 0;
@@ -338,6 +367,7 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         }
         if (q->reservation.must_not_wait)
                 q->op.lock.flags &= ~(uint32_t)LOCK_WAIT;
+        q->grantees = grantees_of(fs, c->pid, h->opener.pid);
         q->w.reply = r;
         q->w.unique = r->unique;
         q->w.is_lock = true;
@@ -353,7 +383,8 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         fs->lock_requests = q;
         (void)pthread_mutex_unlock(&fs->locks_lock);
         owner_add(h, owner, flags & LOCK_WHOLE);
-        q->held_before = held_here(fs, h->node->ino, owner, flags & LOCK_WHOLE);
+        q->held_before = held_here(fs, h->node->ino, owner, flags & LOCK_WHOLE) ||
+                         grants_state(fs, (struct lock_id){h->node->ino, owner, flags & LOCK_WHOLE}) != GRANT_NONE;
         request_ref(q);
         waiting_add(fs, &q->w);
         if (queued != 0)
@@ -379,9 +410,8 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         struct lock_reservation reservation = {0};
         bool flock = flags & LOCK_WHOLE, held = held_here(fs, h->node->ino, owner, flock);
         errint_t error = held ? admit(fs, &op, &reservation) : 0; /* it may split a range in two */
-        bool all = start == 0 && end >= INT64_MAX;
-        if (error == 0 && (all || !held)) /* else unlock_done sees whether a range is left */
-                owner_mark(fs, h->node->ino, owner, flock, OWNER_FREE);
+        if (error == 0)
+                grants_unlocked(fs, (struct lock_id){h->node->ino, owner, flock}, start, end);
         if (error < 0 || !held) {
                 r->ops->err(r, error);
                 return;
@@ -456,8 +486,10 @@ bool locks_closing(struct handle *h, uint64_t owner) {
         struct fs *fs = h->node->fs;
         if (atomic_load(&fs->n_owners) == 0)
                 return false;
-        owner_remove(h, owner, false);
-        return held_here(fs, h->node->ino, owner, false);
+        bool locked_through = owner_remove(h, owner, false), held = held_here(fs, h->node->ino, owner, false);
+        if (locked_through || held)
+                grants_unlocked(fs, (struct lock_id){h->node->ino, owner, false}, 0, UINT64_MAX);
+        return held;
 }
 
 void locks_close(struct handle *h, uint64_t owner, struct gate *g) {
@@ -470,9 +502,10 @@ void locks_released(struct handle *h) {
         struct handle_owner *owners = steal_pointer(&h->owners);
         size_t n = h->n_owners;
         h->n_owners = 0;
-        atomic_store(&h->locks_lost, false);
         (void)atomic_fetch_sub(&fs->n_owners, (unsigned)n);
         (void)pthread_mutex_unlock(&fs->handles_lock);
+        for (size_t i = 0; i < n; i++)
+                grants_unlocked(fs, (struct lock_id){h->node->ino, owners[i].owner, owners[i].flock}, 0, UINT64_MAX);
         if (n > 0)
                 (void)node_flush(h->node);
         for (size_t i = 0; i < n; i++)
@@ -483,17 +516,34 @@ void locks_released(struct handle *h) {
 
 /* --- what happened elsewhere --- */
 
+/* Readers must not go on seeing what will be refused. primary: the kernel has dropped the pages that other nodes changed meanwhile. */
+static void locks_review(struct fs *fs, bool primary) {
+        GPtrArray *all = node_all(fs);
+        for (guint i = 0; i < all->len; i++) {
+                node_flush_refused(g_ptr_array_index(all, i));
+                if (primary)
+                        mapping_rejoined(g_ptr_array_index(all, i));
+        }
+        g_ptr_array_unref(all);
+}
+
 void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq) {
         uint64_t incarnation = changes->n_locks > 0 && backend_of(fs)->self ? self(fs, 0).incarnation : 0;
+        bool lost = false;
         for (size_t i = 0; i < changes->n_locks; i++) {
                 const struct lock_event *ev = &changes->locks[i];
-                if (ev->incarnation != incarnation || ev->ino == 0)
+                if (ev->incarnation != incarnation)
                         continue;
                 if (ev->number == 0) {
-                        owner_mark(fs, ev->ino, ev->owner, ev->flock, OWNER_LOST);
-                        lock_budget_recount(fs->lock_budget, shared_state_read(fs->config.state), ev->ino, ev->owner, ev->flock);
+                        const struct state *s = shared_state_read(fs->config.state);
+                        grants_lost(fs, s->tree, (struct lock_id){ev->ino, ev->owner, ev->flock});
+                        if (ev->ino != 0)
+                                lock_budget_recount(fs->lock_budget, s, ev->ino, ev->owner, ev->flock);
                         shared_state_done_read(fs->config.state);
+                        lost = true;
                 }
+                if (ev->ino == 0)
+                        continue;
                 (void)pthread_mutex_lock(&fs->locks_lock);
                 for (struct lock_request *q = fs->lock_requests; q; q = q->next) {
                         bool of_it = ev->number != 0 ? q->number == ev->number
@@ -504,6 +554,10 @@ void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq
                                 q->lost = true;
                 }
                 (void)pthread_mutex_unlock(&fs->locks_lock);
+        }
+        if (lost) {
+                atomic_store(&fs->review_due, true);
+                locks_review(fs, false);
         }
 }
 
@@ -521,6 +575,8 @@ static struct lock_request *next_settled(struct fs *fs, uint64_t seq) {
 
 void fs_locks_stable(struct fs *fs, uint64_t seq) {
         struct lock_request *q;
+        if (atomic_exchange(&fs->review_due, false))
+                locks_review(fs, true);
         while ((q = next_settled(fs, seq))) {
                 if (!q->lost)
                         request_answer(q, 0);
@@ -535,6 +591,7 @@ void fs_locks_stable(struct fs *fs, uint64_t seq) {
 
 void locks_replaced(struct fs *fs) {
         const struct state *s = &fs->config.state->state;
+        atomic_store(&fs->review_due, true);
         if (!backend_of(fs)->self)
                 return;
         lock_budget_recount_all(fs->lock_budget, s);
@@ -548,16 +605,7 @@ void locks_replaced(struct fs *fs) {
                         request_look(q, s, &o);
         }
         (void)pthread_mutex_unlock(&fs->locks_lock);
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        for (struct handle *h = fs->handles; h; h = h->next) {
-                for (size_t i = 0; i < h->n_owners; i++) {
-                        o.owner = h->owners[i].owner;
-                        if (h->owners[i].state == OWNER_HELD && !locks_held(s->locks, h->node->ino, &o, h->owners[i].flock))
-                                h->owners[i].state = OWNER_LOST;
-                }
-                owners_update_lost(h);
-        }
-        (void)pthread_mutex_unlock(&fs->handles_lock);
+        grants_replaced(fs, s);
 }
 
 void locks_tick(struct fs *fs) {

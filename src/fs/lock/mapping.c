@@ -7,7 +7,6 @@
 #include "internal.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 
 /* The holder learns of its last close only after close(2) has returned. Each try waits for the
  * holder's acknowledgement, which gives its release time to arrive. */
@@ -37,16 +36,11 @@ static bool logged_lately(struct fs *fs, uint64_t ino, enum mapping_refusal why)
 
 /* About once a minute per file and reason. holder: the other node, if the reason has one. */
 static void log_refusal(struct fs *fs, uint64_t ino, enum mapping_refusal why, uint32_t holder) {
-        char path[LIMIT_PATH] = "";
-        char name[512];
+        char name[FS_LOG_NAME];
         if (logged_lately(fs, ino, why))
                 return;
-        (void)tree_path(shared_state_read(fs->config.state)->tree, ino, path, sizeof(path));
+        (void)fs_log_name(shared_state_read(fs->config.state)->tree, ino, name);
         shared_state_done_read(fs->config.state);
-        if (path[0] == '\0')
-                (void)snprintf(name, sizeof(name), "removed inode %llu", (unsigned long long)ino);
-        else
-                (void)log_quote(path, strlen(path), name, sizeof(name));
         switch (why) {
         case REFUSED_MMAP:
                 log_notice("%s is open for reading and writing on node %u: shared mappings of it "
@@ -252,6 +246,7 @@ void mapping_load(struct handle *h, uint8_t saved) {
         set_mode(h, saved & SAVED_CLAIMED ? MAPPING_MODE_CLAIMED : MAPPING_MODE_DIRECT);
         (void)pthread_mutex_lock(&h->node->lock);
         m->may_hold = m->may_hold || (saved & (SAVED_CLAIMED | SAVED_BLOCKED));
+        m->trusted = m->trusted || (saved & SAVED_CLAIMED);
         m->stored = m->stored || (saved & SAVED_STORED);
         m->saw_stores = m->saw_stores || (saved & SAVED_SAW);
         m->blocked = m->blocked || (saved & SAVED_BLOCKED);
@@ -323,6 +318,7 @@ static void open_decided(struct flight *f, const struct op_result *r) {
                 (void)pthread_mutex_lock(&n->lock);
                 n->mapping.may_hold = true;
                 n->mapping.granted = n->mapping.granted || (error == 0 && locker == 0);
+                n->mapping.trusted = n->mapping.trusted || n->mapping.granted;
                 (void)pthread_mutex_unlock(&n->lock);
                 if (locker != 0) {
                         log_refusal(f->fs, n->ino, REFUSED_LOCKED, locker);
@@ -353,12 +349,13 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
 static void background_claim_done(struct flight *f, const struct op_result *r) {
         struct mapping *m = &f->node->mapping;
         recount(f);
-        if (f->op.lock.end != MAPPING_STORED)
-                return;
         (void)pthread_mutex_lock(&f->node->lock);
-        m->announcing = false;
-        if (r->error < 0 && r->error != -EAGAIN) /* the next page tries again */
-                m->stored = false;
+        m->trusted = m->trusted || (r->error == 0 && m->claimed > 0);
+        if (f->op.lock.end == MAPPING_STORED) {
+                m->announcing = false;
+                if (r->error < 0 && r->error != -EAGAIN) /* the next page tries again */
+                        m->stored = false;
+        }
         (void)pthread_mutex_unlock(&f->node->lock);
 }
 
@@ -420,6 +417,7 @@ static bool is_lost(struct node *n) {
 
 errint_t mapping_write_back(struct handle *h) {
         struct node *n = h->node;
+        bool trusted = mapping_of(n).trusted; /* before the table, as in is_lost */
         struct claim c = claim_of(n->fs, n->ino);
         if (!c.enabled)
                 return 0;
@@ -427,7 +425,7 @@ errint_t mapping_write_back(struct handle *h) {
                 set_mode(h, MAPPING_MODE_CLAIMED);
         struct flight *f = background_claim(n, MAPPING_STORED, h->opener.uid);
         (void)pthread_mutex_lock(&n->lock);
-        if (!n->mapping.stored && !is_foreign(c)) {
+        if (!n->mapping.stored && !is_foreign(c) && (c.ours || !trusted)) {
                 n->mapping.announcing = true;
                 queue_claim(n, steal_pointer(&f));
         }
@@ -439,6 +437,14 @@ errint_t mapping_write_back(struct handle *h) {
                 return 0;
         log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
         return -EIO;
+}
+
+void mapping_rejoined(struct node *n) {
+        if (!mapping_of(n).trusted || claim_of(n->fs, n->ino).ours)
+                return;
+        (void)pthread_mutex_lock(&n->lock);
+        n->mapping.trusted = n->mapping.granted = false;
+        (void)pthread_mutex_unlock(&n->lock);
 }
 
 static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {

@@ -31,6 +31,7 @@ struct mapping {
         unsigned unlocks;         /* of record locks, since the claim began */
         bool may_hold;            /* a claim was granted, or the answer is still pending */
         bool granted;             /* further opens need not ask */
+        bool trusted;             /* dirty pages may stem from a time under the claim */
         bool stored;              /* a page was written back under this claim */
         bool announcing;          /* MAPPING_STORED is being taken */
         bool saw_stores;          /* another node stored while direct handles were open */
@@ -50,6 +51,9 @@ bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner);
 
 /* The kernel writes a mapped page back. -EIO: the claim was lost. */
 errint_t mapping_write_back(struct handle *h);
+/* This node is a member again, and has no dirty page from before that another node has changed.
+ * If it has lost its claim without having stored, the next store takes a new one. */
+void mapping_rejoined(struct node *n);
 /* Other nodes may not know yet that this one has stored. */
 bool mapping_is_announcing(struct node *n);
 /* -EBUSY: another node has stored through a mapping. */

@@ -132,6 +132,7 @@ void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct tem
         PRE(!e->busy && e->state == TEMP_LOCAL);
         e->busy = true;
         f->temp = e;
+        f->guard = to->guard;
         f->prepare = prepare;
         f->applied_fn = applied;
         f->finish = finish;

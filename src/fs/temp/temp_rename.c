@@ -33,6 +33,7 @@ struct attempt {
         struct request request;
         struct fs_reply *reply;
         struct op_caller caller;
+        struct fs_guard *guard;
         struct timestamp now;
         errint_t error;
         struct gate *gate;
@@ -86,7 +87,8 @@ static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how)
                                          .name = name_of(a->request.new_name),
                                          .caller = a->caller,
                                          .time = a->now,
-                                         .reply = a->reply});
+                                         .reply = a->reply,
+                                         .guard = steal_pointer(&a->guard)});
         return VERDICT_SENT;
 }
 
@@ -218,9 +220,11 @@ static bool run(struct attempt *a, const char *name, const char *new_name,
             g_strlcpy(q->new_name, new_name, sizeof(q->new_name)) > LIMIT_NAME)
                 return false;
         a->now = fs_now(a->fs);
+        a->guard = fs_guard_new(a->fs, q->who.pid);
         a->state = temp_lock(a->fs);
         enum verdict verdict = decide(a);
         temp_unlock(a->fs);
+        fs_guard_free(a->guard);
         if (verdict == VERDICT_ANSWER)
                 reply_err(a->reply, a->error);
         else if (verdict == VERDICT_WAIT)

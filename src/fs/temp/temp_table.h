@@ -87,6 +87,7 @@ struct temp_target {
         struct op_caller caller;
         struct timestamp time;
         struct fs_reply *reply;
+        struct fs_guard *guard; /* is taken over */
 };
 void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct temp_target *to);
 /* Publishes a local entry unless it is busy. g, if any, waits for either operation. */

@@ -28,6 +28,7 @@ struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller 
         if (c) { /* without one, the caller holds locks and knows better */
                 fill_caller(fs, c, &f->op.caller);
                 f->op.time = fs_now(fs);
+                f->guard = op_kind_has(kind, OP_KEPT_IF_LOST) ? fs_guard_new(fs, c->pid) : NULL;
         }
         if (reply) {
                 f->w.unique = reply->unique;
@@ -47,6 +48,9 @@ void flight_unref(struct flight *f) {
                 free(f->owned[i]);
         edit_done(&f->edit);
         blob_unref(f->source);
+        fs_guard_free(f->guard);
+        sequences_free(f->sequences);
+        fence_unref(f->fence);
         if (f->node)
                 node_unref(f->node);
         free(f);
@@ -202,11 +206,20 @@ static void payload_done(struct fs *fs, struct payload *p) {
         free(p->packed);
 }
 
+static struct fence *fence_of(const struct flight *f) {
+        return f->fence ? f->fence : fs_guard_fence(f->guard);
+}
+
+/* Its lock is lost, or a write before it is. */
+static bool is_refused(const struct flight *f) {
+        return guard_is_fenced(f->guard) || sequences_have_failed(f->sequences);
+}
+
 static void launch_to_backend(struct flight *f) {
         struct fs *fs = f->fs;
         const struct fs_backend *b = backend_of(fs);
         struct payload payload = {0};
-        errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : f->prepare ? f->prepare(f) : 0;
+        errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : is_refused(f) ? -EIO : f->prepare ? f->prepare(f) : 0;
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
         if (r == 0)
                 r = quota_admit(fs, &op);
@@ -225,7 +238,7 @@ static void launch_to_backend(struct flight *f) {
                 return;
         }
         uint64_t token = 0;
-        b->submit(b->ctx, &op, flight_done, f, &token);
+        b->submit(b->ctx, &op, fence_of(f), flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
 }
@@ -239,7 +252,7 @@ static bool flight_launch(struct flight *f, bool alone) {
                         launch_to_backend(f);
                 return alone;
         }
-        if (f->node && changes_inode(&f->op, &ino)) {
+        if (f->node && changes_inode(&f->op, &ino) && !is_refused(f)) {
                 const struct state *s = shared_state_read(f->fs->config.state);
                 bool orphan = changes_orphan(f, s->tree);
                 shared_state_done_read(f->fs->config.state);
@@ -252,11 +265,18 @@ static bool flight_launch(struct flight *f, bool alone) {
         return true;
 }
 
+static bool has_to_wait(const struct node *n, const struct flight *f) {
+        for (const struct flight *before = n->queue; f->sequences && before != f; before = before->next)
+                if (!before->done && sequences_intersect(before->sequences, f->sequences))
+                        return true;
+        return f->held_back;
+}
+
 static struct flight *next_to_launch(const struct node *n) {
         struct flight *f = n->queue;
         while (f && f->launched)
                 f = f->next;
-        return f;
+        return f && !has_to_wait(n, f) ? f : NULL;
 }
 
 void node_pump(struct node *n) {
@@ -308,6 +328,8 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
         }
         if (f->orphaned)
                 r = f->orphan_result;
+        else if (f->sequences)
+                f->number = fs_last_request(f->fs, s);
         mark_applied(f, r.error);
         if (f->orphaned)
                 unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);
@@ -315,6 +337,23 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
                 f->applied_fn(f, s, &r);
         if (f->w.reply && f->w.reply->ops->placed)
                 f->w.reply->ops->placed(f->w.reply, s->pos);
+}
+
+static const char *reason_for_loss(const struct flight *f, errint_t error) {
+        if (guard_is_fenced(f->guard))
+                return "the lock that it was made under is gone";
+        if (sequences_have_failed(f->sequences))
+                return "it was gathered with writes that had to be refused";
+        if (error == -EROFS)
+                return "this node was read-only";
+        return error == -EIO ? "the cluster did not confirm it" : strerror(-error);
+}
+
+static void fail_sequences(const struct flight *f, errint_t error) {
+        const char *why = reason_for_loss(f, error);
+        for (const GSList *l = f->sequences; l; l = l->next)
+                sequence_fail(f->node, l->data, why);
+        node_flush_refused(f->node);
 }
 
 static void content_answered(struct flight *f, const struct op_result *r) {
@@ -325,13 +364,21 @@ static void content_answered(struct flight *f, const struct op_result *r) {
         (void)pthread_mutex_unlock(&n->lock);
         if (!applied) /* refused without a position */
                 mark_applied(f, r->error);
-        if (r->error < 0) {
+        if (!applied && r->error == 0) { /* it came with a state that was taken over */
+                f->number = fs_last_request(fs, shared_state_read(fs->config.state));
+                shared_state_done_read(fs->config.state);
+        }
+        if (r->error == 0)
+                sequences_acknowledged(f->sequences, f->number);
+        if (r->error < 0 && !sequences_have_failed(f->sequences)) { /* else the first cause stays */
                 (void)pthread_mutex_lock(&n->lock);
                 n->error = r->error;
                 n->error_seq++;
                 n->error_seen = false;
                 (void)pthread_mutex_unlock(&n->lock);
         }
+        if (r->error < 0)
+                fail_sequences(f, r->error);
         bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != f->kernel_offset;
         if (r->error < 0 || moved) /* the kernel's pages show what is not in the file, or not there */
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, n->ino);
@@ -371,6 +418,8 @@ void flight_done(void *ctx, const struct op_result *result) {
         f->not_unique = r.error == -ENOTUNIQ;
         if (f->not_unique)
                 r.error = -EEXIST;
+        if (r.error == -ENOLCK && fence_of(f))
+                r.error = -EIO;
         if (f->failed < 0 && r.error == 0)
                 r.error = f->failed;
         if (f->kind == FLIGHT_CONTENT)

@@ -188,7 +188,7 @@ void gate_pass(struct gate *g) {
 errint_t gate_error(struct gate *g, struct node *n, uint64_t seen) {
         struct handle *h = g->handle;
         if ((h ? h->error_seen : seen) == n->error_seq)
-                return 0;
+                return h && sequence_has_failed(h->sequence) ? sequence_error(n) : 0;
         if (h) {
                 h->error_seen = n->error_seq;
                 n->error_seen = true;

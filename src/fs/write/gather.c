@@ -250,14 +250,19 @@ static const struct settings *limits(const struct tree *t) {
         return tree_settings(t);
 }
 
-/* The current gather ends where the next change would not fit into its operation. */
+bool gather_is_refused(const struct node *n) {
+        return guard_is_fenced(n->g.guard) || sequences_have_failed(n->g.sequences);
+}
+
+/* The current gather ends where the next change would not fit into its operation, or would be refused with it. */
 static errint_t gather_begin(struct node *n, struct blob *base, struct gather_args *w) {
         const struct edit *e = &n->g.edit;
-        if (!n->g.dirty || edit_is_none(e))
+        bool refused = gather_is_refused(n);
+        if (!n->g.dirty || (edit_is_none(e) && !refused))
                 return 0;
         bool append = w->what == GATHER_WRITE && w->append && e->size == BLOB_KEEP_ALL; /* after a truncation the end is known */
         bool full = edit_is_full(e) || (w->what == GATHER_WRITE && e->data_bytes + w->length > OP_CONTENT_MAX);
-        if (!full && (w->what == GATHER_TOUCH || e->append == append))
+        if (!refused && !full && (w->what == GATHER_TOUCH || e->append == append))
                 return 0;
         w->queued = true;
         return gather_detach(n, base);
@@ -318,7 +323,7 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
                 g->caller = w->caller;
         if (!g->dirty)
                 g->dirty = w->began = true;
-        if (!w->keep_caps && !g->caps_seen) {
+        if (!w->mapped && !g->caps_seen) {
                 g->caps_seen = true;
                 g->drop_caps = tree_xattr_get(t, n->ino, XATTR_CAPABILITY, strlen(XATTR_CAPABILITY), &value, &len) == 0;
         }
@@ -326,6 +331,8 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
                 g->kill_sgid = true;
                 g->plain_mode = a.mode & 07777 & ~(uint32_t)(S_ISUID | S_ISGID);
         }
+        guard_merge(&g->guard, w->guard);
+        sequences_add(&g->sequences, w->handle ? w->handle->sequence : NULL);
         g->time = w->now;
         g->redirect = (struct redirect){0};
         n->withdrawn = NULL;
@@ -378,11 +385,29 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
         uint64_t size = view_size(n);
         if (w->length > size && w->length > limits(t)->file_size_max)
                 return fs_limit(n->fs, "file_size_max", -EFBIG);
-        if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL)
+        if (w->length == 0 && w->handle)
+                sequence_emptied(w->handle->sequence);
+        if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL && !any_pending(n)) {
+                n->g.emptied = size == 0 && w->handle;
                 return 0; /* times alone: it must not cut what somebody else appends meanwhile */
+        }
         errint_t r = view_edit(n, t, &w->caller, w->length, NULL, w->length);
         if (r == 0)
                 edit_truncate(&n->g.edit, w->length);
+        return r;
+}
+
+/* The file may be empty only on this node, if it is behind the others. What is written now replaces their content all the same. */
+static errint_t gather_rewrite(struct node *n, const struct tree *t, struct gather_args *w) {
+        if (!n->g.emptied || w->append || !edit_is_none(&n->g.edit))
+                return gather_write(n, t, w);
+        bool was_filled = view_size(n) > 0;
+        errint_t r = view_edit(n, t, &w->caller, 0, NULL, 0);
+        if (r < 0)
+                return r;
+        edit_truncate(&n->g.edit, 0);
+        r = gather_write(n, t, w);
+        w->misplaced = was_filled;
         return r;
 }
 
@@ -408,7 +433,7 @@ errint_t gather_change(struct node *n, const struct tree *t, struct blob *base, 
         quota_charge(n, quota_owner(t, n), n->growth);
         switch (w->what) {
         case GATHER_WRITE:
-                r = gather_write(n, t, w);
+                r = gather_rewrite(n, t, w);
                 break;
         case GATHER_TRUNCATE:
                 r = gather_truncate(n, t, w);
@@ -437,6 +462,8 @@ errint_t gather_change(struct node *n, const struct tree *t, struct blob *base, 
 static void gather_reset(struct node *n) {
         edit_done(&n->g.edit);
         run_done(&n->g.run);
+        fs_guard_free(n->g.guard);
+        sequences_free(n->g.sequences);
         n->g = (struct gather){.edit = EDIT_NONE};
 }
 
@@ -472,9 +499,9 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 edit_done(&g->edit);
         else
                 edit_simplify(&g->edit, blob_size(view));
-        if (g->drop_caps)
+        if (g->drop_caps && !gather_is_refused(n))
                 queue_drop_caps(n);
-        if (g->kill_sgid)
+        if (g->kill_sgid && !gather_is_refused(n))
                 queue_drop_sgid(n);
         struct flight *f = flight_new(n->fs, n, NULL, OP_WRITE, NULL);
         f->kind = FLIGHT_CONTENT;
@@ -487,6 +514,9 @@ errint_t gather_detach(struct node *n, struct blob *base) {
         f->reserved = g->reserved;
         f->kernel_offset = g->kernel_offset;
         f->kill_sgid = g->kill_sgid;
+        f->guard = steal_pointer(&g->guard);
+        f->fence = f->guard ? fence_ref(fs_guard_fence(f->guard)) : fence_new();
+        f->sequences = steal_pointer(&g->sequences);
         f->op.write.ino = n->ino;
         f->op.write.flags = (f->edit.append ? WRITE_APPEND : 0u) | (g->kill_suid ? WRITE_KILL_SUID : 0u);
         f->op.write.keep = f->edit.keep;

@@ -139,11 +139,16 @@ errint_t node_change(struct node *n, struct gather_args *w) {
         errint_t r = mapping_check_write(n);
         if (r < 0)
                 return r;
+        CLEANUP(fs_guard_freep) struct fs_guard *guard = guard_for_write(n, w->handle, w->caller.pid, w->mapped);
+        if (guard_is_fenced(guard) || (w->handle && sequence_has_failed(w->handle->sequence)))
+                return sequence_error(n);
+        w->guard = guard;
         while ((r = change_once(n, w)) == -EAGAIN) {
                 r = reserve(n, w->want);
                 if (r < 0)
                         break;
         }
+        w->guard = NULL;
         node_list_dirty(n, w->began); /* also after a failure: what was reserved is released when the timer finds nothing gathered */
         if (w->queued)
                 node_pump(n);
@@ -159,6 +164,7 @@ errint_t node_flush(struct node *n) {
         (void)tree_content(s->tree, n->ino, &base); /* gone: the operation will be told */
         (void)pthread_mutex_lock(&n->lock);
         bool lost = atomic_load(&n->gone) && n->g.dirty, unlisted = false;
+        GSList *failed = lost ? steal_pointer(&n->g.sequences) : NULL;
         uint64_t unused = lost ? gather_drop(n) : 0;
         errint_t r = lost ? -ESTALE : gather_detach(n, base);
         if (!n->g.dirty) {
@@ -170,10 +176,21 @@ errint_t node_flush(struct node *n) {
         shared_state_done_read(fs->config.state);
         if (unused > 0)
                 backend_of(fs)->release(backend_of(fs)->ctx, unused);
+        for (const GSList *l = failed; l; l = l->next)
+                sequence_fail(n, l->data, "the file no longer exists");
+        sequences_free(failed);
         node_pump(n);
         if (unlisted)
                 node_unref(n); /* the caller has one of its own */
         return r;
+}
+
+void node_flush_refused(struct node *n) {
+        (void)pthread_mutex_lock(&n->lock);
+        bool refused = gather_is_refused(n);
+        (void)pthread_mutex_unlock(&n->lock);
+        if (refused)
+                (void)node_flush(n); /* else the timer does it */
 }
 
 errint_t node_flush_behind(struct node *n, struct gate *g) {

@@ -21,12 +21,12 @@ void opening_end(struct handle *h) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
-const struct handle *opening_take(struct node *n, int32_t pid) {
+struct handle *opening_take(struct node *n, int32_t pid) {
         (void)pthread_mutex_lock(&n->lock);
         GSList *link = n->opening;
         while (link && ((const struct handle *)link->data)->opener.pid != pid)
                 link = link->next;
-        const struct handle *found = link ? link->data : NULL;
+        struct handle *found = link ? handle_ref(link->data) : NULL;
         if (found)
                 n->opening = g_slist_delete_link(n->opening, link);
         (void)pthread_mutex_unlock(&n->lock);
@@ -118,8 +118,10 @@ errint_t redirect_writing(struct handle *h, const struct fs_caller *c) {
         struct node *n = h->node;
         if (atomic_load(&n->withdrawn) != h)
                 return 0;
-        struct gather_args w = {
-                .what = GATHER_TRUNCATE, .now = fs_now(n->fs), .caller = handle_caller(h, c)};
+        struct gather_args w = {.what = GATHER_TRUNCATE,
+                                .handle = h,
+                                .now = fs_now(n->fs),
+                                .caller = handle_caller(h, c)};
         errint_t error = node_change(n, &w);
         if (error == 0) /* the kernel has the other node's size and pages */
                 backend_of(n->fs)->invalidate_inode(backend_of(n->fs)->ctx, n->ino);

@@ -27,8 +27,8 @@ struct redirect {
 void opening_begin(struct handle *h);
 void opening_end(struct handle *h);
 /* The handle if thread `pid` may still be inside its open(2) of the file, once per open; else NULL.
- * It is not a reference. */
-const struct handle *opening_take(struct node *n, int32_t pid);
+ * A reference. */
+struct handle *opening_take(struct node *n, int32_t pid);
 
 /* The truncation of open(O_TRUNC) was gathered. */
 void redirect_truncated(struct node *n, const struct handle *h);

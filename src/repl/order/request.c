@@ -30,6 +30,7 @@ static void request_remove(struct repl *r, struct request *q) {
         r->n_requests--;
         opbuf_unref(q->op);
         blob_unref(q->source);
+        fence_unref(q->fence);
         free(q);
 }
 
@@ -115,6 +116,18 @@ static bool refuse_unsupported(struct repl *r, struct request *q) {
         return true;
 }
 
+bool request_is_fenced(const struct request *q) {
+        return q->sent == 0 && fence_is_closed(q->fence) && !repl_variant(VARIANT_UNFENCED);
+}
+
+/* One that was sent in an earlier round is not in this epoch's state, but other nodes may have applied it. */
+void request_refuse_fenced(struct repl *r, struct request *q) {
+        if (q->unsure)
+                (void)conflict_one(r, r->state, q->op, r->state->pos);
+        reply_error(r, q->token, q->unsure ? -EIO : -ENOLCK);
+        request_remove(r, q);
+}
+
 static bool is_unlock(const void *head, size_t head_len) {
         cleanup_free void *scratch = NULL;
         struct op op;
@@ -150,6 +163,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .fate = FATE_QUEUED,
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
+                .fence = fence_ref(ev->request.fence),
                 .since_ms = r->now,
         };
         PRE(!r->last || r->last->number < q->number);

@@ -77,7 +77,7 @@ static void pump_small(struct repl *r, struct wire_traffic *t) {
         wire_traffic_encode(t, &e);
         uint32_t number = r->own_number + 1;
         struct request *q = r->next_send;
-        while (q && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
+        while (q && !request_is_fenced(q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
                 mark_begun(r, q, number);
                 mark_sent(r, q, number);
                 enc_raw(&e, q->op->bytes, q->op->len);
@@ -122,6 +122,10 @@ void send_pump(struct repl *r) {
                 return;
         struct wire_traffic t;
         while (r->next_send && window_open(r, r->next_send)) {
+                if (request_is_fenced(r->next_send)) {
+                        request_refuse_fenced(r, r->next_send);
+                        continue;
+                }
                 if (WIRE_TRAFFIC_MAX + r->next_send->op->len > WIRE_PIECE_MAX) {
                         if (send_under_way(r) >= REPL_PIPELINE_PARTS)
                                 break;

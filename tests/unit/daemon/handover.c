@@ -12,12 +12,16 @@
 #define UNLINKED_INO 6u
 #define UNLINKED_FH  6u
 
-static GByteArray *golden(void) {
+static GByteArray *contents(const char *path) {
         gchar *bytes = NULL;
         gsize len = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/handover/v1", &bytes, &len, NULL));
+        ck_assert(g_file_get_contents(path, &bytes, &len, NULL));
         return g_byte_array_new_take((guint8 *)bytes, len);
+}
+
+static GByteArray *golden(void) {
+        return contents(TEST_DATA_DIR "/handover/v1");
 }
 
 static errint_t error_of(const GByteArray *bytes, size_t len) {
@@ -79,6 +83,21 @@ START_TEST(what_is_loaded_is_saved_alike) {
 }
 END_TEST
 
+START_TEST(writers_are_loaded_and_saved_alike) {
+        g_autoptr(GByteArray) bytes = contents(TEST_DATA_DIR "/handover/v1-writers");
+        struct handover_rig *r = handover_rig_load(bytes->data, bytes->len);
+        CLEANUP(enc_done) struct enc e;
+
+        ck_assert_msg(r->error == 0, "%s", r->fault.text);
+        ck_assert_int_eq(dec_finish(&r->state.sections[SECTION_WRITERS]), 0);
+        enc_init(&e, MIB);
+        fs_save_writers(r->fs, &e);
+        ck_assert_uint_gt(e.len, 2);
+        expect_section(bytes, SECTION_WRITERS, &e);
+        handover_rig_free(r);
+}
+END_TEST
+
 START_TEST(unknown_sections_are_skipped_and_versions_refused) {
         static const uint8_t section[] = {200, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 42};
         g_autoptr(GByteArray) bytes = golden();
@@ -99,7 +118,7 @@ START_TEST(a_cut_state_is_refused) {
 END_TEST
 
 START_TEST(damaged_bytes_load_or_are_refused) {
-        g_autoptr(GByteArray) bytes = golden();
+        g_autoptr(GByteArray) bytes = contents(TEST_DATA_DIR "/handover/v1-writers");
         unsigned refused = 0;
         uint64_t seed = 1;
 
@@ -115,9 +134,12 @@ START_TEST(damaged_bytes_load_or_are_refused) {
 END_TEST
 
 static Suite *handover_suite(void) {
-        const TTest *tests[] = {version_1_loads, what_is_loaded_is_saved_alike,
+        const TTest *tests[] = {version_1_loads,
+                                what_is_loaded_is_saved_alike,
+                                writers_are_loaded_and_saved_alike,
                                 unknown_sections_are_skipped_and_versions_refused,
-                                a_cut_state_is_refused, damaged_bytes_load_or_are_refused};
+                                a_cut_state_is_refused,
+                                damaged_bytes_load_or_are_refused};
 
         return suite_of("handover", tests, ARRAY_LEN(tests));
 }

@@ -13,6 +13,7 @@ struct fake_item {
         void (*done)(void *ctx, const struct op_result *result);
         void *ctx;
         uint64_t token;
+        struct fence *fence;
         bool barrier, withdrawn;
         struct op_result result;
 };
@@ -31,6 +32,7 @@ static struct fake_item *pop(struct fake_item **head, struct fake_item ***tail) 
 static void item_free(struct fake_item *i) {
         free(i->head);
         free(i->payload);
+        fence_unref(i->fence);
         free(i);
 }
 
@@ -90,6 +92,13 @@ static struct op_result apply(struct fake *k, const void *head, size_t head_len,
         return result;
 }
 
+struct op_result fake_own(struct fake *k, struct op *op) {
+        struct fake_item *i = item_new(k, op);
+        struct op_result result = apply(k, i->head, i->head_len, i->payload, i->form.len, NULL);
+        item_free(i);
+        return result;
+}
+
 static void place_barrier(struct fake *k, struct fake_item *i) {
         struct position pos = shared_state_read(k->state)->pos;
         shared_state_done_read(k->state);
@@ -99,6 +108,8 @@ static void place_barrier(struct fake *k, struct fake_item *i) {
 static void item_apply(struct fake *k, struct fake_item *i) {
         if (i->withdrawn)
                 i->result = (struct op_result){.error = -EINTR};
+        else if (fence_is_closed(i->fence))
+                i->result = (struct op_result){.error = -ENOLCK};
         else if (k->refuse < 0)
                 i->result = (struct op_result){.error = k->refuse};
         else if (i->barrier)
@@ -199,13 +210,14 @@ static void hand_over(struct fake *k, struct fake_item *i) {
         (void)pthread_mutex_unlock(&k->lock);
 }
 
-static void b_submit(void *ctx, struct op *op, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx,
-                     uint64_t *ret_token) {
+static void b_submit(void *ctx, struct op *op, struct fence *fence, void (*done)(void *done_ctx, const struct op_result *result),
+                     void *done_ctx, uint64_t *ret_token) {
         struct fake *k = ctx;
         (void)pthread_mutex_lock(&k->lock);
         struct fake_item *i = item_new(k, op);
         i->done = done;
         i->ctx = done_ctx;
+        i->fence = fence_ref(fence);
         *ret_token = i->token;
         if (k->mode != FAKE_AT_ONCE) { /* in the order of their numbers */
                 push(&k->to_apply_tail, i);

@@ -55,6 +55,7 @@ void fake_all(struct fake *k);    /* BY_HAND: everything, until nothing is left 
 unsigned fake_waiting(struct fake *k);
 void fake_advance(struct fake *k, uint64_t ms); /* clocks; ticks if armed */
 struct op_result fake_remote(struct fake *k, struct op *op); /* somebody else's operation; time is the fake's */
+struct op_result fake_own(struct fake *k, struct op *op);    /* this node's, but not the request layer's */
 void fake_remote_write(struct fake *k, uint64_t ino, uint64_t keep, uint64_t size, uint64_t offset, const char *text);
 void fake_remote_append(struct fake *k, uint64_t ino, const char *text);
 void fake_remote_unlink(struct fake *k, uint64_t parent, const char *name);

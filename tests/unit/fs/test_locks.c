@@ -383,8 +383,9 @@ START_TEST(lost_locks) {
         member_gone(k);
         ck_assert_uint_eq(usage(k).ranges, 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), -EIO);
-        ck_assert_int_eq(do_text(k, f, other, 0, "x"), 0);
+        ck_assert_int_eq(do_text(k, f, other, 0, "x"), -EIO); /* the same process */
         ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, TO_EOF), 0); /* now he does */
+        ck_assert_int_eq(do_text(k, f, other, 0, "x"), 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), 0);
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
         ck_assert_int_eq(flocked(k, f, other, 3, F_WRLCK), 0);

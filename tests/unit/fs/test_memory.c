@@ -77,6 +77,10 @@ static unsigned failing_at(unsigned n) {
                 check(&w);
         else
                 ck_assert_int_eq(a.error, -ENOMEM);
+        if (a.error < 0) { /* this open file has lost a write */
+                do_release(w.k, w.ino, w.fh);
+                w.fh = do_open(w.k, w.ino, O_RDWR);
+        }
         try_write(&w, 0, 10, 9);
         ck_assert_int_eq(do_flush(w.k, w.ino, w.fh), 0);
         uint8_t got[10];

@@ -29,11 +29,11 @@ START_TEST(own_writes_are_always_seen) {
         char text[16];
         fake_content(k, f, text, sizeof(text));
         ck_assert_str_eq(text, "11111");
+        ck_assert(!answer_there(&a));
+        fake_answer(k); /* now the second is sent */
+        ck_assert(answer_there(&a));
         fake_apply(k);
         ck_assert_str_eq(do_read_text(k, f, fh), "3112222");
-        ck_assert(!answer_there(&a));
-        fake_answer(k);
-        ck_assert(answer_there(&a));
         ck_assert(!answer_there(&b));
         fake_answer(k);
         ck_assert(answer_there(&b));
@@ -112,8 +112,8 @@ START_TEST(appends) {
         ck_assert_int_eq(do_append(k, f, fh, 31, "five "), 0);
         ck_assert_int_eq(do_text(k, f, fh, 31, "FIVE"), 0);
         ck_assert_str_eq(do_read_text(k, f, fh), "other one two AGAIN three four FIVE ");
-        ck_assert_uint_eq(k->kinds[OP_WRITE], writes + 2);
         ck_assert_int_eq(do_flush(k, f, fh), 0);
+        ck_assert_uint_eq(k->kinds[OP_WRITE], writes + 3);
         char text[64];
         fake_content(k, f, text, sizeof(text));
         ck_assert_str_eq(text, "other one two AGAIN three four FIVE ");
@@ -181,12 +181,12 @@ START_TEST(late_errors_stay) {
         ck_assert_str_eq(do_read_text(k, f, fh), "good");
         ck_assert_int_eq(do_flush(k, f, reader), 0);
         ck_assert_int_eq(do_fsync(k, f, fh), -ENOSPC); /* once to everybody who writes */
-        ck_assert_int_eq(do_fsync(k, f, fh), 0);
-        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        ck_assert_int_eq(do_fsync(k, f, fh), -EIO); /* and for good to whose write it was */
+        ck_assert_int_eq(do_flush(k, f, fh), -EIO);
         ck_assert_int_eq(do_flush(k, f, other), -ENOSPC);
         ck_assert_int_eq(do_flush(k, f, other), 0);
         /* nobody was told: the next who opens it is */
-        ck_assert_int_eq(do_text(k, f, fh, 0, "lost"), 0);
+        ck_assert_int_eq(do_text(k, f, other, 0, "lost"), 0);
         k->refuse = -EIO;
         fake_advance(k, 1000);
         fake_all(k);
@@ -197,9 +197,9 @@ START_TEST(late_errors_stay) {
         uint64_t fourth = do_open(k, f, O_RDWR);
         ck_assert_int_eq(do_flush(k, f, fourth), 0);
         /* the failing flush itself */
-        ck_assert_int_eq(do_text(k, f, fh, 0, "lost"), 0);
+        ck_assert_int_eq(do_text(k, f, fourth, 0, "lost"), 0);
         k->refuse = -EROFS;
-        ck_assert_int_eq(do_flush(k, f, fh), -EROFS);
+        ck_assert_int_eq(do_flush(k, f, fourth), -EROFS);
         k->refuse = 0;
         ck_assert_str_eq(do_read_text(k, f, fh), "good");
         do_release(k, f, fh);
@@ -219,15 +219,18 @@ START_TEST(failed_beneath_gathered) {
         ck_assert_int_eq(do_flush(k, f, fh), 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "lost!!"), 0);
         (void)start_flush(k, &a, f, fh);
-        ck_assert_int_eq(do_text(k, f, fh, 1, "ee"), 0);
+        uint64_t other = do_open(k, f, O_RDWR);
+        ck_assert_int_eq(do_text(k, f, other, 1, "ee"), 0);
         ck_assert_str_eq(do_read_text(k, f, fh), "leet!!");
         k->refuse = -EIO;
         fake_all(k);
         k->refuse = 0;
         ck_assert_int_eq(a.error, -EIO);
         ck_assert_str_eq(do_read_text(k, f, fh), "geed");
-        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        ck_assert_int_eq(do_flush(k, f, other), -EIO); /* told once of the other's loss */
+        ck_assert_int_eq(do_flush(k, f, other), 0);
         ck_assert_str_eq(do_read_text(k, f, fh), "geed");
+        do_release(k, f, other);
         do_release(k, f, fh);
         fake_free(k);
 }

@@ -131,6 +131,9 @@ START_TEST(a_lower_limit) {
         ck_assert_int_eq(put(k, &alice, f, fh, 600 * KIB, 1000), -EDQUOT);
         ck_assert_int_eq(do_flush(k, f, fh), -EDQUOT); /* too late for the write */
         ck_assert_uint_eq(fake_attr(k, f).size, 300 * KIB);
+        ck_assert_int_eq(cut(k, &alice, f, fh, 0), -EIO);
+        do_release(k, f, fh);
+        fh = do_open(k, f, O_RDWR);
         ck_assert_int_eq(cut(k, &alice, f, fh, 0), 0); /* as `>` does: less than before, though over the limit */
         ck_assert_int_eq(put(k, &alice, f, fh, 0, 250 * KIB), 0);
         ck_assert_int_eq(put(k, &alice, f, fh, 250 * KIB, 100 * KIB), -EDQUOT);

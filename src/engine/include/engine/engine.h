@@ -108,6 +108,8 @@ void engine_free(struct engine *e); /* never started, or stopped */
 /* The request layer's backend; the functions that the engine does not know (program, virtual_text, invalidate_inode) are left NULL. */
 struct fs_backend engine_backend(struct engine *e);
 void engine_submit(struct engine *e, const struct op *op, void (*done)(void *ctx, const struct op_result *result), void *ctx, uint64_t *ret_token);
+/* The same with a fence (core/fence.h): -ENOLCK if it is closed before the operation is sent. */
+void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *fence, void (*done)(void *ctx, const struct op_result *result), void *ctx);
 void engine_barrier(struct engine *e, void (*done)(void *ctx, const struct op_result *result), void *ctx);
 void engine_withdraw(struct engine *e, uint64_t token); /* never becomes the runner: may be called under a lock */
 void engine_invalidated(struct engine *e, uint64_t seq);

@@ -17,6 +17,7 @@
 
 #include "base/metrics.h"
 #include "core/close_notice.h"
+#include "core/fence.h"
 #include "core/state.h"
 #include "fs/feed.h"
 #include "fs/extension.h"
@@ -103,14 +104,19 @@ struct fs_member {
         char name[64]; /* can stand in a path; each another */
 };
 
+struct fs_process {
+        int32_t id, parent; /* of the process, not of a thread; parent 0: unknown */
+};
+
 /* What the request layer needs of the rest. */
 struct fs_backend {
         /* Hands over an operation: encodes it under the next origin, steps the machine. The op and all it points to are copied before
          * the call returns. done is called once, from any thread, without locks, when it is stable or refused (possibly before submit
          * returns). token names it for withdraw, which knows only those that wait and ignores others. Calls in order are applied in
          * order. submit reserves the room in the store that the operation needs by itself; what the request layer reserved for gathered
-         * writes is released right before. When the operation has been applied, and before done, fs_applied is called with done_ctx. */
-        void (*submit)(void *ctx, struct op *op, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
+         * writes is released right before. When the operation has been applied, and before done, fs_applied is called with done_ctx.
+         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent. */
+        void (*submit)(void *ctx, struct op *op, struct fence *fence, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
         void (*barrier)(void *ctx, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
         void (*withdraw)(void *ctx, uint64_t token);
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
@@ -137,6 +143,7 @@ struct fs_backend {
         errint_t (*node_get)(void *ctx, uint32_t node, struct enc *e);
         errint_t (*node_set)(void *ctx, const char *key, const void *value, size_t n);
         void (*self)(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation); /* who this node is; NULL: locks do not come here */
+        struct fs_process (*process)(int32_t pid); /* that this thread belongs to; NULL: each is a process without a parent */
         /* The rest is used only with fs_config.clustered. */
         void (*close_notice)(void *ctx, const struct close_notice *notice); /* sends it to the other nodes */
         /* As invalidate_inode, but done is called, from any thread, once the kernel has dropped the pages. */
@@ -196,6 +203,17 @@ void fs_close_asked(struct fs *fs, const struct close_notice *question);
 
 /* All up to seq is stable, and it holds locks that were waited for, or this node has become primary. Without locks. */
 void fs_locks_stable(struct fs *fs, uint64_t seq);
+
+/* For a change that process pid asks for: its fence closes when a lock or lease that it is made under is lost. NULL if there is none.
+ * Free it when the change has been answered. Without locks. */
+struct fs_guard;
+struct fs_guard *fs_guard_new(struct fs *fs, int32_t pid);
+struct fence *fs_guard_fence(const struct fs_guard *g);
+void fs_guard_free(struct fs_guard *g);
+DEFINE_FREEP(fs_guard_free, struct fs_guard)
+/* Between these two, process pid and its descendants make their changes under the lease of this owner. Without locks. */
+void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid);
+void fs_lease_ended(struct fs *fs, uint64_t owner);
 void fs_locks_stalled(struct fs *fs); /* the ring makes no progress: whoever waits for a lock gets ENOLCK */
 
 /* An attribute that every inode has and no listing shows: "EPOCH SEQUENCE" of the last change of it or, of a directory, of anything below. The same as

@@ -19,8 +19,12 @@ void fs_wake_pollers(struct fs *fs);
 
 /* Call when fs is quiet and no other thread uses it. */
 void fs_save(struct fs *fs, struct enc *e);
+/* Likewise: which open files have lost a write, and which processes and ranges a lock covers. */
+void fs_save_writers(struct fs *fs, struct enc *e);
 /* Call on a new fs, before any request or operation. -EBADMSG, -ENOMEM; fs can only be freed
  * then. */
 errint_t fs_load(struct fs *fs, struct dec *d);
+/* Directly after fs_load, if the predecessor has saved it. Errors are left in d. */
+void fs_load_writers(struct fs *fs, struct dec *d);
 /* After fs_load, once the backend runs, and before any request. */
 void fs_resume(struct fs *fs);

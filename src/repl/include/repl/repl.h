@@ -29,6 +29,7 @@
 
 #include "core/close_notice.h"
 #include "core/discarded.h"
+#include "core/fence.h"
 #include "core/state.h"
 
 struct repl_ring {
@@ -83,7 +84,8 @@ struct repl_event {
                          uint32_t node_votes /* this node's own */, quorum_votes /* needed; 0: half of expected, rounded down, and 1 */,
                                   device_votes /* of a quorum device, counted in total_votes now */; } quorum;
                 struct { enum repl_request_kind kind; uint64_t token; /* the driver's, comes back in the reply */
-                         const void *head; size_t head_len; struct op_payload payload; } request; /* head: encoded by op_encode_head; its origin is filled in by repl_origin */
+                         const void *head; size_t head_len; struct op_payload payload;
+                         struct fence *fence; /* once it is closed: -ENOLCK, or -EIO if the operation may have happened */ } request; /* head: encoded by op_encode_head; its origin is filled in by repl_origin */
                 struct { uint64_t token; } withdraw;
                 struct { uint64_t seq; } seq; /* WRITTEN, FLUSHED, INVALIDATED */
                 struct { uint64_t promised, adopted; } persisted;

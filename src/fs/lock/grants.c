@@ -1,0 +1,404 @@
+/* grants.c: see grants.h. */
+#include "grants.h"
+
+#include "base/log.h"
+#include "guard.h"
+#include "lock_request.h"
+
+struct range {
+        uint64_t start, end; /* inclusive */
+        bool exclusive;
+};
+
+struct grant {
+        struct lock_id id;
+        struct grantees who;
+        GArray *ranges;      /* struct range: what the owner believes to hold */
+        GArray *lost_ranges; /* those among them that it has lost */
+};
+
+struct grants {
+        GHashTable *all; /* struct grant, a set by id */
+        _Atomic unsigned count;
+};
+
+/* --- processes */
+
+void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret) {
+        const struct fs_backend *b = backend_of(fs);
+
+        for (ret->n = 0; pid > 0 && ret->n < ANCESTRY_MAX;) {
+                struct fs_process p = b->process ? b->process(pid) : (struct fs_process){.id = pid};
+                ret->pids[ret->n++] = p.id;
+                pid = p.parent > 1 ? p.parent : 0; /* init also adopts strangers */
+        }
+}
+
+static bool descends_from(const struct ancestry *a, int32_t pid) {
+        for (size_t i = 0; i < a->n; i++)
+                if (a->pids[i] == pid)
+                        return true;
+        return false;
+}
+
+/* A locker that the opener covers is left out: `flock 9` exits at once, and its id is reused. */
+struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener) {
+        const struct fs_backend *b = backend_of(fs);
+        struct grantees who = {.opener = b->process && opener > 0 ? b->process(opener).id : opener};
+        struct ancestry a;
+
+        ancestry_of(fs, locker, &a);
+        if (a.n > 0 && !descends_from(&a, who.opener))
+                who.locker = a.pids[0];
+        return who;
+}
+
+/* --- ranges */
+
+static struct range range_at(const GArray *ranges, guint i) {
+        return g_array_index(ranges, struct range, i);
+}
+
+static void append(GArray *ranges, struct range r) {
+        (void)g_array_append_vals(ranges, &r, 1);
+}
+
+static bool overlap(struct range a, struct range b) {
+        return a.start <= b.end && b.start <= a.end;
+}
+
+static void subtract(GArray *ranges, struct range cut) {
+        for (guint i = ranges->len; i-- > 0;) {
+                struct range r = range_at(ranges, i);
+                if (!overlap(r, cut))
+                        continue;
+                (void)g_array_remove_index_fast(ranges, i);
+                if (r.start < cut.start)
+                        append(ranges, (struct range){r.start, cut.start - 1, r.exclusive});
+                if (r.end > cut.end)
+                        append(ranges, (struct range){cut.end + 1, r.end, r.exclusive});
+        }
+}
+
+/* Joins neighbours as the lock table does, so that its limits bound the array. */
+static void insert(GArray *ranges, struct range added) {
+        subtract(ranges, added);
+        for (guint i = ranges->len; i-- > 0;) {
+                struct range r = range_at(ranges, i);
+                bool adjoins = r.end + 1 == added.start || added.end + 1 == r.start;
+                if (!adjoins || r.exclusive != added.exclusive)
+                        continue;
+                (void)g_array_remove_index_fast(ranges, i);
+                added.start = MIN_OF(added.start, r.start);
+                added.end = MAX_OF(added.end, r.end);
+        }
+        append(ranges, added);
+}
+
+/* --- the set */
+
+static guint hash_id(gconstpointer p) {
+        const struct lock_id *id = p;
+        return g_int64_hash(&id->ino) * 31 + g_int64_hash(&id->owner);
+}
+
+static gboolean equal_ids(gconstpointer a, gconstpointer b) {
+        return lock_id_equal(*(const struct lock_id *)a, *(const struct lock_id *)b);
+}
+
+static void grant_free(gpointer p) {
+        struct grant *g = p;
+
+        g_array_unref(g->ranges);
+        g_array_unref(g->lost_ranges);
+        free(g);
+}
+
+struct grants *grants_new(void) {
+        struct grants *g = NEW(struct grants);
+
+        g->all = g_hash_table_new_full(hash_id, equal_ids, grant_free, NULL);
+        return g;
+}
+
+void grants_free(struct grants *g) {
+        g_hash_table_destroy(g->all);
+        free(g);
+}
+
+bool grants_any(struct fs *fs) {
+        return atomic_load(&fs->grants->count) > 0;
+}
+
+static struct grant *find(struct fs *fs, struct lock_id id) {
+        return g_hash_table_lookup(fs->grants->all, &id);
+}
+
+static struct grant *find_or_add(struct fs *fs, struct lock_id id, struct grantees who) {
+        struct grant *g = find(fs, id);
+
+        if (g)
+                return g;
+        g = NEW(struct grant);
+        *g = (struct grant){.id = id,
+                            .who = who,
+                            .ranges = g_array_new(FALSE, FALSE, sizeof(struct range)),
+                            .lost_ranges = g_array_new(FALSE, FALSE, sizeof(struct range))};
+        (void)g_hash_table_add(fs->grants->all, g);
+        (void)atomic_fetch_add(&fs->grants->count, 1);
+        return g;
+}
+
+static bool is_lost(const struct grant *g) {
+        return g->lost_ranges->len > 0;
+}
+
+static void lose(struct grant *g) {
+        g_array_unref(g->lost_ranges);
+        g->lost_ranges = g_array_copy(g->ranges);
+}
+
+struct lease_search {
+        struct lock_owner owner;
+        bool found;
+};
+
+static bool find_lease(void *ctx, const struct lock_info *info) {
+        struct lease_search *s = ctx;
+
+        s->found = info->owner.incarnation == s->owner.incarnation &&
+                   info->owner.owner == s->owner.owner;
+        return !s->found;
+}
+
+bool lock_is_held(struct fs *fs, const struct state *s, struct lock_id id) {
+        struct lease_search search = {.owner = self(fs, id.owner)};
+
+        if (id.ino != 0)
+                return locks_held(s->locks, id.ino, &search.owner, id.flock);
+        locks_each_lease(s->locks, find_lease, &search);
+        return search.found;
+}
+
+/* Locking a lost range again ends its loss. Turning a shared record lock into an exclusive one does
+ * not: that is atomic, so the program relies on what it has read. */
+static void lock_again(struct grant *g, struct range r) {
+        for (guint i = g->lost_ranges->len; i-- > 0;) {
+                struct range lost = range_at(g->lost_ranges, i);
+                bool upgrades = r.exclusive && !lost.exclusive && !g->id.flock;
+                if (!overlap(lost, r) || upgrades)
+                        continue;
+                (void)g_array_remove_index_fast(g->lost_ranges, i);
+                subtract(g->ranges, lost);
+        }
+}
+
+static void add(struct fs *fs, const struct state *s, struct lock_id id, struct range r,
+                struct grantees who) {
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        struct grant *g = find_or_add(fs, id, who);
+        g->who = who;
+        lock_again(g, r);
+        insert(g->ranges, r);
+        if (!lock_is_held(fs, s, id)) /* lost again before the answer went out */
+                lose(g);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+}
+
+void grants_locked(struct fs *fs, const struct state *s, const struct op *op, struct grantees who) {
+        add(fs, s, (struct lock_id){op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE},
+            (struct range){op->lock.start, op->lock.end, op->lock.flags & LOCK_EXCLUSIVE}, who);
+}
+
+void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        struct grant *g = find(fs, id);
+        if (g) {
+                subtract(g->ranges, (struct range){.start = start, .end = end});
+                subtract(g->lost_ranges, (struct range){.start = start, .end = end});
+        }
+        if (g && g->ranges->len == 0) {
+                (void)g_hash_table_remove(fs->grants->all, &id);
+                (void)atomic_fetch_sub(&fs->grants->count, 1);
+        }
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+}
+
+enum grant_state grants_state(struct fs *fs, struct lock_id id) {
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        const struct grant *g = find(fs, id);
+        enum grant_state state = !g ? GRANT_NONE : is_lost(g) ? GRANT_LOST : GRANT_HELD;
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        return state;
+}
+
+void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid) {
+        add(fs, shared_state_read(fs->config.state), (struct lock_id){.owner = owner},
+            (struct range){0, UINT64_MAX, true}, (struct grantees){.locker = pid});
+        shared_state_done_read(fs->config.state);
+}
+
+void fs_lease_ended(struct fs *fs, uint64_t owner) {
+        grants_unlocked(fs, (struct lock_id){.owner = owner}, 0, UINT64_MAX);
+}
+
+/* --- losses */
+
+static void log_loss(const struct tree *t, struct lock_id id) {
+        char name[FS_LOG_NAME];
+
+        if (id.ino != 0) /* `coterie lock` reports its lease */
+                log_warning("a lock on %s was lost while this node was not in the cluster: "
+                            "changes that its holder makes are refused until it unlocks the file",
+                            fs_log_name(t, id.ino, name));
+}
+
+void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id) {
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        struct grant *g = find(fs, id);
+        bool is_news = g && !is_lost(g);
+        if (g)
+                lose(g);
+        guards_lost(fs, id);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        if (is_news)
+                log_loss(t, id);
+}
+
+void grants_replaced(struct fs *fs, const struct state *s) {
+        GArray *news = g_array_new(FALSE, FALSE, sizeof(struct lock_id));
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                struct grant *g = key;
+                if (lock_is_held(fs, s, g->id))
+                        continue;
+                if (!is_lost(g))
+                        (void)g_array_append_vals(news, &g->id, 1);
+                lose(g);
+        }
+        guards_replaced(fs, s);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        for (guint i = 0; i < news->len; i++)
+                log_loss(s->tree, g_array_index(news, struct lock_id, i));
+        g_array_unref(news);
+}
+
+/* --- calls */
+
+static bool has_inode(const GArray *ids, uint64_t ino) {
+        for (guint i = 0; i < ids->len; i++)
+                if (g_array_index(ids, struct lock_id, i).ino == ino)
+                        return true;
+        return false;
+}
+
+/* The daemon cannot tell processes outside its PID namespace apart. It takes each for the holder of
+ * their locks, but only until the loss is known: after that, all of them would be refused. */
+static bool is_holder(const struct grant *g, const struct ancestry *caller) {
+        if (caller->n == 0)
+                return g->who.locker == 0 && g->who.opener == 0 && !is_lost(g);
+        return descends_from(caller, g->who.locker) || descends_from(caller, g->who.opener);
+}
+
+bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct handle *h,
+                     bool any_handle, GArray *ids) {
+        GSList *lost = NULL; /* by the caller or an ancestor */
+        GHashTableIter iter;
+        gpointer key = NULL;
+        bool fenced = false;
+
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                struct grant *g = key;
+                bool through = h && g->id.ino == h->node->ino &&
+                               (any_handle || owner_find(h, g->id.owner, g->id.flock));
+                if (!through && !is_holder(g, caller))
+                        continue;
+                if (!is_lost(g))
+                        (void)g_array_append_vals(ids, &g->id, 1);
+                else if (through)
+                        fenced = true;
+                else
+                        lost = g_slist_prepend(lost, g);
+        }
+        /* A process may open the file again and lock it before it closes the old descriptor. */
+        for (const GSList *l = lost; l && !fenced; l = l->next) {
+                const struct grant *g = l->data;
+                fenced = g->id.ino == 0 || !has_inode(ids, g->id.ino);
+        }
+        g_slist_free(lost);
+        return fenced;
+}
+
+/* --- restarts */
+
+void grants_restore(struct fs *fs, struct lock_id id, enum grant_state state, int32_t opener) {
+        struct grantees who = grantees_of(fs, 0, opener);
+
+        if (state == GRANT_NONE)
+                return;
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        struct grant *g = find_or_add(fs, id, who);
+        insert(g->ranges, (struct range){0, INT64_MAX, true}); /* version 0.2.0 does not tell */
+        if (state == GRANT_LOST)
+                lose(g);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+}
+
+static void save_ranges(const GArray *ranges, struct enc *e) {
+        enc_varint(e, ranges->len);
+        for (guint i = 0; i < ranges->len; i++) {
+                struct range r = range_at(ranges, i);
+                enc_varint(e, r.start);
+                enc_varint(e, r.end);
+                enc_u8(e, r.exclusive);
+        }
+}
+
+void grants_save(struct fs *fs, struct enc *e) {
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                const struct grant *g = key;
+                if (g->id.ino == 0) /* the lease server registers it again */
+                        continue;
+                enc_varint(e, g->id.ino);
+                enc_u64(e, g->id.owner);
+                enc_u8(e, g->id.flock);
+                enc_u32(e, (uint32_t)g->who.locker);
+                enc_u32(e, (uint32_t)g->who.opener);
+                save_ranges(g->ranges, e);
+                save_ranges(g->lost_ranges, e);
+        }
+        enc_varint(e, 0);
+}
+
+static void load_ranges(GArray *ranges, struct dec *d) {
+        (void)g_array_set_size(ranges, 0);
+        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
+                struct range r = {.start = dec_varint(d)};
+                r.end = dec_varint(d);
+                r.exclusive = dec_u8(d) != 0;
+                if (r.start > r.end)
+                        dec_fail(d);
+                append(ranges, r);
+        }
+}
+
+void grants_load(struct fs *fs, struct dec *d) {
+        for (uint64_t ino = dec_varint(d); ino != 0; ino = dec_varint(d)) {
+                struct lock_id id = {.ino = ino, .owner = dec_u64(d)};
+                id.flock = dec_u8(d) != 0;
+                struct grant *g = find_or_add(fs, id, (struct grantees){0});
+                g->who.locker = (int32_t)dec_u32(d);
+                g->who.opener = (int32_t)dec_u32(d);
+                load_ranges(g->ranges, d);
+                load_ranges(g->lost_ranges, d);
+        }
+}

@@ -1,0 +1,77 @@
+/* grants.h: the locks that processes on this node were granted, and have not given up.
+ *
+ * The lock table says who has a lock; this module says who believes so. The two differ after the
+ * node was excluded: a grant is *lost* then, and stays until its owner has released or taken
+ * again all that it covered.
+ *
+ * A call is made *under* a grant if it goes through an open file that the lock was taken through,
+ * or if it comes from the process that took the lock or opened that file, or from a descendant of
+ * one of them. That covers flock(1) with a command, and locks on a separate lock file.
+ *
+ * Private to fs. Any thread. Protected by fs->handles_lock, which the functions take unless they
+ * say otherwise. */
+#pragma once
+
+#include "fs/fs.h"
+
+#include <glib.h>
+
+struct grants;
+struct handle;
+
+struct lock_id {
+        uint64_t ino; /* 0: a lease */
+        uint64_t owner;
+        bool flock;
+};
+
+static inline bool lock_id_equal(struct lock_id a, struct lock_id b) {
+        return a.ino == b.ino && a.owner == b.owner && a.flock == b.flock;
+}
+
+/* Process ids; 0: unknown. */
+struct grantees {
+        int32_t locker, opener;
+};
+
+#define ANCESTRY_MAX 64u
+/* A process, its parent, and so on. */
+struct ancestry {
+        int32_t pids[ANCESTRY_MAX];
+        size_t n;
+};
+
+/* The numbers are part of the handed-over state. */
+enum grant_state { GRANT_NONE, GRANT_HELD, GRANT_LOST };
+
+struct grants *grants_new(void);
+void grants_free(struct grants *g);
+bool grants_any(struct fs *fs); /* takes no lock */
+
+/* These two ask the backend about processes, so no lock may be held. */
+void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret);
+struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener);
+
+/* The process is about to be told that this OP_LOCK succeeded. With the state's lock. */
+void grants_locked(struct fs *fs, const struct state *s, const struct op *op, struct grantees who);
+/* The owner gives up a range, or with 0 and UINT64_MAX, everything. */
+void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
+enum grant_state grants_state(struct fs *fs, struct lock_id id);
+
+/* The cluster has taken the lock away. With the state's lock. */
+void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id);
+/* Another history was taken over. With the state's lock. */
+void grants_replaced(struct fs *fs, const struct state *s);
+/* Whether the table has the lock. With the state's lock; takes none. */
+bool lock_is_held(struct fs *fs, const struct state *s, struct lock_id id);
+
+/* Appends the struct lock_id of each grant that a call is made under, and returns true if one is
+ * lost. h may be NULL. With any_handle, locks through all open files of its inode count. The
+ * caller holds handles_lock. */
+bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct handle *h,
+                     bool any_handle, GArray *ids);
+
+/* For a successor daemon. It restores each grant with its open file, then loads the details. */
+void grants_restore(struct fs *fs, struct lock_id id, enum grant_state state, int32_t opener);
+void grants_save(struct fs *fs, struct enc *e);
+void grants_load(struct fs *fs, struct dec *d);

@@ -1,0 +1,132 @@
+/* guard.c: see guard.h. */
+#include "guard.h"
+
+#include "core/mapping_claim.h"
+#include "internal.h"
+
+struct fs_guard {
+        struct fs *fs;
+        uint64_t ino;  /* whose content is changed; 0: it is another kind of change */
+        GArray *locks; /* struct lock_id */
+        struct fence *fence;
+        GList link; /* in fs->guards */
+};
+
+/* Takes the array. handles_lock is held. */
+static struct fs_guard *guard_add(struct fs *fs, uint64_t ino, GArray *locks) {
+        struct fs_guard *g = NEW(struct fs_guard);
+
+        *g = (struct fs_guard){
+                .fs = fs, .ino = ino, .locks = locks, .fence = fence_new(), .link.data = g};
+        g_queue_push_tail_link(&fs->guards, &g->link);
+        return g;
+}
+
+/* The state's lock keeps a claim from being lost before the guard is listed. */
+static struct fs_guard *guard_new(struct fs *fs, uint64_t ino, const struct handle *h, int32_t pid,
+                                  bool mapped) {
+        struct lock_id claim = {.ino = ino, .owner = MAPPING_OWNER};
+        struct fs_guard *g = NULL;
+        struct ancestry caller;
+        bool may_claim = mapped && fs->config.clustered;
+
+        if (!may_claim && !grants_any(fs))
+                return NULL;
+        ancestry_of(fs, grants_any(fs) ? pid : 0, &caller);
+        GArray *locks = g_array_new(FALSE, FALSE, sizeof(struct lock_id));
+        const struct state *s = shared_state_read(fs->config.state);
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        bool lost = grants_covering(fs, &caller, h, mapped, locks);
+        if (may_claim && lock_is_held(fs, s, claim))
+                (void)g_array_append_vals(locks, &claim, 1);
+        if (lost || locks->len > 0)
+                g = guard_add(fs, ino, locks);
+        else
+                g_array_unref(locks);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        shared_state_done_read(fs->config.state);
+        if (lost)
+                fence_close(g->fence);
+        return g;
+}
+
+struct fs_guard *fs_guard_new(struct fs *fs, int32_t pid) {
+        return guard_new(fs, 0, NULL, pid, false);
+}
+
+struct fs_guard *guard_for_write(struct node *n, const struct handle *h, int32_t pid, bool mapped) {
+        return guard_new(n->fs, n->ino, h, pid, mapped);
+}
+
+void fs_guard_free(struct fs_guard *g) {
+        if (!g)
+                return;
+        (void)pthread_mutex_lock(&g->fs->handles_lock);
+        g_queue_unlink(&g->fs->guards, &g->link);
+        (void)pthread_mutex_unlock(&g->fs->handles_lock);
+        g_array_unref(g->locks);
+        fence_unref(g->fence);
+        free(g);
+}
+
+struct fence *fs_guard_fence(const struct fs_guard *g) {
+        return g ? g->fence : NULL;
+}
+
+bool guard_is_fenced(const struct fs_guard *g) {
+        return fence_is_closed(fs_guard_fence(g));
+}
+
+static bool guard_has(const struct fs_guard *g, struct lock_id id) {
+        for (guint i = 0; i < g->locks->len; i++)
+                if (lock_id_equal(g_array_index(g->locks, struct lock_id, i), id))
+                        return true;
+        return false;
+}
+
+void guard_merge(struct fs_guard **into, const struct fs_guard *from) {
+        if (!from)
+                return;
+        (void)pthread_mutex_lock(&from->fs->handles_lock);
+        if (!*into)
+                *into = guard_add(from->fs, from->ino, g_array_copy(from->locks));
+        for (guint i = 0; i < from->locks->len; i++) {
+                struct lock_id id = g_array_index(from->locks, struct lock_id, i);
+                if (!guard_has(*into, id))
+                        (void)g_array_append_vals((*into)->locks, &id, 1);
+        }
+        if (guard_is_fenced(from))
+                fence_close((*into)->fence);
+        (void)pthread_mutex_unlock(&from->fs->handles_lock);
+}
+
+GArray *guards_files(struct fs *fs, struct lock_id id) {
+        GArray *inos = NULL;
+
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        for (const GList *l = fs->guards.head; l; l = l->next) {
+                const struct fs_guard *g = l->data;
+                if (g->ino == 0 || g->ino == id.ino || !guard_has(g, id))
+                        continue;
+                if (!inos)
+                        inos = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+                (void)g_array_append_vals(inos, &g->ino, 1);
+        }
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        return inos;
+}
+
+void guards_lost(struct fs *fs, struct lock_id id) {
+        for (const GList *l = fs->guards.head; l; l = l->next)
+                if (guard_has(l->data, id))
+                        fence_close(fs_guard_fence(l->data));
+}
+
+void guards_replaced(struct fs *fs, const struct state *s) {
+        for (const GList *l = fs->guards.head; l; l = l->next) {
+                const struct fs_guard *g = l->data;
+                for (guint i = 0; i < g->locks->len; i++)
+                        if (!lock_is_held(fs, s, g_array_index(g->locks, struct lock_id, i)))
+                                fence_close(g->fence);
+        }
+}

@@ -1,0 +1,28 @@
+/* guard.h: ties a change that has not been answered yet to the locks that it was made under
+ * (grants.h). If one of them is lost, the guard's fence closes, and the change is not sent, or
+ * not sent again.
+ *
+ * Private to fs, but for fs_guard_*. Any thread. A change that is made under no lock has the guard
+ * NULL, which all functions accept. Protected by fs->handles_lock, which the functions take unless
+ * they say otherwise. */
+#pragma once
+
+#include "grants.h"
+
+struct node;
+
+/* For a change of content through h, or without an open file if h is NULL. A store through a
+ * mapping has no caller: it is made under every lock that this node has on the file, and under the
+ * node's claim. No lock may be held. */
+struct fs_guard *guard_for_write(struct node *n, const struct handle *h, int32_t pid, bool mapped);
+/* The change of `from` is gathered with those of *into. */
+void guard_merge(struct fs_guard **into, const struct fs_guard *from);
+bool guard_is_fenced(const struct fs_guard *g); /* takes no lock */
+
+/* The other files whose content has unanswered changes made under this lock: uint64_t, the
+ * caller's. NULL if there are none. */
+GArray *guards_files(struct fs *fs, struct lock_id id);
+
+/* The caller holds handles_lock for these two. */
+void guards_lost(struct fs *fs, struct lock_id id);
+void guards_replaced(struct fs *fs, const struct state *s);

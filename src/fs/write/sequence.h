@@ -1,0 +1,50 @@
+/* sequence.h: keeps the writes through one open file in sequence, so that none lands after a gap.
+ *
+ * Each gather and flight lists the sequences that have writes in it. A flight is not sent before
+ * the earlier ones of its sequences have been answered. If one is lost, its sequences *fail*: what
+ * they have gathered or queued is dropped, and further writes, fsync and close return EIO.
+ *
+ * A write that is refused at once leaves a gap too, if the program goes on regardless. Where that
+ * would spoil a file that is being rewritten, only the same bytes are accepted next.
+ *
+ * Private to fs. Any thread. A sequence is reference-counted, because it can outlive its handle,
+ * and is protected by its node's lock. Handles that cannot write have the sequence NULL. */
+#pragma once
+
+#include "fs/fs.h"
+
+#include <glib.h>
+
+struct handle;
+struct node;
+struct write_sequence;
+
+struct write_sequence *sequence_new(int open_flags);
+void sequence_unref(struct write_sequence *s);
+bool sequence_has_failed(const struct write_sequence *s); /* takes no lock */
+errint_t sequence_error(const struct node *n);            /* -EIO, or -ESTALE if the file is gone */
+
+/* Lists of sequences, a reference each. The node's lock is held. */
+void sequences_add(GSList **list, struct write_sequence *s);
+void sequences_free(GSList *list);
+bool sequences_have_failed(const GSList *list);
+bool sequences_intersect(const GSList *a, const GSList *b);
+/* The file was truncated to nothing through this sequence. The node's lock is held. */
+void sequence_emptied(struct write_sequence *s);
+
+/* With no lock held. */
+/* The writes of a flight were acknowledged as this node's request `number`; 0: it needed none. */
+void sequences_acknowledged(const GSList *list, uint64_t number);
+/* Fails the sequence, and logs the file and the reason if that is news. */
+void sequence_fail(struct node *n, struct write_sequence *s, const char *why);
+/* Before a write(2). -EIO: it would leave out one that was refused. */
+errint_t sequence_admit(struct handle *h, uint64_t offset, const void *p, size_t len);
+/* After it, with its result. */
+void sequence_written(struct handle *h, uint64_t offset, const void *p, size_t len, errint_t error);
+
+/* With the state's write lock: `now` replaces `old`, and may lack acknowledged writes. */
+void sequences_replaced(struct fs *fs, const struct state *now, const struct tree *old);
+
+/* For a successor daemon. Load them after the handles. */
+void sequences_save(struct fs *fs, struct enc *e);
+void sequences_load(struct fs *fs, struct dec *d);

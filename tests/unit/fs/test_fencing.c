@@ -1,0 +1,240 @@
+/* test_fencing.c: changes that are made under a lock, when the lock is lost or released. */
+#include "fake.h"
+#include "unit.h"
+
+#define TO_EOF ((uint64_t)INT64_MAX)
+
+/* root_caller is process 100. Thread 111 belongs to its child 110. */
+static const struct fs_caller child = {.pid = 111};
+static const struct fs_caller stranger = {.pid = 200};
+
+static struct fs_process process(int32_t pid) {
+        if (pid == 110 || pid == 111)
+                return (struct fs_process){.id = 110, .parent = 100};
+        return (struct fs_process){.id = pid, .parent = 1};
+}
+
+static void with_processes(struct fs_config *c) {
+        c->backend.process = process;
+}
+
+struct scene {
+        struct fake *k;
+        uint64_t lock, lock_fh; /* root_caller has an flock on it */
+        uint64_t data, data_fh;
+};
+
+static int finish(struct fake *k, struct answer *a) {
+        fake_all(k);
+        ck_assert(answer_there(a));
+        return a->kind == ANSWER_ERR ? a->error : 0;
+}
+
+static int flock_as(const struct scene *s, uint64_t fh, uint32_t type) {
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_flock(s->k->fs, &root_caller, s->lock, fh, fh, type, false, &a.reply);
+        return finish(s->k, &a);
+}
+
+static int lock_range(const struct scene *s, uint32_t type, uint64_t start, uint64_t end) {
+        struct fs_lock_range range = {.start = start, .end = end, .type = type};
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_setlk(s->k->fs, &root_caller, s->data, s->data_fh, 7, &range, false, &a.reply);
+        return finish(s->k, &a);
+}
+
+static int write_as(const struct scene *s, const struct fs_caller *c, uint64_t fh,
+                    const char *text) {
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_write(s->k->fs, c, s->data, fh, 0, text, strlen(text), 0, false, false, &a.reply);
+        return a.kind == ANSWER_ERR ? a.error : 0;
+}
+
+static int mkdir_as(const struct scene *s, const struct fs_caller *c, const char *name) {
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_mkdir(s->k->fs, c, INO_ROOT, name, 0700, &a.reply);
+        return finish(s->k, &a);
+}
+
+static void lose_locks(const struct scene *s) {
+        struct op op = {.kind = OP_MEMBER_GONE,
+                        .member_gone = {.node = 1, .incarnation = 1, .epoch = 1}};
+
+        ck_assert_int_eq(fake_remote(s->k, &op).error, 0);
+}
+
+static void expect_data(const struct scene *s, const char *text) {
+        char in_tree[32];
+
+        fake_content(s->k, s->data, in_tree, sizeof(in_tree));
+        ck_assert_str_eq(in_tree, text);
+        ck_assert_str_eq(do_read_text(s->k, s->data, s->data_fh), text);
+}
+
+static struct scene scene_new(void) {
+        struct scene s = {.k = fake_new(FAKE_AT_ONCE)};
+
+        fake_fs_config(s.k, with_processes);
+        s.lock = do_create(s.k, INO_ROOT, "lock", 0600, &s.lock_fh);
+        s.data = do_create(s.k, INO_ROOT, "data", 0600, &s.data_fh);
+        ck_assert_int_eq(write_as(&s, &stranger, s.data_fh, "old"), 0);
+        ck_assert_int_eq(do_flush(s.k, s.data, s.data_fh), 0);
+        ck_assert_int_eq(flock_as(&s, s.lock_fh, F_WRLCK), 0);
+        return s;
+}
+
+START_TEST(a_gathered_write_of_a_child_is_dropped) {
+        struct scene s = scene_new();
+
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        lose_locks(&s);
+        expect_data(&s, "old");
+        ck_assert_int_eq(do_fsync(s.k, s.data, s.data_fh), -EIO);
+        ck_assert_int_eq(flock_as(&s, s.lock_fh, F_WRLCK), 0);
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), -EIO);
+        ck_assert_int_eq(do_flush(s.k, s.data, s.data_fh), -EIO);
+        expect_data(&s, "old");
+        fake_free(s.k);
+}
+END_TEST
+
+START_TEST(submitted_changes_are_fenced_even_if_the_lock_is_back) {
+        struct scene s = scene_new();
+        struct answer closed;
+        struct answer renamed;
+        struct answer unlocked;
+
+        s.k->mode = FAKE_BY_HAND;
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        answer_init(s.k, &closed);
+        fs_flush(s.k->fs, &child, s.data, s.data_fh, 0, &closed.reply);
+        answer_init(s.k, &renamed);
+        fs_rename(s.k->fs, &child, INO_ROOT, "data", INO_ROOT, "moved", 0, &renamed.reply);
+        answer_init(s.k, &unlocked);
+        fs_flock(s.k->fs, &root_caller, s.lock, s.lock_fh, s.lock_fh, F_UNLCK, false,
+                 &unlocked.reply);
+        lose_locks(&s);
+        ck_assert_int_eq(flock_as(&s, s.lock_fh, F_WRLCK), 0);
+        ck_assert_int_eq(finish(s.k, &closed), -EIO);
+        ck_assert_int_eq(finish(s.k, &renamed), -EIO);
+        ck_assert_int_eq(finish(s.k, &unlocked), 0);
+        ck_assert_uint_eq(fake_lookup(s.k, INO_ROOT, "data"), s.data);
+        expect_data(&s, "old");
+        fake_free(s.k);
+}
+END_TEST
+
+START_TEST(other_processes_are_not_fenced) {
+        struct scene s = scene_new();
+
+        ck_assert_int_eq(write_as(&s, &stranger, s.data_fh, "new"), 0);
+        lose_locks(&s);
+        ck_assert_int_eq(do_flush(s.k, s.data, s.data_fh), 0);
+        expect_data(&s, "new");
+        ck_assert_int_eq(mkdir_as(&s, &stranger, "a"), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "b"), -EIO);
+        ck_assert_int_eq(do_truncate(s.k, s.data, 0, 0), -EIO);
+        ck_assert_int_eq(do_unlink(s.k, INO_ROOT, "lock"), -EIO);
+        do_release(s.k, s.lock, s.lock_fh);
+        ck_assert_int_eq(mkdir_as(&s, &child, "b"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
+START_TEST(a_new_lock_on_the_file_supersedes_a_lost_one) {
+        struct scene s = scene_new();
+
+        lose_locks(&s);
+        ck_assert_int_eq(flock_as(&s, do_open(s.k, s.lock, O_RDWR), F_WRLCK), 0);
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        ck_assert_int_eq(do_text(s.k, s.lock, s.lock_fh, 0, "x"), -EIO);
+        fake_free(s.k);
+}
+END_TEST
+
+START_TEST(a_takeover_without_the_lock_fences) {
+        struct scene s = scene_new();
+
+        ck_assert_int_eq(do_fsync(s.k, s.data, s.data_fh), 0);
+        uint64_t fh = do_open(s.k, s.data, O_WRONLY);
+        ck_assert_int_eq(write_as(&s, &child, fh, "new"), 0);
+        fake_other_history(s.k, 2, UINT64_MAX, NULL);
+        ck_assert_int_eq(do_flush(s.k, s.data, fh), -EIO);
+        ck_assert_int_eq(mkdir_as(&s, &child, "b"), -EIO);
+        fake_free(s.k);
+}
+END_TEST
+
+START_TEST(an_unlock_comes_after_writes_to_other_files) {
+        struct scene s = scene_new();
+        struct answer unlocked;
+
+        s.k->mode = FAKE_BY_HAND;
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        answer_init(s.k, &unlocked);
+        fs_flock(s.k->fs, &root_caller, s.lock, s.lock_fh, s.lock_fh, F_UNLCK, false,
+                 &unlocked.reply);
+        fake_apply(s.k);
+        expect_data(&s, "new");
+        ck_assert_uint_eq(s.k->kinds[OP_UNLOCK], 0);
+        ck_assert_int_eq(finish(s.k, &unlocked), 0);
+        ck_assert_uint_eq(s.k->kinds[OP_UNLOCK], 1);
+        fake_free(s.k);
+}
+END_TEST
+
+/* As SQLite does: it reads under a shared lock, takes further bytes, and then upgrades. */
+START_TEST(more_locks_do_not_make_up_for_a_lost_range) {
+        struct scene s = scene_new();
+
+        do_release(s.k, s.lock, s.lock_fh);
+        ck_assert_int_eq(lock_range(&s, F_RDLCK, 2, 511), 0);
+        lose_locks(&s);
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 1, 1), 0);
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 2, 511), 0);
+        ck_assert_int_eq(lock_range(&s, F_UNLCK, 1, 1), 0);
+        ck_assert_int_eq(write_as(&s, &root_caller, s.data_fh, "new"), -EIO);
+        ck_assert_int_eq(lock_range(&s, F_UNLCK, 0, TO_EOF), 0);
+        ck_assert_int_eq(write_as(&s, &root_caller, s.data_fh, "new"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
+START_TEST(a_lease_fences_its_command) {
+        struct scene s = scene_new();
+        struct op take = {.kind = OP_LEASE_TAKE, .lease_take = {.name = {"job", 3}, .owner = 5}};
+
+        do_release(s.k, s.lock, s.lock_fh);
+        ck_assert_int_eq(fake_own(s.k, &take).error, 0);
+        fs_lease_taken(s.k->fs, 5, root_caller.pid);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        lose_locks(&s);
+        expect_data(&s, "old");
+        ck_assert_int_eq(mkdir_as(&s, &child, "b"), -EIO);
+        fs_lease_ended(s.k->fs, 5);
+        ck_assert_int_eq(mkdir_as(&s, &child, "b"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
+static Suite *suite_fencing(void) {
+        const TTest *const tests[] = {a_gathered_write_of_a_child_is_dropped,
+                                      submitted_changes_are_fenced_even_if_the_lock_is_back,
+                                      other_processes_are_not_fenced,
+                                      a_new_lock_on_the_file_supersedes_a_lost_one,
+                                      a_takeover_without_the_lock_fences,
+                                      an_unlock_comes_after_writes_to_other_files,
+                                      more_locks_do_not_make_up_for_a_lost_range,
+                                      a_lease_fences_its_command};
+        return suite_of("fencing", tests, ARRAY_LEN(tests));
+}
+UNIT_SUITE(suite_fencing)
