@@ -116,7 +116,7 @@ START_TEST(a_number_of_two_histories) {
         other_fh = do_open(k, theirs, O_RDWR);
         ck_assert_int_eq(do_text(k, theirs, other_fh, 0, "right"), 0);
         ck_assert_int_eq(do_flush(k, mine, fh), -ESTALE); /* what was gathered */
-        ck_assert_int_eq(do_flush(k, mine, fh), 0);
+        ck_assert_int_eq(do_flush(k, mine, fh), -ESTALE);
         ck_assert_int_eq(do_flush(k, theirs, other_fh), 0);
         do_release(k, mine, fh);
         fake_content(k, theirs, text, sizeof(text));
