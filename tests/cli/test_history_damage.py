@@ -166,7 +166,7 @@ def a_path_without_its_row_does_not_seem_unchanged(t):
             refused(d.coterie('revert', path, '--to', s.at, check=False), 1, 'damaged')
         s.path('small1').write_text('a new row')
         d.sync(checkpoint=True)
-    eq(listing(history(d))['damaged_until'] is None, False)
+    eq('damaged_until' in listing(history(d)), True)
     s.goes_on()
 
 

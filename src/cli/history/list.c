@@ -293,9 +293,12 @@ static void print_json(const struct listing *l) {
         (void)fputs(",\n \"gaps\": ", stdout);
         dump(gaps);
         dump_rows("pruned", l->pruned, pruned_json);
-        dump_rows("damaged", l->damaged, damaged_json);
-        (void)fputs(",\n \"damaged_until\": ", stdout);
-        dump(s->lost.pos.seq != 0 ? mark_json(s->lost) : json_null());
+        if (l->damaged->len > 0)
+                dump_rows("damaged", l->damaged, damaged_json);
+        if (s->lost.pos.seq != 0) {
+                (void)fputs(",\n \"damaged_until\": ", stdout);
+                dump(mark_json(s->lost));
+        }
         dump_rows("versions", l->versions, version_json);
         (void)puts("}");
 }

@@ -168,9 +168,10 @@ errint_t history_examine(struct history *h, bool suspect) {
                 start_anew(h);
                 return 0;
         }
+        const char *why = first ? first + strlen("history: ") : "a row cannot be found or written";
         log_warning("store: the history is damaged (%s); what is sound is kept, and the tree is "
                     "intact",
-                    first ? first + strlen("history: ") : "a row cannot be found or written");
+                    why);
         h->salvage = steal_pointer(&scan);
         return 0;
 }
