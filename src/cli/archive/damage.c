@@ -1,7 +1,6 @@
 /* damage.c: see damage.h. admin/images.c describes the daemon's answer. */
 #include "damage.h"
 
-#include "common/progress.h"
 #include "store/store.h"
 
 #include <glib.h>
@@ -56,9 +55,7 @@ bool damage_leaves_out(const struct damage *d, uint64_t ino, const char *path) {
         if (!d || !g_hash_table_contains(d->inodes, &ino))
                 return false;
         cleanup_free char *shown = cli_shown(path);
-        progress_pause();
-        (void)fprintf(stderr, "coterie dump: left out, as its content is damaged: %s\n", shown);
-        progress_resume();
+        (void)cli_fail(d->cli, 0, "left out, as its content is damaged: %s", shown);
         return true;
 }
 
