@@ -18,10 +18,11 @@
 
 static size_t page(void) {
         const char *text = getenv("COTERIE_PAGE");
+        const size_t size = text ? strtoul(text, NULL, 10) : 0;
 
-        if (!text)
+        if (size == 0)
                 abort();
-        return strtoul(text, NULL, 10);
+        return size;
 }
 
 static size_t whole(size_t n) {
