@@ -16,7 +16,7 @@ target_link_libraries(contract_store PRIVATE coterie_store_rig PkgConfig::CHECK)
 add_test(NAME store.contract COMMAND contract_store)
 set_tests_properties(store.contract PROPERTIES LABELS "quick;asan")
 
-foreach(kind powercut faults lives flip threads)
+foreach(kind powercut faults lives flip threads repair)
   add_executable(store_${kind} store_${kind}.c)
   target_link_libraries(store_${kind} PRIVATE coterie_store_rig)
   add_test(NAME store.${kind}-short COMMAND store_${kind} short)
@@ -25,7 +25,7 @@ foreach(kind powercut faults lives flip threads)
   set_tests_properties(store.${kind} PROPERTIES LABELS full TIMEOUT 2400)
 endforeach()
 # The short runs make the same assertions on a sample.
-set_tests_properties(store.faults store.flip store.lives store.powercut PROPERTIES LABELS nightly)
+set_tests_properties(store.faults store.flip store.lives store.powercut store.repair PROPERTIES LABELS nightly)
 # Slow under ASan, so only the nightly tier runs them there.
 set_tests_properties(store.lives-short store.powercut-short PROPERTIES LABELS quick)
 target_include_directories(store_lives PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # what the content file holds
