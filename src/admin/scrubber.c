@@ -280,12 +280,14 @@ static json_t *last_json(const struct last_scrub *last) {
 
         if (last->ended_ms == 0)
                 return json_null();
-        return json_pack("{sssssIsIsIsososI}", "result", last->result.failure[0] ? "failed" : found,
-                         "time", utc_text(last->time, when), "age_seconds",
+        return json_pack("{sssssIsIsIsososIsI}", "result",
+                         last->result.failure[0] ? "failed" : found, "time",
+                         utc_text(last->time, when), "age_seconds",
                          (json_int_t)((env_now_ms() - last->ended_ms) / 1000u), "duration_ms",
                          (json_int_t)last->duration_ms, "bytes", (json_int_t)f->bytes, "damage",
                          report_text(f->damage), "failure", report_text(last->result.failure),
-                         "damaged_versions", (json_int_t)f->damaged_versions);
+                         "damaged_versions", (json_int_t)f->damaged_versions, "lost_versions",
+                         (json_int_t)last->result.lost_versions);
 }
 
 struct command {
@@ -356,6 +358,7 @@ void scrubber_save(struct scrubber *s, struct enc *e) {
         enc_varint(e, last->duration_ms);
         enc_varint(e, f->bytes);
         enc_varint(e, f->damaged_versions);
+        enc_varint(e, last->result.lost_versions);
         enc_varint(e, strlen(f->damage));
         enc_raw(e, f->damage, strlen(f->damage));
 }
@@ -369,6 +372,7 @@ void scrubber_load(struct scrubber *s, struct dec *d) {
         last.duration_ms = dec_varint(d);
         f->bytes = dec_varint(d);
         f->damaged_versions = dec_varint(d);
+        last.result.lost_versions = dec_varint(d);
         const uint64_t len = dec_varint(d);
         const uint8_t *damage = dec_raw(d, len);
         if (d->err || last.ended_ms == 0 || last.ended_ms > env_now_ms())

@@ -482,6 +482,7 @@ void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *f
 
 static void post_barrier(struct engine *e, void (*done)(void *ctx, const struct op_result *result), void *ctx, bool from_backend) {
         struct event *ev = event_new(EVENT_REQUEST, 0);
+        engine_check_files(e);
         ev->request = request_new(e, REQUEST_BARRIER, done, ctx);
         ev->request->from_backend = from_backend;
         engine_post(e, ev, false);

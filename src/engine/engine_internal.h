@@ -241,6 +241,7 @@ void engine_end_trouble(struct engine *e);                   /* runner */
 void engine_refuse_waiting(struct engine *e, errint_t error); /* runner */
 /* engine_repair.c */
 bool engine_is_damaged(const struct engine *e);
+void engine_check_files(struct engine *e);    /* any thread, before a barrier request */
 void engine_start_repair(struct engine *e);   /* runner, in trouble, when it may checkpoint */
 void engine_abandon_repair(struct engine *e); /* runner: the store has failed for good */
 void engine_remember_note(struct engine *e, const uint8_t note[REPL_NOTE_SIZE]); /* the store's thread */

@@ -195,6 +195,8 @@ static void become_unrepaired(struct engine *e) {
         engine_refuse_waiting(e, -EROFS);
         waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
         fail_begun_requests(e);
+        if (e->hooks.role)
+                e->hooks.role(e->hooks.ctx, false, reason);
 }
 
 static void repair_done(struct engine *e, struct store_job *job, errint_t error) {
@@ -207,19 +209,21 @@ static void repair_done(struct engine *e, struct store_job *job, errint_t error)
                 engine_lock(e);
                 e->store_reason[0] = '\0';
                 atomic_store(&e->failed, false);
-                atomic_store(&e->unrepaired, false);
+                bool was_unrepaired = atomic_exchange(&e->unrepaired, false);
                 engine_unlock(e);
                 e->no_room = false;
                 if (job->kind == CHECKPOINT_RESCUE)
                         engine_checkpointed(e, job->seq);
                 engine_end_trouble(e); /* other trouble shows again at the next write */
+                if (was_unrepaired && engine_primary_epoch(e) != 0 && e->hooks.role)
+                        e->hooks.role(e->hooks.ctx, true, "");
         }
         if (call) {
                 memcpy(call->result->findings.damage, e->repair->last.damage, STORE_DAMAGE_MAX);
                 memcpy(call->result->failure, e->repair->last.failure, STORE_DAMAGE_MAX);
                 if (job->kind == CHECKPOINT_RESCUE && error == 0)
-                        call->result->findings.damaged_versions =
-                                e->repair->last.damaged_versions + e->repair->last.lost_versions;
+                        call->result->findings.damaged_versions = e->repair->last.damaged_versions;
+                call->result->lost_versions = e->repair->last.lost_versions;
                 end_call(e, call);
         }
         free(job);
@@ -268,7 +272,34 @@ static void scrub_call(struct engine *e, void *ctx) {
         engine_job_start(e, &((struct scrub_call *)ctx)->job);
 }
 
+static errint_t check_files_run(struct engine *e, struct store_job *job) {
+        return e->config.store->ops->barrier(e->config.store, &job->seq);
+}
+
+static void check_files_done(struct engine *e, struct store_job *job, errint_t error) {
+        if (error < 0)
+                engine_trouble(e, error, "flushing the log");
+        free(job);
+}
+
+static void check_files_call(struct engine *e, void *ctx) {
+        (void)ctx;
+        if (atomic_load(&e->failed))
+                return;
+        struct store_job *job = NEW(struct store_job);
+        *job = (struct store_job){
+                .run = check_files_run, .done = check_files_done, .exclusive = true};
+        engine_job_start(e, job);
+}
+
 /* --- on other threads */
+
+/* The machine answers a barrier at once if everything was flushed before, perhaps to a file that
+ * is gone by now. So the request waits behind a barrier of the store. */
+void engine_check_files(struct engine *e) {
+        if (e->repair && store_files_changed(e->config.store))
+                engine_post_queued_call(e, check_files_call, NULL);
+}
 
 errint_t engine_scrub(struct engine *e, const struct scrub_request *request,
                       struct scrub_result *ret) {

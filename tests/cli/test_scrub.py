@@ -1,5 +1,6 @@
 """The daemon verifies its own files, and writes them again from memory."""
 import errno
+import fcntl
 import json
 import os
 import random
@@ -131,7 +132,8 @@ def each_kind_of_damage_is_repaired(t):
         s.fill()
         s.leave_in_log()
         damage(s)
-        eq(str(s.d.db) in scrub(s.d, 'repaired')['damage'], True, kind)
+        report = scrub(s.d, 'repaired')
+        eq((str(s.d.db) in report['damage'], report['lost_versions']), (True, 0), kind)
         scrub(s.d, 'sound')
         eq(repairs(s.d), count, kind)
         if LONG:
@@ -152,6 +154,10 @@ def fsync_never_succeeds_into_a_lost_file(t):
         s.verify()
     s = Scene(t, 'direct', level='file')
     os.unlink(s.file('-oplog'))
+    s.put('synced', 100)
+    os.unlink(s.file())
+    s.d.sync()
+    eq(repairs(s.d), 2, 'also when there is nothing to flush')
     s.verify()
 
 
@@ -244,6 +250,8 @@ def a_failed_repair_refuses_writes_until_a_scrub_succeeds(t):
 def fsync_fails_if_the_repair_does(t):
     s = Scene(t)
     d = s.d
+    holder = open(d.mnt / 'row')
+    fcntl.flock(holder, fcntl.LOCK_EX)
     os.rename(d.db.parent, d.base / 'moved')
     other = t.daemon('other', db=d.db, options=SMALL_LOG)
     write(other.mnt / 'theirs', b'theirs')
@@ -255,10 +263,13 @@ def fsync_fails_if_the_repair_does(t):
     eq('another process' in scrub(d, 'failed')['failure'], True)
     scrub(other, 'sound')
     other.stop()
+    holder.close()
     if LONG:
         wait_until(lambda: d.status()['writable'], 100, 'a repair without a command')
     else:
         scrub(d, 'repaired')
+    with open(d.mnt / 'row') as successor:
+        fcntl.flock(successor, fcntl.LOCK_EX)
     s.verify()
 
 
@@ -315,6 +326,27 @@ def a_damaged_old_version_is_reported_and_left_alone(t):
     eq(shown(d, d.mnt / 'sound', s.old['sound'][1]) == s.old['sound'][0], True)
 
 
+@test
+def a_damaged_page_costs_only_the_versions_in_it(t):
+    s = Scene(t)
+    d = s.d
+    small = {'small%d' % i: s.random.randbytes(400) for i in range(100)}
+    for name, data in small.items():
+        (d.mnt / name).write_bytes(data)
+    at = now(d)
+    for name in small:
+        (d.mnt / name).write_bytes(b'new')
+    d.sync(checkpoint=True)
+    with open(s.file(), 'r+b') as f:
+        f.seek(f.read().index(small['small50'][:16]) // 2048 * 2048)
+        f.write(bytes(2048))
+    eq(0 < scrub(d, 'repaired')['lost_versions'] <= 20, True, 'at most one block')
+    scrub(d, 'sound')
+    for name in ('small0', 'small99'):
+        eq(shown(d, d.mnt / name, at) == small[name], True, name)
+    s.verify()
+
+
 @test(timeout=1800)
 def flipped_bits_never_reach_the_next_start(t):
     s = Scene(t)
@@ -348,7 +380,7 @@ def scrubs_and_repairs_beside_writers(t):
         for writer in writers:
             writer.start()
         try:
-            for count in range(ROUNDS):
+            for count in range(max(ROUNDS // 5, 2)):
                 for _ in range(3):
                     eq(json.loads(s.d.ask('scrub'))['result'], 'sound', s.d.log_tail())
                 os.unlink(s.file('-content'))

@@ -1,4 +1,5 @@
-/* store_repair.c: a repair from memory, with a power cut at every point and with every call failing.
+/* store_repair.c: a repair from memory, with a power cut at every point and with every call
+ * failing.
  *
  * The damage is the worst kind: the files are an older copy, which looks sound to a start. So after
  * a cut the store must have the whole state, or know that it may have lost some. */
@@ -71,7 +72,8 @@ static void begin_damaged(struct run *x, uint64_t seed) {
         store_enable_repair(store, &(struct store_memory_access){hold, release, &x->rig}, false);
         CHECK(store->ops->set_promised(store, 7) == 0 && store->ops->set_adopted(store, 1) == 0);
         work(x);
-        CLEANUP(simdisk_freep) struct simdisk *old = simdisk_crashed(
+        CLEANUP(simdisk_freep)
+        struct simdisk *old = simdisk_crashed(
                 x->disk, &(struct simdisk_crash){.at = SIMDISK_NOW, .keep = SIMDISK_KEPT});
         work(x);
         const uint64_t changes = simdisk_calls(x->disk, SIMDISK_CHANGES & ~(unsigned)SIMDISK_OPEN);
@@ -99,7 +101,8 @@ struct outcome {
 
 /* The boot is the same one, so that only the repair can make the store forgetful. */
 static struct outcome start_after_cut(struct run *x, uint64_t at, enum simdisk_keep keep) {
-        CLEANUP(simdisk_freep) struct simdisk *after = simdisk_crashed(
+        CLEANUP(simdisk_freep)
+        struct simdisk *after = simdisk_crashed(
                 x->disk, &(struct simdisk_crash){.at = at, .keep = keep, .seed = x->seed + at});
         struct store_config config = x->rig.config;
         struct rig r;

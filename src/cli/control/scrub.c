@@ -4,6 +4,7 @@
 
 static void print_result(const json_t *scrub) {
         const uint64_t versions = cli_number(scrub, "damaged_versions");
+        const uint64_t lost = cli_number(scrub, "lost_versions");
         cleanup_free char *damage = cli_shown(cli_text(scrub, "damage"));
         char bytes[32];
 
@@ -13,6 +14,9 @@ static void print_result(const json_t *scrub) {
         else
                 (void)printf("the %s is sound (%s read)\n", versions > 0 ? "tree" : "database",
                              bytes);
+        if (lost > 0)
+                (void)printf("the history has lost %s\n",
+                             counted(lost, "old version", "old versions").text);
         if (versions > 0)
                 (void)printf("%s damaged, and cannot be repaired\n",
                              counted(versions, "old version in the history is",

@@ -12,6 +12,10 @@ uint64_t home_known_size(const struct home *h) {
         return vfs_database_size(h->vfs);
 }
 
+void home_recall_first_page(struct home *h, bool on) {
+        vfs_recall_first_page(h->vfs, on);
+}
+
 void home_swap(struct home *a, struct home *b) {
         PRE(!a->in_transaction && !b->in_transaction);
         SWAP(*a, *b);

@@ -30,6 +30,9 @@ struct vfs {
         struct disk_file *kept;
         errint_t error;
         _Atomic uint64_t database_size;
+        uint8_t first_page[BLOCK];
+        size_t first_page_len;
+        bool recalls;
         vfs_read_fn watch;
         void *watch_ctx;
         struct layer *layers;
@@ -191,13 +194,26 @@ static int file_close(sqlite3_file *base) {
         return SQLITE_OK;
 }
 
+static void keep_first_page(struct vfs_file *f, const void *p, size_t n, sqlite3_int64 offset) {
+        if (!f->database || offset != 0 || n > BLOCK)
+                return;
+        memcpy(f->vfs->first_page, p, n);
+        f->vfs->first_page_len = n;
+}
+
 static int file_read(sqlite3_file *base, void *buf, int n, sqlite3_int64 offset) {
         struct vfs_file *f = file_of(base);
         size_t got = 0;
+        if (f->database && f->vfs->recalls && (uint64_t)(offset + n) <= f->vfs->first_page_len) {
+                memcpy(buf, f->vfs->first_page + offset, (size_t)n);
+                return SQLITE_OK;
+        }
         errint_t r = f->layer ? layer_read(f, buf, (size_t)n, (uint64_t)offset, &got)
                               : disk_pread(f->file, buf, (size_t)n, (uint64_t)offset, &got);
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_READ);
+        if (got > f->vfs->first_page_len)
+                keep_first_page(f, buf, got, offset);
         if (f->vfs->watch)
                 f->vfs->watch(f->vfs->watch_ctx, got);
         if (got == (size_t)n)
@@ -224,6 +240,7 @@ static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 of
         } else if (r == 0) {
                 r = disk_pwrite(f->file, p, (size_t)n, (uint64_t)offset);
                 count_bytes(f, (uint64_t)offset, (uint64_t)n);
+                keep_first_page(f, p, (size_t)n, offset);
                 if (r == 0 && f->database && (uint64_t)(offset + n) > f->vfs->database_size)
                         f->vfs->database_size = (uint64_t)(offset + n);
         }
@@ -493,6 +510,10 @@ void vfs_keep(struct vfs *v) {
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx) {
         v->watch = fn;
         v->watch_ctx = ctx;
+}
+
+void vfs_recall_first_page(struct vfs *v, bool on) {
+        v->recalls = on;
 }
 
 uint64_t vfs_database_size(const struct vfs *v) {

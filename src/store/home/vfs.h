@@ -24,6 +24,8 @@ void vfs_keep(struct vfs *v); /* the database is closed and opened again: its lo
 /* Told of every read, with its bytes; NULL: of none. */
 typedef void (*vfs_read_fn)(void *ctx, uint64_t bytes);
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx);
+/* While on, the first page of the database is read as it was first read or last written. Without it SQLite reads no other. */
+void vfs_recall_first_page(struct vfs *v, bool on);
 /* The size of the database file as SQLite has last seen or made it. Any thread. */
 uint64_t vfs_database_size(const struct vfs *v);
 /* The first error that the disk answered since the last call; 0 for none. SQLite's own codes say less. */

@@ -7,6 +7,7 @@
 
 #include <glib.h>
 #include <sys/inotify.h>
+#include <sys/ioctl.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -101,6 +102,16 @@ errint_t file_watch_check(struct file_watch *w, enum watched_file file, uint64_t
         if (r < 0)
                 return r;
         return found.device == ours->device && found.inode == ours->inode ? 0 : -ESTALE;
+}
+
+bool file_watch_changed(struct file_watch *w) {
+        uint64_t size = 0;
+        int queued = 0;
+
+        for (enum watched_file file = 0; file < WATCH_FILES; file++)
+                if (file_watch_check(w, file, &size) < 0)
+                        return true;
+        return w->inotify >= 0 && ioctl(w->inotify, FIONREAD, &queued) == 0 && queued > 0;
 }
 
 bool file_watch_take_closed(struct file_watch *w) {

@@ -118,12 +118,14 @@ static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n,
                              struct history_copy *ret) {
         const struct home_meta meta = s->meta;
 
+        home_recall_first_page(s->home, true);
         (void)store_fresh_home(s); /* else little of it can be read */
         s->meta = meta;            /* what the file says may be of another copy */
         home_allow_spill(n->home);
         errint_t r = home_begin(n->home);
         if (r == 0)
                 r = history_copy(s->history, meta.pos, n->home, n->content, ret);
+        home_recall_first_page(s->home, false);
         if (r < 0) {
                 home_rollback(n->home);
                 return r;

@@ -96,6 +96,12 @@ errint_t store_check_files(struct sqlite_store *s) {
         return store_is_damaged(&s->base, NULL) ? -ESTALE : 0;
 }
 
+bool store_files_changed(struct store *base) {
+        struct file_watch *w = STORE_OF(base)->scrub->watch;
+
+        return w && file_watch_changed(w);
+}
+
 void store_ignore_close(struct sqlite_store *s) {
         if (s->scrub && s->scrub->watch)
                 (void)file_watch_take_closed(s->scrub->watch); /* that was the store's own */
@@ -189,12 +195,13 @@ static errint_t verify_history(struct verification *v, const struct sqlite_store
 
 /* Removes the advice for a start, and the name of a file in the tree: all users read the status. */
 static void trim_reason(char *reason) {
-        char *advice = g_strrstr(reason, ". Nothing was changed"), *name = strstr(reason, " (\"");
+        static const char *const tails[] = {". Nothing was changed", "; left unchanged", " (\""};
 
-        if (advice)
-                *advice = '\0';
-        if (name)
-                *name = '\0';
+        for (size_t i = 0; i < ARRAY_LEN(tails); i++) {
+                char *tail = strstr(reason, tails[i]);
+                if (tail)
+                        *tail = '\0';
+        }
 }
 
 static errint_t load_and_compare(struct verification *v) {

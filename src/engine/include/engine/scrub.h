@@ -21,6 +21,7 @@ void engine_enable_repair(struct engine *e,
 
 struct scrub_result {
         struct scrub_findings findings;
+        uint64_t lost_versions;
         char failure[STORE_DAMAGE_MAX]; /* why the damage is not repaired; else empty */
 };
 /* Verifies the store and the note, and waits for the repair of any damage. Errors are those of

@@ -18,6 +18,9 @@ struct store_memory_access {
  * next start would open, and fails with -ESTALE if not. */
 void store_enable_repair(struct store *s, const struct store_memory_access *memory, bool watch);
 
+/* True: a barrier might fail that check. Cheap; any thread. */
+bool store_files_changed(struct store *s);
+
 struct scrub_request {
         /* Called after each read; it may sleep. False cancels. May be NULL. */
         bool (*pace)(void *ctx, uint64_t bytes);
