@@ -39,7 +39,7 @@ groups:
         expr: increase(coterie_repairs_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: the database was damaged, and was repaired from memory"
+          summary: "{{ $labels.instance }}: the database was damaged, and was repaired from memory or peers"
           remedy: "coterie status says what was damaged; check the disk, and what else writes to that directory"
       - alert: CoterieScrubFailed
         expr: coterie_scrub_failed == 1

@@ -48,7 +48,8 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
                 ctl_call_fail(c, CTL_FAILED, "this node is standalone and needs no quorum");
                 return;
         }
-        if (!s.repl.founded || s.store_failed) {
+        bool waits = s.repl.holding || s.repl.withholds;
+        if (!s.repl.founded || (s.store_failed && !s.repl.damaged)) {
                 cluster_fail_call(cluster, c, -EROFS, "forcing a quorum would not help");
                 return;
         }
@@ -62,14 +63,14 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
         }
         if (inquorate)
                 net_corosync_force_quorum(cluster->net);
-        else if (s.repl.holding)
+        else if (waits)
                 engine_force(cluster->engine);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
         cluster_reason(cluster, &s, reason, sizeof(reason));
         bool few_votes = strcmp(reason, REPL_FEW_VOTES_REASON) == 0;
         json_t *o =
                 json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
-                          inquorate || s.repl.holding, "quorate", info.connected && info.quorate,
+                          inquorate || waits, "quorate", info.connected && info.quorate,
                           "few_votes", few_votes, "absent", text(absent), "reason", text(reason));
         cleanup_free char *body = json_dumps(o, 0);
         json_decref(o);

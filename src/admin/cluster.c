@@ -36,7 +36,10 @@ void cluster_reason(const struct cluster *cluster, const struct engine_status *s
         struct net_cluster_info info = {0};
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
 
-        if (s->store_reason[0])
+        if (s->repl.damaged)
+                (void)snprintf(buf, size, "%s; healing: %s", s->store_reason,
+                               cluster_info(cluster, &info) && !info.connected && info.problem[0] ? info.problem : s->repl.reason);
+        else if (s->store_reason[0])
                 (void)snprintf(buf, size, "%s", s->store_reason);
         else if (cluster_info(cluster, &info) && !info.connected && info.problem[0])
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);

@@ -5,7 +5,7 @@
 
 struct history_sources {
         struct shared_state *state;
-        struct history *history;
+        struct history *_Atomic history;
 };
 
 /* Each answers the call. The number of words was checked. */

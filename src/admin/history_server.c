@@ -48,6 +48,10 @@ struct history_server *history_server_new(const struct cluster *cluster, struct 
         return s;
 }
 
+void history_server_set(struct history_server *s, struct history *history) {
+        s->sources.history = history;
+}
+
 /* NULL: the server ends. */
 static struct ctl_call *next_call(struct history_server *s) {
         (void)pthread_mutex_lock(&s->lock);

@@ -96,8 +96,10 @@ void images_applied(struct images *i, const struct tree *t, const struct change_
 }
 
 void images_replaced(struct images *i) {
-        if (i)
-                image_free(steal_pointer(&i->copying)); /* the next portion begins again */
+        if (!i)
+                return;
+        image_free(steal_pointer(&i->copying)); /* the next portion begins again */
+        i->config.damage = NULL;
 }
 
 static void copy_portion(struct images *i) {
@@ -182,8 +184,9 @@ static void tell_damage(struct ctl_call *c, const struct images_config *config) 
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, CTL_REPLY_MAX);
-        if (config->damage) {
-                enc_text(&e, config->damage);
+        const char *damage = config->damage;
+        if (damage) {
+                enc_text(&e, damage);
                 enc_varint(&e, config->n_damaged);
                 for (size_t i = 0; i < config->n_damaged; i++)
                         enc_varint(&e, config->damaged[i]);
@@ -197,8 +200,9 @@ static void tell_damage(struct ctl_call *c, const struct images_config *config) 
 }
 
 static void begin(struct ctl_call *c, struct images *i, bool salvage) {
-        if (i->config.damage && !salvage) {
-                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read, or use `coterie dump`", i->config.damage);
+        const char *damage = i->config.damage;
+        if (damage && !salvage) {
+                ctl_call_fail(c, CTL_FAILED, "%s; copy out what can be read, or use `coterie dump`", damage);
                 return;
         }
         (void)pthread_mutex_lock(&i->lock);

@@ -11,16 +11,18 @@
 #define FILE_VERSION 1
 #define FILE_MAX     (256 * KIB)
 
-static void append(struct repair_list *l, int64_t time, uint64_t lost, const char *damage) {
+static void append(struct repair_list *l, int64_t time, uint64_t lost, const char *damage,
+                   bool from_peers) {
         if (l->n == REPAIRS_KEPT)
                 memmove(l->items, l->items + 1, --l->n * sizeof(l->items[0]));
         struct repair_entry *entry = &l->items[l->n++];
-        *entry = (struct repair_entry){.time = time, .lost_versions = lost};
+        *entry = (struct repair_entry){
+                .time = time, .lost_versions = lost, .from_peers = from_peers};
         (void)g_strlcpy(entry->damage, damage, sizeof(entry->damage));
 }
 
 void repair_list_add(struct repair_list *l, int64_t time, const struct repair_report *report) {
-        append(l, time, report->lost_versions, report->damage);
+        append(l, time, report->lost_versions, report->damage, report->from_peers);
         l->total++;
 }
 
@@ -42,11 +44,12 @@ void repair_list_read(const char *db, struct repair_list *ret) {
         ret->total = (uint64_t)total;
         for (size_t i = 0; i < json_array_size(items); i++) {
                 json_int_t time = 0, lost = 0;
-                const char *damage = NULL;
-                if (json_unpack(json_array_get(items, i), "{sIsIss}", "unix_time", &time,
-                                "lost_versions", &lost, "damage", &damage) == 0 &&
+                const char *damage = NULL, *source = "";
+                if (json_unpack(json_array_get(items, i), "{sIsIsss?s}", "unix_time", &time,
+                                "lost_versions", &lost, "damage", &damage, "source",
+                                &source) == 0 &&
                     time >= 0 && lost >= 0)
-                        append(ret, time, (uint64_t)lost, damage);
+                        append(ret, time, (uint64_t)lost, damage, strcmp(source, "peers") == 0);
         }
 }
 
@@ -55,10 +58,12 @@ json_t *repair_list_json(const struct repair_list *l) {
 
         for (const struct repair_entry *x = l->items; x < l->items + l->n; x++) {
                 char when[UTC_TEXT];
-                (void)json_array_append_new(
-                        list, json_pack("{sssIsosI}", "time", utc_text(x->time, when), "unix_time",
-                                        (json_int_t)x->time, "damage", report_text(x->damage),
-                                        "lost_versions", (json_int_t)x->lost_versions));
+                (void)json_array_append_new(list, json_pack("{sssIsosIss}", "time",
+                                                            utc_text(x->time, when), "unix_time",
+                                                            (json_int_t)x->time, "damage",
+                                                            report_text(x->damage), "lost_versions",
+                                                            (json_int_t)x->lost_versions, "source",
+                                                            x->from_peers ? "peers" : "memory"));
         }
         return list;
 }

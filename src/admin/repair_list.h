@@ -15,6 +15,7 @@ struct repair_list {
         struct repair_entry {
                 int64_t time; /* seconds since 1970 */
                 uint64_t lost_versions;
+                bool from_peers;
                 char damage[STORE_DAMAGE_MAX];
         } items[REPAIRS_KEPT]; /* the newest, oldest first */
 };

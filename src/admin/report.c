@@ -36,6 +36,7 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                         set(m, "name", report_text(name));
                 set(m, "synced", json_boolean(r->members[i].synced));
                 set(m, "expelled", json_boolean(r->members[i].expelled));
+                set(m, "damaged", json_boolean(r->members[i].damaged));
                 set(m, "feature_level_max", number(r->members[i].feature_level_max));
                 set(m, "acked_sequence", number(r->members[i].acked_seq));
                 set(m, "flushed_sequence", number(r->members[i].acked_medium));
@@ -124,6 +125,8 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "waiting", json_boolean(s->stalled));
         set(o, "failed", json_boolean(s->store_failed && !src->looks));
         set(o, "unrepaired", json_boolean(s->unrepaired));
+        set(o, "damaged", json_boolean(s->store_damaged && !src->looks));
+        set(o, "healing", json_boolean(s->repl.damaged));
         set(o, "reason", report_text(s->store_reason));
         return o;
 }

@@ -129,10 +129,10 @@ static void print_scrub(const struct report_sources *src, FILE *f) {
                 {"scrub_interval_seconds", "time between background scrubs; 0 if there are none", g.interval_seconds},
                 {"scrub_failed", "1 if the last scrub could not verify or repair the database", g.failed},
                 {"scrub_damaged_versions", "damaged old versions that the last scrub found in the history", g.damaged_versions},
-                {"last_repair_timestamp_seconds", "time of the last repair from memory; 0 if there was none", g.last_repair_time},
+                {"last_repair_timestamp_seconds", "time of the last repair from memory or peers; 0 if there was none", g.last_repair_time},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
-        head(f, "repairs_total", "counter", "repairs of the database from memory, also by earlier daemons");
+        head(f, "repairs_total", "counter", "repairs of the database from memory or peers, also by earlier daemons");
         (void)fprintf(f, PREFIX "repairs_total %llu\n", (unsigned long long)g.repairs);
 }
 

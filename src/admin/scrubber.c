@@ -181,21 +181,37 @@ static void *scrubber_main(void *arg) {
         return NULL;
 }
 
-/* The engine makes one repair at a time. */
-static void on_repair(void *ctx, const struct repair_report *report) {
-        struct scrubber *s = ctx;
+static void record_repair(struct scrubber *s, const struct repair_report *report) {
+        cleanup_free struct repair_list *copy = xmalloc(sizeof(*copy));
 
         lock(s);
-        if (report->failure[0])
-                schedule_retry(s);
-        else
-                repair_list_add(&s->repairs, wall_time(), report);
+        repair_list_add(&s->repairs, wall_time(), report);
+        *copy = s->repairs;
         unlock(s);
-        errint_t r = report->failure[0] ? 0 : repair_list_write(s->config.db, &s->repairs);
+        errint_t r = repair_list_write(s->config.db, copy);
         if (r < 0)
                 log_warning("cannot write %s-repairs: %s; after a restart, status will not show "
                             "this repair",
                             s->config.db, strerror(-r));
+}
+
+static void on_repair(void *ctx, const struct repair_report *report) {
+        struct scrubber *s = ctx;
+
+        if (!report->failure[0]) {
+                record_repair(s, report);
+                return;
+        }
+        lock(s);
+        schedule_retry(s);
+        unlock(s);
+}
+
+void scrubber_record_healing(struct scrubber *s, const char *damage) {
+        struct repair_report report = {.from_peers = true};
+
+        (void)g_strlcpy(report.damage, damage, sizeof(report.damage));
+        record_repair(s, &report);
 }
 
 /* --- life cycle */
@@ -204,7 +220,7 @@ struct scrubber *scrubber_new(const struct scrubber_config *config) {
         struct scrubber *s = NEW(struct scrubber);
 
         s->config = *config;
-        if (config->read_only)
+        if (config->read_only && !config->heals)
                 s->config.interval_ms = DURATION_NEVER;
         (void)pthread_mutex_init(&s->lock, NULL); /* default attributes: cannot fail */
         env_cond_init(&s->changed);
@@ -214,7 +230,7 @@ struct scrubber *scrubber_new(const struct scrubber_config *config) {
                             ? UINT64_MAX
                             : s->verified_ms + MIN_OF(s->config.interval_ms, FIRST_SCRUB_MS);
         repair_list_read(config->db, &s->repairs);
-        if (!config->read_only)
+        if (!config->read_only || config->heals)
                 engine_enable_repair(config->engine, on_repair, s);
         return s;
 }
@@ -224,6 +240,11 @@ errint_t scrubber_start(struct scrubber *s) {
 
         s->started = error == 0 && !s->config.read_only;
         return -error;
+}
+
+errint_t scrubber_start_healed(struct scrubber *s) {
+        s->config.read_only = false;
+        return scrubber_start(s);
 }
 
 void scrubber_stop(struct scrubber *s) {

@@ -128,7 +128,8 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         engine_set_bounds(s->config.engine, &bounds);
         s->config.set_ack_timeout(s->config.ctx, bounds.ack_timeout_ms);
         fs_set_gather(s->config.fs, gather);
-        s->config.store->ops->set_barrier_bytes(s->config.store, bytes);
+        struct store *store = engine_store(s->config.engine);
+        store->ops->set_barrier_bytes(store, bytes);
         log_set_level((enum log_level)(LOG_LEVEL_ERROR + log_level));
         done(ctx, 0);
         return 0;

@@ -14,7 +14,7 @@
 #include "mountpoint.h"
 #include "rundir.h"
 #include "service.h"
-#include "store/files.h"
+#include "store/set_aside.h"
 #include "user_mount.h"
 #include <stdio.h>
 #include <string.h>
@@ -67,9 +67,38 @@ static void replayed(void *ctx, struct position before, const struct store_recor
         feed_applied(d->feed, r->pos, r->op, result, r->changes, r->state->tree);
 }
 
-static errint_t open_store(struct daemon *d, struct fault *f) {
+static bool vouches(void *ctx, const struct state *state, const struct store_loaded *loaded) {
+        const struct daemon *d = ctx;
+        const char *db = d->options->db.text;
+        uint8_t note[REPL_NOTE_SIZE];
+        struct watermark mark;
+        const struct vouch_evidence evidence = {.state = state,
+                                                .cluster_id = loaded->cluster_id,
+                                                .promised = loaded->promised,
+                                                .log_cut = loaded->cut,
+                                                .log_unflushed = loaded->unflushed,
+                                                .note = note,
+                                                .note_copied = note_was_copied(db),
+                                                .watermark = watermark_get(d->watermark, loaded->cluster_id, &mark) ? &mark : NULL};
+
+        note_read(db, note);
+        const char *doubt = vouch_doubt(&evidence);
+        if (doubt)
+                log_warning("this node may have lost acknowledged writes: %s; it does not vouch for them until it has caught up", doubt);
+        return !doubt;
+}
+
+/* Not before the store has recorded a doubt that the old watermark gave rise to. */
+static void reset_watermark(struct daemon *d, uint64_t seq) {
+        if (d->loaded.read_only || d->loaded.waits_for_room)
+                return;
+        watermark_set_promised(d->watermark, d->loaded.promised);
+        watermark_set_seq(d->watermark, seq);
+        watermark_set_cluster(d->watermark, d->loaded.cluster_id);
+}
+
+static struct store_config store_config_of(const struct daemon *d) {
         const struct options *o = d->options;
-        char boot_id[64];
         struct store_config config = {.path = o->db.text,
                                       .level = (enum sync_level)o->sync_level.number,
                                       .method = (enum sync_method)o->sync_method.number,
@@ -80,25 +109,46 @@ static errint_t open_store(struct daemon *d, struct fault *f) {
                                       .log_size = o->log_size.number / LOG_SIZE_UNIT * LOG_SIZE_UNIT,
                                       .barrier_bytes = o->commit_bytes.number,
                                       .feature_level = FEATURE_LEVEL_NEWEST,
-                                      .boot_id = boot_id,
-                                      .may_wait = true,
+                                      .boot_id = d->boot_id,
                                       .history = true,
                                       .disk = disk_system(),
                                       .read_only =
                                               o->standalone.number != 0 && o->read_only.number != 0, /* a look, which leaves no trace */
-                                      .metrics = d->metrics,
-                                      .replayed = replayed,
-                                      .replayed_ctx = d};
-        struct state *state = shared_state_write(d->state);
+                                      .metrics = d->metrics};
 
-        read_boot_id(boot_id, sizeof(boot_id));
+        return config;
+}
+
+static bool heals(const struct daemon *d) {
+        return d->loaded.read_only && !d->options->standalone.number && d->options->heal.number;
+}
+
+static errint_t open_store(struct daemon *d, struct fault *f) {
+        const struct options *o = d->options;
+        struct store_config config = store_config_of(d);
+        int exchanged = config.read_only ? 0 : set_aside_finish(o->db.text);
+
+        if (exchanged < 0)
+                return fault_set(f, 1, exchanged, "database %s: cannot move the healed files into place: %s", o->db.text, strerror(-exchanged));
+        d->exchanged = exchanged && !o->standalone.number;
+        config.may_wait = true;
+        config.salvage = !o->standalone.number;
+        config.replayed = replayed;
+        config.vouches = o->standalone.number ? NULL : vouches;
+        config.replayed_ctx = d;
+        read_boot_id(d->boot_id, sizeof(d->boot_id));
+        struct state *state = shared_state_write(d->state);
+        if (!o->standalone.number)
+                d->watermark = watermark_open(rundir_path(d->rundir));
         d->new_files = store_files_absent(o->db.text);
         errint_t error = store_open_sqlite(&config, state, &d->loaded, &d->store);
+        if (error == 0)
+                reset_watermark(d, state->pos.seq);
         if (!d->feed_begun)
                 feed_begin(d->feed, state->pos);
         shared_state_done_write(d->state);
-        if (error == -EBUSY)
-                d->new_files = 0; /* another daemon's, which was quicker */
+        if (error == -EBUSY || d->loaded.read_only)
+                d->new_files = 0; /* another daemon's, which was quicker, or the healer's */
         if (error < 0)
                 return d->loaded.reason[0]
                                ? fault_set(f, 1, error, "database %s%s", d->loaded.reason, database_remedy(error, config.read_only))
@@ -160,6 +210,7 @@ static bool may_have_forgotten(const struct daemon *d) {
 
 static void make_engine(struct daemon *d, struct repl_continuation continuation) {
         const struct options *o = d->options;
+        const struct repl_damage damage = {.inodes = d->loaded.damaged, .n_inodes = d->loaded.n_damaged, .incomplete = d->loaded.incomplete};
         struct engine_config config = {
                 .state = d->state,
                 .store = d->store,
@@ -169,11 +220,13 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .promised = d->loaded.promised,
                          .adopted = d->loaded.adopted,
                          .forgetful = may_have_forgotten(d),
+                         .damage = heals(d) ? &damage : NULL,
                          .ack_timeout_ms = o->ack_timeout.number,
                          .forgetful_wait_ms = o->forgetful_wait.number,
                          .read_only_grace_ms = o->read_only_grace.number,
                          .stall_timeout_ms = options_stall_timeout_ms(o),
                          .window_bytes = o->send_window.number},
+                .watermark = d->watermark,
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
                 .waits_for_room = d->loaded.waits_for_room,
                 .clean = !d->loaded.unclean && !d->loaded.fresh,
@@ -185,7 +238,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
         };
 
         memcpy(config.repl.cluster_id, d->loaded.cluster_id, sizeof(config.repl.cluster_id));
-        if (!o->standalone.number && !d->loaded.read_only) {
+        if (!o->standalone.number) {
                 config.note_db = o->db.text;
                 note_read(config.note_db, config.repl.note);
         }
@@ -205,6 +258,14 @@ static struct net *cluster_net_new(struct daemon *d) {
         return net_corosync_new(&config, &handler);
 }
 
+static bool is_unreadable(struct daemon *d) {
+        struct tree_usage usage;
+
+        tree_usage(shared_state_read(d->state)->tree, &usage);
+        shared_state_done_read(d->state);
+        return d->loaded.read_only && !d->options->standalone.number && usage.inodes <= 1;
+}
+
 static void make_fs(struct daemon *d) {
         struct fs_config config = {.state = d->state,
                                    .backend = daemon_backend(d),
@@ -215,6 +276,7 @@ static void make_fs(struct daemon *d) {
                                    .clustered = !d->options->standalone.number,
                                    .damaged = d->loaded.damaged,
                                    .n_damaged = d->loaded.n_damaged,
+                                   .unreadable = is_unreadable(d),
                                    .feed = d->feed,
                                    .root_files = extension_files(&d->extension)};
 
@@ -335,7 +397,7 @@ errint_t daemon_start_herald(struct daemon *d, struct fault *f) {
                                        .edge = atomic_load(&d->edge)};
         struct herald *herald;
 
-        if (!o->notify.number || o->read_only.number || d->loaded.read_only)
+        if (!o->notify.number || o->read_only.number || (d->loaded.read_only && !heals(d)))
                 return 0;
         errint_t error = herald_start(&config, &herald);
         if (error < 0)
@@ -365,7 +427,6 @@ static void make_admin(struct daemon *d) {
         struct mount_settings_config settings = {.options = d->options,
                                                  .engine = d->engine,
                                                  .fs = d->fs,
-                                                 .store = d->store,
                                                  .set_ack_timeout = daemon_set_patience,
                                                  .control_group_changed = daemon_admit_group,
                                                  .ctx = d};
@@ -380,7 +441,8 @@ static void make_admin(struct daemon *d) {
         struct scrubber_config scrubber = {.engine = d->engine,
                                            .db = d->options->db.text,
                                            .interval_ms = d->options->scrub_interval.number,
-                                           .read_only = d->loaded.read_only};
+                                           .read_only = d->loaded.read_only,
+                                           .heals = heals(d)};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
 
         d->admin = (struct command_targets){.cluster = &d->cluster,
@@ -412,6 +474,34 @@ static void make_admin(struct daemon *d) {
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,
                                             .looks = d->looks};
+}
+
+static void make_healer(struct daemon *d) {
+        const struct healer_config config = {.engine = d->engine,
+                                             .messages = d->admin.messages,
+                                             .scrubber = d->admin.scrubber,
+                                             .store = store_config_of(d),
+                                             .damage = heals(d) ? d->loaded.reason : NULL,
+                                             .pause_ms = d->options->heal_pause.number,
+                                             .wake = d->wake};
+
+        if (heals(d) || d->exchanged)
+                d->healer = healer_new(&config);
+}
+
+int daemon_heal(struct daemon *d) {
+        struct store *store = engine_store(d->engine);
+
+        if (d->loaded.read_only && store != d->store) {
+                d->loaded.read_only = false;
+                history_server_set(d->admin.history, store_history(store));
+                errint_t error = scrubber_start_healed(d->admin.scrubber);
+                if (error < 0) {
+                        log_error("cannot start: %s", strerror(-error));
+                        daemon_request_stop(d, 1);
+                }
+        }
+        return healer_tick(d->healer);
 }
 
 /* only_look: could it be opened? Asked before the database is touched: one that a standalone start takes out of its cluster
@@ -502,6 +592,7 @@ errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuati
                          &(struct extension_host){.options = d->options, .state = d->state, .cluster = &d->cluster, .wake = d->wake});
         make_fs(d);
         make_admin(d);
+        make_healer(d);
         if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
             (error = lease_server_start(&d->cluster, d->state, d->fs, &d->admin.leases)) < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
@@ -589,23 +680,28 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_free(atomic_exchange(&d->edge, NULL)); /* stopped before the engine, which invalidates until it ends */
         fs_free(d->fs);
-        free(d->loaded.damaged);
         if (d->net)
                 d->net->ops->close(d->net);
         intake_free(d->intake);
         cleanup_fdp_(&d->network);
+        struct store *rebuilt = d->engine && engine_store(d->engine) != d->store ? engine_store(d->engine) : NULL;
         if (d->engine)
                 engine_free(d->engine);
+        free(d->loaded.damaged);
+        healer_free(d->healer);
         lease_server_free(d->admin.leases);
         if (d->conflicts)
                 conflicts_write(d->conflicts); /* what could not be written before */
         conflicts_free(d->conflicts);
+        if (rebuilt)
+                rebuilt->ops->close(rebuilt);
         if (d->store)
                 d->store->ops->close(d->store);
         if (failed)
                 store_files_remove(d->options->db.text, d->new_files);
         if (failed)
                 logging_discard();
+        watermark_close(d->watermark);
         shared_state_free(d->state);
         guardian_stop(d->guardian);
         rundir_close(d->rundir);

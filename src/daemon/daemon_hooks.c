@@ -48,10 +48,13 @@ static errint_t hook_save_discarded(void *ctx, const struct discarded *list) {
         waker_wake(d->wake);
         return r;
 }
+static errint_t hook_rebuild(void *ctx, const struct engine_rebuild *what, struct store **ret) {
+        return healer_rebuild(((struct daemon *)ctx)->healer, what, ret);
+}
 static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
 
-        history_replaced(store_history(d->store), old, engine_state(d->engine));
+        history_replaced(store_history(engine_store(d->engine)), old, engine_state(d->engine));
         fs_replaced(d->fs, old, lost_ino);
         images_replaced(d->admin.images);
         extension_replaced(&d->extension);
@@ -147,6 +150,7 @@ void daemon_set_hooks(struct daemon *d) {
                                                            .conflict = hook_conflict,
                                                            .keep_conflicts = hook_keep_conflicts,
                                                            .save_discarded = hook_save_discarded,
+                                                           .rebuild = hook_rebuild,
                                                            .changed = hook_changed,
                                                            .invalidate = hook_invalidate,
                                                            .invalidate_all = hook_invalidate_all,

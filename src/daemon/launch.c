@@ -50,6 +50,7 @@ static void run(struct daemon *d, int signals) {
                 int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm));
                 if (!d->cluster.standalone) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
+                        due_ms = sooner(due_ms, daemon_heal(d));
                         pong_answer(d->admin.nodekeys);
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));

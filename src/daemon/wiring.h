@@ -8,6 +8,7 @@
 #include "admin/commands.h"
 #include "daemon/fault.h"
 #include "extension_slot.h"
+#include "healer.h"
 #include "liveness.h"
 #include "restart/intake.h"
 #include "restart/origin.h"
@@ -25,10 +26,14 @@ struct daemon {
         struct trace_ring *trace;
 
         struct shared_state *state;
-        struct store *store;
+        struct store *store; /* as opened; healing replaces it: see engine_store */
         struct store_loaded loaded;
         bool looks;         /* standalone and read-only: the database is intact but never written */
         unsigned new_files; /* bit mask of the database files that this start created */
+        char boot_id[64];
+        bool exchanged;        /* an earlier daemon has healed the database but not reported it */
+        struct healer *healer; /* NULL unless there is something to heal or to report */
+        struct watermark_file *watermark; /* NULL if standalone */
         struct net *net;
         int network;           /* see service_take_network; -1: none */
         struct intake *intake; /* NULL if standalone */
@@ -82,6 +87,9 @@ errint_t daemon_start_ctl(struct daemon *d, int listener, struct fault *f); /* -
 struct fuse_edge_config daemon_edge_config(struct daemon *d);
 void daemon_guard_mount(struct daemon *d);
 errint_t daemon_start_herald(struct daemon *d, struct fault *f);
+
+/* Runs the healer, and hands a new store to the other parts. Returns what healer_tick does. */
+int daemon_heal(struct daemon *d);
 
 /* restart.c */
 #define RESTART_FAILED "not restarted, the old daemon is still running: %s"

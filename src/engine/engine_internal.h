@@ -93,6 +93,7 @@ struct store_job {
         enum store_checkpoint_kind kind;   /* checkpoint */
         struct repl_log_read read;         /* read_log */
         uint64_t tag;                      /* replace: the serial of its invalidation; save: the machine's */
+        struct store *rebuilt;
         struct discarded *discarded;       /* save */
         uint8_t note[REPL_NOTE_SIZE];      /* note */
         bool flush;                        /* note */
@@ -174,6 +175,7 @@ struct engine {
         _Atomic bool troubled, failed; /* of the store */
         _Atomic bool unrepaired;       /* both of them, until a repair succeeds; written under lock */
         struct engine_repair *repair;  /* NULL: the store is never repaired */
+        _Atomic bool damaged;          /* failed, but the machine runs until hooks.rebuild has been tried */
 };
 
 /* For what is rare: formatting takes longer than many operations. */
@@ -242,6 +244,7 @@ void engine_refuse_waiting(struct engine *e, errint_t error); /* runner */
 /* engine_repair.c */
 bool engine_is_damaged(const struct engine *e);
 void engine_check_files(struct engine *e);    /* any thread, before a barrier request */
+void engine_watch_store(struct engine *e, struct store *store); /* for damage, if repairs are enabled */
 void engine_start_repair(struct engine *e);   /* runner, in trouble, when it may checkpoint */
 void engine_abandon_repair(struct engine *e); /* runner: the store has failed for good */
 void engine_remember_note(struct engine *e, const uint8_t note[REPL_NOTE_SIZE]); /* the store's thread */

@@ -3,6 +3,7 @@
 #include "engine_internal.h"
 
 #include "engine/note.h"
+#include <stdio.h>
 #include <string.h>
 
 /* A failed job is done again after the rescue: the machine waits for its answer. */
@@ -28,6 +29,9 @@ static bool retry_later(struct engine *e, struct store_job *job, errint_t error,
 
 static errint_t persist_run(struct engine *e, struct store_job *job) {
         struct store *store = e->config.store;
+
+        if (atomic_load(&e->damaged)) /* the test write of an expelled member: it promises nothing before it has healed */
+                return 0;
         errint_t error = job->promised ? store->ops->set_promised(store, job->promised) : 0;
 
         if (error == 0 && job->has_cluster_id) /* behind the promise: who has the id and promised nothing is the founder */
@@ -46,6 +50,10 @@ static void post_persisted(struct engine *e, uint64_t promised, uint64_t adopted
 static void persist_done(struct engine *e, struct store_job *job, errint_t error) {
         if (retry_later(e, job, error, "recording the epoch"))
                 return;
+        if (job->promised)
+                watermark_set_promised(e->config.watermark, job->promised);
+        if (job->has_cluster_id)
+                watermark_set_cluster(e->config.watermark, job->cluster_id);
         if (job->adopted) { /* a record behind the operations, flushed with them */
                 engine_lock(e);
                 engine_mark_written(e, atomic_load(&e->appended_seq));
@@ -159,6 +167,7 @@ static void replace_over(struct engine *e) {
         e->dirty_since_ms = 0;
         atomic_store(&e->appended_seq, job->seq);
         atomic_store(&e->written_seq, job->seq);
+        watermark_set_seq(e->config.watermark, job->seq);
         engine_unlock(e);
         post_persisted(e, 0, job->adopted);
         e->exclusive--;
@@ -209,10 +218,49 @@ static uint64_t invalidate_all(struct engine *e) {
         return serial;
 }
 
+static errint_t rebuild_run(struct engine *e, struct store_job *job) {
+        struct engine_rebuild what = {.state = shared_state_read(e->config.state),
+                                      .cluster_id = job->cluster_id,
+                                      .promised = job->promised,
+                                      .adopted = job->adopted,
+                                      .captured = replace_captured,
+                                      .ctx = e};
+
+        job->seq = what.state->pos.seq;
+        return e->hooks.rebuild(e->hooks.ctx, &what, &job->rebuilt);
+}
+
+static void rebuild_done(struct engine *e, struct store_job *job, errint_t error) {
+        atomic_store(&e->damaged, false);
+        if (error < 0) {
+                engine_failed(e, error);
+                engine_lock(e);
+                (void)snprintf(e->store_reason, sizeof(e->store_reason), "healing the damaged database has failed: %s", strerror(-error));
+                engine_unlock(e);
+                free(job);
+                return;
+        }
+        watermark_set_cluster(e->config.watermark, job->cluster_id);
+        engine_watch_store(e, job->rebuilt);
+        engine_lock(e);
+        e->config.store = job->rebuilt;
+        e->store_reason[0] = '\0';
+        e->config.read_only_reason = NULL;
+        atomic_store(&e->failed, false);
+        engine_unlock(e);
+        replace_done(e, job, 0);
+}
+
 void engine_replace(struct engine *e, const struct repl_effect *f) {
         struct store_job *job = NEW(struct store_job);
 
         *job = (struct store_job){.run = replace_run, .done = replace_done, .adopted = f->replace.adopted, .tag = invalidate_all(e)};
+        if (f->replace.cluster_id) {
+                job->run = rebuild_run;
+                job->done = rebuild_done;
+                job->promised = f->replace.promised;
+                memcpy(job->cluster_id, f->replace.cluster_id, sizeof(job->cluster_id));
+        }
         exclusive_start(e, job);
 }
 
@@ -226,6 +274,7 @@ static void found_done(struct engine *e, struct store_job *job, errint_t error) 
         if (error == 0) {
                 struct repl_event ev = {.kind = REPL_FOUND, .now_ms = engine_now_ms(e)};
                 memcpy(ev.found.cluster_id, job->cluster_id, sizeof(ev.found.cluster_id));
+                watermark_set_cluster(e->config.watermark, job->cluster_id);
                 engine_step(e, &ev);
         }
         waiters_done(job->waiters, error);

@@ -27,6 +27,7 @@ struct engine *engine_new(const struct engine_config *config) {
         enc_init(&e->head, OP_HEAD_MAX);
         if (config->read_only_reason) {
                 atomic_store(&e->failed, true);
+                atomic_store(&e->damaged, config->repl.damage != NULL);
                 (void)snprintf(e->store_reason, sizeof(e->store_reason), "%s", config->read_only_reason);
         }
         e->waits_for_room = e->stalled = config->waits_for_room;
@@ -74,14 +75,35 @@ void engine_ping(struct engine *e, _Atomic bool *answered) {
         engine_post_call(e, ping_call, answered);
 }
 
-static void bounds_call(struct engine *e, void *ctx) {
-        cleanup_free struct repl_bounds *bounds = ctx;
+/* What waits for a time, or for the driver, looks at it again. */
+static void post_timer(struct engine *e) {
         struct event *ev = event_new(EVENT_REPL, 0);
 
-        repl_set_bounds(e->repl, bounds);
-        ev->repl.kind = REPL_TIMER; /* what waits for a time looks at it again */
+        ev->repl.kind = REPL_TIMER;
         ev->repl.timer.id = 1;
         engine_post_async(e, ev, true);
+}
+
+static void bounds_call(struct engine *e, void *ctx) {
+        cleanup_free struct repl_bounds *bounds = ctx;
+
+        repl_set_bounds(e->repl, bounds);
+        post_timer(e);
+}
+
+static void healing_call(struct engine *e, void *ctx) {
+        cleanup_free char *obstacle = ctx;
+
+        repl_set_healing(e->repl, obstacle);
+        post_timer(e);
+}
+
+void engine_set_healing(struct engine *e, const char *obstacle) {
+        engine_post_call(e, healing_call, obstacle ? xstrdup(obstacle) : NULL);
+}
+
+struct store *engine_store(const struct engine *e) {
+        return e->config.store;
 }
 
 void engine_set_bounds(struct engine *e, const struct repl_bounds *bounds) {
@@ -144,12 +166,13 @@ errint_t engine_start(struct engine *e, struct net *net) {
         }
         if (e->node != 0) /* else when the transport knows it */
                 open_machine(e);
-        if (e->config.read_only_reason) {
+        bool stays_out = e->config.read_only_reason && !atomic_load(&e->damaged);
+        if (stays_out) {
                 struct event *ev = event_new(EVENT_REPL, 0);
                 ev->repl.kind = REPL_STORE_FAILED;
                 engine_post(e, ev, false);
         }
-        return e->config.read_only_reason ? 0 : net->ops->start(net); /* who never speaks would only be waited for */
+        return stays_out ? 0 : net->ops->start(net); /* who never speaks would only be waited for */
 }
 
 bool engine_quiesce(struct engine *e, uint64_t timeout_ms) {
@@ -279,6 +302,8 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         ret->store_failed = atomic_load(&e->failed);
         ret->unrepaired = atomic_load(&e->unrepaired);
         ret->repl.primary = ret->repl.primary && !ret->unrepaired; /* the machine learns of it afterwards */
+        ret->store_damaged = ret->store_failed && e->config.read_only_reason;
+        ret->repl.damaged = ret->repl.damaged && atomic_load(&e->damaged); /* else the attempt is over */
         memcpy(ret->store_reason, e->store_reason, sizeof(ret->store_reason));
         if (e->waits_for_room)
                 (void)snprintf(ret->store_reason, sizeof(ret->store_reason), "%s", ENGINE_DISK_FULL);

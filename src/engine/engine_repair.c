@@ -44,9 +44,15 @@ void engine_enable_repair(struct engine *e,
         e->repair->report = report;
         e->repair->ctx = ctx;
         memcpy(e->repair->note, e->config.repl.note, REPL_NOTE_SIZE);
-        store_enable_repair(
-                e->config.store,
-                &(struct store_memory_access){hold_state, release_state, e->config.state}, true);
+        if (!atomic_load(&e->damaged)) /* else when it has healed */
+                engine_watch_store(e, e->config.store);
+}
+
+void engine_watch_store(struct engine *e, struct store *store) {
+        const struct store_memory_access access = {hold_state, release_state, e->config.state};
+
+        if (e->repair)
+                store_enable_repair(store, &access, true);
 }
 
 void engine_skip_last_scrub(struct engine *e) {
@@ -55,7 +61,7 @@ void engine_skip_last_scrub(struct engine *e) {
 }
 
 bool engine_is_damaged(const struct engine *e) {
-        return e->repair &&
+        return e->repair && !e->config.read_only_reason &&
                (atomic_load(&e->repair->note_damaged) || store_is_damaged(e->config.store, NULL));
 }
 

@@ -33,6 +33,7 @@ void engine_mark_flushed(struct engine *e, uint64_t seq) {
 void engine_mark_written(struct engine *e, uint64_t seq) {
         if (seq > atomic_load(&e->written_seq))
                 atomic_store(&e->written_seq, seq);
+        watermark_set_seq(e->config.watermark, atomic_load(&e->written_seq));
         e->pending_written = MAX_OF(e->pending_written, seq);
         if (e->level == LEVEL_FILESYSTEM && e->dirty_since_ms == 0 && seq > e->flushed_seq) {
                 e->dirty_since_ms = engine_now_ms(e);

@@ -20,6 +20,14 @@ void note_read(const char *db, uint8_t ret[REPL_NOTE_SIZE]) {
                 memset(ret, 0, REPL_NOTE_SIZE);
 }
 
+bool note_was_copied(const char *db) {
+        cleanup_fd int fd = note_open(db, O_RDONLY);
+        struct stat st;
+
+        return fd >= 0 && fstat(fd, &st) == 0 &&
+               (st.st_ctim.tv_sec != st.st_mtim.tv_sec || st.st_ctim.tv_nsec != st.st_mtim.tv_nsec);
+}
+
 void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush) {
         cleanup_fd int fd = note_open(db, O_WRONLY | O_CREAT);
 

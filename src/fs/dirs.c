@@ -83,7 +83,7 @@ errint_t fs_readdir(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, b
                 return virtual_readdir(fs, ino, offset, plus, fill, ctx);
         const struct state *s = shared_state_read(fs->config.state);
         struct listing l = {.fs = fs, .tree = s->tree, .fill = fill, .ctx = ctx, .dir = ino, .plus = plus, .root = ino == INO_ROOT};
-        errint_t r = tree_readdir(s->tree, ino, offset, list_unless_hidden, &l);
+        errint_t r = fs->config.unreadable && !atomic_load(&fs->replaced) ? -EIO : tree_readdir(s->tree, ino, offset, list_unless_hidden, &l);
         if (r == 0 && !l.full)
                 temp_readdir(fs, s->tree, ino, offset, list_temporary, &l);
         shared_state_done_read(fs->config.state);

@@ -22,7 +22,7 @@ static void open_virtual(struct fs *fs, const struct fs_caller *c, uint64_t ino,
 }
 
 static bool is_damaged(const struct fs *fs, uint64_t ino) {
-        size_t low = 0, high = fs->config.n_damaged;
+        size_t low = 0, high = atomic_load(&fs->replaced) ? 0 : fs->config.n_damaged;
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
                 if (fs->config.damaged[middle] == ino)

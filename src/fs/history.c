@@ -158,6 +158,7 @@ static void carry_over(struct node *n, struct tree *now, const struct tree *from
 
 void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
         fs->base = fs->config.state->state.pos;
+        atomic_store(&fs->replaced, true);
         struct tree *now = fs->config.state->state.tree;
         if (backend_of(fs)->kernel_knows)
                 tree_keep_removed(now);

@@ -323,6 +323,7 @@ struct room {
 };
 struct fs {
         struct fs_config config;
+        _Atomic bool replaced; /* the first state is gone, and with it the damage that config names */
         _Atomic uint64_t gather_ms;
         struct shard shards[FS_SHARDS];
         _Atomic uint64_t growth;     /* bytes that gathered writes will add to the tree */

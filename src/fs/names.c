@@ -20,7 +20,9 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         struct attr dir;
         const struct state *s = shared_state_read(fs->config.state);
         errint_t error = tree_getattr(s->tree, parent, &dir);
-        if (error == -ENOENT)
+        if (fs->config.unreadable && !atomic_load(&fs->replaced))
+                error = -EIO;
+        else if (error == -ENOENT)
                 error = -ESTALE;
         else if (error == 0 && (e.ino = temp_lookup(fs, s->tree, parent, name, strlen(name))) == 0)
                 error = tree_lookup(s->tree, parent, name, strlen(name), &e.ino);

@@ -173,12 +173,14 @@ struct heard;
 struct share;
 struct stall;
 struct election;
+struct healing;
 
 struct repl {
         struct repl_config config;
         struct state *state; /* the driver's */
         struct election *election;
         struct stall *stall;
+        struct healing *healing; /* NULL: the state is sound */
         struct state_cell phase;
         const char *reason; /* why not primary */
         char reason_text[256];

@@ -2,6 +2,7 @@
 #include "catchup/share.h"
 #include "member/stall.h"
 #include "member/election.h"
+#include "member/healing.h"
 #include "base/array.h"
 
 #include <stdarg.h>
@@ -77,6 +78,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         if (!r->config.version_max)
                 r->config.version_max = WIRE_VERSION_MAX;
         r->election = election_new(config, state);
+        r->healing = config->damage ? healing_new(r, config->damage) : NULL;
         r->stall = stall_new();
         r->share = share_new();
         change_set_init(&r->changes);
@@ -120,6 +122,7 @@ void repl_free(struct repl *r) {
         request_free_all(r);
         stable_rebase(r, false);
         election_free(r->election);
+        free(r->healing);
         free(r->stall);
         free(r->share);
         free(r->recent);
@@ -337,6 +340,7 @@ static void on_timer(struct repl *r) {
         holders_check(r);
         expel_check(r);
         catchup_check(r);
+        healing_check(r);
 }
 
 static void on_stop(struct repl *r) {
@@ -502,7 +506,9 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .ring = r->ring,
                 .n_members = r->n_members,
                 .waiting = r->n_requests + r->n_barriers,
-                .founded = repl_is_founded(r),
+                .founded = repl_is_founded(r) || r->healing,
+                .damaged = r->healing != NULL,
+                .withholds = healing_withholds(r),
                 .weak = r->choice.weak,
                 .feature_level = state_feature_level(r->state),
                 .holding = repl_phase(r) == PHASE_HOLD,
@@ -519,6 +525,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 ret->members[i].pid = m->id.pid;
                 ret->members[i].synced = m->synced && r->epoch_active;
                 ret->members[i].expelled = !m->in_round;
+                ret->members[i].damaged = i == r->self ? ret->damaged : healing_is_observer(&m->state);
                 ret->members[i].acked_seq = m->acked;
                 ret->members[i].acked_medium = m->medium;
                 ret->members[i].feature_level_max = m->state.highest;

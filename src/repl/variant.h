@@ -24,6 +24,7 @@
         X(RESEND_BLIND, "resend-blind", "sends again without looking up, and applies it again")                                            \
         X(IN_PLACE, "in-place", "catches up in place: the old state is gone when the transfer begins")                                     \
         X(FORGETFUL_VOTES, "forgetful-votes", "members that may have forgotten vote")                                                      \
+        X(TRUSTS_FILES, "trusts-files", "a member vouches for whatever its database has")                                                  \
         X(ADOPTED_FIRST, "adopted-first", "the adopted epoch is durable before what it stands on")                                         \
         X(NEWEST_QUORUM, "newest-quorum", "the newest quorum flag counts, whatever its ring")                                              \
         X(TOTEM_IGNORED, "totem-ignored", "a ring change with the same members begins no view")                                            \

@@ -346,12 +346,20 @@ struct replayed {
 errint_t store_replay(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *loaded,
                       struct replayed *ret); /* files whose durable content is damaged are added to loaded->damaged */
 
+/* store_salvage.c: see store_config.salvage. */
+bool store_has_companions(const struct sqlite_store *s); /* the log or the content file has Coterie's header */
+bool store_home_is_lost(const struct sqlite_store *s);   /* missing or empty */
+/* The opening has failed with `error` and out->reason. If that is damage, *s becomes a store that is open for rescue. */
+errint_t store_salvage(struct sqlite_store **s, const struct store_config *config, struct state *state, struct store_loaded *out, errint_t error);
+
 /* store_sqlite.c */
 /* Opens for reading, tells every fault, closes. Errors as store_open_sqlite. */
 errint_t store_inspect(const struct store_config *config, struct state *state, void (*fault)(void *ctx, const char *line), void *ctx,
                        struct store_check_result *out, char *ret_reason, size_t reason_size);
 /* Opens `s`, which is read-only, without logging its faults: the first is in out->reason. */
 errint_t store_load_quietly(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out);
+errint_t store_open_once(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out);
+struct sqlite_store *store_begin_again(struct sqlite_store *old, const struct store_config *config); /* frees `old` */
 struct sqlite_store *sqlite_store_new(const struct store_config *config);
 void sqlite_store_free(struct sqlite_store *s);
 DEFINE_FREEP(sqlite_store_free, struct sqlite_store)

@@ -242,6 +242,7 @@ static errint_t open_content(struct opening *o, bool fresh) {
                 open_content_for_rescue(s);
                 return 0;
         }
+        o->out->foreign = r == -EXDEV;
         if (r == -EXDEV)
                 return refuse(o, -EBADMSG, s->content_path, "is the content file of another database; left unchanged");
         return r < 0 ? refuse(o, r, s->content_path, strerror(-r)) : 0;
@@ -287,6 +288,7 @@ static errint_t open_log(struct opening *o) {
                 r = oplog_open(&config, true, &s->log); /* empty by what the home says; an interrupted creation is taken over */
         if (r == -ENOENT)
                 return 0;
+        o->out->foreign = r == -EXDEV;
         if (r == -EXDEV)
                 return refuse(o, -EBADMSG, s->log_path, "is the log of another database; left unchanged");
         if (r == -EBADMSG || r == -EEXIST) {
@@ -308,6 +310,7 @@ static errint_t load(struct opening *o, struct state *state, uint64_t **ret_bad,
         *state = fresh;
         *ret_bad = loaded.bad;
         *ret_n_bad = loaded.n_bad;
+        o->out->incomplete = o->faults > loaded.n_bad;
         if (o->faults > 0) {
                 char why[240];
                 (void)snprintf(why, sizeof(why), "is damaged: %s", o->first_fault); /* fits */
@@ -487,8 +490,12 @@ static errint_t open_all(struct opening *o, struct state *state) {
         memcpy(out->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
         out->promised = s->promised;
         out->adopted = s->adopted;
+        out->unflushed = out->unclean && !flushed;
+        out->cut = x.reason[0] != '\0';
         if (s->read_only)
                 return 0;
+        if (!out->forgetful && o->config->vouches)
+                out->forgetful = s->forgetful = !o->config->vouches(o->config->replayed_ctx, state, out);
         if (x.reason[0])
                 save_cut(s, &x);
         s->feature_level = state_feature_level(state);
@@ -529,7 +536,7 @@ errint_t store_inspect(const struct store_config *config, struct state *state, v
         return r;
 }
 
-static errint_t open_once(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out) {
+errint_t store_open_once(struct sqlite_store *s, const struct store_config *config, struct state *state, struct store_loaded *out) {
         struct opening o = {.s = s, .config = config, .out = out};
         *out = (struct store_loaded){0};
         if (s->log_size < OPLOG_SIZE_MIN || s->log_size > OPLOG_SIZE_MAX || s->log_size % (2 * OPLOG_PAGE) != 0)
@@ -544,7 +551,7 @@ static errint_t open_once(struct sqlite_store *s, const struct store_config *con
         return r;
 }
 
-static struct sqlite_store *begin_again(struct sqlite_store *old, const struct store_config *config) {
+struct sqlite_store *store_begin_again(struct sqlite_store *old, const struct store_config *config) {
         struct sqlite_store *s = sqlite_store_new(config);
         s->told_seq = MAX_OF(old->told_seq, old->pos.seq);
         sqlite_store_free(old);
@@ -555,17 +562,29 @@ static struct sqlite_store *begin_again(struct sqlite_store *old, const struct s
  * is not enough, an existing database is opened without writing. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret) {
         CLEANUP(sqlite_store_freep) struct sqlite_store *s = sqlite_store_new(config);
-        errint_t r = open_once(s, config, state, ret_loaded);
+        const bool ours = config->salvage && store_has_companions(s);
+        struct store_config own = *config;
+        errint_t r = -ENOENT;
+        own.salvage = ours;
+        config = &own;
+        if (ours && store_home_is_lost(s)) {
+                *ret_loaded = (struct store_loaded){0};
+                (void)snprintf(ret_loaded->reason, sizeof(ret_loaded->reason), "%s: is missing or empty", s->path);
+        } else {
+                r = store_open_once(s, config, state, ret_loaded);
+        }
         bool may_wait = config->may_wait && !s->read_only && !ret_loaded->fresh;
         if (disk_is_full(r) && !s->read_only && (ballast_give_up(s->ballast) || s->waits_for_room /* a checkpoint has given it up */)) {
-                s = begin_again(s, config);
-                r = open_once(s, config, state, ret_loaded);
+                s = store_begin_again(s, config);
+                r = store_open_once(s, config, state, ret_loaded);
         }
         if (disk_is_full(r) && may_wait) {
-                s = begin_again(s, config);
+                s = store_begin_again(s, config);
                 s->deferred = true;
-                r = open_once(s, config, state, ret_loaded);
+                r = store_open_once(s, config, state, ret_loaded);
         }
+        if (r < 0 && ours)
+                r = store_salvage(&s, config, state, ret_loaded, r);
         if (r < 0)
                 return r;
         ret_loaded->read_only = s->read_only;

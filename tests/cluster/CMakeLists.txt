@@ -19,7 +19,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 foreach(group stale_nodes upgrade conflicts both_sides rules
         net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
         history
-        mounts rounds recover cut votes full scrub stall open_files temp_names txn fencing)
+        mounts rounds recover heal cut votes full scrub stall open_files temp_names txn fencing)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
@@ -52,6 +52,11 @@ foreach(entry busy busy_long)
 endforeach()
 set_tests_properties(cluster.busy PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 set_tests_properties(cluster.busy_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 RUN_SERIAL ON ENVIRONMENT COTERIE_LONG=1)
+
+# Every kind of damage, and healing on bad days; 500 flipped bits (COTERIE_SEED chooses others).
+add_test(NAME cluster.heal_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} heal)
+set_tests_properties(cluster.heal_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 5400 ENVIRONMENT "COTERIE_LONG=1;COTERIE_FLIPS=500")
 
 # Also the faults that take long to show.
 add_test(NAME cluster.diagnosis_long

@@ -1,6 +1,7 @@
 /* disk.c: a node's disk work, as coteried's store thread does it: one job at a time, each after the time that its disk takes. */
 #include "cluster.h"
 #include "history.h"
+#include "older_files.h"
 #include "node.h"
 
 #include <stdio.h>
@@ -29,7 +30,9 @@ errint_t disk_open_store(struct node *x, struct store_loaded *ret) {
                                       .feature_level = cluster_new_database_level(x),
                                       .boot_id = boot,
                                       .disk = x->sim->config.store ? simdisk_disk(x->disk) : NULL,
-                                      .metrics = &x->metrics};
+                                      .metrics = &x->metrics,
+                                      .vouches = older_files_vouches,
+                                      .replayed_ctx = x};
 
         (void)snprintf(boot, sizeof boot, "boot-%u-%" G_GUINT64_FORMAT, x->i + 1, x->boot);
         return x->sim->config.store ? store_open_sqlite(&config, x->state, ret, &x->store)
@@ -100,7 +103,7 @@ static void checkpoint_begin(struct node *x, enum store_checkpoint_kind kind) {
 /* --- what is done */
 
 static void mark_written(struct node *x, uint64_t seq) {
-        x->written = MAX_OF(x->written, seq);
+        x->files.watermark.seq = x->written = MAX_OF(x->written, seq);
         x->pending_written = MAX_OF(x->pending_written, seq);
         history_written(x, seq);
         if (x->dirty_since == 0 && seq > x->flushed)
@@ -206,6 +209,8 @@ static errint_t persist(struct node *x, const struct job *job) {
 
         if (job->promised)
                 e = ops->set_promised(x->store, job->promised);
+        if (e == 0 && job->promised)
+                x->files.watermark.promised = job->promised;
         if (e == 0 && job->has_cluster_id)
                 e = ops->set_cluster_id(x->store, job->cluster_id);
         if (e == 0 && memcmp(job->cluster_id, SIM_CLUSTER_ID, CLUSTER_ID_SIZE) == 0)

@@ -5,6 +5,7 @@
 #include "cluster.h"
 #include "flood.h"
 #include "history.h"
+#include "older_files.h"
 #include "simnet.h"
 
 #include <stdio.h>
@@ -40,6 +41,7 @@ void nodes_free(struct sim *s) {
                         node_daemon_kill(x);
                 g_hash_table_destroy(x->requests);
                 g_hash_table_destroy(x->cache);
+                older_files_drop(x);
                 simdisk_free(x->disk);
                 store_backing_free(x->backing);
         }
@@ -146,6 +148,7 @@ void node_daemon_start(struct node *x) {
         x->shared = shared_state_new(s->config.hash_seed ^ (s->config.seed * 1000003 + x->i * 1009 + x->life));
         x->state = (struct state *)(uintptr_t)shared_state_read(x->shared);
         shared_state_done_read(x->shared);
+        side_files_age(x);
         e = disk_open_store(x, &loaded);
         free(loaded.damaged);
         if (e < 0 || loaded.read_only) {
@@ -161,6 +164,8 @@ void node_daemon_start(struct node *x) {
         x->up = true;
         x->paused = false;
         x->flushed = x->written = x->appended = x->state->pos.seq;
+        x->files.watermark = (struct watermark){.promised = loaded.promised, .seq = x->written};
+        x->files.has_watermark = true;
         history_start(x, &loaded, power_cut);
         x->boot &= ~UINT64_C(1);
         open_cluster(x, &loaded);
@@ -324,6 +329,7 @@ void node_wipe(struct node *x) {
                 store_backing_wipe(x->backing);
         }
         x->kept_written = x->kept_flushed = NULL;
+        older_files_drop(x);
         x->files = (struct side_files){.note_damaged = true};
         x->amnesia = true;
         cluster_node_forgets(x);

@@ -2,6 +2,7 @@
 #include "nemesis.h"
 
 #include "client.h"
+#include "older_files.h"
 #include "simnet.h"
 #include "wire.h"
 
@@ -28,6 +29,8 @@ struct act {
                 SLOW_KERNEL,
                 DRAG, /* its daemon takes what came in slowly */
                 DAMAGE,
+                COPY,
+                PUT_BACK, /* its database becomes the copy */
                 LARGE,
                 NO_PART,
                 NO_GIVE,
@@ -55,6 +58,13 @@ static const struct act forgetful_twice_acts[] = {
         {0, STOP, 1, {0}, 900},        {0, START, 1, {0}, 200},   {0, CUT, 0, {0, 1, 1}, 500}, {16000, HEAL, 0, {0}, 0},
         {20000, CUT, 0, {0, 0, 1}, 0}, {23000, POWER, 0, {0}, 0}, {0, CUT, 0, {0, 1, 2}, 300}, {0, START, 0, {0}, 300},
         {0, KILL, 0, {0}, 900},        {0, START, 0, {0}, 200},   {0, CUT, 0, {0, 1, 0}, 500}, {32000, HEAL, 0, {0}, 0}};
+/* The same without a power cut: its database is an older one. */
+static const struct act older_files_acts[] = {
+        {3000, CUT, 0, {0, 0, 1}, 0},  {0, COPY, 1, {0}, 2000},     {7000, KILL, 1, {0}, 0},      {0, PUT_BACK, 1, {0}, 1},
+        {0, CUT, 0, {0, 1, 2}, 300},   {0, START, 1, {0}, 300},     {0, STOP, 1, {0}, 900},       {0, START, 1, {0}, 200},
+        {0, CUT, 0, {0, 1, 1}, 500},   {16000, HEAL, 0, {0}, 0},    {19000, COPY, 0, {0}, 0},     {20000, CUT, 0, {0, 0, 1}, 0},
+        {23000, STOP, 0, {0}, 0},      {0, PUT_BACK, 0, {0}, 1},    {0, CUT, 0, {0, 1, 2}, 300},  {0, START, 0, {0}, 300},
+        {0, KILL, 0, {0}, 900},        {0, START, 0, {0}, 200},     {0, CUT, 0, {0, 1, 0}, 500},  {32000, HEAL, 0, {0}, 0}};
 /* Each node alone in turn, with the others going on, so that tails differ and epochs follow each other quickly. */
 static const struct act rotate_acts[] = {{3000, CUT, 0, {0, 0, 1}},  {5000, CUT, 0, {0, 1, 0}},  {7000, CUT, 0, {1, 0, 0}},
                                          {9000, CUT, 0, {0, 0, 1}},  {11000, CUT, 0, {0, 1, 2}}, {13000, CUT, 0, {0, 1, 0}},
@@ -140,6 +150,7 @@ static const struct script scripts[] = {
         SCRIPT(pieces, "a round ends between the pieces of one operation"),
         SCRIPT(donor_dies, "a donor dies before it has given what was asked for"),
         SCRIPT(late_sender, "a stopped daemon sends before it learns that it was expelled"),
+        SCRIPT(older_files, "a member returns with an older database while the best one is cut off"),
 };
 
 unsigned script_count(void) {
@@ -195,6 +206,12 @@ static void act_more(struct sim *s, const struct act *a, struct node *x) {
         case FLAP:
                 s->faults[FAULT_QUORUM_FLAP]++;
                 simnet_quorum_flap(s);
+                break;
+        case COPY:
+                older_files_copy(x);
+                break;
+        case PUT_BACK:
+                older_files_put_back(x);
                 break;
         case DAMAGE:
                 s->faults[FAULT_DAMAGE]++;

@@ -28,9 +28,12 @@ static void damage_note(struct sim *s, struct side_files *files) {
                 memcpy(files->note.bytes, files->previous.bytes, sim_below(s, REPL_NOTE_SIZE));
 }
 
-void side_files_read_note(struct node *x, uint8_t ret[REPL_NOTE_SIZE]) {
+void side_files_age(struct node *x) {
         if (!cluster_is_plain(x->sim) && x->life > 1 && sim_chance(x->sim, 12))
                 damage_note(x->sim, &x->files);
+}
+
+void side_files_read_note(struct node *x, uint8_t ret[REPL_NOTE_SIZE]) {
         memcpy(ret, x->files.note.bytes, REPL_NOTE_SIZE);
         takeovers_restarted(x, !x->files.note_damaged);
 }
@@ -38,6 +41,7 @@ void side_files_read_note(struct node *x, uint8_t ret[REPL_NOTE_SIZE]) {
 void side_files_power_cut(struct side_files *files) {
         files->note_damaged |= memcmp(&files->note, &files->flushed, sizeof(files->note)) != 0;
         files->note = files->flushed;
+        files->has_watermark = false;
 }
 
 static void save_done(struct sim *s, void *object, uint64_t tag) {

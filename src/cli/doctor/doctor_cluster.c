@@ -307,6 +307,9 @@ void check_members(struct doctor *d) {
                 if (cli_flag(m, "expelled"))
                         found(d, LEVEL_FAULT, "members", "check its disk and load; it rejoins automatically when it keeps up",
                               "node %" PRIu64 " was expelled: it makes no progress", cli_number(m, "node"));
+                if (cli_flag(m, "damaged"))
+                        found(d, LEVEL_FAULT, "members", "run `coterie doctor` there to see what its healing waits for",
+                              "node %" PRIu64 " has a damaged database", cli_number(m, "node"));
                 synced += cli_flag(m, "synced");
                 compared += json_object_get(m, "clock_behind_ms") != NULL;
                 clocks = !check_their_clock(d, m) && clocks;

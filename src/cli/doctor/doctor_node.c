@@ -83,6 +83,12 @@ void check_writable(struct doctor *d) {
         if (cli_flag(store, "unrepaired"))
                 found(d, LEVEL_FAULT, "database", "keep coteried running, take a backup, fix the cause, then run `coterie scrub`", "%s",
                       cli_text(store, "reason"));
+        else if (cli_flag(store, "healing"))
+                found(d, LEVEL_FAULT, "database", "it heals by itself as soon as that is possible; check the disk",
+                      "the database is damaged: %s", reason);
+        else if (cli_flag(store, "damaged"))
+                found(d, LEVEL_FAULT, "database", "check the disk, then see \"Damaged database\" in OPERATIONS.md",
+                      "the database is damaged: %s", reason);
         else if (cli_flag(store, "failed"))
                 found(d, LEVEL_FAULT, "database", "free space or replace the disk, then restart coteried",
                       "the database has failed: %s", cli_text(store, "reason"));

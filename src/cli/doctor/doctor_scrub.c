@@ -39,7 +39,7 @@ void check_scrub(struct doctor *d) {
                         cli_number(repair, "unix_time") + RECENT_SECONDS > (uint64_t)time(NULL);
                 found(d, recent ? LEVEL_ADVICE : LEVEL_OK, "repair",
                       recent ? "check the disk, and what else writes to that directory" : "",
-                      "repaired from memory at %s: %s", cli_text(repair, "time"),
-                      cli_text(repair, "damage"));
+                      "repaired from %s at %s: %s", cli_text(repair, "source"),
+                      cli_text(repair, "time"), cli_text(repair, "damage"));
         }
 }

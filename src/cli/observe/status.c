@@ -80,7 +80,8 @@ static void scrub_lines(struct table *t, const json_t *scrub) {
         if (cli_number(last, "damaged_versions") > 0)
                 line(t, "history", "damaged old versions: %" PRIu64, cli_number(last, "damaged_versions"));
         for (size_t i = 0; (repair = json_array_get(json_object_get(scrub, "repairs"), i)); i++)
-                line(t, "repaired", "%s: %s%s", cli_text(repair, "time"), cli_text(repair, "damage"),
+                line(t, "repaired", "%s%s: %s%s", cli_text(repair, "time"),
+                     strcmp(cli_text(repair, "source"), "peers") == 0 ? ", from peers" : "", cli_text(repair, "damage"),
                      cli_number(repair, "lost_versions") > 0 ? "; old versions were lost" : "");
 }
 
@@ -138,6 +139,8 @@ static void print_status(const json_t *s) {
 static const char *member_state(const json_t *m, bool quorate) {
         if (json_is_false(json_object_get(m, "online")))
                 return "offline";
+        if (cli_flag(m, "damaged"))
+                return "damaged";
         return cli_flag(m, "expelled") ? "expelled" : cli_flag(m, "synced") ? "synced" : quorate ? "joining" : "no-quorum";
 }
 
@@ -232,7 +235,7 @@ const struct cli_command command_status = COMMAND(
 
 const struct cli_command command_members = COMMAND(
         "members", NULL, cli_members, "list the nodes of the cluster and their state",
-        .help = "STATE is synced, joining, no-quorum, expelled (too slow, and no longer waited for) or offline.",
+        .help = "STATE is synced, joining, no-quorum, damaged (waits to heal), expelled (too slow, and no longer waited for) or offline.",
         .examples = "coterie members",
         .options = OPTIONS(OPTION("--json", "print JSON, with only the nodes that are online"),
                            OPTION("--all", "with --json, include the nodes that are offline")));

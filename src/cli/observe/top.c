@@ -190,6 +190,7 @@ static void draw(const json_t *now, const json_t *before, double seconds) {
         json_array_foreach((json_t *)(uintptr_t)members, i, m) {
                 line(&s, "%-6" PRIu64 " %-20.20s %-9s %14" PRIu64 " %14" PRIu64, cli_number(m, "node"), cli_text(m, "name"),
                      cli_flag(m, "expelled") ? "expelled"
+                     : cli_flag(m, "damaged") ? "damaged"
                      : cli_flag(m, "synced") ? "synced"
                                                                   : "joining",
                      cli_number(m, "acked_sequence"), cli_number(m, "flushed_sequence"));

@@ -32,6 +32,19 @@ void discarded_value_text(const struct discarded_item *item, char ret[SETTING_TE
                 (void)snprintf(ret, SETTING_TEXT_MAX, "%" PRIu64, item->value);
 }
 
+void discarded_remove_if(struct discarded *d,
+                         bool (*matches)(const void *ctx, const struct discarded_item *item),
+                         const void *ctx) {
+        size_t kept = 0;
+
+        for (size_t i = 0; i < d->n; i++)
+                if (matches(ctx, &d->items[i]))
+                        conflict_item_done(&d->items[i]);
+                else
+                        d->items[kept++] = d->items[i];
+        d->n = kept;
+}
+
 void discarded_free(struct discarded *d) {
         if (!d)
                 return;

@@ -251,7 +251,7 @@ static void shut_down(struct restart *r) {
                           strerror(-error));
         d->net->ops->close(d->net);
         conflicts_write(d->conflicts);
-        d->store->ops->close(d->store);
+        engine_store(d->engine)->ops->close(engine_store(d->engine));
 }
 
 static errint_t save(struct restart *r) {

@@ -1,6 +1,7 @@
 /* catchup.c: a node that does not hold the best state: whom it asks, by log or by difference, and how it takes the new state over in one
  * step. Until then its state, on disk and in STATE, is its old one. */
 #include "catchup.h"
+#include "member/healing.h"
 
 #include <inttypes.h>
 
@@ -89,7 +90,7 @@ void catchup_begin(struct repl *r) {
         if (!r->catchup)
                 r->catchup = NEW(struct catchup);
         r->catchup->attempt = r->catchup->faults = 0;
-        r->catchup->by_difference = !repl_is_founded(r) && r->adopted > 0; /* which replaces the epoch of another cluster too */
+        r->catchup->by_difference = r->healing || (!repl_is_founded(r) && r->adopted > 0); /* which replaces the epoch of another cluster too */
         if (repl_variant(VARIANT_IN_PLACE) && !r->persisting && !r->has_old)
                 begin_in_place(r);
         if (repl_variant(VARIANT_ADOPTED_FIRST)) {
@@ -234,7 +235,9 @@ static void begin_piece(struct repl *r, const struct piece *p) {
         c->begin_bytes = xmalloc(p->len);
         memcpy(c->begin_bytes, p->data, p->len);
         c->begin_len = p->len;
-        if (c->begin.mode == TRANSFER_BY_LOG) {
+        if (c->begin.mode == TRANSFER_BY_LOG && r->healing) {
+                catchup_restart(r, "its log cannot repair a damaged state");
+        } else if (c->begin.mode == TRANSFER_BY_LOG) {
                 c->stage = CATCHUP_LOG;
                 repl_log(r, 6, "catching up with node %u by its log, from %" PRIu64 " to %" PRIu64, r->members[c->donor].id.node,
                          r->state->pos.seq, c->begin.pos.seq);
@@ -343,6 +346,7 @@ void catchup_check(struct repl *r) {
 void catchup_replaced(struct repl *r) {
         r->adopted = r->replaced_adopted;
         r->forgetful = false;
+        healing_end(r);
         stable_flushed(r, r->persist_seq);
         if (r->catchup && repl_phase(r) == PHASE_CATCHUP && r->catchup->stage == CATCHUP_REPLACING)
                 reached(r);

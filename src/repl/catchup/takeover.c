@@ -4,6 +4,7 @@
 
 #include "fork.h"
 #include "member/election.h"
+#include "member/healing.h"
 
 static const struct recent *recent_nth(const struct repl *r, size_t i) {
         return &r->recent[(r->recent_at + i) & (r->recent_cap - 1)];
@@ -65,6 +66,7 @@ void takeover_begin(struct repl *r) {
         CLEANUP(fork_done) struct fork f;
 
         fork_find(r->state, &c->built, &f);
+        healing_adjust_fork(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f))
                 narrow_to_recent(r, &f);
@@ -76,6 +78,7 @@ void takeover_begin(struct repl *r) {
                             : f.ours.spans[0].single ? f.ours.spans[0].pos.seq
                                                      : 0;
         CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
+        healing_drop_damage(r, list);
         if (list->n == 0) {
                 mark_built(r);
                 return;
@@ -130,6 +133,11 @@ static void replace(struct repl *r) {
         e->replace.old = &r->old;
         e->replace.lost_ino = c->lost_ino;
         e->replace.adopted = c->begin.adopted;
+        if (r->healing) {
+                memcpy(r->config.cluster_id, r->choice.cluster_id, sizeof(r->config.cluster_id));
+                e->replace.cluster_id = r->config.cluster_id;
+                e->replace.promised = r->promised;
+        }
         r->replaced_adopted = c->begin.adopted;
         r->persist_seq = r->state->pos.seq;
         r->persisting = r->replacing = true;

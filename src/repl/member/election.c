@@ -78,13 +78,16 @@ void election_moved(struct repl *r, enum phase from, enum phase to) {
 
 void election_promise(struct repl *r) {
         struct epoch_note *note = &r->election->note;
+        /* Without a note, the node does not vouch after a restart: the first one must last. */
+        bool first = memcmp(note->cluster_id, r->config.cluster_id, sizeof(note->cluster_id)) != 0;
 
+        memcpy(note->cluster_id, r->config.cluster_id, sizeof(note->cluster_id));
         note->promised = r->choice.epoch;
         note->peers = (struct peers){.known = true};
         for (size_t i = 0; i < r->n_members; i++)
                 if (i != r->self && r->members[i].in_round && r->members[i].aside == ASIDE_NO)
                         note->peers.nodes[note->peers.n++] = r->members[i].id.node;
-        write_note(r, r->choice.weak);
+        write_note(r, r->choice.weak || first);
 }
 
 void election_set_settled(struct election *s, struct change_id id) {

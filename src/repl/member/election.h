@@ -1,8 +1,8 @@
 /* election.h (private to repl): tracks this node's input to the choice of a state in a round
  * (election_info.h), and holds that of the other members.
  *
- * What must outlast a restart leaves as EFFECT_NOTE. A note that is lost, old or damaged only makes
- * the node report less, so nothing waits for it to be written. */
+ * What must outlast a restart leaves as EFFECT_NOTE. An old note only makes the node report less,
+ * and a lost or damaged one makes it forgetful (repl/vouch.h), so nothing waits for the write. */
 #pragma once
 
 #include "machine.h"

@@ -63,6 +63,7 @@ void epoch_note_encode(const struct epoch_note *note, uint8_t ret[REPL_NOTE_SIZE
         enc_u64(&e, note->promised);
         peers_encode(&note->peers, &e);
         change_id_encode(&note->acked, &e);
+        enc_raw(&e, note->cluster_id, sizeof(note->cluster_id));
         POST(!e.err);
         memset(ret, 0, REPL_NOTE_SIZE);
         memcpy(ret, e.data, e.len);
@@ -81,6 +82,9 @@ errint_t epoch_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct epoch_note *r
         struct epoch_note note = {.promised = dec_u64(&d)};
         note.peers = peers_decode(&d);
         note.acked = change_id_decode(&d);
+        const uint8_t *id = dec_raw(&d, sizeof(note.cluster_id));
+        if (id)
+                memcpy(note.cluster_id, id, sizeof(note.cluster_id));
         if (d.err == 0)
                 *ret = note;
         return d.err;

@@ -29,6 +29,7 @@ struct epoch_note {
         uint64_t promised; /* the peers are valid only while this is the node's promise */
         struct peers peers;
         struct change_id acked;
+        uint8_t cluster_id[16]; /* zeros: not known */
 };
 void epoch_note_encode(const struct epoch_note *note, uint8_t ret[REPL_NOTE_SIZE]);
 errint_t epoch_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct epoch_note *ret);

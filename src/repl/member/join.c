@@ -1,6 +1,7 @@
 /* join.c: from the chosen state to an active epoch: catching up, the promise, JOINED from a quorum, the adopted record. And what is
  * persisted: one thing at a time. */
 #include "election.h"
+#include "healing.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,7 +59,9 @@ void join_persisted(struct repl *r, const struct repl_event *ev) {
 /* --- choosing */
 static void log_aside(struct repl *r, size_t i, const struct choice *c) {
         const struct member *m = &r->members[i];
-        if (c->aside[i] == ASIDE_FOREIGN)
+        if (c->aside[i] == ASIDE_FOREIGN && healing_is_observer(&m->state))
+                repl_log(r, 5, "node %u has a damaged database", m->id.node);
+        else if (c->aside[i] == ASIDE_FOREIGN)
                 repl_log(r, 4, "node %u belongs to another cluster: ignoring it", m->id.node);
         if (c->aside[i] == ASIDE_VERSION)
                 repl_log(r, 4, "node %u supports protocol versions %u to %u, but the cluster uses %u: ignoring it", m->id.node, m->state.lowest,
@@ -67,7 +70,7 @@ static void log_aside(struct repl *r, size_t i, const struct choice *c) {
 
 static bool holds_best(const struct repl *r) {
         const struct wire_state *mine = &r->members[r->self].state;
-        return mine->adopted == r->best.adopted && mine->seq == r->best.seq && hash128_equal(mine->digest, r->best.digest);
+        return !r->healing && mine->adopted == r->best.adopted && mine->seq == r->best.seq && hash128_equal(mine->digest, r->best.digest);
 }
 
 static void chosen_ready(struct repl *r) {
@@ -115,7 +118,7 @@ static void hold_stale(struct repl *r) {
 }
 
 void join_chosen(struct repl *r) {
-        if (empty_cluster_yields(r))
+        if (empty_cluster_yields(r) || healing_stands_back(r))
                 return;
         choose(r->members, r->n_members, r->forgiven, &r->choice);
         const struct choice *c = &r->choice;
@@ -144,6 +147,7 @@ void join_chosen(struct repl *r) {
 }
 
 void join_forgive(struct repl *r) {
+        healing_force(r);
         if (repl_phase(r) != PHASE_HOLD || r->forgive_told)
                 return;
         r->forgive_told = true;

@@ -1,6 +1,7 @@
 /* view.c: views and their rounds, quorum notices, and the way in for messages: which of them belong to this round, in which order. */
 #include "catchup/share.h"
 #include "election.h"
+#include "healing.h"
 
 /* --- quorum notices, kept by ring: they come early, late, again with another verdict, or not at all */
 static bool ring_equal(struct repl_ring a, struct repl_ring b) {
@@ -68,10 +69,11 @@ static void send_state(struct repl *r) {
                 .members = view_round_bits(r),
         };
         memcpy(s.cluster_id, r->config.cluster_id, sizeof(s.cluster_id));
+        healing_announce(r, &s);
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, WIRE_BODY_MAX);
         wire_state_encode(&s, &e);
-        if (r->config.version_max >= 2)
+        if (r->config.version_max >= 2 && !r->healing)
                 election_encode_info(r, &e);
         PRE(!e.err);
         send_message(r, WIRE_STATE, e.data, e.len, NULL, 0);
@@ -183,6 +185,7 @@ void view_begin(struct repl *r, const struct repl_event *ev) {
         r->ring = ev->view.ring;
         r->members_hash = wire_members_hash(ids, r->n_members);
         nodestatus_view(r);
+        healing_view_began(r);
         r->instance++;
         r->round = 0;
         r->damaged = 0;
@@ -359,6 +362,7 @@ static void deliver_here(struct repl *r, size_t from, const struct wire_header *
                 expel_readmit(r, from);
                 break;
         case WIRE_FORGIVE:
+                healing_force(r); /* the others go on without this node */
                 if (repl_phase(r) == PHASE_HOLD && m->aside == ASIDE_NO) {
                         r->forgiven = true;
                         join_chosen(r);

@@ -121,8 +121,8 @@ static bool all_zeros(const uint8_t *p, size_t n) {
         return n == 0;
 }
 
-/* ret_new: it does not exist, or holds nothing yet. */
-static errint_t peek(struct home *h, bool *ret_new, char *ret_reason, size_t reason_size) {
+/* known: it is ours and only read, whatever its header says. ret_new: it does not exist, or holds nothing yet. */
+static errint_t peek(struct home *h, bool known, bool *ret_new, char *ret_reason, size_t reason_size) {
         bool exists = false;
         struct disk_file *f = NULL;
         uint8_t head[100] = {0};
@@ -142,7 +142,7 @@ static errint_t peek(struct home *h, bool *ret_new, char *ret_reason, size_t rea
                 (void)snprintf(ret_reason, reason_size, "%s: does not exist", h->path);
                 return -ENOENT;
         }
-        if (all_zeros(head, got))
+        if (known || all_zeros(head, got))
                 return 0;
         if (got < sizeof(head) || memcmp(head, "SQLite format 3", 16) != 0 || be32(head + 68) != HOME_APPLICATION_ID) {
                 (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database; left unchanged", h->path);
@@ -388,7 +388,7 @@ errint_t home_open(const struct store_config *config, struct home **ret, struct 
         struct home *h = home_new(config);
         struct home_meta meta = *ret_meta;
         bool fresh = false, new = false;
-        errint_t r = peek(h, &new, ret_reason, reason_size);
+        errint_t r = peek(h, config->salvage && config->read_only, &new, ret_reason, reason_size);
         if (config->may_wait)
                 vfs_freeze(h->vfs);
         if (r == 0 && !(new &&config->may_wait))

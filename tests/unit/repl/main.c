@@ -19,6 +19,7 @@ int main(void) {
         srunner_add_suite(r, suite_closes());
         srunner_add_suite(r, suite_batch());
         srunner_add_suite(r, suite_founding());
+        srunner_add_suite(r, suite_vouch());
         srunner_add_suite(r, suite_explore());
         srunner_run_all(r, CK_NORMAL);
         int failed = srunner_ntests_failed(r);

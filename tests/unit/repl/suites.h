@@ -20,4 +20,5 @@ Suite *suite_portions(void);
 Suite *suite_share(void);
 Suite *suite_split(void);
 Suite *suite_stall(void);
+Suite *suite_vouch(void);
 Suite *suite_wire(void);

@@ -12,5 +12,7 @@ struct history_server;
 struct history_server *history_server_new(const struct cluster *cluster, struct shared_state *state,
                                           struct history *history);
 /* After the control server has stopped, and before the engine does. Answers what waits. */
+/* For a database that has been replaced. The old history must stay valid. */
+void history_server_set(struct history_server *s, struct history *history);
 void history_server_free(struct history_server *s);
 void history_command(struct history_server *s, struct ctl_call *c); /* on the control thread */

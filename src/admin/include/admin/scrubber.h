@@ -15,21 +15,25 @@ struct scrubber;
 struct scrubber_config {
         struct engine *engine; /* not started yet */
         const char *db;
-        uint64_t interval_ms; /* or DURATION_NEVER */
-        bool read_only;       /* the store is, so there is nothing to repair from or to */
+        uint64_t interval_ms;   /* or DURATION_NEVER */
+        _Atomic bool read_only; /* the store is, so there is nothing to repair from or to */
+        bool heals;             /* until the node has healed from its peers */
 };
 
-/* These four are the main thread's. */
+/* These five are the main thread's. */
 struct scrubber *scrubber_new(const struct scrubber_config *config);
-errint_t scrubber_start(struct scrubber *s); /* after the engine */
-void scrubber_stop(struct scrubber *s);      /* before it; fails the requests that wait */
-void scrubber_free(struct scrubber *s);      /* after engine_stop */
+errint_t scrubber_start(struct scrubber *s);        /* after the engine */
+errint_t scrubber_start_healed(struct scrubber *s); /* once the store is a sound one */
+void scrubber_stop(struct scrubber *s);             /* before it; fails the requests that wait */
+void scrubber_free(struct scrubber *s);             /* after engine_stop */
 
 /* `done` is called once, from any thread, when a scrub that began after this call has ended. */
 void scrubber_request(struct scrubber *s, void (*done)(void *ctx), void *ctx);
 /* False, with the reason: the last scrub has failed. */
 bool scrubber_succeeded(struct scrubber *s, char *ret_reason, size_t size);
 void scrubber_command(struct scrubber *s, struct ctl_call *c);
+
+void scrubber_record_healing(struct scrubber *s, const char *damage); /* among the repairs */
 
 json_t *scrubber_status(struct scrubber *s); /* a new reference */
 struct scrubber_gauges {

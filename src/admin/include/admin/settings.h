@@ -20,7 +20,6 @@ struct mount_settings_config {
         struct options *options;
         struct engine *engine;
         struct fs *fs;
-        struct store *store;
         void (*set_ack_timeout)(void *ctx, uint64_t timeout_ms); /* from any thread */
         void (*control_group_changed)(void *ctx);                /* from mount_settings_reload */
         void *ctx;

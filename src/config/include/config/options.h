@@ -50,6 +50,8 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "whether flock(2) and fcntl(2) locks apply to the whole cluster or only to this node; auto: local if standalone") \
         X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "expel a member that makes no progress for this long") \
         X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long to wait for offline nodes if the quorum relies on a node that may have lost writes; or never") \
+        X(heal, OPTION_BOOL, "heal", "yes", 0, 1, NULL, "in a cluster, replace a damaged database by the tree of the other members") \
+        X(heal_pause, OPTION_DURATION, "heal_pause", "10s", 0, 3600000, NULL, "wait this long before the sixth healing in a row, and twice as long before each further one, up to an hour") \
         X(read_only_grace, OPTION_DURATION, "read_only_grace", "5s", 1, 300000, NULL, "how long a request waits for the quorum to return") \
         X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "fail calls when the corosync ring makes no progress for this long") \
         X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "limit on bytes sent but not yet acknowledged by all members")        \

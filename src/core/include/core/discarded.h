@@ -54,5 +54,8 @@ void discarded_set_value(struct discarded_item *item, const struct settings *s,
                          const struct setting_info *info);
 /* The value of a SETTING, as settings_set takes it. */
 void discarded_value_text(const struct discarded_item *item, char ret[SETTING_TEXT_MAX]);
+void discarded_remove_if(struct discarded *d,
+                         bool (*matches)(const void *ctx, const struct discarded_item *item),
+                         const void *ctx);
 void discarded_free(struct discarded *d);
 DEFINE_FREEP(discarded_free, struct discarded)

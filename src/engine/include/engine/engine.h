@@ -15,6 +15,7 @@
 #include "base/metrics.h"
 #include "base/trace.h"
 #include "core/discarded.h"
+#include "engine/watermark.h"
 #include "fs/fs.h"
 #include "net/net.h"
 #include "repl/repl.h"
@@ -39,6 +40,15 @@ struct engine_operation {
         const struct tree *tree;
 };
 
+/* The sound state that replaces a damaged one. `captured` is as in store_ops.replace. */
+struct engine_rebuild {
+        const struct state *state;
+        const uint8_t *cluster_id;
+        uint64_t promised, adopted;
+        void (*captured)(void *ctx);
+        void *ctx;
+};
+
 /* The rest of the daemon, as the engine sees it. Any may be NULL. */
 struct engine_hooks {
         /* Under the state's write lock: an operation that came through the backend was applied; another history was taken over. */
@@ -54,6 +64,9 @@ struct engine_hooks {
         void (*keep_conflicts)(void *ctx);
         /* On the store's thread, before another history is taken over: make the list durable. After an error the takeover waits. */
         errint_t (*save_discarded)(void *ctx, const struct discarded *list);
+        /* With repl_config.damage, on the store's thread, in place of store->replace: make a new store with that state. The engine
+         * uses it from then on; both stores stay the caller's. After an error the node stays read-only. */
+        errint_t (*rebuild)(void *ctx, const struct engine_rebuild *what, struct store **ret);
         /* All operations up to seq are stable, before their callers are answered; and after that, if the first one returned true. Without locks. */
         bool (*stable)(void *ctx, uint64_t seq);
         void (*stable_told)(void *ctx);
@@ -75,11 +88,12 @@ void engine_all_invalidated(void *done_ctx);
 
 struct engine_config {
         struct shared_state *state;
-        struct store *store; /* stays the caller's */
+        struct store *_Atomic store; /* stays the caller's */
         struct repl_config repl; /* node 0: the transport tells it when it knows; until then the machine does not run */
         const char *note_db; /* the database beside which the note is kept (note.h); NULL: none is */
+        struct watermark_file *watermark; /* stays the caller's; may be NULL */
         bool waits_for_room; /* as store_loaded says: nothing is stepped before a rescue succeeds */
-        const char *read_only_reason; /* the database is damaged and open for rescue; else NULL */
+        const char *read_only_reason; /* the database is damaged and open for rescue; else NULL. With repl.damage the node heals */
         bool clean; /* the log was empty at start: the home has everything */
         enum sync_level level;
         uint64_t commit_interval_ms;
@@ -129,6 +143,8 @@ void engine_set_level(struct engine *e, const struct engine_level *level, void (
 void engine_found(struct engine *e, const uint8_t cluster_id[CLUSTER_ID_SIZE], void (*done)(void *ctx, errint_t error), void *ctx);
 /* Stop waiting for absent members. Does nothing unless the machine is holding. */
 void engine_force(struct engine *e);
+void engine_set_healing(struct engine *e, const char *obstacle); /* see repl_set_healing */
+struct store *engine_store(const struct engine *e); /* the one in use: healing replaces it. Any thread */
 void engine_set_commit_interval(struct engine *e, uint64_t ms);
 void engine_set_bounds(struct engine *e, const struct repl_bounds *bounds);
 
@@ -147,6 +163,7 @@ struct engine_status {
         uint64_t unsent;    /* messages that the transport did not take yet */
         bool stalled;       /* waits for the store */
         bool store_failed;
+        bool store_damaged; /* it failed at the start, and has not been replaced */
         bool unrepaired;   /* with store_failed: until a repair succeeds (engine/scrub.h) */
         char store_reason[480]; /* why it failed, or that it waits for disk space; else "" */
 };

@@ -7,6 +7,8 @@
 
 /* Gives zeros if the file cannot be read. */
 void note_read(const char *db, uint8_t ret[REPL_NOTE_SIZE]);
+/* Whether the file has changed other than by a write, as it does in a restore that keeps times. */
+bool note_was_copied(const char *db);
 /* Overwrites the file in place, which needs no free space on most filesystems. Logs a failure. */
 void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush);
 /* Whether the file on the device holds exactly these bytes. */

@@ -13,6 +13,7 @@ struct repair_report {
         char failure[STORE_DAMAGE_MAX]; /* empty: it succeeded */
         uint64_t lost_versions;         /* of the history: it could not keep them */
         uint64_t damaged_versions;      /* it has kept them as they were */
+        bool from_peers;                /* a healing; else from memory */
 };
 /* Call before engine_start, for a store that store/scrub.h accepts. `report` follows each attempt
  * to repair, up to the end of engine_stop, on the thread that has made it. */

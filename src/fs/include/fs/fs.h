@@ -162,6 +162,7 @@ struct fs_config {
          * empty file would be taken for the content by the next backup. */
         const uint64_t *damaged;
         size_t n_damaged;
+        bool unreadable; /* nothing could be read of the database: the root answers EIO instead of looking empty */
         struct feed *feed; /* what FS_VIRTUAL_DIR/events shows; stays the caller's until fs_free. NULL: there is none */
         struct fs_root_files root_files; /* stay the caller's until fs_free */
 };

@@ -144,6 +144,7 @@ struct repl_effect {
                 struct repl_log_read read_log;
                 struct close_notice close_notice;
                 struct { const struct change_set *changes; uint64_t adopted; bool everything; struct state *old;
+                         const uint8_t *cluster_id; uint64_t promised; /* of a damaged node, for its new database; else NULL and 0 */
                          uint64_t lost_ino; /* numbers of `old` from here on may be other files' in the new history, or nobody's */ } replace;
                 struct { bool primary; const char *reason; uint64_t epoch;
                          bool stalled;  /* not primary because the ring makes no progress */
@@ -175,6 +176,12 @@ struct repl_continuation {
         uint32_t instance;    /* views that were begun */
         bool in_place;        /* the predecessor was primary, and nobody can have gone on without it since */
 };
+/* The state is what could be read of a damaged database: it is only compared, and replaced by a sound one (rule 22). */
+struct repl_damage {
+        const uint64_t *inodes; /* whose content is lost, ascending; borrowed for the life of the machine */
+        size_t n_inodes;
+        bool incomplete; /* names may be missing too */
+};
 struct repl_config {
         uint32_t node;
         uint64_t incarnation; /* 64 random bits, new per start */
@@ -182,6 +189,7 @@ struct repl_config {
         uint8_t cluster_id[16];     /* zeros: none yet. Such a node founds nothing: it joins a cluster whose id another member brings. Standalone makes one first */
         uint64_t promised, adopted; /* as stored */
         bool forgetful;             /* may have forgotten acknowledged operations (rule 5) */
+        const struct repl_damage *damage; /* NULL: the state is sound. Read by repl_new only */
         uint64_t ack_timeout_ms;    /* no progress for so long: overdue (rule 11) */
         uint64_t forgetful_wait_ms; /* UINT64_MAX: never */
         uint64_t read_only_grace_ms; /* how long requests wait for a primary view during a view change before they are refused */
@@ -203,6 +211,9 @@ struct repl_bounds {
         uint64_t ack_timeout_ms, forgetful_wait_ms, read_only_grace_ms, window_bytes, stall_timeout_ms;
 };
 void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds);
+
+/* A damaged node does not heal until this is called with NULL; `obstacle` is copied. Like the bounds, it counts from the next REPL_TIMER on. */
+void repl_set_healing(struct repl *r, const char *obstacle);
 
 /* For the successor of a machine that has stopped with no request waiting. The driver clears in_place if the gap may be too long. */
 struct repl_continuation repl_continuation(const struct repl *r);
@@ -229,11 +240,13 @@ struct repl_status {
         uint64_t epoch, seq, stable_seq, promised, adopted;
         struct repl_ring ring;
         size_t n_members;
-        struct { uint32_t node, pid; bool synced, expelled; uint64_t acked_seq, acked_medium;
+        struct { uint32_t node, pid; bool synced, expelled, damaged; uint64_t acked_seq, acked_medium;
                  unsigned feature_level_max; /* 0: not known yet */ } members[REPL_MEMBERS_MAX];
         size_t waiting; /* requests */
         struct repl_progress progress;
         bool founded;   /* belongs to a cluster */
+        bool damaged;   /* and waits to heal */
+        bool withholds; /* its vote, from members that lack what it has acknowledged; REPL_FORGIVE ends that */
         bool weak;      /* quorums of the running epoch need not intersect */
         unsigned feature_level;
         bool holding;   /* waits for absent members; REPL_FORGIVE ends that */

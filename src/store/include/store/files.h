@@ -10,10 +10,12 @@
 #define CUT_SUFFIX     "-cut" /* followed by the suffix of the file that was truncated */
 #define NOTE_SUFFIX    "-note"
 #define DAMAGED_SUFFIX "-damaged"
-#define REPAIR_SUFFIX  "-repair" /* alone, or followed by the suffix of the file that it replaces  \
-                                  */
+#define REPAIR_SUFFIX                                                                              \
+        "-repair" /* alone, or followed by the suffix of the file that it replaces                 \
+                   */
 #define REPAIRED_SUFFIX  "-repaired"
 #define REPAIRS_SUFFIX   "-repairs"
+#define ASIDE_SUFFIX     "-aside"     /* a directory: store/set_aside.h */
 #define CONFLICTS_SUFFIX "-conflicts" /* a directory */
 
 struct store_file {

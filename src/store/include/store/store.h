@@ -22,6 +22,7 @@
 #include "core/state.h"
 #include "store/disk.h"
 
+struct store_loaded;
 struct store_record;
 struct store_progress;
 enum sync_level { LEVEL_NONE = 0, LEVEL_FILESYSTEM = 1, LEVEL_FILE = 2 };
@@ -39,13 +40,18 @@ struct store_config {
         bool read_only;          /* rescue mount, `coterie check`: opens without writing a byte */
         unsigned feature_level;  /* of a database that is created now; 0: the first */
         bool history;            /* keep old versions (store/history.h); without it, a write to the database voids them */
+        bool salvage;            /* if the log or the content file shows that the database is ours, it opens for rescue even if it is
+                                  * missing or cannot be opened; the tree is empty then */
         bool may_wait;           /* an existing database opens even if the disk takes no write: see store_loaded.waits_for_room */
         const char *boot_id;     /* of this boot, to tell whether an unclean log may have forgotten */
         struct disk *disk;
         struct metrics *metrics;
         /* An operation of the log was applied again, while store_open_sqlite runs; before: the position that it was applied to. May be NULL. */
         void (*replayed)(void *ctx, struct position before, const struct store_record *r, const struct op_result *result);
-        void *replayed_ctx;
+        /* Asked after replay, before anything is written, unless the store is forgetful or damaged already. False makes it
+         * forgetful. May be NULL. */
+        bool (*vouches)(void *ctx, const struct state *state, const struct store_loaded *loaded);
+        void *replayed_ctx; /* for both */
         const struct store_progress *progress; /* of store_check; else NULL */
 };
 #define CLUSTER_ID_SIZE 16
@@ -55,7 +61,9 @@ struct store_loaded {
         bool fresh;         /* the database was created now */
         bool unclean;       /* the log was not empty: killed or cut */
         bool boot_changed;  /* and the boot id is another: what was not flushed may be forgotten */
-        bool forgetful;     /* may lack what this node acknowledged: created now, or unclean, of another boot and below level file then; or an earlier
+        bool unflushed;     /* unclean, and below level file then */
+        bool cut;           /* replay ended before something that looks like a record */
+        bool forgetful;     /* may lack what this node acknowledged: created now, or unclean, of another boot and below level file then, or not vouched for; or an earlier
                              * start found it so, and since then no epoch was adopted, no history taken over and no cluster founded */
         bool read_only;     /* damaged: opened for rescue; reason says what is wrong, in one line */
         char reason[STORE_REASON];
@@ -68,6 +76,8 @@ struct store_loaded {
          * without permissions: whoever serves it answers EIO to open, read and readlink of them. */
         uint64_t *damaged;
         size_t n_damaged;
+        bool foreign;    /* refused because the files are of different databases */
+        bool incomplete; /* more than contents is damaged: names may be missing */
 };
 
 struct store_record {

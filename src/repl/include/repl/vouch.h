@@ -1,0 +1,30 @@
+/* vouch.h: whether a starting member may vouch for what it has acknowledged (docs/PROTOCOL.md,
+ * rule 5).
+ *
+ * A database cannot tell that it lacks its own end: an older copy, or a log without its last
+ * record, is consistent. So a member vouches only if the witnesses that are kept apart from the
+ * database confirm it. Pure. */
+#pragma once
+
+#include "repl/repl.h"
+
+/* How far the log was written, as the run directory remembers it. */
+struct watermark {
+        uint64_t promised, seq;
+};
+
+struct vouch_evidence {
+        /* What the store has loaded. */
+        const struct state *state;
+        const uint8_t *cluster_id;
+        uint64_t promised;
+        bool log_cut;
+        bool log_unflushed; /* the daemon ended without closing it, at a sync level below `file` */
+
+        const uint8_t *note;               /* REPL_NOTE_SIZE bytes; zeros: none */
+        bool note_copied;                  /* it is not the file that the daemon wrote */
+        const struct watermark *watermark; /* NULL: none */
+};
+
+/* NULL if the member may vouch; else the reason why not, a static string. */
+const char *vouch_doubt(const struct vouch_evidence *e);

@@ -1,0 +1,42 @@
+/* vouch.c: see repl/vouch.h. */
+#include "repl/vouch.h"
+
+#include "core/cluster_id.h"
+#include "election_info.h"
+#include "variant.h"
+
+static const char *note_doubt(const struct vouch_evidence *e) {
+        struct epoch_note note;
+        bool valid = epoch_note_decode(e->note, &note) == 0;
+
+        /* Version 0.2.0 does not name the cluster. */
+        if (valid && !cluster_id_is_none(note.cluster_id))
+                valid = memcmp(note.cluster_id, e->cluster_id, sizeof(note.cluster_id)) == 0;
+        if (!valid) /* the first note is written with the first promise */
+                return e->promised > 0 ? "its note is missing or damaged" : NULL;
+        if (note.promised > e->promised || note.acked.seq > e->state->pos.seq ||
+            lineage_lookup(&e->state->lineage, &note.acked) == LINEAGE_LACKS)
+                return "its database is older than its note";
+        return NULL;
+}
+
+static const char *watermark_doubt(const struct vouch_evidence *e) {
+        const struct watermark *w = e->watermark;
+
+        if (w && (w->promised > e->promised || w->seq > e->state->pos.seq))
+                return "its database ends before what it has written since this boot";
+        if (!w && e->log_unflushed)
+                return "nothing confirms that its log is complete";
+        if (!w && e->note_copied && e->promised > 0)
+                return "its files were copied or restored";
+        return NULL;
+}
+
+const char *vouch_doubt(const struct vouch_evidence *e) {
+        if (repl_variant(VARIANT_TRUSTS_FILES))
+                return NULL;
+        if (e->log_cut)
+                return "its log was truncated";
+        const char *doubt = note_doubt(e);
+        return doubt ? doubt : watermark_doubt(e);
+}

@@ -1,0 +1,93 @@
+"""A campaign of flipped bits on one of three nodes. The seed decides the writes and the flips."""
+import collections
+import os
+import random
+
+from damage import file_of, flip, kill, start_ok, status, wait_reported, wait_whole
+from harness import eq
+
+SUFFIXES = {'': 10, '-oplog': 5, '-content': 4, '-note': 1, '-journal': 1}  # with their weights
+MOMENTS = ('stopped', 'killed', 'running, then stopped', 'running, then killed')
+SIZES = (10, 200, 1500, 6000, 30000)
+NAMES = ['flips/%d' % i for i in range(24)]
+HEADER = 100
+
+
+def write_some(c, rng, expected, nodes):
+    for _ in range(rng.randint(1, 4)):
+        name, data = rng.choice(NAMES), rng.randbytes(rng.choice(SIZES))
+        (c.mnt(rng.choice(nodes)) / name).write_bytes(data)
+        expected[name] = data
+
+
+def pick_offset(rng, data):
+    """Mostly a byte that is not zero, since unused space is."""
+    kind = rng.random()
+    if kind < 0.1:
+        return rng.randrange(min(HEADER, len(data)))
+    for _ in range(100000 if kind < 0.9 else 1):
+        offset = rng.randrange(len(data))
+        if data[offset]:
+            break
+    return offset
+
+
+def flip_one(c, node, rng):
+    sizes = {s: file_of(c, node, s).stat().st_size for s in SUFFIXES}
+    suffix, = rng.choices(list(SUFFIXES), [w if sizes[s] else 0 for s, w in SUFFIXES.items()])
+    path = file_of(c, node, suffix)
+    # From a generator of its own: how many numbers it takes depends on the bytes.
+    offset = pick_offset(random.Random(rng.random()), path.read_bytes())
+    bit = rng.randrange(8)
+    flip(path, offset, bit)
+    return 'bit %d of byte %d of %s' % (bit, offset, path.name)
+
+
+def attempts(c, node):
+    path = file_of(c, node, '-aside/attempts')
+    return path.stat().st_mtime_ns if path.exists() else 0
+
+
+def one_round(c, node, rng, expected):
+    """Returns whether the node healed."""
+    others = [n for n in (1, 2, 3) if n != node]
+    moment, before = rng.choice(MOMENTS), attempts(c, node)
+    write_some(c, rng, expected, (1, 2, 3))
+    if rng.random() < 0.5:
+        c.coterie(node, 'sync')
+    if moment.startswith('running'):
+        c.notes[-1] += ', ' + flip_one(c, node, rng)
+        write_some(c, rng, expected, others)
+    if moment.endswith('killed'):
+        kill(c, node)
+    else:
+        c.coterie(node, 'stop', check=False)  # its last checkpoint may meet the damage
+    if not moment.startswith('running'):
+        c.notes[-1] += ', ' + flip_one(c, node, rng)
+    c.notes[-1] += ', ' + moment
+    write_some(c, rng, expected, others)
+    start_ok(c, node)
+    wait_whole(c)
+    write_some(c, rng, expected, [node])
+    for name, data in expected.items():
+        eq((c.mnt(node) / name).read_bytes() == data, True, name)
+    healed = attempts(c, node) != before
+    if healed:
+        wait_reported(c, node)
+    return healed
+
+
+def campaign(c, count, seed, node=2):
+    rng, expected, outcomes = random.Random(seed), {}, collections.Counter()
+    wait_whole(c)
+    os.makedirs(c.mnt(1) / 'flips', exist_ok=True)
+    for _ in NAMES:
+        write_some(c, rng, expected, (1,))
+    for number in range(1, count + 1):
+        c.notes[:] = ['seed %d, flip %d' % (seed, number)]
+        outcomes[one_round(c, node, rng, expected)] += 1
+    wait_whole(c)
+    eq(status(c, node)['store']['failed'], False)
+    aside = file_of(c, node, '-aside')
+    eq(set(os.listdir(aside) if aside.exists() else ()) - {'attempts', 'latest', 'oldest'}, set())
+    c.notes[:] = ['seed %d: %d flips, %d healings' % (seed, count, outcomes[True])]
