@@ -303,7 +303,7 @@ static void check_files_call(struct engine *e, void *ctx) {
 /* The machine answers a barrier at once if everything was flushed before, perhaps to a file that
  * is gone by now. So the request waits behind a barrier of the store. */
 void engine_check_files(struct engine *e) {
-        if (e->repair && store_files_changed(e->config.store))
+        if (e->repair && !atomic_load(&e->failed) && store_files_changed(e->config.store))
                 engine_post_queued_call(e, check_files_call, NULL);
 }
 

@@ -57,7 +57,8 @@ def heals_when_a_source_appears(c):
     start_ok(c, 2)
     wait_reason(c, 2, 'healing: no online member has a sound tree')
     eq((c.read(2, 'conf'), error_of(c.read, 2, 'key'), c.is_refused(2)), ('old', errno.EIO, True))
-    eq(file_of(c, 2, '-aside').exists(), False)
+    c.coterie(2, 'sync', check=False)
+    eq((status(c, 2)['store']['healing'], file_of(c, 2, '-aside').exists()), (True, False))
     with open(c.mnt(2) / 'conf') as kept:
         start_ok(c, 1)
         wait_reason(c, 1, WAITS)  # the damaged node does not vouch
