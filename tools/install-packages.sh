@@ -11,7 +11,7 @@ tests="acl attr bindfs binutils bpftrace ca-certificates corosync e2fsprogs fuse
        btrfs-progs bzip2 fish rrdcached rrdtool strace xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
-nightly="cppcheck lintian qemu-system-x86 spin"
+nightly="cppcheck haproxy lintian nginx openssh-server qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in
@@ -42,15 +42,18 @@ export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp)
 temporary=("$log")
 trap 'rm -f "${temporary[@]}"' EXIT
-# The tests run their own quorum device and rrdcached in namespaces: keep the packages from starting one on the host.
+# The tests run their own quorum device, rrdcached and servers in namespaces: keep the packages from starting one on the host.
 device_services=()
 for package in "${missing[@]}"; do
-        [[ $package != corosync-q* && $package != rrdcached ]] || device_services+=("$package")
+        case $package in
+        corosync-q* | rrdcached | haproxy | nginx) device_services+=("$package") ;;
+        openssh-server) device_services+=(ssh) ;;
+        esac
 done
 policy=/usr/sbin/policy-rc.d
 if [ ${#device_services[@]} -gt 0 ] && [ ! -e $policy ] && [ ! -L $policy ]; then
         temporary+=("$policy")
-        printf '#!/bin/sh\ncase "$*" in *corosync-q* | *rrdcached*) exit 101 ;; esac\n' >$policy
+        printf '#!/bin/sh\ncase "$*" in *corosync-q* | *rrdcached* | *haproxy* | *nginx* | *ssh*) exit 101 ;; esac\n' >$policy
         chmod 755 $policy
 fi
 echo "installing: ${missing[*]}"

@@ -20,5 +20,11 @@ foreach(unit coterie.service coterie@.service coterie-herald.service coterie-her
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/systemd/${unit})
   install(FILES ${CMAKE_BINARY_DIR}/systemd/${unit} DESTINATION lib/systemd/system COMPONENT daemon)
 endforeach()
+install(FILES ${CMAKE_SOURCE_DIR}/systemd/coterie-early@.target ${CMAKE_SOURCE_DIR}/systemd/coterie-shutdown.service
+        DESTINATION lib/systemd/system COMPONENT daemon)
+add_executable(coterie-generator bin/generator.c)
+target_compile_definitions(coterie-generator PRIVATE CONFIG_DIRECTORY="${CMAKE_INSTALL_FULL_SYSCONFDIR}/coterie")
+target_link_libraries(coterie-generator PRIVATE coterie_base coterie_config PkgConfig::GLIB PkgConfig::MOUNT)
+install(TARGETS coterie-generator DESTINATION lib/systemd/system-generators COMPONENT daemon)
 install(FILES ${CMAKE_SOURCE_DIR}/systemd/coterie.sysusers DESTINATION lib/sysusers.d RENAME coterie.conf COMPONENT daemon)
 install(FILES ${CMAKE_SOURCE_DIR}/systemd/coterie.tmpfiles DESTINATION lib/tmpfiles.d RENAME coterie.conf COMPONENT daemon)

@@ -17,5 +17,12 @@ coterie_package_test(package.rolling 1200 rolling.py ${packages})
 add_test(NAME package.setup COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/setup_cluster.py ${CMAKE_BINARY_DIR})
 set_tests_properties(package.setup PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800)
 
+foreach(name boots guide)
+  add_test(NAME package.${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${CMAKE_BINARY_DIR})
+  set_tests_properties(package.${name} PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800)
+endforeach()
+add_test(NAME package.boot COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/boots.py ${CMAKE_BINARY_DIR} mount_units_wait_for_their_trees)
+set_tests_properties(package.boot PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 300)
+
 add_test(NAME package.exposure COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/exposure.sh ${CMAKE_BINARY_DIR}/systemd)
 set_tests_properties(package.exposure PROPERTIES LABELS full SKIP_RETURN_CODE 77)

@@ -23,7 +23,8 @@ for page in 'coterie' 'coteried' 'coterie.conf' 'mount.coterie'; do
         [ -n "$(find /usr/share/man -name "$page.[158].gz")" ]
 done
 # Each place is the one that its kind of file has.
-for file in /usr/sbin/coteried /usr/sbin/mount.coterie /usr/bin/coterie /lib/systemd/system/coterie@.service /usr/lib/tmpfiles.d/coterie.conf /usr/lib/sysusers.d/coterie.conf \
+for file in /usr/sbin/coteried /usr/sbin/mount.coterie /usr/bin/coterie /lib/systemd/system-generators/coterie-generator /lib/systemd/system/coterie-early@.target \
+        /lib/systemd/system/coterie-shutdown.service /lib/systemd/system/coterie@.service /usr/lib/tmpfiles.d/coterie.conf /usr/lib/sysusers.d/coterie.conf \
         /usr/share/bash-completion/completions/coterie /usr/share/doc/coterie-doc/OPERATIONS.md /usr/share/doc/coteried/copyright /etc/coterie/coterie.conf; do
         [ -f $file ] || { echo "no $file"; exit 1; }
 done

@@ -174,6 +174,9 @@ def strip_services(root):
                  'systemd-hwdb-update', 'systemd-binfmt', 'systemd-remount-fs', 'kmod-static-nodes', 'ldconfig'):
         (system / (unit + '.service')).unlink(missing_ok=True)
         (system / (unit + '.service')).symlink_to('/dev/null')
+    for unit in ('systemd-sysctl', 'systemd-modules-load'):  # they would change the host's kernel
+        (root / 'lib/systemd/system' / (unit + '.service')).unlink(missing_ok=True)
+        (root / 'lib/systemd/system' / (unit + '.service')).symlink_to('/dev/null')
     (system / 'default.target').unlink(missing_ok=True)
     (system / 'default.target').symlink_to('/lib/systemd/system/multi-user.target')
     shutil.rmtree(root / 'var/log/journal', ignore_errors=True)  # the journal in memory
@@ -220,10 +223,10 @@ def starts_with_the_system(m):
         m.sh('echo hello >%s/file; grep -q hello %s/file' % (where, where))
 
 
-def begins_after_corosync(m):
-    order = [int(m.show('corosync.service', 'ActiveEnterTimestampMonotonic')), int(m.show('coterie.service', 'ExecMainStartTimestampMonotonic'))]
+def begins_before_corosync(m):
+    order = [int(m.show('coterie.service', 'ActiveEnterTimestampMonotonic')), int(m.show('corosync.service', 'ExecMainStartTimestampMonotonic'))]
     assert order == sorted(order), order
-    assert 'corosync.service' in m.show('coterie.service', 'After').split()
+    assert 'coterie.service' in m.show('etc-cluster.d.mount', 'Wants').split()
     assert 'remote-fs.target' in m.show('coterie.service', 'Before').split()
     members = m.inside('coterie', 'members').stdout
     assert 'one' in members, members
@@ -455,7 +458,7 @@ def purge_stops_and_keeps_databases(m):
     assert m.sh('grep -c fuse.coterie /proc/mounts || true') == '0\n'
 
 
-TESTS = (starts_with_the_system, begins_after_corosync, has_no_network_but_for_corosync, is_fenced, a_group_may_look, the_timer_backs_up, herald_is_a_service, killed_is_back, killed_standalone_is_back,
+TESTS = (starts_with_the_system, begins_before_corosync, has_no_network_but_for_corosync, is_fenced, a_group_may_look, the_timer_backs_up, herald_is_a_service, killed_is_back, killed_standalone_is_back,
          watchdog_ends_one_that_hangs, journal_has_fields, reload_reads_the_file_again, path_unit_sees_the_tree, mount_units_stop_and_start,
          stop_leaves_nothing, upgrade_keeps_the_mounts, a_successor_that_dies_leaves_the_service_running,
          upgrade_from_the_first_release_restarts_the_service, purge_stops_and_keeps_databases)

@@ -1,0 +1,156 @@
+#!/usr/bin/env python3
+"""The order of boot and shutdown, under a real systemd in namespaces.
+
+usage: boots.py BUILD [TEST...]      exit status 77: nothing to test with
+"""
+import sys
+
+sys.dont_write_bytecode = True
+import roots  # noqa: E402
+from hosts import STANDALONE, TREE, UNITS, run_tests, seen, wait_writable  # noqa: E402
+from units import wait  # noqa: E402
+
+BOOTS = 10
+EARLY = 'DefaultDependencies=no\nRequiresMountsFor="%s"'
+MOVE_IN = r'''cd /etc/cluster.d
+chmod 751 .
+mkdir sshd sites haproxy
+echo 'PasswordAuthentication no' >sshd/keys-only.conf
+echo 'server { listen 127.0.0.1:8080; return 200 "from the tree"; }' >sites/site
+printf '%s\n' defaults 'mode http' 'timeout client 5s' 'timeout server 5s' 'timeout connect 5s' \
+    'listen web' 'bind 127.0.0.1:8081' 'server nginx 127.0.0.1:8080' >haproxy/haproxy.cfg
+rm -r /etc/ssh/sshd_config.d /etc/nginx/sites-enabled /etc/haproxy
+ln -s $PWD/sshd /etc/ssh/sshd_config.d
+ln -s $PWD/sites /etc/nginx/sites-enabled
+ln -s $PWD/haproxy /etc/haproxy
+ssh-keygen -A
+systemctl enable ssh nginx haproxy
+'''
+GET = r'exec 3<>/dev/tcp/127.0.0.1/%d; printf "GET / HTTP/1.0\r\n\r\n" >&3; cat <&3'
+
+
+def login_methods(m):
+    return m.inside('ssh', '-F', 'none', '-o', 'BatchMode=yes', '-o', 'StrictHostKeyChecking=no',
+                    '-o', 'UserKnownHostsFile=/dev/null', '-o', 'PubkeyAuthentication=no',
+                    'nobody@127.0.0.1', check=False).stderr.strip().rpartition('denied ')[2]
+
+
+def check_services(m):
+    assert seen(m, 'reader') == 'fuse', seen(m, 'reader')
+    assert login_methods(m) == '(publickey).', login_methods(m)
+    for port in (8080, 8081):
+        assert m.sh(GET % port).endswith('from the tree'), port
+    assert [m.show(unit, 'NRestarts') for unit in ('ssh', 'nginx', 'haproxy')] == ['0'] * 3
+    assert m.sh('stat -c %a ' + TREE) == '751\n', 'systemd-tmpfiles changed the root of the tree'
+
+
+def services_find_the_tree(host):
+    """The services' units are Debian's. Every other boot, the daemon is late."""
+    host.found_cluster()
+    host.reader('reader', TREE)
+    host.service('writer', 'ExecStop=/bin/sh -c "sleep 0.5; cat %s/sites/site >>/var/log/stops; '
+                           'echo stop >>%s/stops"' % (TREE, TREE))
+    with host.booted() as m:
+        wait_writable(m)
+        m.sh(MOVE_IN)
+    written = 1
+    for state in ('primary', 'no quorum', 'not connected'):
+        host.set_quorum(state == 'primary')
+        host.systemctl('disable' if state == 'not connected' else 'enable', 'corosync')
+        for boot in range(BOOTS):
+            host.delay('coterie', boot % 2 * 0.5)
+            with host.booted() as m:
+                check_services(m)
+                wait(lambda: state in m.show('coterie', 'StatusText'), 30,
+                     lambda: m.show('coterie', 'StatusText'))
+                assert m.sh('cat %s/stops' % TREE) == 'stop\n' * written, 'a last write is missing'
+                if state != 'primary':  # its write would only wait, and fail
+                    m.sh('mount -o remount,bind,ro ' + TREE)
+            written += state == 'primary'
+    stops = (host.root / 'var/log/stops').read_text().count('from the tree')
+    assert stops == 1 + 3 * BOOTS, stops
+    return '%d boots; %d stopping services read the tree, %d wrote' % (3 * BOOTS, stops, written)
+
+
+def mount_units_wait_for_their_trees(host):
+    other = '/srv/other tree-1'
+    host.mkdir(other, '/srv/bound', '/srv/broken', '/srv/disk')
+    host.write('etc/coterie/other.conf',
+               'standalone = yes\ndb = /srv/disk/tree.db\nmountpoint = %s/\n' % other)
+    host.write('etc/coterie/broken.conf', 'no such option\nmountpoint = /srv/broken\n')
+    host.write('etc/fstab', 'tmpfs /srv/disk tmpfs noauto 0 0\n%s /srv/bound none bind 0 0\n' % TREE)
+    host.delay('coterie', 0.3)
+    host.reader('plain', TREE)
+    host.reader('bound', '/srv/bound')
+    host.reader('early', TREE, EARLY % TREE)
+    host.reader('other', other, EARLY % other)  # its service is not enabled
+    host.reader('broken', '/srv/broken', 'RequiresMountsFor=/srv/broken')
+    with host.booted() as m:
+        found = [seen(m, name) for name in ('plain', 'bound', 'early', 'other', 'broken')]
+        assert found == ['fuse'] * 4 + [None], found
+        m.sh('mountpoint /srv/disk; test -f /srv/disk/tree.db')
+
+
+def dependents_outlive_a_crash(host):
+    host.reader('reader', TREE, 'RequiresMountsFor=' + TREE)
+    with host.booted() as m:
+        life = m.show('reader', 'InvocationID')
+        m.sh('echo kept >%s/file; coterie sync; kill -9 %s' % (TREE, m.show('coterie', 'MainPID')))
+        wait(lambda: m.show('coterie', 'NRestarts') == '1', 30, 'systemd restarts the daemon')
+        m.wait_active('coterie')
+        assert (m.show('reader', 'InvocationID'), m.show('reader', 'SubState')) == (life, 'exited')
+        for stopped in ('coterie.service', TREE) * 3:
+            m.systemctl('stop', stopped)
+            # After a burst of changes, systemd reads the mount table only once a second.
+            wait(lambda: m.show('coterie', 'ActiveState') == m.show(TREE, 'ActiveState')
+                 == 'inactive', 30, 'both units stop')
+            m.sh('systemctl reset-failed; systemctl restart reader')
+            assert m.sh('cat %s/file' % TREE) == 'kept\n'
+
+
+def boots_without_the_tree(host):
+    host.systemctl('enable', 'ssh')
+    roots.run('ssh-keygen', '-A', '-f', host.root)
+    host.reader('needy', TREE, 'RequiresMountsFor=' + TREE)
+    host.write('var/lib/coterie/damaged.db', 'not a database\n' * 1000)
+    host.write('etc/fstab', 'tmpfs /srv/gone tmpfs nofail,size=wrong 0 0\n')
+    roots.run('mkfifo', host.root / 'etc/hangs')
+    host.write(UNITS + 'coterie.service.d/short.conf', '[Service]\nTimeoutStartSec=3\n')
+    for line in ('nonsense', 'db = /var/lib/coterie/damaged.db', 'db = /missing/tree.db',
+                 'db = /srv/gone/tree.db', 'log_file = /etc/hangs'):
+        host.write('etc/coterie/coterie.conf', STANDALONE + line + '\n')
+        with host.booted() as m:
+            assert m.show('coterie', 'ActiveState') != 'active', line
+            assert seen(m, 'needy') is None, line
+            assert 'publickey' in login_methods(m), line
+
+
+def boots_with_any_filesystem(host):
+    """A tmpfs with _netdev is a network filesystem to systemd."""
+    host.reader('plain', TREE)
+    host.reader('needy', TREE, 'RequiresMountsFor=' + TREE)
+    host.reader('remote', TREE, 'After=remote-fs.target')
+    host.delay('coterie', 0.3)
+    host.systemctl('add-wants', 'multi-user.target', 'remote-fs.target')
+    host.write('etc/coterie/pmxcfs.conf', '')
+    host.systemctl('enable', 'coterie-pmxcfs')  # its jobs are ordered, though it cannot run
+    for where, options, early in (('/var', 'defaults', True), ('/var', '_netdev', True),
+                                  ('/var/lib/coterie', 'defaults', True),
+                                  ('/var/lib/coterie', '_netdev', False)):
+        host.write('etc/fstab', 'tmpfs %s tmpfs %s 0 0\n' % (where, options))
+        # Like NetworkManager, an ordinary service, unless /var needs it.
+        host.service('net', 'ExecStart=/bin/sleep 0.2', 'Before=network-online.target\n'
+                     'DefaultDependencies=%s' % (where != '/var'))
+        with host.booted() as m:
+            found = [seen(m, name) for name in ['needy', 'remote'] + ['plain'] * early]
+            assert set(found) == {'fuse'}, (where, options, found)
+            assert m.sh('findmnt -n -o TARGET -T /var/lib/coterie/tree.db').strip() == where
+
+
+TESTS = (mount_units_wait_for_their_trees, dependents_outlive_a_crash, boots_without_the_tree,
+         boots_with_any_filesystem, services_find_the_tree)
+PROGRAMS = {services_find_the_tree: ('corosync', 'ssh', 'sshd', 'nginx', 'haproxy'),
+            boots_without_the_tree: ('ssh', 'sshd')}
+
+if __name__ == '__main__':
+    roots.exit_with(lambda: run_tests(TESTS, PROGRAMS))

@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+"""Runs every command of docs/SERVICE-CONFIG.md, with nginx and sshd under a real systemd.
+
+usage: guide.py BUILD      exit status 77: nothing to test with
+"""
+import re
+import sys
+
+sys.dont_write_bytecode = True
+import roots  # noqa: E402
+from boots import login_methods  # noqa: E402
+from hosts import CLUSTERED, SOURCE, TREE, run_tests, wait_writable  # noqa: E402
+from units import wait  # noqa: E402
+
+CERTIFICATE = ('cd /root; openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout key.pem '
+               '-out fullchain.pem')
+GET = r'printf "GET / HTTP/1.0\r\n\r\n" | openssl s_client -quiet -connect 127.0.0.1:443 || true'
+
+
+class Guide:
+    def __init__(self):
+        sections = (SOURCE / 'docs/SERVICE-CONFIG.md').read_text().split('\n## ')[1:]
+        self.left = {text.partition('\n')[0]: re.findall(r'```sh\n(.*?)```', text, re.S)
+                     for text in sections}
+
+    def follow(self, m, heading, blocks=None):
+        chosen = self.left[heading][:blocks]
+        del self.left[heading][:blocks]
+        assert chosen, heading
+        return m.sh('set -o pipefail; cd /root\n' + ''.join(chosen))
+
+
+def check_site(m):
+    wait(lambda: re.search(r'X-Node: one\s+hello', m.sh(GET)), 30, lambda: m.sh(GET))
+
+
+def move_in(m, guide):
+    wait_writable(m)
+    m.sh('ssh-keygen -A; systemctl enable --now ssh nginx; ' + CERTIFICATE)
+    for heading in ('Move /etc/nginx in', 'Files that differ by node', 'Certificates'):
+        guide.follow(m, heading)
+    check_site(m)
+    assert m.sh('stat -c %%a %s/tls/site.pem' % TREE) == '600\n'
+    said = guide.follow(m, 'Containers')
+    assert 'listen 443 ssl' in said and 'X-Node one' in said, said
+    guide.follow(m, 'Keep a way in')
+
+
+def lose_the_mount(m, guide):
+    m.sh('echo nonsense >>/etc/coterie/coterie.conf; kill -9 ' + m.show('coterie', 'MainPID'))
+    wait(lambda: 'not connected' in m.inside('ls', TREE, check=False).stderr, 60, 'a dead mount')
+    assert login_methods(m) == '(publickey).', login_methods(m)
+    check_site(m)
+    said = guide.follow(m, 'When the mount is dead', 1)
+    assert 'correct this first' in said, said
+    m.path('/etc/coterie/coterie.conf').write_text(CLUSTERED)
+    guide.follow(m, 'When the mount is dead')
+    check_site(m)
+
+
+def the_guide_works(host):
+    guide = Guide()
+    host.found_cluster()
+    with host.booted() as m:
+        move_in(m, guide)
+        lose_the_mount(m, guide)
+    host.set_quorum(False)
+    with host.booted() as m:
+        check_site(m)
+        guide.follow(m, 'Without a quorum')
+        check_site(m)
+        assert 'Read-only file system' in m.inside('touch', TREE + '/new', check=False).stderr
+    host.write('etc/coterie/coterie.conf', CLUSTERED + 'nonsense\n')
+    with host.booted() as m:
+        assert m.show('nginx', 'ExecMainStartTimestampMonotonic') == '0'
+        assert login_methods(m) == '(publickey).', login_methods(m)
+    assert not any(guide.left.values()), guide.left
+
+
+if __name__ == '__main__':
+    PROGRAMS = {the_guide_works: ('corosync', 'nginx', 'openssl', 'ssh', 'sshd')}
+    roots.exit_with(lambda: run_tests([the_guide_works], PROGRAMS))
