@@ -7,7 +7,7 @@ import sys
 
 sys.dont_write_bytecode = True
 import roots  # noqa: E402
-from hosts import STANDALONE, TREE, UNITS, run_tests, seen, wait_writable  # noqa: E402
+from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests, seen, wait_writable  # noqa: E402
 from units import wait  # noqa: E402
 
 BOOTS = 10
@@ -26,6 +26,8 @@ ln -s $PWD/haproxy /etc/haproxy
 ssh-keygen -A
 systemctl enable ssh nginx haproxy
 '''
+WRITER = ('ExecStop=/bin/sh -c "sleep 0.5; cat %s/sites/site >>/var/log/stops; '
+          'echo stop >>%s/stops"' % (TREE, TREE))
 GET = r'exec 3<>/dev/tcp/127.0.0.1/%d; printf "GET / HTTP/1.0\r\n\r\n" >&3; cat <&3'
 
 
@@ -48,8 +50,7 @@ def services_find_the_tree(host):
     """The services' units are Debian's. Every other boot, the daemon is late."""
     host.found_cluster()
     host.reader('reader', TREE)
-    host.service('writer', 'ExecStop=/bin/sh -c "sleep 0.5; cat %s/sites/site >>/var/log/stops; '
-                           'echo stop >>%s/stops"' % (TREE, TREE))
+    host.service('writer', WRITER)
     with host.booted() as m:
         wait_writable(m)
         m.sh(MOVE_IN)
@@ -78,7 +79,8 @@ def mount_units_wait_for_their_trees(host):
     host.write('etc/coterie/other.conf',
                'standalone = yes\ndb = /srv/disk/tree.db\nmountpoint = %s/\n' % other)
     host.write('etc/coterie/broken.conf', 'no such option\nmountpoint = /srv/broken\n')
-    host.write('etc/fstab', 'tmpfs /srv/disk tmpfs noauto 0 0\n%s /srv/bound none bind 0 0\n' % TREE)
+    host.write('etc/fstab', 'tmpfs /srv/disk tmpfs noauto 0 0\n'
+                            '%s /srv/bound none bind 0 0\n' % TREE)
     host.delay('coterie', 0.3)
     host.reader('plain', TREE)
     host.reader('bound', '/srv/bound')
@@ -147,9 +149,38 @@ def boots_with_any_filesystem(host):
             assert m.sh('findmnt -n -o TARGET -T /var/lib/coterie/tree.db').strip() == where
 
 
+def an_upgrade_needs_no_new_enable(host):
+    """The unit of 0.2.0 is enabled and running when the package's files and postinst arrive."""
+    released = roots.run('git', '-C', SOURCE, 'show', '2baf113:systemd/coterie.service').stdout
+    unit = 'lib/systemd/system/coterie.service'
+    generator = 'lib/systemd/system-generators/coterie-generator'
+    host.write('root/coterie.service', (host.root / unit).read_text())
+    host.write('root/postinst', (SOURCE / 'cmake/package/postinst').read_text())
+    host.write(unit, released)
+    (host.root / generator).rename(host.root / 'root/generator')
+    host.systemctl('reenable', 'coterie')
+    host.found_cluster()
+    host.reader('reader', TREE)
+    host.service('writer', WRITER)
+    host.delay('coterie', 0.5)
+    with host.booted() as m:
+        wait_writable(m)
+        assert seen(m, 'reader') != 'fuse', 'this test cannot tell the two units apart'
+        life = m.show('coterie', 'InvocationID')
+        m.sh('cp /root/coterie.service /%s; cp /root/generator /%s; '
+             'sh /root/postinst configure 0.2.0-1' % (unit, generator))
+        m.wait_active('coterie-shutdown')
+        assert m.show('coterie', 'InvocationID') == life
+    with host.booted() as m:
+        assert seen(m, 'reader') == 'fuse'
+        assert m.sh('cat %s/stops' % TREE) == 'stop\n'
+        wait_writable(m)
+
+
 TESTS = (mount_units_wait_for_their_trees, dependents_outlive_a_crash, boots_without_the_tree,
-         boots_with_any_filesystem, services_find_the_tree)
+         boots_with_any_filesystem, an_upgrade_needs_no_new_enable, services_find_the_tree)
 PROGRAMS = {services_find_the_tree: ('corosync', 'ssh', 'sshd', 'nginx', 'haproxy'),
+            an_upgrade_needs_no_new_enable: ('corosync', 'git'),
             boots_without_the_tree: ('ssh', 'sshd')}
 
 if __name__ == '__main__':
