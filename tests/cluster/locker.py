@@ -1,7 +1,7 @@
 """A process that locks: one command per line, one answer each: ok, the name of an errno, EINTR after SIGALRM, or what was found.
 
 open PATH | close | flock sh|ex|un [nb] | lock rd|wr|un START LENGTH [nb] | ofd rd|wr|un START LENGTH [nb] | get rd|wr START LENGTH |
-write TEXT | count N ADD (adds ADD to the number in the file, N times, each under the lock)"""
+write TEXT | sync | count N ADD (adds ADD to the number in the file, N times, each under the lock)"""
 import errno
 import fcntl
 import os
@@ -49,6 +49,8 @@ def do(fd, word, *args):
     elif word == 'get':
         kind, _, start, length, pid = struct.unpack('hhqqi4x', fcntl.fcntl(fd, fcntl.F_GETLK, pack(*args[:3])))
         return '%s %d %d %d' % (NAMES[kind], start, length, pid) if NAMES[kind] != 'un' else 'free'
+    elif word == 'sync':
+        os.fsync(fd)
     elif word == 'write':
         os.pwrite(fd, args[0].encode(), 0)
     elif word == 'count':

@@ -227,7 +227,8 @@ def cut_off_holder(c):
     """A holder on a node that is cut off loses its lock to the majority; back again, what it writes is refused until it has locked anew."""
     a, b, d = lockers(c, 'cut')
     eq(d.do('flock', 'ex'), 'ok')
-    eq(d.do('write', 'first'), 'ok')  # as long as the others: it may be gathered, and lost, or written
+    eq(d.do('write', 'first'), 'ok')
+    eq(d.do('sync'), 'ok')  # if the write were lost, this descriptor would fail for good
     a.ask('flock', 'ex')
     waits(a)
     c.script('partition', '3', '1,2')
