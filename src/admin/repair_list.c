@@ -26,16 +26,11 @@ void repair_list_add(struct repair_list *l, int64_t time, const struct repair_re
         l->total++;
 }
 
-void repair_list_read(const char *db, struct repair_list *ret) {
-        g_autofree char *path = g_strconcat(db, REPAIRS_SUFFIX, NULL);
-        cleanup_fd int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        cleanup_free char *text = NULL;
+void repair_list_parse(const char *text, struct repair_list *ret) {
         json_t *items = NULL;
         json_int_t version = 0, total = 0;
 
         memset(ret, 0, sizeof(*ret));
-        if (fd < 0 || io_read_fd(fd, FILE_MAX, &text, NULL) < 0)
-                return;
         json_auto_t *root = json_loads(text, 0, NULL);
         if (json_unpack(root, "{sIsIso}", "version", &version, "total", &total, "repairs",
                         &items) ||
@@ -51,6 +46,15 @@ void repair_list_read(const char *db, struct repair_list *ret) {
                     time >= 0 && lost >= 0)
                         append(ret, time, (uint64_t)lost, damage, strcmp(source, "peers") == 0);
         }
+}
+
+void repair_list_read(const char *db, struct repair_list *ret) {
+        g_autofree char *path = g_strconcat(db, REPAIRS_SUFFIX, NULL);
+        cleanup_fd int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        cleanup_free char *text = NULL;
+        bool is_read = fd >= 0 && io_read_fd(fd, FILE_MAX, &text, NULL) >= 0;
+
+        repair_list_parse(is_read ? text : "", ret);
 }
 
 json_t *repair_list_json(const struct repair_list *l) {

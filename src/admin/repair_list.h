@@ -20,6 +20,7 @@ struct repair_list {
         } items[REPAIRS_KEPT]; /* the newest, oldest first */
 };
 
+void repair_list_parse(const char *text, struct repair_list *ret);
 void repair_list_read(const char *db, struct repair_list *ret);
 errint_t repair_list_write(const char *db, const struct repair_list *l);
 void repair_list_add(struct repair_list *l, int64_t time, const struct repair_report *report);

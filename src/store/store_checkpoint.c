@@ -317,7 +317,9 @@ errint_t store_fresh_home(struct sqlite_store *s) {
         if (!s->home_doubtful)
                 return 0;
         struct home_meta meta;
+        store_watch_journal(s, false);
         errint_t r = home_reopen(s->home, &meta);
+        store_watch_journal(s, true);
         if (r < 0)
                 return r;
         /* Which of the two it is does not matter: the same changes come again, and salts are as they were or belong to a free half. */

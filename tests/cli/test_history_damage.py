@@ -141,6 +141,20 @@ def a_flipped_bit_in_a_row_costs_nothing(t):
 
 
 @test
+def a_damaged_small_content_spares_its_block(t):
+    s = Scene(t)
+    spoil(s.d.db, s.old['small1'][100:132], b'\xff' * 16)
+    s.check_fails('/app/small1"')
+    for _ in range(2):
+        s.d.start()
+        eq(s.damaged(), {'small1'})
+        eq([x['path'] for x in listing(history(s.d))['damaged']], ['/app/small1'])
+        s.d.stop()
+    s.d.start()
+    s.goes_on()
+
+
+@test
 def a_lost_block_spares_the_others(t):
     s = Scene(t, small=60)
     s.sql("UPDATE history_versions SET data = x'00' WHERE id = "

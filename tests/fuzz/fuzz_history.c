@@ -71,7 +71,7 @@ static void check_values(const uint8_t *data, size_t size) {
                 const struct history_item *last = &block.items[block.n - 1];
                 POST(last->record_at + last->record_len <= block.records.len);
                 POST(last->inlined_at + last->inlined_len <= block.contents.len);
-                history_block_encode(&block, size % 2, &out);
+                history_block_encode(&block, &out);
                 history_block_done(&block);
                 POST(history_block_decode(2, out.data, out.len, &block) == 0);
                 history_block_done(&block);

@@ -107,6 +107,10 @@ static errint_t load_clients(struct handover_rig *r) {
         lease_server_load(r->leases, &sections[SECTION_LEASES], &r->state.fds);
         r->keys = nodekeys_new(NULL, NULL);
         nodekeys_load(r->keys, &sections[SECTION_NODE_KEYS]);
+        struct scrubber *scrubber =
+                scrubber_new(&(struct scrubber_config){.db = "/dev/null", .read_only = true});
+        scrubber_load(scrubber, &sections[SECTION_SCRUB]);
+        scrubber_free(scrubber);
         r->herald = NEW(struct herald); /* without its thread */
         (void)pthread_mutex_init(&r->herald->lock, NULL);
         herald_queue_init(&r->herald->queue);

@@ -194,7 +194,6 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->batches = g_ptr_array_new_with_free_func(batch_free);
         h->captured = g_ptr_array_new();
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
-        h->block_checks = h->settings.feature_level > FEATURE_LEVEL_HISTORY;
         struct batch *first = batch_add(h, 0);
         errint_t r = load(h, state->pos, &meta);
         if (r < 0 && r != -ENOENT && r != -ESTALE && r != -EBADMSG) {

@@ -227,7 +227,6 @@ struct pruning *pruning_new(struct history *h) {
         struct pruning *p = NEW(struct pruning);
 
         p->home = p->rows.home = h->config.home;
-        p->rows.checks = h->block_checks;
         p->freed = g_array_set_size(h->freed, 0);
         h->abandons = false;
         return p;
@@ -274,7 +273,6 @@ static errint_t put(struct history *h) {
         errint_t found = begin(h, p), r = found == -ENOENT || found == -EBADMSG ? 0 : found;
 
         h->shedding = false;
-        p->rows.checks = settings->feature_level > FEATURE_LEVEL_HISTORY;
         const struct batch *valid = first < n ? h->captured->pdata[first] : NULL;
         if (r == 0 && (found < 0 || !valid || (valid->reset && valid->serial > p->meta.serial))) {
                 p->meta.span.end = valid ? valid->begin : last->end;
@@ -343,7 +341,6 @@ void history_committed(struct history *h, uint64_t tick) {
         if (h->shedding)
                 return;
         h->unowned = h->drops_all = false;
-        h->block_checks = h->captured_settings.feature_level > FEATURE_LEVEL_HISTORY;
         HOLD(&h->lock);
         g_ptr_array_remove_range(h->batches, 0, h->captured->len);
         g_ptr_array_set_size(h->captured, 0);

@@ -278,12 +278,12 @@ errint_t history_db_next_block(struct home *h, enum history_table table, uint64_
 }
 
 errint_t history_db_put_block(struct home *h, enum history_table table,
-                              const struct history_block *block, bool checks) {
+                              const struct history_block *block) {
         CLEANUP(enc_done) struct enc e;
         QUERY(q, h, table == HISTORY_PLACES ? PUT_PLACES : PUT_VERSIONS);
 
         enc_init(&e, HISTORY_VALUE_MAX);
-        history_block_encode(block, checks, &e);
+        history_block_encode(block, &e);
         bind_number(&q, history_block_key(block));
         bind_value(&q, &e);
         return run(&q);

@@ -44,7 +44,7 @@ enum history_table { HISTORY_VERSIONS, HISTORY_PLACES };
 errint_t history_db_next_block(struct home *h, enum history_table table, uint64_t id,
                                struct history_block *ret);
 errint_t history_db_put_block(struct home *h, enum history_table table,
-                              const struct history_block *block, bool checks);
+                              const struct history_block *block);
 errint_t history_db_delete_block(struct home *h, enum history_table table, uint64_t key);
 /* Appends all extents that the places name, as struct oplog_extent. */
 errint_t history_db_extents(struct home *h, GArray *extents);

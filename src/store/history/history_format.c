@@ -402,28 +402,44 @@ static uint32_t inlined_crc(const struct history_block *b, const struct history_
         return crc32c(0, b->contents.data + x->inlined_at, x->inlined_len);
 }
 
-void history_block_encode(const struct history_block *b, bool checks, struct enc *e) {
-        const uint32_t key_crc = id_crc(history_block_key(b));
+static uint32_t checks_crc(uint64_t key, const struct enc *records, const void *checks, size_t n) {
+        return crc32c(crc32c(id_crc(key), records->data, records->len), checks, n);
+}
+
+/* A single version has the block's own CRC. */
+static void append_checks(const struct history_block *b, struct enc *contents) {
+        const size_t checks_at = contents->len;
         uint16_t count = 0;
 
-        enc_u32(e, 0);
-        enc_compressed(e, &b->records);
-        const size_t records_end = e->len;
-        enc_compressed(e, &b->contents);
-        const size_t checks_at = e->len;
-        for (size_t i = 0; checks && b->n > 1 && i < b->n; i++)
+        for (size_t i = 0; b->n > 1 && i < b->n; i++)
                 if (b->items[i].inlined_len > 0) {
-                        enc_u32(e, inlined_crc(b, &b->items[i]));
+                        enc_u32(contents, inlined_crc(b, &b->items[i]));
                         count++;
                 }
-        if (count > 0) {
-                enc_u16(e, count);
-                enc_u8(e, CHECKS_VERSION);
+        if (count == 0)
+                return;
+        enc_u16(contents, count);
+        enc_u8(contents, CHECKS_VERSION);
+        if (contents->err == 0)
+                enc_u32(contents,
+                        checks_crc(history_block_key(b), &b->records, contents->data + checks_at,
+                                   contents->len - checks_at));
+}
+
+void history_block_encode(const struct history_block *b, struct enc *e) {
+        const struct history_item *last = &b->items[b->n - 1];
+        CLEANUP(enc_done) struct enc contents;
+
+        enc_init(&contents, HISTORY_VALUE_MAX);
+        contents.err = b->contents.err < 0 ? b->contents.err : b->records.err;
+        if (contents.err == 0 && last->inlined_at + last->inlined_len > 0) {
+                enc_raw(&contents, b->contents.data, last->inlined_at + last->inlined_len);
+                append_checks(b, &contents);
         }
-        if (count > 0 && e->err == 0)
-                enc_u32(e, crc32c(crc32c(key_crc, e->data + 4, records_end - 4),
-                                  e->data + checks_at, e->len - checks_at));
-        seal(e, key_crc);
+        enc_u32(e, 0);
+        enc_compressed(e, &b->records);
+        enc_compressed(e, &contents);
+        seal(e, id_crc(history_block_key(b)));
 }
 
 /* Lists the items of b->records, whose inline contents have at most so many bytes. */
@@ -445,33 +461,27 @@ static errint_t find_items(struct history_block *b, uint64_t key, size_t content
         return d.err < 0 || x.id != key ? -EBADMSG : 0;
 }
 
-/* The CRCs of the inline contents, at the end of a value whose records end at `records_end`. */
-static bool find_checks(uint64_t key, const uint8_t *p, size_t n, const uint8_t *records_end,
-                        struct dec *ret) {
-        const size_t left = (size_t)(p + n - records_end);
+/* The CRCs of the inline contents. They follow the contents, where version 0.2.0 ignores them. */
+static bool find_checks(uint64_t key, const struct history_block *b, struct dec *ret) {
         struct dec d;
 
-        if (left < CHECKS_TAIL)
+        if (b->contents.len < CHECKS_TAIL)
                 return false;
-        dec_init(&d, p + n - CHECKS_TAIL, CHECKS_TAIL);
+        const uint8_t *tail = b->contents.data + b->contents.len - CHECKS_TAIL;
+        dec_init(&d, tail, CHECKS_TAIL);
         const size_t len = 4 * (size_t)dec_u16(&d);
-        if (dec_u8(&d) != CHECKS_VERSION || len > left - CHECKS_TAIL)
+        if (dec_u8(&d) != CHECKS_VERSION || len > b->contents.len - CHECKS_TAIL)
                 return false;
-        dec_init(ret, p + n - CHECKS_TAIL - len, len);
-        return dec_u32(&d) == crc32c(crc32c(id_crc(key), p + 4, (size_t)(records_end - p) - 4),
-                                     ret->p, len + CHECKS_TAIL - 4);
+        dec_init(ret, tail - len, len);
+        return dec_u32(&d) == checks_crc(key, &b->records, tail - len, len + CHECKS_TAIL - 4);
 }
 
 errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret) {
         CLEANUP(history_block_done) struct history_block b = {0};
-        struct dec d = unseal(p, n, id_crc(key)), checks;
+        struct dec d = unseal(p, n, id_crc(key));
 
-        if (!dec_compressed(&d, &b.records))
-                return -EBADMSG;
-        const uint8_t *records_end = d.p;
-        if (!dec_compressed(&d, &b.contents) || find_items(&b, key, b.contents.len) < 0)
-                return -EBADMSG;
-        if (dec_left(&d) > 0 && (!find_checks(key, p, n, records_end, &checks) || checks.p != d.p))
+        if (!dec_compressed(&d, &b.records) || !dec_compressed(&d, &b.contents) ||
+            dec_finish(&d) < 0 || find_items(&b, key, b.contents.len) < 0)
                 return -EBADMSG;
         *ret = b;
         memset(&b, 0, sizeof(b)); /* moved */
@@ -484,17 +494,11 @@ errint_t history_block_salvage(uint64_t key, const void *p, size_t n, struct his
 
         dec_init(&d, p, n);
         (void)dec_u32(&d); /* known to be wrong */
-        if (!dec_compressed(&d, &b.records) || !find_checks(key, p, n, d.p, &checks) ||
-            find_items(&b, key, HISTORY_VALUE_MAX) < 0)
+        if (!dec_compressed(&d, &b.records))
                 return -EBADMSG;
         (void)dec_compressed(&d, &b.contents); /* the checks tell what is left */
-        const size_t len = b.items[b.n - 1].inlined_at + b.items[b.n - 1].inlined_len;
-        const size_t missing = len - MIN_OF(len, b.contents.len);
-        uint8_t *padding = missing > 0 ? enc_space(&b.contents, missing) : NULL;
-        if (padding)
-                memset(padding, 0, missing);
-        if (b.contents.err < 0)
-                return b.contents.err;
+        if (!find_checks(key, &b, &checks) || find_items(&b, key, b.contents.len) < 0)
+                return -EBADMSG;
         for (struct history_item *x = b.items; x < b.items + b.n; x++)
                 x->damaged = x->inlined_len > 0 && dec_u32(&checks) != inlined_crc(&b, x);
         *ret = b;

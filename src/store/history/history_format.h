@@ -83,11 +83,9 @@ static inline uint64_t history_block_key(const struct history_block *b) {
 }
 void history_block_add(struct history_block *b, uint64_t id, const void *record, size_t record_len,
                        const void *inlined, size_t inlined_len);
-/* It is not empty. `checks` adds a CRC for the records and one for each inline content, which
- * programs know from the feature level after FEATURE_LEVEL_HISTORY on. */
-void history_block_encode(const struct history_block *b, bool checks, struct enc *e);
+void history_block_encode(const struct history_block *b, struct enc *e); /* it is not empty */
 errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret);
-/* Of a block with a wrong CRC. -EBADMSG: it has no checks, or its records are damaged. */
+/* Of a block with a wrong CRC. -EBADMSG: it has no checks, or they or its records are damaged. */
 errint_t history_block_salvage(uint64_t key, const void *p, size_t n, struct history_block *ret);
 /* history_record_decode for an item. The results point into the block. */
 errint_t history_item_decode(const struct history_block *b, const struct history_item *x,

@@ -85,7 +85,6 @@ struct history {
         bool unowned;          /* the tables' extents are not marked as used */
         bool drops_all;        /* see history_drop_all */
         bool shedding;         /* the transaction is that of history_shed or history_rewrite */
-        bool block_checks;     /* the database's feature level allows them */
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */
         _Atomic uint64_t stored;

@@ -115,7 +115,7 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct 
 /* Empties the block. */
 static errint_t write_block(struct history_rows *r, enum history_table table,
                             struct history_block *block) {
-        errint_t error = block->n > 0 ? history_db_put_block(r->home, table, block, r->checks) : 0;
+        errint_t error = block->n > 0 ? history_db_put_block(r->home, table, block) : 0;
 
         history_block_done(block);
         return error;

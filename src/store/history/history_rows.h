@@ -18,7 +18,6 @@ void history_row_done(struct history_row *row);
  * but the first two fields. */
 struct history_rows {
         struct home *home;
-        bool checks; /* for history_block_encode */
         struct history_pending_table {
                 struct history_block read, added;
                 GArray *deleted; /* ids */

@@ -85,6 +85,16 @@ void file_watch_reset(struct file_watch *w) {
         (void)file_watch_take_closed(w); /* of the files before */
 }
 
+void file_watch_journal(struct file_watch *w, bool on) {
+        struct identity found = {0};
+        uint64_t size = 0;
+
+        if (on)
+                (void)identify(w->paths[WATCH_JOURNAL], &found, &size); /* else it does not exist */
+        HOLD(&w->lock);
+        w->files[WATCH_JOURNAL] = found;
+}
+
 const char *file_watch_path(const struct file_watch *w, enum watched_file file) {
         return w->paths[file];
 }

@@ -15,6 +15,8 @@ struct file_watch *file_watch_new(const char *database_path);
 void file_watch_free(struct file_watch *w);
 /* The files that are at the names now are the store's. */
 void file_watch_reset(struct file_watch *w);
+/* Stops or resumes watching the journal, with the file that has its name now. */
+void file_watch_journal(struct file_watch *w, bool on);
 
 const char *file_watch_path(const struct file_watch *w, enum watched_file file);
 /* -ESTALE: another file has the name. Other errors are those of statx(2). A file that did not

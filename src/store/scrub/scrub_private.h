@@ -23,5 +23,8 @@ void store_set_damaged(struct sqlite_store *s, const char *format, ...)
 errint_t store_check_files(struct sqlite_store *s);
 /* The store has closed a file itself, which is no reason to verify it. */
 void store_ignore_close(struct sqlite_store *s);
+/* Turn it off while SQLite reconnects: after a rollback it removes the journal, and makes another.
+ */
+void store_watch_journal(struct sqlite_store *s, bool on);
 /* Has the ballast made again if it was removed or truncated. */
 void store_check_ballast(struct sqlite_store *s);

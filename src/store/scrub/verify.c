@@ -78,6 +78,11 @@ static bool check_names(struct sqlite_store *s) {
         return shorter;
 }
 
+void store_watch_journal(struct sqlite_store *s, bool on) {
+        if (s->scrub && s->scrub->watch)
+                file_watch_journal(s->scrub->watch, on);
+}
+
 errint_t store_check_files(struct sqlite_store *s) {
         struct scrub_findings findings;
 
