@@ -328,9 +328,8 @@ static void run_trace(struct ctl_call *c) {
 }
 
 static void run_stop(struct ctl_call *c) {
-        const struct command_targets *t = targets_of(c); /* the call is gone after the reply */
-        ctl_call_reply(c, CTL_OK, "stopping", NULL, 0);
-        t->stop(t->stop_ctx);
+        const struct command_targets *t = targets_of(c); /* the call is gone once it is taken */
+        t->stop(t->stop_ctx, ctl_call_take(c));
 }
 
 static void run_restart(struct ctl_call *c) {

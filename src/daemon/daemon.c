@@ -419,8 +419,29 @@ static void daemon_admit_group(void *ctx) {
                 rundir_admit(d->rundir, (uint32_t)group->number);
 }
 
-static void stop_asked(void *ctx) {
-        daemon_request_stop(ctx, 0);
+static void stop_asked(void *ctx, int client) {
+        struct daemon *d = ctx;
+
+        daemon_restart_reply(fcntl(client, F_DUPFD_CLOEXEC, 0), CTL_OK, "stopping");
+        (void)pthread_mutex_lock(&d->lock);
+        fdlist_add(&d->stop_clients, client);
+        (void)pthread_mutex_unlock(&d->lock);
+        daemon_request_stop(d, 0);
+}
+
+/* The end of the connection tells `coterie stop` that the daemon has stopped. A failure is a second reply before it. */
+static void release_stop_clients(struct daemon *d, errint_t error) {
+        char message[256];
+
+        (void)snprintf(message, sizeof(message),
+                       "the daemon has stopped, but its database could not be closed properly: %s; read its log, and run coterie check",
+                       strerror(-error));
+        for (size_t i = 0; i < d->stop_clients.n; i++)
+                if (error < 0)
+                        daemon_restart_reply(d->stop_clients.fds[i], CTL_FAILED, message);
+                else
+                        (void)close(d->stop_clients.fds[i]);
+        fdlist_done(&d->stop_clients);
 }
 
 static void make_admin(struct daemon *d) {
@@ -670,6 +691,8 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         if (d->engine_started) {
                 stop_requests(d);
                 error = engine_stop(d->engine);
+                if (error == 0 && (!d->loaded.read_only || engine_store(d->engine) != d->store)) /* its files were verified */
+                        set_aside_reset_attempts(d->options->db.text);
                 if (error == -EROFS && d->loaded.read_only) /* mounted for rescue: nothing is written */
                         error = 0;
                 if (error < 0)
@@ -705,6 +728,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         shared_state_free(d->state);
         guardian_stop(d->guardian);
         rundir_close(d->rundir);
-        ctl_server_free(d->ctl); /* last: `coterie stop` waits for it */
+        ctl_server_free(d->ctl);
+        release_stop_clients(d, error); /* last: `coterie stop` waits for it */
         return error;
 }

@@ -68,8 +68,9 @@ struct daemon {
 
         pthread_mutex_t lock;
         pthread_cond_t changed;
-        bool primary; /* protected by lock */
-        char *reason; /* protected by lock: why the node is not primary */
+        struct fdlist stop_clients; /* protected by lock: they wait for the end */
+        bool primary;               /* protected by lock */
+        char *reason;               /* protected by lock: why the node is not primary */
 };
 
 /* After a failed start, call daemon_stop to remove what the start created. */

@@ -211,6 +211,13 @@ int set_aside_finish(const char *db) {
         return r < 0 ? r : 1;
 }
 
+void set_aside_reset_attempts(const char *db) {
+        cleanup_fd int top = open_top(db, false);
+
+        if (top >= 0)
+                (void)unlinkat(top, ATTEMPTS, 0); /* else they go on counting */
+}
+
 void set_aside_forget(const char *db) {
         cleanup_fd int top = open_top(db, false);
 

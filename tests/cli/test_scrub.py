@@ -247,6 +247,20 @@ def a_failed_repair_refuses_writes_until_a_scrub_succeeds(t):
 
 
 @test
+def a_stop_that_cannot_repair_says_so(t):
+    image = t.image(size=16 << 20)
+    s = Scene(t, db=image.directory + '/tree.db')
+    s.put('large', 2 << 20)
+    subprocess.run(['dd', 'if=/dev/zero', 'of=%s/filler' % image.directory, 'bs=64K'],
+                   capture_output=True)
+    FLIPS['an extent'](s)
+    s.d.expect_alive = False
+    done = s.d.coterie('stop', check=False)
+    eq((done.returncode, done.stdout, 'could not be closed properly' in done.stderr),
+       (1, '', True), done)
+
+
+@test
 def fsync_fails_if_the_repair_does(t):
     s = Scene(t)
     d = s.d

@@ -71,7 +71,7 @@ def one_round(c, node, rng, expected):
     write_some(c, rng, expected, [node])
     for name, data in expected.items():
         eq((c.mnt(node) / name).read_bytes() == data, True, name)
-    healed = attempts(c, node) != before
+    healed = attempts(c, node) not in (0, before)  # a sound stop removes the file
     if healed:
         wait_reported(c, node)
     return healed

@@ -270,8 +270,12 @@ def a_dying_disk_is_not_tried_in_a_loop(c):
     start_ok(c, 2, '--heal=no')
     eq((status(c, 2)['store']['damaged'], status(c, 2)['store']['healing']), (True, False))
     stop(c, 2)
+    eq(file_of(c, 2, '-aside/attempts').stat().st_size, 5)
     start_ok(c, 2, '--heal-pause=2s')
     assert_healed(c, 2)
+    stop(c, 2)
+    eq(file_of(c, 2, '-aside/attempts').exists(), False, 'attempts after a sound stop')
+    start_ok(c, 2)
 
 
 def a_full_disk_heals_when_there_is_room(c):

@@ -35,7 +35,6 @@ static int cli_restart(struct cli *cli) {
 static int cli_stop(struct cli *cli) {
         cleanup_fd int fd = -1;
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        char byte;
 
         progress_step(cli, "waiting for the daemon to exit", 0, PROGRESS_SHARE);
         errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
@@ -46,11 +45,13 @@ static int cli_stop(struct cli *cli) {
         if (r.status != CTL_OK)
                 return cli_fail(cli, (int)r.status, "%s", r.message);
         for (uint64_t waited_ms = 0; waited_ms < STOP_MAX_MS; waited_ms += cli->timeout_ms) {
-                ssize_t got = read(fd, &byte, 1);
-                if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
-                        progress_end();
-                        return cli_done(cli, "stopped the daemon");
-                }
+                ctl_result_done(&r);
+                error = ctl_next(fd, &r); /* a second reply tells of a failure */
+                if (error == -ETIMEDOUT || error == -EINTR)
+                        continue;
+                progress_end();
+                return error == 0 ? cli_fail(cli, (int)r.status, "%s", r.message)
+                                  : cli_done(cli, "stopped the daemon");
         }
         return cli_fail(cli, CTL_FAILED,
                         "the daemon is still stopping; its log shows what it is waiting for");

@@ -31,7 +31,8 @@ struct command_targets {
         struct lease_server *leases;
         struct images *images;
         struct scrubber *scrubber;
-        void (*stop)(void *ctx); /* requests a shutdown; must not block */
+        void (*stop)(void *ctx, int client); /* requests a shutdown; must not block. Takes the
+                                                connection, as restart does */
         /* Requests a restart; must not block. Takes the client's connection, and answers there. */
         void (*restart)(void *ctx, int client, uint64_t timeout_ms);
         void *stop_ctx; /* for both */

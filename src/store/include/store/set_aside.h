@@ -23,6 +23,7 @@ struct set_aside_attempts {
         uint64_t age_s; /* of the last one; 0 if the clock is behind it */
 };
 struct set_aside_attempts set_aside_attempts(const char *db);
+void set_aside_reset_attempts(const char *db); /* the disk has kept what it was given */
 
 /* How many more bytes the filesystem needs for a second database; 0 if it fits or is unknown. */
 uint64_t set_aside_missing_space(const char *db, uint64_t log_size);
