@@ -637,6 +637,7 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
         if (error < 0 || (error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d->options, f)) < 0 ||
             (error = open_ctl(d, true, -1, f)) < 0)
                 return error;
+        service_allow_loading(d->options->db.text);
         mountpoint_warn_hidden(d->options->mountpoint);
         if ((error = daemon_open_store(d, f)) < 0 || (error = found_cluster(d, f)) < 0)
                 return error;

@@ -2,15 +2,21 @@
 #include "service.h"
 
 #include "daemon/daemon.h"
+#include "store/files.h"
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #define NETWORK_NAME "network"
 #define BARRIER_US   UINT64_C(2000000)
+
+#define SLOW_DISK_BYTES_PER_S (2 * MIB)
+#define LOADING_MAX_S         90u /* systemd's default time-out */
 
 void service_notify(const char *fmt, ...) {
         char text[1024];
@@ -21,6 +27,21 @@ void service_notify(const char *fmt, ...) {
         va_end(ap);
         if (n >= 0)
                 (void)sd_notify(0, text); /* a manager that does not listen is no reason to fail */
+}
+
+void service_allow_loading(const char *db) {
+        char path[OPTION_TEXT_MAX + 16];
+        uint64_t bytes = 0;
+        struct stat st;
+
+        for (size_t i = 0; i < STORE_FILES; i++) {
+                (void)snprintf(path, sizeof(path), "%s%s", db, store_files[i].suffix);
+                if (stat(path, &st) == 0)
+                        bytes += (uint64_t)st.st_size;
+        }
+        uint64_t seconds = MIN(bytes / SLOW_DISK_BYTES_PER_S, LOADING_MAX_S);
+        if (seconds > 0)
+                service_notify("EXTEND_TIMEOUT_USEC=%llu", seconds * 1000000ull);
 }
 
 void service_pass_main(pid_t pid) {

@@ -8,6 +8,8 @@
 #include <sys/types.h>
 
 void service_notify(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* Extends the start's time-out by the size of the database, which is about to be loaded. */
+void service_allow_loading(const char *db);
 /* In the main process: makes another one the main process, and waits until the manager knows. */
 void service_pass_main(pid_t pid);
 /* In a process that was made the main one: the watchdog is now its to feed. */

@@ -117,7 +117,6 @@ def boots_without_the_tree(host):
     host.write('var/lib/coterie/damaged.db', 'not a database\n' * 1000)
     host.write('etc/fstab', 'tmpfs /srv/gone tmpfs nofail,size=wrong 0 0\n')
     roots.run('mkfifo', host.root / 'etc/hangs')
-    host.write(UNITS + 'coterie.service.d/short.conf', '[Service]\nTimeoutStartSec=3\n')
     for line in ('nonsense', 'db = /var/lib/coterie/damaged.db', 'db = /missing/tree.db',
                  'db = /srv/gone/tree.db', 'log_file = /etc/hangs'):
         host.write('etc/coterie/coterie.conf', STANDALONE + line + '\n')
@@ -125,6 +124,21 @@ def boots_without_the_tree(host):
             assert m.show('coterie', 'ActiveState') != 'active', line
             assert seen(m, 'needy') is None, line
             assert 'publickey' in login_methods(m), line
+
+
+def a_large_database_gets_more_time(host):
+    """strace makes the first read of the database take longer than the unit allows."""
+    host.reader('reader', TREE)
+    with host.booted() as m:
+        m.sh('coterie stop; rm /var/lib/coterie/*; echo log_size = 64M >>/etc/coterie/coterie.conf;'
+             'systemctl restart coterie')
+    host.write(UNITS + 'coterie.service.d/slow.conf',
+               '[Service]\nTimeoutStartSec=3\nExecStart=\nExecStart=+/usr/bin/strace -D '
+               '-P /var/lib/coterie/tree.db -e inject=pread64:delay_enter=4s:when=1 -e pread64 '
+               'coteried --foreground --config /etc/coterie/coterie.conf\n')
+    with host.booted() as m:
+        assert 'DELAYED' in m.sh('journalctl -b')
+        assert (seen(m, 'reader'), m.show('coterie', 'NRestarts')) == ('fuse', '0')
 
 
 def boots_with_any_filesystem(host):
@@ -178,9 +192,11 @@ def an_upgrade_needs_no_new_enable(host):
 
 
 TESTS = (mount_units_wait_for_their_trees, dependents_outlive_a_crash, boots_without_the_tree,
-         boots_with_any_filesystem, an_upgrade_needs_no_new_enable, services_find_the_tree)
+         a_large_database_gets_more_time, boots_with_any_filesystem,
+         an_upgrade_needs_no_new_enable, services_find_the_tree)
 PROGRAMS = {services_find_the_tree: ('corosync', 'ssh', 'sshd', 'nginx', 'haproxy'),
             an_upgrade_needs_no_new_enable: ('corosync', 'git'),
+            a_large_database_gets_more_time: ('strace',),
             boots_without_the_tree: ('ssh', 'sshd')}
 
 if __name__ == '__main__':

@@ -379,7 +379,7 @@ def stop_leaves_nothing(m):
     assert result == 'success', result
     assert m.inside('mountpoint', '-q', CLUSTER, check=False).returncode != 0, 'still mounted'
     wait(lambda: not m.path('/sys/fs/cgroup/system.slice/coterie.service').exists(), 10, 'no process is left in its cgroup')
-    left = list(m.path('/run/coterie').glob('*'))  # the manager removes the directory itself when it comes to it
+    left = [p for p in m.path('/run/coterie').glob('*') if p.name != 'watermark']  # that is for the next start
     assert not left, left
     assert m.inside('coterie', 'check', '/var/lib/coterie/tree.db').returncode == 0
     m.systemctl('start', 'coterie')
