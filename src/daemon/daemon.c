@@ -566,12 +566,14 @@ static errint_t check_mountpoint(const struct options *o, struct fault *f) {
  * for this very daemon; the connection ends with the last thread only. So it is cut here. */
 static errint_t open_rundir(struct daemon *d, struct fault *f) {
         const char *path = d->options->run_dir.text;
+        cleanup_free char *control = xmalloc(strlen(path) + sizeof("/" CTL_SOCKET));
         errint_t error = rundir_open(path, &d->rundir, f);
 
+        (void)sprintf(control, "%s/" CTL_SOCKET, path);
         for (unsigned tries = 0; error == -EBUSY && tries < DYING_TRIES; tries++) {
                 if (rundir_holder_is_dying(path))
                         fuse_mount_cut(d->options->mountpoint);
-                else if (!rundir_holder_is_gone(path))
+                else if (!rundir_holder_is_gone(path) && access(control, F_OK) == 0) /* without one it is stopping, or starting */
                         break;
                 (void)usleep(DYING_WAIT_US);
                 error = rundir_open(path, &d->rundir, f);
