@@ -25,6 +25,20 @@ static void reply_text(struct ctl_call *c, char *body) {
         free(body);
 }
 
+/* For commands that would present the lack of a tree as an empty one. */
+static bool needs_tree(struct ctl_call *c) {
+        const struct cluster *cluster = targets_of(c)->cluster;
+        struct engine_status s;
+        char reason[512];
+
+        if (engine_has_tree(cluster->engine))
+                return true;
+        engine_status(cluster->engine, &s);
+        cluster_reason(cluster, &s, reason, sizeof(reason));
+        ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, ENGINE_NO_TREE " (%s); use another node, or try again later", reason);
+        return false;
+}
+
 static void run_status(struct ctl_call *c) {
         reply_text(c, report_status(targets_of(c)->report));
 }
@@ -35,7 +49,8 @@ static void run_locks(struct ctl_call *c) {
 }
 
 static void run_usage(struct ctl_call *c) {
-        reply_text(c, report_usage(targets_of(c)->state));
+        if (needs_tree(c))
+                reply_text(c, report_usage(targets_of(c)->state));
 }
 
 static void run_metrics(struct ctl_call *c) {
@@ -370,15 +385,18 @@ static void run_cluster(struct ctl_call *c) {
 }
 
 static void run_rule(struct ctl_call *c) {
-        rules_command(targets_of(c), c);
+        if (needs_tree(c))
+                rules_command(targets_of(c), c);
 }
 
 static void run_history(struct ctl_call *c) {
-        history_command(targets_of(c)->history, c);
+        if (needs_tree(c))
+                history_command(targets_of(c)->history, c);
 }
 
 static void run_txn(struct ctl_call *c) {
-        txn_command(targets_of(c)->cluster, targets_of(c)->fs, c);
+        if (needs_tree(c))
+                txn_command(targets_of(c)->cluster, targets_of(c)->fs, c);
 }
 
 static void run_scrub(struct ctl_call *c) {
@@ -386,7 +404,10 @@ static void run_scrub(struct ctl_call *c) {
 }
 
 static void run_image(struct ctl_call *c) {
-        images_command(targets_of(c)->images, c);
+        bool begins = strcmp(ctl_call_word(c, 0), "begin") == 0 || strcmp(ctl_call_word(c, 0), "salvage") == 0;
+
+        if (!begins || needs_tree(c))
+                images_command(targets_of(c)->images, c);
 }
 
 /* What members of the control group may ask (the last column) tells no more than the virtual files that all users read, but for settings.

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "base/utc.h"
 #include "core/nodestatus.h"
+#include "own_name.h"
 #include <glib.h>
 #include <jansson.h>
 #include <pthread.h>
@@ -17,6 +18,10 @@ struct nodekeys {
         struct net *net;
         pthread_mutex_t lock; /* before the engine's */
         struct enc own;       /* protected by lock */
+        const char *db;       /* NULL: nothing is remembered */
+        struct fs_member recalled;     /* this node until corosync answers; node 0: unknown */
+        struct fs_member shown, saved; /* the main thread's */
+        bool save_failed;
 };
 
 struct nodekeys *nodekeys_new(struct engine *engine, struct net *net) {
@@ -71,7 +76,7 @@ char *nodekeys_value(struct nodekeys *k, uint32_t node, const char *key) {
 }
 
 errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e) {
-        if (node != k->net->ops->node_id(k->net))
+        if (node != (nodekeys_self(k) ?: k->recalled.node))
                 return engine_node_status(k->engine, node, e);
         (void)pthread_mutex_lock(&k->lock);
         enc_raw(e, k->own.data, k->own.len);
@@ -96,16 +101,11 @@ void nodekeys_load(struct nodekeys *k, struct dec *d) {
                 enc_raw(&k->own, set, len); /* published with the next nodekeys_set */
 }
 
-/* A name that can stand in a path, else the number. */
 static void member_name(struct nodekeys *k, struct fs_member *m) {
-        char name[256];
+        char name[256] = "";
 
-        if (k->net->ops->node_name(k->net, m->node, name, sizeof(name)) < 0 || strlen(name) >= sizeof(m->name) ||
-            !op_name_valid(name, strlen(name)) || !text_is_printable(name, strlen(name)) || strcmp(name, "-") == 0 ||
-            strcmp(name, "self") == 0)
-                (void)snprintf(m->name, sizeof(m->name), "%u", m->node);
-        else
-                memcpy(m->name, name, strlen(name) + 1);
+        (void)k->net->ops->node_name(k->net, m->node, name, sizeof(name)); /* unknown: the number */
+        member_set_name(m, name);
 }
 
 /* Two nodes with one name go by their numbers. */
@@ -127,8 +127,10 @@ size_t nodekeys_members(struct nodekeys *k, struct fs_member list[FS_MEMBERS_MAX
         uint32_t self = k->net->ops->node_id(k->net);
         size_t n = 0;
 
-        if (self == 0)
-                return 0;
+        if (self == 0) {
+                list[0] = k->recalled;
+                return k->recalled.node != 0;
+        }
         engine_status(k->engine, &s);
         list[n++] = (struct fs_member){.node = self, .self = true};
         for (size_t i = 0; i < s.repl.n_members && n < FS_MEMBERS_MAX; i++)
@@ -138,6 +140,30 @@ size_t nodekeys_members(struct nodekeys *k, struct fs_member list[FS_MEMBERS_MAX
                 member_name(k, &list[i]);
         tell_apart(list, n);
         return n;
+}
+
+void nodekeys_recall(struct nodekeys *k, const char *db, const char *corosync_conf) {
+        k->db = db;
+        k->saved = own_name_load(db);
+        k->shown = k->recalled = own_name_predict(corosync_conf, k->saved);
+}
+
+bool nodekeys_follow_name(struct nodekeys *k) {
+        struct fs_member list[FS_MEMBERS_MAX];
+
+        if (!k->db || nodekeys_self(k) == 0 || nodekeys_members(k, list) == 0)
+                return false;
+        bool renamed = strcmp(list[0].name, k->shown.name) != 0;
+        k->shown = list[0];
+        if (list[0].node == k->saved.node && strcmp(list[0].name, k->saved.name) == 0)
+                return renamed;
+        errint_t error = own_name_save(k->db, &list[0]);
+        if (error == 0)
+                k->saved = list[0];
+        else if (!k->save_failed)
+                log_warning("cannot record this node's name beside the database: %s", strerror(-error));
+        k->save_failed = error < 0;
+        return renamed;
 }
 
 /* --- the command */

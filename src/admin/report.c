@@ -249,6 +249,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "primary", json_boolean(s.repl.primary));
         set(root, "writable", json_boolean(report_writable(src)));
         set(root, "stalled", json_boolean(s.repl.stalled));
+        set(root, "has_tree", json_boolean(engine_has_tree(src->cluster->engine)));
         cluster_reason(src->cluster, &s, reason, sizeof(reason));
         set(root, "reason", report_text(reason[0] ? reason : restriction(src)));
         add_cluster(src, &s.repl, root);

@@ -42,7 +42,7 @@ static const struct conf_node *node_named(const struct conf *c, const char *want
         return NULL;
 }
 
-static const struct conf_node *node_of_host(const struct conf *c, const char *host) {
+const struct conf_node *rollout_node_of_host(const struct conf *c, const char *host) {
         g_autofree char *stem = g_strdup(host);
 
         for (;;) {
@@ -61,7 +61,7 @@ char *rollout_mix_up(const struct conf *c, const char *host, uint32_t node) {
                 (void)uname(&own); /* cannot fail */
                 host = own.nodename;
         }
-        const struct conf_node *found = node_of_host(c, host);
+        const struct conf_node *found = rollout_node_of_host(c, host);
         if (!found || found->id == node)
                 return NULL;
         g_autofree char *shown = g_strescape(host, NULL);

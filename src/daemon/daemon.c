@@ -246,9 +246,13 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
         daemon_set_hooks(d);
 }
 
+static void wake_main_loop(void *ctx) {
+        waker_wake(((struct daemon *)ctx)->wake);
+}
+
 static struct net *cluster_net_new(struct daemon *d) {
         struct net_handler handler = engine_net_handler(d->engine);
-        struct net_corosync_config config = {.group = d->options->group.text};
+        struct net_corosync_config config = {.group = d->options->group.text, .nodes_changed = wake_main_loop, .ctx = d};
 
         if (d->options->standalone.number)
                 return net_loop_new((uint32_t)d->options->node.number, &handler);
@@ -256,14 +260,6 @@ static struct net *cluster_net_new(struct daemon *d) {
         d->intake = intake_new(&handler);
         handler = intake_handler(d->intake);
         return net_corosync_new(&config, &handler);
-}
-
-static bool is_unreadable(struct daemon *d) {
-        struct tree_usage usage;
-
-        tree_usage(shared_state_read(d->state)->tree, &usage);
-        shared_state_done_read(d->state);
-        return d->loaded.read_only && !d->options->standalone.number && usage.inodes <= 1;
 }
 
 static void make_fs(struct daemon *d) {
@@ -276,7 +272,6 @@ static void make_fs(struct daemon *d) {
                                    .clustered = !d->options->standalone.number,
                                    .damaged = d->loaded.damaged,
                                    .n_damaged = d->loaded.n_damaged,
-                                   .unreadable = is_unreadable(d),
                                    .feed = d->feed,
                                    .root_files = extension_files(&d->extension)};
 
@@ -466,6 +461,8 @@ static void make_admin(struct daemon *d) {
                                            .heals = heals(d)};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
 
+        if (!d->options->standalone.number)
+                nodekeys_recall(nodekeys, d->options->db.text, d->options->corosync_conf.text);
         d->admin = (struct command_targets){.cluster = &d->cluster,
                                             .state = d->state,
                                             .fs = d->fs,

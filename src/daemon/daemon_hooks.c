@@ -7,6 +7,7 @@
 #include "admin/process.h"
 #include "base/waker.h"
 #include "fuse/replay.h"
+#include "inotify/missed.h"
 #include "service.h"
 #include "store/history.h"
 #include <string.h>
@@ -60,6 +61,8 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         extension_replaced(&d->extension);
         feed_replaced(d->feed, engine_position(d->engine));
         herald_lost(atomic_load(&d->herald));
+        if (atomic_load(&d->herald))
+                d->missed = missed_find(atomic_load(&d->edge), old->tree, engine_state(d->engine), lost_ino);
 }
 /* Whether the kernel has, and keeps, all effects of a change without being told. */
 static bool kernel_has(struct daemon *d, const struct change_set *changes, bool local) {
@@ -72,7 +75,7 @@ static void hook_changed(void *ctx, const struct change_set *changes, uint64_t s
         if (changes->n_locks > 0)
                 lease_server_moved(d->admin.leases);
         if (!kernel_has(d, changes, local))
-                herald_changed(atomic_load(&d->herald), changes, seq);
+                herald_changed(atomic_load(&d->herald), changes, seq, engine_primary_epoch(d->engine) == 0);
 }
 static void invalidated(void *ctx, uint64_t seq) {
         struct daemon *d = ctx;
@@ -93,12 +96,16 @@ static void all_invalidated(void *ctx, uint64_t seq) {
         engine_all_invalidated(ctx);
 }
 static void hook_invalidate_all(void *ctx, void *done_ctx) {
-        struct fuse_edge *edge = atomic_load(&((struct daemon *)ctx)->edge);
+        struct daemon *d = ctx;
+        struct fuse_edge *edge = atomic_load(&d->edge);
+        CLEANUP(missed_freep) struct missed *missed = steal_pointer(&d->missed);
 
+        missed_begin(missed, atomic_load(&d->herald));
         if (edge)
                 fuse_edge_invalidate_all(edge, all_invalidated, done_ctx);
         else
                 engine_all_invalidated(done_ctx);
+        missed_end(missed, atomic_load(&d->herald));
 }
 static void hook_tick(void *ctx, uint64_t now_ms) {
         fs_tick(((struct daemon *)ctx)->fs, now_ms);
@@ -217,6 +224,10 @@ static errint_t backend_writable_mount(void *ctx) {
         return d->options->read_only.number ? -EROFS : extension_writable(&d->extension, engine_writable(ctx));
 }
 
+static bool backend_has_tree(void *ctx) {
+        return engine_has_tree(ctx);
+}
+
 struct fs_backend daemon_backend(struct daemon *d) {
         struct fs_backend b = engine_backend(d->engine);
 
@@ -233,5 +244,6 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.node_get = backend_node_get;
         b.node_set = backend_node_set;
         b.writable = backend_writable_mount;
+        b.has_tree = backend_has_tree;
         return b;
 }

@@ -52,6 +52,8 @@ static void run(struct daemon *d, int signals) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
                         due_ms = sooner(due_ms, daemon_heal(d));
                         pong_answer(d->admin.nodekeys);
+                        if (nodekeys_follow_name(d->admin.nodekeys))
+                                fs_node_renamed(d->fs);
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));

@@ -45,6 +45,7 @@ struct daemon {
         struct fs *fs;
         struct feed *feed;
         bool feed_begun;
+        struct missed *missed; /* the runner's, from a takeover until the kernel's caches are dropped */
         _Atomic(struct fuse_edge *) edge; /* NULL until mounted */
         _Atomic(struct herald *) herald;  /* NULL if remote changes are not replayed for inotify */
 

@@ -145,6 +145,7 @@ static bool step_once(struct engine *e, const struct repl_event *ev) {
         (void)pthread_mutex_lock(&e->repl_lock);
         effects = repl_step(e->repl, ev);
         stable = repl_stable_seq(e->repl);
+        engine_review_tree(e);
         (void)pthread_mutex_unlock(&e->repl_lock);
         if (write) {
                 keep = under_lock(e, &effects);

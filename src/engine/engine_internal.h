@@ -171,6 +171,7 @@ struct engine {
         _Atomic uint64_t next_token, in_flight;
         _Atomic bool accepts; /* primary, or about to be: requests are taken */
         _Atomic bool ring_stalled;
+        _Atomic bool lacks_tree;
         _Atomic uint64_t primary_epoch; /* 0: not primary */
         _Atomic bool troubled, failed; /* of the store */
         _Atomic bool unrepaired;       /* both of them, until a repair succeeds; written under lock */
@@ -269,3 +270,6 @@ void latency_role(struct engine *e, bool primary);
 /* engine_timer.c */
 void *engine_thread_main(void *arg);
 void timer_arm(struct engine *e, unsigned id, uint64_t at_ms);
+
+/* After each step, with the state and the machine locked: updates what engine_has_tree says. */
+void engine_review_tree(struct engine *e);

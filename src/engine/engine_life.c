@@ -37,6 +37,7 @@ struct engine *engine_new(const struct engine_config *config) {
         atomic_store(&e->written_seq, e->shared->pos.seq);
         e->checkpoint_seq = config->clean ? e->shared->pos.seq : UINT64_MAX;
         e->repl = repl_new(&config->repl, e->shared);
+        engine_review_tree(e);
         shared_state_done_write(config->state);
         return e;
 }
@@ -52,6 +53,30 @@ void *engine_hooks_ctx(const struct engine *e) {
 
 uint64_t engine_primary_epoch(const struct engine *e) {
         return atomic_load(&e->primary_epoch);
+}
+
+void engine_review_tree(struct engine *e) {
+        struct tree_usage usage;
+        bool lacks = false;
+
+        if (e->config.read_only_reason) {
+                tree_usage(e->shared->tree, &usage);
+                lacks = usage.inodes <= 1;
+        } else {
+                lacks = !repl_has_tree(e->repl);
+        }
+        lacks = lacks && e->config.note_db; /* a standalone node has nobody to wait for */
+        if (lacks == atomic_load(&e->lacks_tree))
+                return;
+        atomic_store(&e->lacks_tree, lacks);
+        if (lacks)
+                log_warning(ENGINE_NO_TREE ": listings and lookups fail until it receives or founds one");
+        else
+                log_notice("this node now has a tree");
+}
+
+bool engine_has_tree(const struct engine *e) {
+        return !atomic_load(&e->lacks_tree);
 }
 
 bool engine_ring_stalled(const struct engine *e) {

@@ -16,6 +16,8 @@ void fs_opendir(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct f
                 errint_t error = tree_getattr(s->tree, ino, &a);
                 shared_state_done_read(fs->config.state);
                 error = error < 0 ? -ESTALE : S_ISDIR(a.mode) ? 0 : -ENOTDIR;
+                if (error == 0 && fs_lacks_tree(fs)) /* many programs take a failed readdir for the end */
+                        error = -EIO;
                 if (error == 0)
                         error = unlinked_admit_open(fs, c->uid, false);
                 CLEANUP(node_unrefp) struct node *n = error == 0 ? node_get(fs, ino) : NULL;
@@ -83,7 +85,7 @@ errint_t fs_readdir(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, b
                 return virtual_readdir(fs, ino, offset, plus, fill, ctx);
         const struct state *s = shared_state_read(fs->config.state);
         struct listing l = {.fs = fs, .tree = s->tree, .fill = fill, .ctx = ctx, .dir = ino, .plus = plus, .root = ino == INO_ROOT};
-        errint_t r = fs->config.unreadable && !atomic_load(&fs->replaced) ? -EIO : tree_readdir(s->tree, ino, offset, list_unless_hidden, &l);
+        errint_t r = fs_lacks_tree(fs) ? -EIO : tree_readdir(s->tree, ino, offset, list_unless_hidden, &l);
         if (r == 0 && !l.full)
                 temp_readdir(fs, s->tree, ino, offset, list_temporary, &l);
         shared_state_done_read(fs->config.state);

@@ -145,6 +145,10 @@ void fs_free(struct fs *fs) {
         free(fs);
 }
 
+bool fs_lacks_tree(struct fs *fs) {
+        return backend_of(fs)->has_tree && !backend_of(fs)->has_tree(backend_of(fs)->ctx);
+}
+
 errint_t fs_writable(struct fs *fs) {
         errint_t r = backend_of(fs)->writable(backend_of(fs)->ctx);
         return r == FS_ONLY_REMOVALS ? -EACCES : r;

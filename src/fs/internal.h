@@ -484,3 +484,5 @@ bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid);
 bool fs_acl_permits(const uint8_t *value, size_t len, uint32_t gid, const struct fs_credentials *c, unsigned want);
 errint_t fs_acl_inherit(const uint8_t *def, size_t len, uint32_t mode, struct acl_inherited *ret);
 void acl_inherited_done(struct acl_inherited *a);
+
+bool fs_lacks_tree(struct fs *fs); /* see fs_backend.has_tree */

@@ -9,6 +9,10 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         struct fs_entry e = {.cacheable = true};
         (void)c;
         fs_count(fs, METRIC_LOOKUPS, 1);
+        if (fs_lacks_tree(fs) && !fs_is_virtual(parent) && strcmp(name, FS_VIRTUAL_DIR) != 0) {
+                r->ops->err(r, -EIO);
+                return;
+        }
         if (fs_is_virtual(parent) || virtual_reserved(fs, parent, name)) {
                 errint_t error = virtual_lookup(fs, parent, name, &e);
                 if (error < 0)
@@ -20,9 +24,7 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         struct attr dir;
         const struct state *s = shared_state_read(fs->config.state);
         errint_t error = tree_getattr(s->tree, parent, &dir);
-        if (fs->config.unreadable && !atomic_load(&fs->replaced))
-                error = -EIO;
-        else if (error == -ENOENT)
+        if (error == -ENOENT)
                 error = -ESTALE;
         else if (error == 0 && (e.ino = temp_lookup(fs, s->tree, parent, name, strlen(name))) == 0)
                 error = tree_lookup(s->tree, parent, name, strlen(name), &e.ino);

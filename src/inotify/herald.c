@@ -30,7 +30,7 @@ static bool names_a_directory(const struct change_set *changes) {
         return false;
 }
 
-void herald_changed(struct herald *h, const struct change_set *changes, uint64_t seq) {
+void herald_changed(struct herald *h, const struct change_set *changes, uint64_t seq, bool missed) {
         if (!h || changes->n == 0 || atomic_load(&h->stop))
                 return;
         (void)pthread_mutex_lock(&h->lock);
@@ -40,7 +40,7 @@ void herald_changed(struct herald *h, const struct change_set *changes, uint64_t
                         waker_wake(h->wake);
                 h->naps_long = false;
         }
-        herald_queue_changes(&h->queue, changes, seq, env_monotonic_ms(env_system()));
+        herald_queue_changes(&h->queue, changes, seq, env_monotonic_ms(env_system()), missed);
         if (h->queue.coalesced > 0)
                 metric_add(h->config.metrics, METRIC_NOTIFY_COALESCED, h->queue.coalesced);
         if (h->queue.dropped > 0) {
@@ -69,6 +69,7 @@ void herald_lost(struct herald *h) {
                 return;
         (void)pthread_mutex_lock(&h->lock);
         herald_queue_clear(&h->queue);
+        atomic_store(&h->told_seq, 0); /* it counted in the old history */
         h->lost = true;
         (void)pthread_mutex_unlock(&h->lock);
         waker_wake(h->wake);
@@ -242,7 +243,10 @@ bool herald_is_watched(const struct herald *h, uint64_t ino) {
 
 /* Not watched as of the last look, which is older: nobody knows yet. */
 static void put_aside(struct herald *h, struct herald_entry *e) {
-        if (h->unsure.length >= HERALD_QUEUE_MAX + 3 * LIMIT_TXN_PATHS) {
+        (void)pthread_mutex_lock(&h->lock);
+        size_t room = MAX_OF(h->queue.room, (size_t)HERALD_QUEUE_MAX + 3 * LIMIT_TXN_PATHS);
+        (void)pthread_mutex_unlock(&h->lock);
+        if (h->unsure.length >= room) {
                 metric_add(h->config.metrics, METRIC_NOTIFY_DROPPED, 1);
                 (void)pthread_mutex_lock(&h->lock);
                 h->lost = true;

@@ -231,10 +231,12 @@ static void queue_part(struct herald_queue *q, const struct change_set *s, uint6
         }
 }
 
-/* A transaction arrives at once, faster than any replay: it brings its own room, until the queue has run empty. */
-void herald_queue_changes(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms) {
+/* A transaction, and what a node has missed, arrive faster than any replay: they bring their own room, until the queue has run empty. */
+void herald_queue_changes(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms, bool missed) {
         if (q->entries.length == 0)
                 q->room = HERALD_QUEUE_MAX;
+        if (missed)
+                q->room = MAX_OF(q->room, (size_t)HERALD_BACKLOG_MAX);
         q->room = MAX_OF(q->room, HERALD_QUEUE_MAX + 2 * s->n_steps);
         for (size_t i = 0; i < change_set_parts(s); i++) {
                 const struct change_set part = change_set_part(s, i);

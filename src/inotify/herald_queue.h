@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #define HERALD_QUEUE_MAX 4096u
+#define HERALD_BACKLOG_MAX 65536u /* while the node catches up */
 #define HERALD_MISSED_MAX 1024u
 
 enum herald_kind { HERALD_CREATE, HERALD_DELETE, HERALD_MOVE, HERALD_TOUCH };
@@ -45,7 +46,7 @@ struct herald_queue {
 void herald_queue_init(struct herald_queue *q);
 void herald_queue_done(struct herald_queue *q);
 void herald_queue_clear(struct herald_queue *q);
-void herald_queue_changes(struct herald_queue *q, const struct change_set *changes, uint64_t seq, uint64_t now_ms);
+void herald_queue_changes(struct herald_queue *q, const struct change_set *changes, uint64_t seq, uint64_t now_ms, bool missed);
 struct herald_entry *herald_queue_head(struct herald_queue *q, uint64_t seq); /* the first one if it is due up to seq */
 gpointer *herald_queue_missed(struct herald_queue *q); /* zero-terminated, the caller's; forgotten here */
 void herald_queue_take(struct herald_queue *q, struct herald_entry *e); /* the caller's to free() from now on */

@@ -149,7 +149,8 @@ static bool stays_open(struct herald_writers *w, struct herald_entry *e) {
 
 void herald_writers_replay(struct herald_writers *w, struct herald_entry *e) {
         struct herald *h = w->herald;
-        bool written = e->kind == HERALD_TOUCH && (e->bits & HERALD_MODIFY) && e->from.dir == 0;
+        bool written = e->kind == HERALD_TOUCH && (e->bits & HERALD_MODIFY) && e->from.dir == 0 &&
+                       e->writer != 0;
 
         if (written && stays_open(w, e)) {
                 e->bits |= HERALD_KEEP_OPEN;

@@ -55,6 +55,8 @@ struct net_corosync {
         uint32_t node;
         struct net_cluster_info info;
         struct net_nodelist nodelist;
+        void (*nodes_changed)(void *ctx);
+        void *nodes_ctx;
 };
 
 /* A default mutex used rightly does not fail. */
@@ -98,6 +100,8 @@ static void refresh_info(struct net_corosync *c) {
         c->info = info;
         c->nodelist = c->link.nodelist;
         unlock(c);
+        if (c->nodes_changed)
+                c->nodes_changed(c->nodes_ctx);
 }
 
 static bool connect_once(struct net_corosync *c) {
@@ -118,6 +122,8 @@ static bool connect_once(struct net_corosync *c) {
         c->node = c->link.node;
         c->connected = true;
         unlock(c);
+        if (c->nodes_changed)
+                c->nodes_changed(c->nodes_ctx);
         log_info("connected to corosync as node %u of cluster \"%s\"", c->link.node, c->info.cluster_name);
         return true;
 }
@@ -517,6 +523,8 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
         PRE(strlen(config->group) > 0 && strlen(config->group) < sizeof c->group);
         c->net.ops = &corosync_ops;
         c->handler = callback_gate_init(&c->gate, handler);
+        c->nodes_changed = config->nodes_changed;
+        c->nodes_ctx = config->ctx;
         c->network = config->network;
         (void)snprintf(c->group, sizeof c->group, "%s", config->group);
         errint_t error = waker_open(&c->wake_fd);

@@ -355,6 +355,15 @@ bool repl_is_founded(const struct repl *r) {
         return memcmp(r->config.cluster_id, none, sizeof(none)) != 0;
 }
 
+bool repl_has_tree(const struct repl *r) {
+        struct tree_usage usage;
+
+        if (repl_is_founded(r))
+                return true;
+        tree_usage(r->state->tree, &usage);
+        return r->adopted > 0 && usage.inodes > 1;
+}
+
 /* A node without a cluster takes the level of the one that it joins. */
 uint8_t repl_version_min(const struct repl *r) {
         return repl_is_founded(r) ? (uint8_t)state_feature_level(r->state) : WIRE_VERSION_MIN;

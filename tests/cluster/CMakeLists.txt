@@ -18,7 +18,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 
 foreach(group stale_nodes upgrade conflicts both_sides rules
         net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
-        history
+        history away
         mounts rounds recover heal cut votes full scrub stall open_files temp_names txn fencing)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
@@ -134,3 +134,8 @@ foreach(nemesis partition_of_one partition_of_two partition_of_all asymmetric ki
   set_tests_properties(cluster.pairs.${nemesis} PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 4000 RUN_SERIAL ON
     ENVIRONMENT COTERIE_PAIRS=grouped:${nemesis})
 endforeach()
+
+# Also a renamed node, and watchers and mounts after catching up, with lsyncd and 12,000 files.
+add_test(NAME cluster.away_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} away)
+set_tests_properties(cluster.away_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800 ENVIRONMENT COTERIE_LONG=1)

@@ -1,8 +1,10 @@
 """How a cluster begins: without corosync, with empty nodes alone, with a standalone tree."""
+import errno
 import time
 
 from cluster import NO_QUORUM
 from harness import eq
+from test_heal import error_of
 
 ALL = (1, 2, 3)
 
@@ -26,7 +28,7 @@ def without_corosync(c):
         began = time.monotonic()
         c.script('start', n, 'daemon')
         took.append(time.monotonic() - began)
-        eq(c.is_refused(n), True, 'a write without corosync')
+        eq(error_of(c.write, n, 'refused', 'x'), errno.EROFS if n == 1 else errno.EIO, 'a write without corosync')
         s = c.status(n)
         eq((s['primary'], s['writable'], s['cluster']['connected'], s['members']), (False, False, False, []))
         eq('corosync is not running' in s['reason'], True, s['reason'])
@@ -52,7 +54,7 @@ def empty_nodes_found_nothing(c):
         c.wait(lambda: 'no member belongs to a cluster yet' in c.reason(n), 20, 'node %d waits for a founder' % n)
     done = c.coterie(2, 'cluster', 'init', 'othername', check=False)
     eq((done.returncode, 'testcluster' in done.stderr), (1, True), done.stderr)
-    eq(c.is_refused(2), True)
+    eq(error_of(c.write, 2, 'refused', 'x'), errno.EIO)
     c.coterie(2, 'cluster', 'init', 'testcluster')
     c.notes.append('writable %.2f s after init' % c.wait_primary(ALL, 20, synced=3))
     for n in ALL:

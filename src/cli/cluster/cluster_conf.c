@@ -8,6 +8,7 @@
 #include "config/conf_rollout.h"
 #include "config/options.h"
 #include "config/corosync_check.h"
+#include "node_dirs.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -19,7 +20,7 @@ static int put(const struct cli *cli, const struct where *w, const struct conf_c
         CLEANUP(conf_file_freep) struct conf_file *next = NULL;
         int exit = conf_file_next(cli, w, copies, draft, &next);
 
-        if (exit || (exit = conf_put(cli, w, next)))
+        if (exit || (exit = node_dirs_follow(cli, w, copies, &next->conf, false)) || (exit = conf_put(cli, w, next)))
                 return exit;
         (void)printf("%s%s has version %" PRIu64 " now; `coterie cluster conf apply` installs and reloads it\n", change, w->tree, next->conf.version);
         return 0;

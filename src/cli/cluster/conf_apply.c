@@ -6,6 +6,7 @@
 #include "common/progress.h"
 #include "conf_guard.h"
 #include "config/conf_rollout.h"
+#include "node_dirs.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -201,6 +202,8 @@ int conf_apply(const struct cli *cli, const struct where *w, const struct conf_c
 
         if (exit == 0)
                 exit = conf_guard(cli, w, copies, draft, options.force);
+        if (exit == 0)
+                exit = node_dirs_follow(cli, w, copies, &next->conf, options.dry_run);
         if (exit != 0)
                 return exit;
         struct rollout r = {.cli = cli, .where = w, .file = next};

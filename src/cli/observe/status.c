@@ -99,6 +99,8 @@ static void print_status(const json_t *s) {
              : cli_flag(s, "primary")   ? "writable"
                                     : "waiting",
              reason[0] && !stalled ? ": " : "", reason, cli_flag(store, "waiting") ? " (waiting for the disk)" : "");
+        if (json_is_false(json_object_get(s, "has_tree")))
+                line(t, "tree", "none yet: listings and lookups fail until this node receives or founds one");
         cluster_lines(t, json_object_get(s, "cluster"));
         progress_line(t, json_object_get(s, "catching_up"));
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,

@@ -274,3 +274,11 @@ static errint_t generate_local(struct fs *fs, struct enc *e) {
 
 const struct virtual_file virtual_self = {.name = "self", .generate = generate_self, .symlink = true};
 const struct virtual_file virtual_local = {.name = "local", .generate = generate_local, .symlink = true};
+
+void fs_node_renamed(struct fs *fs) {
+        const struct virtual_file *const links[] = {&virtual_self, &virtual_local};
+        struct fs_entry e;
+        for (size_t i = 0; i < ARRAY_LEN(links); i++)
+                if (virtual_lookup(fs, INO_VIRTUAL_DIR, links[i]->name, &e) == 0)
+                        backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, e.ino);
+}

@@ -28,7 +28,7 @@ static void item(enum change_kind kind, uint64_t ino, uint64_t parent, const cha
                 change_set_name(&changes, c, name, strlen(name));
 }
 static void queue_it(void) {
-        herald_queue_changes(&queue, &changes, ++seq, 0);
+        herald_queue_changes(&queue, &changes, ++seq, 0, false);
         change_set_reset(&changes);
 }
 static void create(uint64_t ino, const char *name) {

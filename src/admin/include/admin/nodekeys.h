@@ -19,6 +19,10 @@ errint_t nodekeys_get(struct nodekeys *k, uint32_t node, struct enc *e);
 char *nodekeys_value(struct nodekeys *k, uint32_t node, const char *key); /* or ""; g_free it */
 /* Lists the members, this node first, and returns their number: 0 until the node id is known. */
 size_t nodekeys_members(struct nodekeys *k, struct fs_member list[FS_MEMBERS_MAX]);
+/* Before the mount: finds this node's id and name without corosync. `db` is borrowed. */
+void nodekeys_recall(struct nodekeys *k, const char *db, const char *corosync_conf);
+/* For the main thread: records the name that corosync reports. Returns whether it has changed. */
+bool nodekeys_follow_name(struct nodekeys *k);
 /* For the main thread, when a node status arrives: answers pings (ctl/ping.h). */
 void pong_answer(struct nodekeys *nodekeys);
 void nodekeys_command(struct nodekeys *k, struct ctl_call *c);

@@ -30,6 +30,8 @@ char *rollout_request(const char *step, uint64_t ino, const char *text);
  * Returns NULL, or a sentence if that makes the machine `host` (NULL: this one) another node than
  * `node`. */
 char *rollout_mix_up(const struct conf *c, const char *host, uint32_t node);
+/* The node that corosync takes for its own on that machine; NULL: it goes by addresses. */
+const struct conf_node *rollout_node_of_host(const struct conf *c, const char *host);
 /* NULL if `text` may replace the file at `path` on this machine, which is `node`; otherwise the
  * reason. */
 char *rollout_refusal(const char *path, const char *text, uint32_t node);

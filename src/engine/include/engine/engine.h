@@ -108,6 +108,10 @@ const struct state *engine_state(const struct engine *e); /* in a hook under its
 struct position engine_position(const struct engine *e); /* of the state, in a hook under its lock */
 uint64_t engine_primary_epoch(const struct engine *e); /* the epoch in which this node is primary; 0: it is not. From any thread */
 bool engine_ring_stalled(const struct engine *e); /* read-only because the ring makes no progress. From any thread, and in the role hook */
+/* False while a cluster node has neither received nor founded a tree, or can read nothing of its
+ * own. From any thread, under any lock. */
+bool engine_has_tree(const struct engine *e);
+#define ENGINE_NO_TREE "this node has no tree yet"
 void engine_ping(struct engine *e, _Atomic bool *answered); /* set at the next step: it lives. Waits for nothing. */
 struct net_handler engine_net_handler(struct engine *e);
 /* Starts the threads, opens the machine, then the transport. */

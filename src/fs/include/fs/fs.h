@@ -122,6 +122,7 @@ struct fs_backend {
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);
         errint_t (*writable)(void *ctx); /* 0, or -EROFS: no quorum, store failed */
+        bool (*has_tree)(void *ctx);     /* under any lock; NULL: always. Without one the root answers EIO instead of looking empty */
         /* Tells the kernel to forget pages (and attributes) of an inode: an append that landed elsewhere, an orphan … Queued. */
         void (*invalidate_inode)(void *ctx, uint64_t ino);
         void (*arm)(void *ctx, uint64_t at_ms); /* fs_tick wanted at this monotonic time */
@@ -162,7 +163,6 @@ struct fs_config {
          * empty file would be taken for the content by the next backup. */
         const uint64_t *damaged;
         size_t n_damaged;
-        bool unreadable; /* nothing could be read of the database: the root answers EIO instead of looking empty */
         struct feed *feed; /* what FS_VIRTUAL_DIR/events shows; stays the caller's until fs_free. NULL: there is none */
         struct fs_root_files root_files; /* stay the caller's until fs_free */
 };
@@ -173,6 +173,7 @@ void fs_set_gather(struct fs *fs, uint64_t ms); /* also what is gathered already
 void fs_tick(struct fs *fs, uint64_t now_ms);  /* flushes what has been gathered for gather_ms */
 errint_t fs_limit(struct fs *fs, const char *setting, errint_t error); /* it refused a request: logs that soon, and returns error */
 errint_t fs_writable(struct fs *fs); /* 0, or -EROFS */
+void fs_node_renamed(struct fs *fs); /* the symlinks `self` and `local` have new targets */
 void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx); /* everything gathered */
 void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx);  /* the same, and whoever waits for a lock gets EINTR */
 /* A local operation was applied (also when it was refused: result says so), state write lock held by the caller, before fs_changed of the same

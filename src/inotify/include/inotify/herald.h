@@ -37,13 +37,13 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret);
 void herald_stop(struct herald *h);
 void herald_free(struct herald *h); /* after the edge has stopped, before it is freed */
 
-/* A change of another node, from the executor; the kernel's caches are told of it later. */
-void herald_changed(struct herald *h, const struct change_set *changes, uint64_t seq);
+/* A change of another node, from the executor; the kernel's caches are told of it later. `missed`: the node is catching up. */
+void herald_changed(struct herald *h, const struct change_set *changes, uint64_t seq, bool missed);
 /* They have been, of everything up to seq. */
 void herald_told(struct herald *h, uint64_t seq);
 /* The answer to a question of config.ask. */
 void herald_closed(struct herald *h, const struct close_notice *answer);
-/* Another history was taken over: what changed is not known one by one. */
+/* Another history was taken over: what was queued is dropped, and every watched inode gets IN_ATTRIB. */
 void herald_lost(struct herald *h);
 
 struct herald_status {

@@ -80,6 +80,8 @@ struct net_corosync_config {
         const char *group; /* CPG group: one per tree */
         int network;       /* a network namespace where corosync's sockets are, entered by the transport's own thread; -1: this process's.
                               Closed with the transport */
+        void (*nodes_changed)(void *ctx); /* may be NULL; on the transport's thread: node_id or node_name may have new answers */
+        void *ctx;
 };
 struct net_cluster_info {
         bool connected;

@@ -257,5 +257,8 @@ struct repl_status {
 void repl_status(const struct repl *r, struct repl_status *ret);
 /* Every operation up to it is stable: no fault takes it away where quorums intersect. 0: not known, as after a start and in a history just taken over. */
 uint64_t repl_stable_seq(const struct repl *r);
+/* False until the node belongs to a cluster, unless it brought files from an epoch of another, as
+ * a restored backup does. A transfer that was interrupted leaves no epoch. */
+bool repl_has_tree(const struct repl *r);
 /* What another member said of itself (core/nodestatus.h, checked), *ret NULL: nothing yet. false: the node is no member. Valid until the next step. */
 bool repl_node_status(const struct repl *r, uint32_t node, const uint8_t **ret, size_t *ret_len);

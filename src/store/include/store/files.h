@@ -9,6 +9,7 @@
 #define BALLAST_SUFFIX "-ballast"
 #define CUT_SUFFIX     "-cut" /* followed by the suffix of the file that was truncated */
 #define NOTE_SUFFIX    "-note"
+#define NODE_SUFFIX    "-node" /* of the machine, so it does not move with the database */
 #define DAMAGED_SUFFIX "-damaged"
 #define REPAIR_SUFFIX                                                                              \
         "-repair" /* alone, or followed by the suffix of the file that it replaces                 \
