@@ -98,9 +98,8 @@ def lsyncd_mirrors_12000_files(c):
         (c.mnt(1) / ('many/d%d' % i)).mkdir(parents=True)
     write('old')
     mirror.mkdir()
-    with subprocess.Popen([*enter(c, 3), 'lsyncd', '-nodaemon', '-delay', '1', '-pidfile',
-                           '/run/lsyncd.pid', '-rsync', '/mnt/many', '/run/mirror'],
-                          stdout=subprocess.DEVNULL):
+    script = 'echo $$ >/run/lsyncd.pid; exec lsyncd -nodaemon -delay 1 -rsync /mnt/many /run/mirror'
+    with subprocess.Popen([*enter(c, 3), 'sh', '-c', script], stdout=subprocess.DEVNULL):
         try:
             c.wait(lambda: stale('old') == 0, 120, 'the first copy')
             away(c, lambda: write('newer'))
