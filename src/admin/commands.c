@@ -35,7 +35,7 @@ static bool needs_tree(struct ctl_call *c) {
                 return true;
         engine_status(cluster->engine, &s);
         cluster_reason(cluster, &s, reason, sizeof(reason));
-        ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, ENGINE_NO_TREE " (%s); use another node, or try again later", reason);
+        ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, "this node has no tree yet (%s); use another node, or try again later", reason);
         return false;
 }
 

@@ -70,7 +70,7 @@ void engine_review_tree(struct engine *e) {
                 return;
         atomic_store(&e->lacks_tree, lacks);
         if (lacks)
-                log_warning(ENGINE_NO_TREE ": listings and lookups fail until it receives or founds one");
+                log_warning("this node has no tree yet: listings and lookups fail until it receives or founds one");
         else
                 log_notice("this node now has a tree");
 }

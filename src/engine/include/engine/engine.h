@@ -111,7 +111,6 @@ bool engine_ring_stalled(const struct engine *e); /* read-only because the ring 
 /* False while a cluster node has neither received nor founded a tree, or can read nothing of its
  * own. From any thread, under any lock. */
 bool engine_has_tree(const struct engine *e);
-#define ENGINE_NO_TREE "this node has no tree yet"
 void engine_ping(struct engine *e, _Atomic bool *answered); /* set at the next step: it lives. Waits for nothing. */
 struct net_handler engine_net_handler(struct engine *e);
 /* Starts the threads, opens the machine, then the transport. */
