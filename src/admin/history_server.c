@@ -13,6 +13,7 @@ struct history_server {
         pthread_t thread;
         bool started; /* the control thread's */
 
+        pthread_mutex_t answering; /* held while sources are in use */
         pthread_mutex_t lock;
         pthread_cond_t changed;
         GQueue calls; /* protected by lock; at most one per client */
@@ -43,13 +44,16 @@ struct history_server *history_server_new(const struct cluster *cluster, struct 
 
         s->cluster = cluster;
         s->sources = (struct history_sources){.state = state, .history = history};
+        (void)pthread_mutex_init(&s->answering, NULL);
         (void)pthread_mutex_init(&s->lock, NULL);
         (void)pthread_cond_init(&s->changed, NULL);
         return s;
 }
 
 void history_server_set(struct history_server *s, struct history *history) {
+        (void)pthread_mutex_lock(&s->answering);
         s->sources.history = history;
+        (void)pthread_mutex_unlock(&s->answering);
 }
 
 /* NULL: the server ends. */
@@ -68,8 +72,11 @@ static void *serve(void *server) {
         struct history_server *s = server;
 
         altstack_set();
-        for (struct ctl_call *c; (c = next_call(s));)
+        for (struct ctl_call *c; (c = next_call(s));) {
+                (void)pthread_mutex_lock(&s->answering);
                 kind_of(c)->answer(&s->sources, c);
+                (void)pthread_mutex_unlock(&s->answering);
+        }
         return NULL;
 }
 
@@ -94,6 +101,7 @@ void history_server_free(struct history_server *s) {
                 (void)pthread_join(s->thread, NULL);
         (void)pthread_cond_destroy(&s->changed);
         (void)pthread_mutex_destroy(&s->lock);
+        (void)pthread_mutex_destroy(&s->answering);
         free(s);
 }
 

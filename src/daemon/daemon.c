@@ -512,7 +512,8 @@ int daemon_heal(struct daemon *d) {
 
         if (d->loaded.read_only && store != d->store) {
                 d->loaded.read_only = false;
-                history_server_set(d->admin.history, store_history(store));
+                history_server_set(d->admin.history, store_history(store)); /* waits for a query of the old one */
+                store_close_files(d->store);
                 errint_t error = scrubber_start_healed(d->admin.scrubber);
                 if (error < 0) {
                         log_error("cannot start: %s", strerror(-error));

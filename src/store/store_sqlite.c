@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "store/files.h"
+#include "store/set_aside.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -85,6 +86,14 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         return s;
 }
 
+void store_close_files(struct store *store) {
+        struct sqlite_store *s = STORE_OF(store);
+        history_close(steal_pointer(&s->history));
+        oplog_close(steal_pointer(&s->log));
+        content_close(steal_pointer(&s->content));
+        home_close(steal_pointer(&s->home));
+}
+
 void sqlite_store_free(struct sqlite_store *s) {
         if (!s)
                 return;
@@ -92,10 +101,7 @@ void sqlite_store_free(struct sqlite_store *s) {
         capture_done(&s->capture);
         enc_done(&s->faults);
         reuse_done(&s->reuse);
-        history_close(s->history);
-        oplog_close(s->log);
-        content_close(s->content);
-        home_close(s->home);
+        store_close_files(&s->base);
         dirty_done(&s->dirty);
         g_hash_table_destroy(s->files);
         index_clear(s, 0);

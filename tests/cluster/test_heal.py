@@ -68,6 +68,8 @@ def heals_when_a_source_appears(c):
     eq(file_of(c, 2, '-aside/latest/tree.db-content').read_bytes() == before, True)
     eq(conflicts(c, 2), [])
     eq([r['source'] for r in status(c, 2)['scrub']['repairs']], ['peers'])
+    checked = c.coterie(2, 'check', '/var/lib/coterie/tree.db-aside/latest/tree.db', check=False)
+    eq('its content is damaged' in checked.stdout + checked.stderr, True, checked)  # not "in use"
     eq('coterie_repairs_total 1' in c.coterie(2, 'metrics').stdout, True)
     file_of(c, 2, '-content').unlink()  # the new files are watched as well
     c.coterie(2, 'scrub', check=False)

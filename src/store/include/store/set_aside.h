@@ -37,3 +37,8 @@ errint_t set_aside_commit(const char *db); /* the new database is closed and on 
  * set_aside_forget has not been called since, else 0 or an error. */
 int set_aside_finish(const char *db);
 void set_aside_forget(const char *db);
+
+/* For a read-only store whose files were set aside: closes them and its history, which nobody may
+ * use any more. Its faults stay valid, and it must still be closed. */
+struct store;
+void store_close_files(struct store *store);
