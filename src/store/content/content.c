@@ -177,8 +177,12 @@ static errint_t direct_file(struct content *c, struct disk_file **ret) {
                 errint_t r = disk_open(c->disk, c->path, DISK_DIRECT | DISK_UNTIMED, &f);
                 if (r == 0) /* some refuse only the transfer */
                         r = disk_pread(f, probe, c->sector, 0, &got);
-                if (r == 0 && header_check(c->file, probe + sizeof magic + 4) == -EXDEV) /* another database has the name now */
+                if (r == 0)
+                        r = header_check(c->file, probe + sizeof magic + 4);
+                if (r == -EXDEV) /* another database has the name now */
                         r = -ESTALE;
+                if (r == -EBADMSG) /* a damaged header is left to the scrub */
+                        r = 0;
                 if (r < 0)
                         disk_close(f);
                 if (r < 0 && r != -EINVAL)
