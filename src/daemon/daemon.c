@@ -697,7 +697,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 if (error == -EROFS && d->loaded.read_only) /* mounted for rescue: nothing is written */
                         error = 0;
                 if (error < 0)
-                        log_error("the database could not be closed properly: %s; the next start replays the log", strerror(-error));
+                        log_error("the database could not be closed properly: %s; run coterie check on it", strerror(-error));
         }
         images_stop(d->admin.images);
         feed_server_stop(d->admin.feed);

@@ -143,6 +143,14 @@ static errint_t refuse(struct opening *o, errint_t r, const char *path, const ch
         (void)snprintf(o->out->reason, sizeof(o->out->reason), "%s: %s", path, why); /* cut if need be */
         return r;
 }
+/* To a database that was created just now, every existing file is foreign. */
+static errint_t refuse_foreign(struct opening *o, const char *path, const char *why) {
+        if (o->out->fresh)
+                return refuse(o, -EBADMSG, o->s->path,
+                              "is missing or empty, but its log or content file exists; put it back, or move those away to start with "
+                              "an empty tree");
+        return refuse(o, -EBADMSG, path, why);
+}
 /* Damage: it is opened for rescue. */
 static void damaged(struct opening *o, const char *path, const char *why) {
         if (o->told && o->faults == 0)
@@ -250,7 +258,7 @@ static errint_t open_content(struct opening *o, bool fresh) {
         }
         o->out->foreign = r == -EXDEV;
         if (r == -EXDEV)
-                return refuse(o, -EBADMSG, s->content_path, "is the content file of another database; left unchanged");
+                return refuse_foreign(o, s->content_path, "is the content file of another database; left unchanged");
         return r < 0 ? refuse(o, r, s->content_path, strerror(-r)) : 0;
 }
 
@@ -296,7 +304,7 @@ static errint_t open_log(struct opening *o) {
                 return 0;
         o->out->foreign = r == -EXDEV;
         if (r == -EXDEV)
-                return refuse(o, -EBADMSG, s->log_path, "is the log of another database; left unchanged");
+                return refuse_foreign(o, s->log_path, "is the log of another database; left unchanged");
         if (r == -EBADMSG || r == -EEXIST) {
                 damaged(o, s->log_path, "its header is damaged");
                 return 0;

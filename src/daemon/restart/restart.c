@@ -246,8 +246,7 @@ static void shut_down(struct restart *r) {
         engine_skip_last_scrub(d->engine);
         errint_t error = engine_stop(d->engine);
         if (error < 0 && !d->loaded.read_only)
-                log_error("the database could not be closed properly: %s; the next start replays "
-                          "the log",
+                log_error("the database could not be closed properly: %s; run coterie check on it",
                           strerror(-error));
         d->net->ops->close(d->net);
         conflicts_write(d->conflicts);

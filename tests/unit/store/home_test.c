@@ -75,6 +75,17 @@ START_TEST(foreign_parts) {
 }
 END_TEST
 
+START_TEST(database_missing) {
+        struct bed b;
+        bed_begin(&b, 64 * KIB);
+        OK(rig_stop(&b.r));
+        OK(simdisk_disk(b.disk)->ops->unlink(simdisk_disk(b.disk), DB));
+        ck_assert_int_eq(rig_open(&b.r), -EBADMSG);
+        ck_assert_msg(strstr(b.r.loaded.reason, DB ": is missing"), "%s", b.r.loaded.reason);
+        bed_end(&b);
+}
+END_TEST
+
 static void resize(struct bed *b, const char *path, uint64_t size) {
         struct disk_file *f = NULL;
         OK(disk_open(simdisk_disk(b->disk), path, 0, &f));
@@ -291,6 +302,7 @@ static Suite *suite_home(void) {
         tcase_add_test(t, other_application);
         tcase_add_test(t, no_database);
         tcase_add_test(t, foreign_parts);
+        tcase_add_test(t, database_missing);
         tcase_add_test(t, log_of_another_size);
         tcase_add_test(t, parts_missing);
         tcase_add_test(t, pragmas_are_set);
