@@ -35,7 +35,10 @@ static bool needs_tree(struct ctl_call *c) {
                 return true;
         engine_status(cluster->engine, &s);
         cluster_reason(cluster, &s, reason, sizeof(reason));
-        ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, "this node has no tree yet (%s); use another node, or try again later", reason);
+        if (s.store_damaged && !s.repl.damaged) /* it does not heal */
+                ctl_call_fail(c, CTL_FAILED, "nothing could be rescued from the database (%s); use another node, or restore a backup", reason);
+        else
+                ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, "this node has no tree yet (%s); use another node, or try again later", reason);
         return false;
 }
 

@@ -228,6 +228,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .window_bytes = o->send_window.number},
                 .watermark = d->watermark,
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
+                .only_looks = d->looks,
                 .waits_for_room = d->loaded.waits_for_room,
                 .clean = !d->loaded.unclean && !d->loaded.fresh,
                 .level = (enum sync_level)o->sync_level.number,

@@ -61,15 +61,16 @@ void engine_review_tree(struct engine *e) {
 
         if (e->config.read_only_reason) {
                 tree_usage(e->shared->tree, &usage);
-                lacks = usage.inodes <= 1;
+                lacks = usage.inodes <= 1 && !e->config.only_looks;
         } else {
-                lacks = !repl_has_tree(e->repl);
+                lacks = !repl_has_tree(e->repl) && e->config.note_db; /* a standalone node has nobody to wait for */
         }
-        lacks = lacks && e->config.note_db; /* a standalone node has nobody to wait for */
         if (lacks == atomic_load(&e->lacks_tree))
                 return;
         atomic_store(&e->lacks_tree, lacks);
-        if (lacks)
+        if (lacks && !e->config.note_db)
+                log_warning("nothing could be rescued from the database: listings and lookups fail");
+        else if (lacks)
                 log_warning("this node has no tree yet: listings and lookups fail until it receives or founds one");
         else
                 log_notice("this node now has a tree");

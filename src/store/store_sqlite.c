@@ -291,7 +291,7 @@ static errint_t open_log(struct opening *o) {
                 .metrics = s->metrics,
         };
         memcpy(config.id, s->meta.database_id, sizeof(config.id));
-        if (home_damage(s->home))
+        if (home_damage(s->home) && s->meta.clean) /* also if the meta row is lost */
                 return 0;
         log_size_fits(o, &config.any_size);
         config.read_only = s->read_only;
@@ -342,7 +342,8 @@ static errint_t replay(struct opening *o, struct state *state, struct replayed *
         s->salt[1] = s->meta.salt[1];
         if (!s->log || s->meta.clean)
                 return 0;
-        if (o->faults > o->out->n_damaged) {
+        const bool only_schema = o->faults == 1 && home_damage(s->home) && hash128_equal(tree_digest(state->tree), s->meta.digest);
+        if (o->faults > o->out->n_damaged && !only_schema) {
                 say(o, s->log_path, "is not replayed: the tree is missing more than file content, so its operations could affect the "
                                     "wrong files");
                 return 0;
@@ -538,7 +539,7 @@ errint_t store_inspect(const struct store_config *config, struct state *state, v
         struct opening o = {.s = s, .config = config, .out = &loaded, .told = fault, .told_ctx = ctx};
         uint64_t faults = 0;
         errint_t r = open_all(&o, state);
-        if (r == 0)
+        if (r == 0 && !home_damage(s->home)) /* else SQLite blames the pages of tables that it had to skip */
                 r = home_integrity(s->home, fault, ctx, config->progress, &faults);
         if (r == 0 && !home_damage(s->home))
                 r = history_verify(s->home, s->content, s->meta.pos, &(struct history_scan_ops){.fault = fault, .ctx = ctx},

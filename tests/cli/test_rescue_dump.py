@@ -1,6 +1,8 @@
 """`coterie dump` of a rescue mount writes what is sound, and names the rest."""
+import errno
 import os
 import random
+import re
 import sqlite3
 import tarfile
 
@@ -32,6 +34,7 @@ def change(d, statement):
 def dump_lacks(t, d, files, missing, *words):
     d.start()
     archive = t.dir / 'dump.tar'
+    archive.unlink(missing_ok=True)
     done = d.coterie('dump', archive, check=False)
     eq((done.returncode, [w for w in ('INCOMPLETE', *words) if w not in done.stderr]),
        (INCOMPLETE, []), done.stderr)
@@ -81,3 +84,46 @@ def what_no_path_leads_to_is_named(t):
     d.stop()
     change(d, "UPDATE entries SET cookie = 99 WHERE name = 'sub'")
     dump_lacks(t, d, files, {'dir/sub/deep'}, '"sub"', '"deep"')
+
+
+def flip_schema(d, text, offset):
+    data = bytearray(d.db.read_bytes())
+    places = [m.start() for m in re.finditer(re.escape(text), data)]
+    eq(bool(places), True, text)
+    for place in places:  # a page that was split keeps stale copies
+        data[place + offset] ^= 1
+    d.db.write_bytes(data)
+    return data
+
+
+@test
+def a_damaged_schema_costs_no_file(t):
+    d, files = filled(t)
+    d.sync()
+    d.kill()  # the files are in the log
+    d.detach()
+    sound = d.db.read_bytes()
+    for text, offset in ((b'CREATE TABLE inodes', 2), (b'tableentriesentries', 6),
+                         (b'log_salt_1', 3)):
+        d.db.write_bytes(sound)
+        damaged = flip_schema(d, text, offset)
+        dump_lacks(t, d, files, set())
+        d.stop()
+        eq(d.db.read_bytes() == damaged, True, text)
+
+
+@test
+def nothing_readable_is_no_empty_tree(t):
+    d, _ = filled(t)
+    d.stop()
+    with open(d.db, 'r+b') as f:
+        f.seek(100)  # all that follows SQLite's header
+        f.write(bytes(d.db.stat().st_size - 100))
+    d.start()
+    for call, path in ((os.listdir, d.mnt), (os.stat, d.mnt / 'small')):
+        try:
+            eq(call(path), 'an error')
+        except OSError as e:
+            eq(e.errno, errno.EIO)
+    done = d.coterie('dump', t.dir / 'dump.tar', check=False)
+    eq((done.returncode, 'nothing could be rescued' in done.stderr), (1, True), done.stderr)

@@ -287,12 +287,15 @@ static void tell_bad(struct home_loader *l) {
 }
 
 static errint_t load_all(struct home_loader *l, struct state *ret_rest) {
+        if (home_damage(l->h))
+                home_mend_schema(l->h);
         errint_t r = load_tree(l);
         if (r == -EBADMSG) {
                 tree_free(steal_pointer(&l->tree));
                 l->again = true;
                 l->n_bad = 0;
                 l->counts.inodes = l->counts.entries = l->counts.content_bytes = 0;
+                home_mend_schema(l->h);
                 r = home_salvage(l);
         }
         if (r < 0)

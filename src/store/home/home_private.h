@@ -56,6 +56,10 @@ errint_t home_connect(struct home *h, const struct home_meta *fresh, bool *ret_f
 void home_disconnect(struct home *h);
 errint_t home_read_meta(struct home *h, struct home_meta *ret); /* -EBADMSG: no row, or its CRC differs */
 errint_t home_exec(struct home *h, const char *sql);
+int home_create_tables(sqlite3 *db); /* returns an SQLite result code */
+
+/* home_mend.c: best effort, and in memory only. Nothing reaches the file afterwards. */
+void home_mend_schema(struct home *h);
 
 /* home.c */
 errint_t home_prepare(struct home *h);

@@ -43,6 +43,13 @@ static const char schema_2[] = "ALTER TABLE settings ADD COLUMN change BLOB;"
 static const char *const migrations[] = {schema_1, schema_2};
 static_assert(ARRAY_LEN(migrations) == HOME_SCHEMA, "each version has its step");
 
+int home_create_tables(sqlite3 *db) {
+        int code = SQLITE_OK;
+        for (size_t i = 0; code == SQLITE_OK && i < ARRAY_LEN(migrations); i++)
+                code = sqlite3_exec(db, migrations[i], NULL, NULL, NULL);
+        return code;
+}
+
 errint_t home_exec(struct home *h, const char *sql) {
         return home_error(h, sqlite3_exec(h->db, sql, NULL, NULL, NULL));
 }
@@ -399,6 +406,10 @@ errint_t home_open(const struct store_config *config, struct home **ret, struct 
                 r = home_read_meta(h, &meta);
                 if (is_damage(r)) {
                         home_damaged(h, "the meta row is missing or its checksum differs");
+                        home_mend_schema(h);
+                        r = home_read_meta(h, &meta);
+                }
+                if (is_damage(r)) {
                         meta = (struct home_meta){.clean = true};
                         r = 0;
                 } else if (r < 0)

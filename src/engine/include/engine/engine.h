@@ -94,6 +94,7 @@ struct engine_config {
         struct watermark_file *watermark; /* stays the caller's; may be NULL */
         bool waits_for_room; /* as store_loaded says: nothing is stepped before a rescue succeeds */
         const char *read_only_reason; /* the database is damaged and open for rescue; else NULL. With repl.damage the node heals */
+        bool only_looks;              /* despite read_only_reason, the database is sound */
         bool clean; /* the log was empty at start: the home has everything */
         enum sync_level level;
         uint64_t commit_interval_ms;
