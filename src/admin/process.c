@@ -4,8 +4,10 @@
 #include "base/env.h"
 #include "base/io.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -34,7 +36,10 @@ static struct fs_process read_process(int32_t pid) {
 
         (void)snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
         (void)io_read_text(AT_FDCWD, path, status, sizeof(status)); /* else it is empty */
-        return (struct fs_process){field(status, "\nTgid:", pid), field(status, "\nPPid:", 0)};
+        /* Not by the file, which hidepid or a lack of descriptors can keep from us. */
+        bool exited = status[0] == '\0' && kill(pid, 0) < 0 && errno == ESRCH;
+        return (struct fs_process){field(status, "\nTgid:", pid), field(status, "\nPPid:", 0),
+                                   exited};
 }
 
 struct fs_process process_of(int32_t pid) {

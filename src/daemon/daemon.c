@@ -602,6 +602,19 @@ errint_t daemon_open_store(struct daemon *d, struct fault *f) {
         return error < 0 ? error : open_store(d, f);
 }
 
+/* In a restart they keep their locks, and are handed over. */
+static void inherit_holders(struct daemon *d) {
+        g_autoptr(GArray) alive = g_array_new(FALSE, FALSE, sizeof(struct fs_holder));
+        char boot_id[64];
+
+        if (d->options->standalone.number)
+                return;
+        read_boot_id(boot_id, sizeof(boot_id));
+        d->holders = holder_file_open(rundir_path(d->rundir), boot_id, alive);
+        for (guint i = 0; i < alive->len && !d->resume; i++)
+                fs_inherit_holder(d->fs, g_array_index(alive, struct fs_holder, i).ino, g_array_index(alive, struct fs_holder, i).locker);
+}
+
 errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuation, struct fault *f) {
         errint_t error;
 
@@ -613,6 +626,7 @@ errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuati
         extension_create(&d->extension,
                          &(struct extension_host){.options = d->options, .state = d->state, .cluster = &d->cluster, .wake = d->wake});
         make_fs(d);
+        inherit_holders(d);
         make_admin(d);
         make_healer(d);
         if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
@@ -705,6 +719,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_free(atomic_exchange(&d->edge, NULL)); /* stopped before the engine, which invalidates until it ends */
         fs_free(d->fs);
+        holder_file_close(d->holders);
         if (d->net)
                 d->net->ops->close(d->net);
         intake_free(d->intake);

@@ -195,6 +195,11 @@ static void backend_program(void *ctx, int32_t pid, char program[LIMIT_PROGRAM])
         caller_program(pid, program);
 }
 
+static unsigned backend_record_holder(void *ctx, unsigned slot, const struct fs_holder *holder) {
+        struct daemon *d = engine_hooks_ctx(ctx);
+        return holder_file_record(d->holders, slot, holder);
+}
+
 static errint_t backend_say(void *ctx, const struct op_caller *caller, uint8_t severity, const void *text, size_t n,
                             void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         struct daemon *d = engine_hooks_ctx(ctx);
@@ -235,6 +240,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.kernel_knows = backend_kernel_knows;
         b.program = backend_program;
         b.process = process_of;
+        b.record_holder = backend_record_holder;
         b.is_shell = process_is_shell;
         b.drop_pages = backend_drop_pages;
         b.close_notice = engine_send_close_notice;

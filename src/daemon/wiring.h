@@ -9,6 +9,7 @@
 #include "daemon/fault.h"
 #include "extension_slot.h"
 #include "healer.h"
+#include "holder_file.h"
 #include "liveness.h"
 #include "restart/intake.h"
 #include "restart/origin.h"
@@ -43,9 +44,11 @@ struct daemon {
         struct conflicts *conflicts;
 
         struct fs *fs;
+        struct holder_file *holders; /* NULL if standalone */
         struct feed *feed;
         bool feed_begun;
-        struct missed *missed; /* the runner's, from a takeover until the kernel's caches are dropped */
+        struct missed
+                *missed; /* the runner's, from a takeover until the kernel's caches are dropped */
         _Atomic(struct fuse_edge *) edge; /* NULL until mounted */
         _Atomic(struct herald *) herald;  /* NULL if remote changes are not replayed for inotify */
 

@@ -67,6 +67,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         if (atomic_load(&fs->paused))
                 return;
         locks_tick(fs);
+        grants_tick(fs, now_ms);
         temp_tick(fs, now_ms);
         budget_log(fs->budget, now_ms);
         (void)pthread_mutex_lock(&fs->dirty_lock);

@@ -435,4 +435,5 @@ void fs_resume(struct fs *fs) {
                 truncate_again(l->data);
         g_slist_free_full(steal_pointer(&fs->resumed_truncations), free);
         temp_wake(fs);
+        grants_tick(fs, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
 }

@@ -131,6 +131,34 @@ def the_daemon_is_paused_between_restarts(c):
     paused_holders(c, 'daemon', restart=True)
 
 
+def holders_outlive_their_daemon(c):
+    """They write by path, to the next daemon's mount."""
+    c.wait_primary(ALL, 30, synced=3)
+    again = f'exec 9<$1; flock 9; {WAIT} exec 9<$1; flock 9; flock -u 9; echo again | tee $1'
+    c.write(1, 'again', '')
+    with ExitStack() as stack:
+        holders = {kind: start_holder(c, stack, kind, 'outlives-' + kind) for kind in SCRIPTS}
+        relocker = start(c, stack, 'sh', '-c', again, 'sh', '/mnt/again')
+        for process in (*holders.values(), relocker):
+            eq(process.stdout.readline(), 'ready\n')
+        c.script('kill', 3, 'daemon')
+        c.script('start', 3, 'daemon')
+        c.coterie(3, 'stop')
+        c.script('start', 3, 'daemon')
+        c.wait_primary(ALL, 60, synced=3)
+        c.coterie(3, 'restart')
+        c.inside(3, 'sh', '-c', 'echo unlocked | tee /mnt/bystander')
+        for kind, process in holders.items():
+            write_as_next_holder(c, 'outlives-' + kind)
+            go(process)
+            eq((c.wait_ended(process, kind), c.read(2, 'outlives-' + kind)), (1, 'newer\n'), kind)
+        go(relocker)
+        eq((c.wait_ended(relocker, 'relocker'), c.read(2, 'again')), (0, 'again\n'))
+    assert 'had locked "/outlives-child" when the previous' in log_of(c, 3), log_of(c, 3)
+    listed = c.mnt(3).parent / 'run/coterie/lock-holders'
+    c.wait(lambda: not any(listed.read_bytes()[24:]), 10, 'holders that have exited are forgotten')
+
+
 def a_lease_expires_while_its_write_waits(c):
     c.wait_primary(ALL, 30, synced=3)
     c.write(1, 'leased', 'first\n')
@@ -192,5 +220,5 @@ def rewrite_across_a_partition(c):
 
 TESTS = [(corosync_is_paused, 120), (rewrite_across_a_restart_of_corosync, 120)]
 if LONG:
-    TESTS += [(the_daemon_is_paused_between_restarts, 120),
+    TESTS += [(the_daemon_is_paused_between_restarts, 120), (holders_outlive_their_daemon, 120),
               (a_lease_expires_while_its_write_waits, 120), (rewrite_across_a_partition, 120)]

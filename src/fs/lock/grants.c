@@ -5,6 +5,9 @@
 #include "guard.h"
 #include "lock_request.h"
 
+#define INHERITED_LEASE UINT64_MAX /* in place of an inode */
+#define EXIT_CHECK_MS   1000u
+
 struct range {
         uint64_t start, end; /* inclusive */
         bool exclusive;
@@ -13,6 +16,7 @@ struct range {
 struct grant {
         struct lock_id id;
         struct grantees who;
+        unsigned slot;       /* see fs_backend.record_holder */
         GArray *ranges;      /* struct range: what the owner believes to hold */
         GArray *lost_ranges; /* those among them that it has lost */
 };
@@ -20,6 +24,7 @@ struct grant {
 struct grants {
         GHashTable *all; /* struct grant, a set by id */
         _Atomic unsigned count;
+        _Atomic unsigned inherited; /* of them */
 };
 
 /* --- processes */
@@ -134,18 +139,51 @@ static struct grant *find(struct fs *fs, struct lock_id id) {
         return g_hash_table_lookup(fs->grants->all, &id);
 }
 
+/* Such a grant has no owner in the kernel. The kernel's numbers for owners are random. */
+static struct lock_id inherited_id(uint64_t ino, int32_t pid) {
+        return (struct lock_id){.ino = ino, .owner = UINT64_MAX - 1 - (uint32_t)pid};
+}
+
+static bool is_inherited(struct lock_id id) {
+        return id.owner >= inherited_id(0, INT32_MAX).owner;
+}
+
+static void set_grantees(struct fs *fs, struct grant *g, struct grantees who) {
+        const struct fs_backend *b = backend_of(fs);
+
+        if (g->who.locker == who.locker && g->who.opener == who.opener)
+                return;
+        g->who = who;
+        if (b->record_holder)
+                g->slot = b->record_holder(b->ctx, g->slot,
+                                           &(struct fs_holder){g->id.ino, who.locker, who.opener});
+}
+
+static void forget(struct fs *fs, struct lock_id id) {
+        const struct grant *g = find(fs, id);
+
+        if (!g)
+                return;
+        if (g->slot != 0)
+                (void)backend_of(fs)->record_holder(backend_of(fs)->ctx, g->slot, NULL);
+        (void)g_hash_table_remove(fs->grants->all, &id);
+        (void)atomic_fetch_sub(&fs->grants->count, 1);
+        (void)atomic_fetch_sub(&fs->grants->inherited, is_inherited(id));
+}
+
 static struct grant *find_or_add(struct fs *fs, struct lock_id id, struct grantees who) {
         struct grant *g = find(fs, id);
 
-        if (g)
-                return g;
-        g = NEW(struct grant);
-        *g = (struct grant){.id = id,
-                            .who = who,
-                            .ranges = g_array_new(FALSE, FALSE, sizeof(struct range)),
-                            .lost_ranges = g_array_new(FALSE, FALSE, sizeof(struct range))};
-        (void)g_hash_table_add(fs->grants->all, g);
-        (void)atomic_fetch_add(&fs->grants->count, 1);
+        if (!g) {
+                g = NEW(struct grant);
+                g->id = id;
+                g->ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
+                g->lost_ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
+                (void)g_hash_table_add(fs->grants->all, g);
+                (void)atomic_fetch_add(&fs->grants->count, 1);
+                (void)atomic_fetch_add(&fs->grants->inherited, is_inherited(id));
+        }
+        set_grantees(fs, g, who);
         return g;
 }
 
@@ -197,7 +235,8 @@ static void add(struct fs *fs, const struct state *s, struct lock_id id, struct 
                 struct grantees who) {
         (void)pthread_mutex_lock(&fs->handles_lock);
         struct grant *g = find_or_add(fs, id, who);
-        g->who = who;
+        forget(fs, inherited_id(id.ino, who.locker));
+        forget(fs, inherited_id(id.ino, who.opener));
         lock_again(g, r);
         insert(g->ranges, r);
         if (!lock_is_held(fs, s, id)) /* lost again before the answer went out */
@@ -217,10 +256,8 @@ void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t 
                 subtract(g->ranges, (struct range){.start = start, .end = end});
                 subtract(g->lost_ranges, (struct range){.start = start, .end = end});
         }
-        if (g && g->ranges->len == 0) {
-                (void)g_hash_table_remove(fs->grants->all, &id);
-                (void)atomic_fetch_sub(&fs->grants->count, 1);
-        }
+        if (g && g->ranges->len == 0)
+                forget(fs, id);
         (void)pthread_mutex_unlock(&fs->handles_lock);
 }
 
@@ -287,6 +324,50 @@ void grants_replaced(struct fs *fs, const struct state *s) {
         g_array_unref(news);
 }
 
+/* --- holders that have outlived their daemon */
+
+void fs_inherit_holder(struct fs *fs, uint64_t ino, int32_t pid) {
+        struct lock_id id = inherited_id(ino != 0 ? ino : INHERITED_LEASE, pid);
+        char name[FS_LOG_NAME] = "a lease";
+
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        struct grant *g = find_or_add(fs, id, (struct grantees){.locker = pid});
+        insert(g->ranges, (struct range){0, INT64_MAX, true});
+        lose(g);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        const struct tree *t = shared_state_read(fs->config.state)->tree;
+        const char *what = ino != 0 ? fs_log_name(t, ino, name) : name;
+        shared_state_done_read(fs->config.state);
+        log_warning("process %d had locked %s when the previous daemon ended: its changes are "
+                    "refused until it exits or locks the file again",
+                    (int)pid, what);
+        backend_of(fs)->arm(backend_of(fs)->ctx, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
+}
+
+/* Else a process that gets the same id would be fenced. */
+void grants_tick(struct fs *fs, uint64_t now_ms) {
+        const struct fs_backend *b = backend_of(fs);
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        if (atomic_load(&fs->grants->inherited) == 0 || !b->process)
+                return;
+        GArray *all = g_array_new(FALSE, FALSE, sizeof(struct grant));
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL))
+                if (is_inherited(((const struct grant *)key)->id))
+                        (void)g_array_append_vals(all, key, 1);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        for (guint i = 0; i < all->len; i++) {
+                const struct grant *copy = &g_array_index(all, struct grant, i);
+                if (b->process(copy->who.locker).exited)
+                        grants_unlocked(fs, copy->id, 0, UINT64_MAX);
+        }
+        g_array_unref(all);
+        b->arm(b->ctx, now_ms + EXIT_CHECK_MS);
+}
+
 /* --- calls */
 
 static bool has_inode(const GArray *ids, uint64_t ino) {
@@ -314,7 +395,7 @@ bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct 
         g_hash_table_iter_init(&iter, fs->grants->all);
         while (g_hash_table_iter_next(&iter, &key, NULL)) {
                 struct grant *g = key;
-                bool through = h && g->id.ino == h->node->ino &&
+                bool through = h && g->id.ino == h->node->ino && !is_inherited(g->id) &&
                                (any_handle || owner_find(h, g->id.owner, g->id.flock));
                 if (!through && !is_holder(g, caller))
                         continue;
@@ -395,9 +476,9 @@ void grants_load(struct fs *fs, struct dec *d) {
         for (uint64_t ino = dec_varint(d); ino != 0; ino = dec_varint(d)) {
                 struct lock_id id = {.ino = ino, .owner = dec_u64(d)};
                 id.flock = dec_u8(d) != 0;
-                struct grant *g = find_or_add(fs, id, (struct grantees){0});
-                g->who.locker = (int32_t)dec_u32(d);
-                g->who.opener = (int32_t)dec_u32(d);
+                struct grantees who = {.locker = (int32_t)dec_u32(d)};
+                who.opener = (int32_t)dec_u32(d);
+                struct grant *g = find_or_add(fs, id, who);
                 load_ranges(g->ranges, d);
                 load_ranges(g->lost_ranges, d);
         }

@@ -57,6 +57,8 @@ void grants_locked(struct fs *fs, const struct state *s, const struct op *op, st
 /* The owner gives up a range, or with 0 and UINT64_MAX, everything. */
 void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
 enum grant_state grants_state(struct fs *fs, struct lock_id id);
+/* Forgets inherited holders (fs_inherit_holder) that have exited. No lock may be held. */
+void grants_tick(struct fs *fs, uint64_t now_ms);
 
 /* The cluster has taken the lock away. With the state's lock. */
 void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id);

@@ -106,6 +106,12 @@ struct fs_member {
 
 struct fs_process {
         int32_t id, parent; /* of the process, not of a thread; parent 0: unknown */
+        bool exited;
+};
+
+struct fs_holder { /* who was granted a lock */
+        uint64_t ino;  /* 0: a lease */
+        int32_t locker, opener; /* processes; 0: none */
 };
 
 /* What the request layer needs of the rest. */
@@ -145,6 +151,9 @@ struct fs_backend {
         errint_t (*node_set)(void *ctx, const char *key, const void *value, size_t n);
         void (*self)(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation); /* who this node is; NULL: locks do not come here */
         struct fs_process (*process)(int32_t pid); /* that this thread belongs to; NULL: each is a process without a parent */
+        /* Keeps a holder for the next daemon in `slot`, or in a new one if that is 0, and returns the slot. holder NULL frees it. Called
+         * under a lock of fs, which serializes the calls. May be NULL. */
+        unsigned (*record_holder)(void *ctx, unsigned slot, const struct fs_holder *holder);
         /* The rest is used only with fs_config.clustered. */
         void (*close_notice)(void *ctx, const struct close_notice *notice); /* sends it to the other nodes */
         /* As invalidate_inode, but done is called, from any thread, once the kernel has dropped the pages. */
@@ -216,6 +225,9 @@ DEFINE_FREEP(fs_guard_free, struct fs_guard)
 /* Between these two, process pid and its descendants make their changes under the lease of this owner. Without locks. */
 void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid);
 void fs_lease_ended(struct fs *fs, uint64_t owner);
+/* The process held a lock on the inode, or with 0 a lease, when the previous daemon ended. Its descriptors are dead, so it is fenced until it
+ * exits or locks that file again. */
+void fs_inherit_holder(struct fs *fs, uint64_t ino, int32_t pid);
 void fs_locks_stalled(struct fs *fs); /* the ring makes no progress: whoever waits for a lock gets ENOLCK */
 
 /* An attribute that every inode has and no listing shows: "EPOCH SEQUENCE" of the last change of it or, of a directory, of anything below. The same as

@@ -1,0 +1,127 @@
+/* holder_file.c: see holder_file.h. */
+#include "holder_file.h"
+
+#include "base/io.h"
+#include "base/log.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FILE_VERSION     1u
+#define SLOT_BYTES       24u /* the first slot is the header */
+#define START_TIME_FIELD 19u /* of /proc/PID/stat, counted from the one after the name */
+
+struct holder_file {
+        char *path;
+        int fd;
+        unsigned slots; /* that the file has */
+        GArray *unused; /* unsigned: slots to use again */
+        bool has_warned;
+};
+
+/* In the unit of a process's start time. */
+static uint64_t ticks_since_boot(void) {
+        const uint64_t per_second = (uint64_t)sysconf(_SC_CLK_TCK);
+        struct timespec now = {0};
+
+        (void)clock_gettime(CLOCK_BOOTTIME, &now); /* the clock exists */
+        return (uint64_t)now.tv_sec * per_second + (uint64_t)now.tv_nsec * per_second / 1000000000u;
+}
+
+/* A process that began after the record was written only has the same id. */
+static bool still_runs(int32_t pid, uint64_t recorded_ticks) {
+        char path[48];
+        char text[1024];
+
+        (void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
+        const char *at = strrchr(text, ')');
+        for (unsigned i = 0; at && i <= START_TIME_FIELD; i++)
+                at = strchr(at + 1, ' ');
+        return at && strtoull(at + 1, NULL, 10) <= recorded_ticks;
+}
+
+static void read_holders(int fd, const uint8_t header[SLOT_BYTES], GArray *alive) {
+        uint8_t slot[SLOT_BYTES];
+
+        if (io_read_all(fd, slot, sizeof(slot), NULL) < 0 || memcmp(slot, header, SLOT_BYTES) != 0)
+                return;
+        while (io_read_all(fd, slot, sizeof(slot), NULL) == 0) {
+                struct dec d;
+                dec_init(&d, slot, sizeof(slot));
+                uint64_t ino = dec_u64(&d);
+                uint64_t ticks = dec_u64(&d);
+                while (dec_left(&d) > 0) {
+                        struct fs_holder h = {.ino = ino, .locker = (int32_t)dec_u32(&d)};
+                        if (h.locker > 0 && still_runs(h.locker, ticks))
+                                (void)g_array_append_vals(alive, &h, 1);
+                }
+        }
+}
+
+static void write_slot(struct holder_file *f, unsigned slot, const uint8_t bytes[SLOT_BYTES]) {
+        if (pwrite(f->fd, bytes, SLOT_BYTES, (off_t)slot * SLOT_BYTES) == SLOT_BYTES ||
+            f->has_warned)
+                return;
+        f->has_warned = true;
+        log_warning("cannot write %s: after a crash, lock holders may not be fenced; free space "
+                    "there",
+                    f->path);
+}
+
+struct holder_file *holder_file_open(const char *run_dir, const char *boot_id, GArray *alive) {
+        struct holder_file *f = NEW(struct holder_file);
+        uint8_t header[SLOT_BYTES] = {0};
+
+        f->path = g_build_filename(run_dir, "lock-holders", NULL);
+        f->fd = open(f->path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        f->slots = 1;
+        f->unused = g_array_new(FALSE, FALSE, sizeof(unsigned));
+        le_put(header, FILE_VERSION, 4);
+        le_put(header + 4, crc32c(0, boot_id, strlen(boot_id)), 4);
+        read_holders(f->fd, header, alive);
+        (void)!ftruncate(f->fd, SLOT_BYTES); /* else the next line fails too */
+        write_slot(f, 0, header);
+        return f;
+}
+
+void holder_file_close(struct holder_file *f) {
+        if (!f)
+                return;
+        if (f->unused->len == f->slots - 1)
+                (void)unlink(f->path); /* else it stays, and lists nobody */
+        cleanup_fdp_(&f->fd);
+        g_array_unref(f->unused);
+        g_free(f->path);
+        free(f);
+}
+
+static unsigned take_slot(struct holder_file *f) {
+        if (f->unused->len == 0)
+                return f->slots++;
+        unsigned slot = g_array_index(f->unused, unsigned, f->unused->len - 1);
+        (void)g_array_set_size(f->unused, f->unused->len - 1);
+        return slot;
+}
+
+unsigned holder_file_record(struct holder_file *f, unsigned slot, const struct fs_holder *holder) {
+        uint8_t bytes[SLOT_BYTES] = {0};
+
+        if (!f)
+                return 0;
+        if (slot == 0)
+                slot = take_slot(f);
+        if (holder) {
+                le_put(bytes, holder->ino, 8);
+                le_put(bytes + 8, ticks_since_boot(), 8);
+                le_put(bytes + 16, (uint32_t)holder->locker, 4);
+                le_put(bytes + 20, (uint32_t)holder->opener, 4);
+        } else {
+                (void)g_array_append_vals(f->unused, &slot, 1);
+        }
+        write_slot(f, slot, bytes);
+        return slot;
+}
