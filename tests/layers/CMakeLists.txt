@@ -8,10 +8,14 @@ add_test(NAME layers.purity COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/purity.sh ${CMAK
 
 # The include path that each layer's own sources get.
 set(lines)
+set(compiled)
 foreach(layer ${COTERIE_LAYERS})
   set(target coterie_${layer})
   if(layer STREQUAL cli)
     set(target coterie)
+    list(APPEND compiled $<TARGET_OBJECTS:coterie>)
+  else()
+    list(APPEND compiled $<TARGET_FILE:${target}>)
   endif()
   string(APPEND lines "${layer}: $<TARGET_PROPERTY:${target},INCLUDE_DIRECTORIES>\n")
 endforeach()
@@ -19,11 +23,13 @@ file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/include_paths CONTENT "${lines}
 add_test(NAME layers.planted
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted.sh ${CMAKE_SOURCE_DIR} $<TARGET_FILE:coterie_core> ${CMAKE_CURRENT_BINARY_DIR}/include_paths)
 
+add_test(NAME layers.symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/symbols.sh ${compiled} COMMAND_EXPAND_LISTS)
+
 # The code map says what there is.
 add_test(NAME layers.map COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/map.py ${CMAKE_SOURCE_DIR})
 
 add_test(NAME layers.cleanups COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cleanups.sh ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests ${CMAKE_SOURCE_DIR}/bench)
 
-set_tests_properties(layers.includes layers.purity layers.planted layers.map layers.cleanups PROPERTIES
+set_tests_properties(layers.includes layers.purity layers.planted layers.symbols layers.map layers.cleanups PROPERTIES
   LABELS quick ENVIRONMENT "CC=${CMAKE_C_COMPILER};NM=${CMAKE_NM}")
 set_tests_properties(layers.planted PROPERTIES LABELS nightly)

@@ -1,6 +1,6 @@
 /* dump.c: `coterie dump`: the tree as a tar stream. */
 #include "commands.h"
-#include "damage.h"
+#include "losses.h"
 #include "image.h"
 #include "common/output.h"
 #include "common/progress.h"
@@ -29,7 +29,7 @@ void tar_print_counts(const struct cli *cli, FILE *f, const struct tar_counts *c
 /* To standard output if file is NULL. */
 static int dump(const struct cli *cli, const char *file, const char *from) {
         CLEANUP(output_done) struct io_file f = {.fd = STDOUT_FILENO};
-        CLEANUP(damage_freep) struct damage *damage = NULL;
+        CLEANUP(losses_freep) struct losses *damage = NULL;
         struct tar_counts counts = {0};
         struct tree_usage usage;
         struct state state;
@@ -39,7 +39,7 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
                 return cli_fail(cli, CTL_USAGE, "refusing to write an archive to a terminal; name a file, or redirect the output");
         int exit = file ? output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "; choose another name, or - for standard output") : 0;
         if (exit == 0 && !from)
-                exit = damage_ask(cli, &damage);
+                exit = losses_ask(cli, &damage);
         if (exit != 0 || (exit = damage ? image_fetch_state(cli, true, &state) : image_get_state(cli, from, &state)) != 0)
                 return exit;
         tar_locale();
@@ -53,7 +53,7 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
                 return exit;
         progress_end();
         tar_print_counts(cli, file ? stdout : stderr, &counts);
-        return damage ? damage_report(damage) : 0;
+        return damage ? losses_report(damage) : 0;
 }
 
 static int cli_dump(struct cli *cli) {

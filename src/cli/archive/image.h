@@ -15,7 +15,7 @@ typedef errint_t (*image_sink_fn)(void *ctx, const void *p, size_t n); /* a nega
 
 /* Asks the daemon to freeze its state and gives it to the sink; 0 or the exit code after the line was printed. begin: once, before the first bytes. */
 int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct image_told *told), image_sink_fn sink, void *ctx, struct image_told *ret);
-/* The same, put together. salvage: also of a damaged database (damage.h). */
+/* The same, put together. salvage: also of a damaged database (losses.h). */
 int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret);
 int image_get_state(const struct cli *cli, const char *from, struct state *ret); /* from a backup file; NULL: from the daemon */
 

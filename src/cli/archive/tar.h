@@ -7,9 +7,9 @@
 struct tar_counts {
         uint64_t files, directories, symlinks, others, links /* further names */, bytes, left_out /* sockets: tar has none */;
 };
-struct damage;
+struct losses;
 /* Writes the whole tree to fd, but for the files that `damage` has; -errno with a line in fault. */
-errint_t tar_write(const struct tree *t, const struct damage *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
+errint_t tar_write(const struct tree *t, const struct losses *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
 /* A member could not be made as it is in the archive; error is an errno, or 0. */
 typedef void (*tar_problem_fn)(void *ctx, const char *path, const char *why, int error);
 /* Extracts into the current directory. */

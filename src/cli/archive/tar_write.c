@@ -3,7 +3,7 @@
 #include "pax.h"
 #include "common/progress.h"
 #include "tar.h"
-#include "damage.h"
+#include "losses.h"
 
 #include "base/codec.h"
 #include <archive.h>
@@ -36,7 +36,7 @@ struct name {
 };
 struct writer {
         const struct tree *tree;
-        const struct damage *damage;
+        const struct losses *damage;
         int fd;
         struct archive *a;             /* the one in use, of: */
         struct archive *text, *binary; /* both write to fd, unbuffered; see choose_writer */
@@ -231,7 +231,7 @@ static void write_inode(struct writer *w, uint64_t ino) {
         w->err = tree_inode_state(w->tree, ino, &s);
         if (w->err < 0)
                 return;
-        if (damage_leaves_out(w->damage, ino, w->path + 1))
+        if (losses_leaves_out(w->damage, ino, w->path + 1))
                 return;
         if (S_ISSOCK(s.attr.mode)) {
                 w->counts.left_out++;
@@ -313,7 +313,7 @@ static void walk(struct writer *w) {
         free(stack);
 }
 
-errint_t tar_write(const struct tree *t, const struct damage *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
+errint_t tar_write(const struct tree *t, const struct losses *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
         struct writer w = {.tree = t, .damage = damage, .fd = fd, .fault = fault, .fault_size = fault_size};
 
         w.first = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);

@@ -1,18 +1,18 @@
-/* damage.c: see damage.h. admin/images.c describes the daemon's answer. */
-#include "damage.h"
+/* losses.c: see losses.h. admin/images.c describes the daemon's answer. */
+#include "losses.h"
 
 #include "store/store.h"
 
 #include <glib.h>
 
-struct damage {
+struct losses {
         const struct cli *cli;
         char *reason;
         GHashTable *inodes;
         GPtrArray *faults;
 };
 
-void damage_free(struct damage *d) {
+void losses_free(struct losses *d) {
         if (!d)
                 return;
         free(d->reason);
@@ -21,7 +21,7 @@ void damage_free(struct damage *d) {
         free(d);
 }
 
-int damage_ask(const struct cli *cli, struct damage **ret) {
+int losses_ask(const struct cli *cli, struct losses **ret) {
         CLEANUP(ctl_result_done) struct ctl_result answer = {0};
         struct dec in;
         int exit = cli_request(cli, 2, (const char *const[]){"image", "damage"}, &answer);
@@ -29,7 +29,7 @@ int damage_ask(const struct cli *cli, struct damage **ret) {
         /* If there is damage all the same, the request for a snapshot is refused. */
         if (exit != 0 || answer.status != CTL_OK || answer.len == 0)
                 return exit;
-        CLEANUP(damage_freep) struct damage *d = NEW(struct damage);
+        CLEANUP(losses_freep) struct losses *d = NEW(struct losses);
         dec_init(&in, answer.body, answer.len);
         d->cli = cli;
         d->reason = dec_text(&in, STORE_REASON);
@@ -51,7 +51,7 @@ int damage_ask(const struct cli *cli, struct damage **ret) {
         return 0;
 }
 
-bool damage_leaves_out(const struct damage *d, uint64_t ino, const char *path) {
+bool losses_leaves_out(const struct losses *d, uint64_t ino, const char *path) {
         if (!d || !g_hash_table_contains(d->inodes, &ino))
                 return false;
         cleanup_free char *shown = cli_shown(path);
@@ -59,7 +59,7 @@ bool damage_leaves_out(const struct damage *d, uint64_t ino, const char *path) {
         return true;
 }
 
-int damage_report(const struct damage *d) {
+int losses_report(const struct losses *d) {
         for (guint i = 0; i < d->faults->len; i++)
                 (void)cli_fail(d->cli, 0, "%s", (const char *)d->faults->pdata[i]);
         return cli_fail(d->cli, EXIT_INCOMPLETE, "INCOMPLETE: %s", d->reason);
