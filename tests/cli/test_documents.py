@@ -182,9 +182,14 @@ def shown(lines):
             yield command
 
 
+def manual():
+    """package.guide runs every block of the page that is left out here."""
+    return [ROOT / 'README.md', *sorted(set((ROOT / 'docs').glob('*.md')) - {ROOT / 'docs/SERVICE-CONFIG.md'})]
+
+
 def all_shown():
     found = {}
-    for path in [ROOT / 'README.md', *sorted((ROOT / 'docs').glob('*.md'))]:
+    for path in manual():
         for command in shown(code(path.read_text())):
             found.setdefault(command, path.name)
     for name in PAGES:
@@ -227,7 +232,7 @@ OTHERS = (
 def every_other_command_is_known(t):
     """A line in a block whose first word could be a program, installed or not; a unit's or a configuration's lines are none."""
     unknown, used = [], set()
-    for path in [ROOT / 'README.md', *sorted((ROOT / 'docs').glob('*.md'))]:
+    for path in manual():
         for line in code(path.read_text()):
             command = re.sub(r'^sudo ', '', line)
             if '=' in command.split('  ')[0].split(' -')[0] or not re.match(r'[a-z][\w./-]*( |$)', command):

@@ -417,7 +417,8 @@ def the_background_scrub_repairs_and_is_shown(t):
     FLIPS['an extent'](s)
     wait_until(lambda: repairs(d) == 4 and d.status()['scrub']['last'], 100, 'a repair')
     first, second = d.status()['scrub']['repairs']
-    eq(first, json.loads((DATA / 'db' / 'repairs-1.json').read_text())['repairs'][0])
+    stored, = json.loads((DATA / 'db' / 'repairs-1.json').read_text())['repairs']
+    eq(first, {**stored, 'source': 'memory'})
     eq('extent' in second['damage'], False, 'all users can read the status')
     for command in ('status', 'doctor'):
         text = d.coterie(command, check=False).stdout
