@@ -55,6 +55,10 @@ add_test(NAME cli.history_damage_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history_damage)
 set_tests_properties(cli.history_damage_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=500)
 
+add_test(NAME cli.watch_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} watch)
+set_tests_properties(cli.watch_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 900 ENVIRONMENT COTERIE_LONG=1)
+
 add_test(NAME cli.scrub_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} scrub)
 set_tests_properties(cli.scrub_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=300)

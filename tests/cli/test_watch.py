@@ -247,10 +247,10 @@ def what_a_restart_forgets_is_a_gap(t):
 
 @test(timeout=280)
 def many_watchers(t):
-    """A hundred and more, of which one is stopped: the others miss nothing, other commands are answered, and changes wait for nobody."""
+    """A dozen, and nightly a hundred and more, of which one is stopped: the others miss nothing, other commands are answered, and changes wait for nobody."""
     d = t.daemon(options=['--feed-size', '64K'])
     need_plain_build(d, 'a hundred processes with sanitizers take too long')
-    watchers = [Watch(d, '--json') for _ in range(110)]
+    watchers = [Watch(d, '--json') for _ in range(110 if os.environ.get('COTERIE_LONG') else 11)]
     stopped = started(d, '--json')
     stopped.p.send_signal(signal.SIGSTOP)
 
@@ -287,7 +287,7 @@ def many_watchers(t):
     for w in watchers + [stopped]:
         w.p.send_signal(signal.SIGINT)
     eq({w.end() for w in watchers + [stopped]}, {0})
-    t.note('%d changes beside 111 watchers in %.2f s' % (number_of, took))
+    t.note('%d changes beside %d watchers in %.2f s' % (number_of, len(watchers) + 1, took))
 
 
 @test

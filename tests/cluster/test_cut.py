@@ -7,7 +7,7 @@ from harness import eq
 from machine import run
 
 ALL = (1, 2, 3)
-OPTIONS = ['--ack-timeout=60s']
+OPTIONS = ['--ack-timeout=60s', '--gather-time=60s']  # or a truncation can go ahead of its write
 SMALL_MTU = 300  # corosync's token fits; an operation with NAME or CONTENT does not
 NAME = 'n' * 255
 CONTENT = os.urandom(800)

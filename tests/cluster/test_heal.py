@@ -131,6 +131,8 @@ def other_losses_do_not_vouch(c):
 
     for end, harm in ((kill, put_back('-oplog')),
                       (kill, without_watermark),
+                      (kill, put_back('')),
+                      (stop, put_back('')),
                       (stop, put_back('', '-oplog', '-content')),
                       (stop, put_back('', '-oplog', '-content', '-note')),
                       (stop, restored_after_a_boot),

@@ -155,5 +155,7 @@ def a_lost_transaction_has_a_conflict_record_per_path(c: Cluster) -> None:
 
 TESTS = [(every_node_sees_each_path_at_once, 120),
          (watchers_on_all_nodes_hear_of_each_path, 120), (compare_and_swap_loses_nothing, 600),
-         (ten_thousand_paths_and_64_mib, 300), (a_node_without_quorum_refuses_and_catches_up, 120),
+         (a_node_without_quorum_refuses_and_catches_up, 120),
          (a_lost_transaction_has_a_conflict_record_per_path, 120)]
+if os.environ.get('COTERIE_LONG'):
+    TESTS.append((ten_thousand_paths_and_64_mib, 300))

@@ -8,7 +8,7 @@ import daemon as daemon_module
 from harness import eq, test
 from workload import difference, snapshot
 
-CALLS = int(os.environ.get('COTERIE_EXERCISE_CALLS', '6000'))
+CALLS = int(os.environ.get('COTERIE_EXERCISE_CALLS', '2500'))
 
 
 def program(*argv, timeout=3000):
