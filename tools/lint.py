@@ -93,7 +93,9 @@ def main() -> int:
     if 'clang-tidy' in chosen and not Path(build, 'compile_commands.json').exists():
         sys.exit(f'lint.py: {build} has no compile_commands.json; run cmake -B {build} -G Ninja')
     words = IGNORE_GCC_FLAGS + (() if options.deep else SHORT_ANALYSIS)
-    extra = [f'--extra-arg={word}' for word in words]
+    # A header borrows the flags of a file nearby, whose program may use fewer layers.
+    includes = tuple(f'-I{path.resolve()}' for path in sorted(Path('src').glob('*/include')))
+    extra = [f'--extra-arg={word}' for word in words + includes]
     linters = {
         'clang-format': ([CLANG_FORMAT, '--dry-run', '-Werror'], files['c']),
         # Headers are checked by themselves, so exempt headers raise nothing where included.

@@ -141,6 +141,7 @@ static void add_move(struct missed *m, uint64_t ino) {
         if (!is_followed(m, ino) || !has_moved(m, ino))
                 return;
         uint64_t holder = survives(m, to.parent) ? ino_at(m->old, to.parent, to.name) : 0;
+        /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): no item is in use */
         struct step s = {0};
         if (is_directory(m->old, holder))
                 (void)vacate(m, 0, NULL, 0, holder, S_IFDIR);

@@ -79,7 +79,7 @@ def log_of(c, node):
 
 
 def paused_holders(c, what, restart=False):
-    """Holders on node 3 write before the others notice its pause, after that, or when it is back."""
+    """Holders on node 3 write before the others notice its pause, after that, or once back."""
     c.wait_primary(ALL, 30, synced=3)
     # A store that is made after the node is back, under no lock, takes a new claim.
     cases = {f'{kind}-{what}-{when}': (kind, when)

@@ -352,7 +352,7 @@ int session_content(struct session *s, const char *path, const struct side *side
                         return exit;
                 g_byte_array_append(bytes, (const guint8 *)part.body, (guint)part.len);
                 *ret_kept = part.len > 0;
-                if (strcmp(part.message, HISTORY_DAMAGED_TEXT) == 0)
+                if (g_strcmp0(part.message, HISTORY_DAMAGED_TEXT) == 0)
                         g_hash_table_add(s->damaged, g_strdup(path));
         }
         errint_t r = blob_from_bytes(bytes->data, *ret_kept ? bytes->len : 0, ret);

@@ -69,7 +69,7 @@ static errint_t read_meta(struct history *h, struct history_meta *meta) {
                 r = h->config.repair(h->config.ctx);
         if (r == 0)
                 r = h->unowned ? -ENOENT : history_db_get_meta(h->config.home, meta);
-        if (r < 0)
+        if (r != 0)
                 *meta = (struct history_meta){0};
         return r == -ENOENT ? 0 : r;
 }

@@ -34,6 +34,13 @@ static bool vouches(void) {
         return vouch_doubt(&evidence) == NULL;
 }
 
+static void set_watermark(uint64_t promised, uint64_t seq) {
+        static struct watermark watermark;
+
+        watermark = (struct watermark){promised, seq};
+        evidence.watermark = &watermark;
+}
+
 START_TEST(each_bit_of_the_note_counts) {
         for (size_t bit = 0; bit < 8 * sizeof(note); bit++) {
                 note[bit / 8] ^= (uint8_t)(1u << bit % 8);
@@ -66,13 +73,13 @@ END_TEST
 START_TEST(an_open_log_needs_the_watermark) {
         evidence.log_unflushed = true;
         ck_assert(!vouches());
-        evidence.watermark = &(struct watermark){PROMISED, SEQ};
+        set_watermark(PROMISED, SEQ);
         ck_assert(vouches());
-        evidence.watermark = &(struct watermark){PROMISED, SEQ + 1};
+        set_watermark(PROMISED, SEQ + 1);
         ck_assert(!vouches());
-        evidence.watermark = &(struct watermark){PROMISED + 1, SEQ};
+        set_watermark(PROMISED + 1, SEQ);
         ck_assert(!vouches());
-        evidence.watermark = &(struct watermark){PROMISED, SEQ};
+        set_watermark(PROMISED, SEQ);
         evidence.log_cut = true;
         ck_assert(!vouches());
 }
@@ -81,7 +88,7 @@ END_TEST
 START_TEST(a_copy_needs_the_watermark) {
         evidence.note_copied = true;
         ck_assert(!vouches());
-        evidence.watermark = &(struct watermark){PROMISED, SEQ};
+        set_watermark(PROMISED, SEQ);
         ck_assert(vouches());
 }
 END_TEST

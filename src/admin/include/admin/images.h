@@ -12,7 +12,8 @@ struct images_config {
         struct engine *engine;
         struct shared_state *state;
         struct fs *fs;
-        /* What is wrong with the database; if set, only a dump gets a snapshot. A takeover ends it. */
+        /* What is wrong with the database; if set, only a dump gets a snapshot. A takeover ends it.
+         */
         const char *_Atomic damage;
         const struct enc *faults; /* with damage: store_faults */
         const uint64_t *damaged;  /* likewise: files whose content is lost */

@@ -14,6 +14,7 @@
 typedef int errint_t;
 
 #define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
+/* NOLINTNEXTLINE(bugprone-casting-through-void) */
 #define CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
 
 #define MIN_OF(a, b) ((a) < (b) ? (a) : (b))
