@@ -120,6 +120,13 @@ def other_losses_do_not_vouch(c):
     def put_back(*suffixes):
         return lambda _, older: [file_of(c, 2, s).write_bytes(older[s]) for s in suffixes]
 
+    def restart_and_kill(c, node):
+        stop(c, node)
+        start_ok(c, node)
+        wait_whole(c, (1, 2))
+        c.write(1, 'later', 'an older database cannot replay this')
+        kill(c, node)
+
     def without_watermark(mark, older):
         put_back('-oplog')(mark, older)
         (run_dir(c, 2) / 'watermark').unlink()
@@ -131,8 +138,7 @@ def other_losses_do_not_vouch(c):
 
     for end, harm in ((kill, put_back('-oplog')),
                       (kill, without_watermark),
-                      (kill, put_back('')),
-                      (stop, put_back('')),
+                      (restart_and_kill, put_back('')),
                       (stop, put_back('', '-oplog', '-content')),
                       (stop, put_back('', '-oplog', '-content', '-note')),
                       (stop, restored_after_a_boot),
