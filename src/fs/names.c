@@ -9,7 +9,7 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         struct fs_entry e = {.cacheable = true};
         (void)c;
         fs_count(fs, METRIC_LOOKUPS, 1);
-        if (fs_lacks_tree(fs) && !fs_is_virtual(parent) && strcmp(name, FS_VIRTUAL_DIR) != 0) {
+        if (fs_lacks_tree(fs) && !fs_is_virtual(parent) && !virtual_reserved(fs, parent, name)) {
                 r->ops->err(r, -EIO);
                 return;
         }
