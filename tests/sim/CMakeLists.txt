@@ -12,6 +12,7 @@ execute_process(COMMAND git -C ${CMAKE_SOURCE_DIR} describe --always --dirty OUT
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie-sim ${sources})
 target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
+target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
 set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVISION=\"${revision}\"")
 
 # Tests: docs/SIMULATION.md says what each tier runs.

@@ -183,9 +183,21 @@ static void draw(struct sim *s) {
         s->n = s->config.nodes;
 }
 
+/* The store draws its salts from the system, and what a torn write leaves can depend on them. */
+static uint64_t system_random;
+
+ssize_t __wrap_getrandom(void *p, size_t n, unsigned flags);
+ssize_t __wrap_getrandom(void *p, size_t n, unsigned flags) {
+        (void)flags;
+        for (size_t k = 0; k < n; k++)
+                ((uint8_t *)p)[k] = (uint8_t)splitmix(&system_random);
+        return (ssize_t)n;
+}
+
 void sim_run(struct sim *s, const struct sim_config *config) {
         uint64_t x = config->seed;
 
+        system_random = ~config->seed;
         *s = (struct sim){.config = *config};
         s->random[0] = splitmix(&x);
         s->random[1] = splitmix(&x);
