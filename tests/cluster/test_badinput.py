@@ -67,7 +67,8 @@ def no_rights(c):
     c.inside(2, *mine, c.bin / 'coteried', '--db', '/run/third-db/tree.db', '--run-dir', '/run/third', '/run/third-tree')
     try:
         c.wait(lambda: 'uidgid.d' in reason_of(c, 2, '/run/third'), 10, 'it says why')
-        c.inside(2, *mine, 'ls', '-la', '/run/third-tree')
+        c.inside(2, *mine, 'ls', '/run/third-tree/.coterie')
+        eq('Input/output error' in c.inside(2, *mine, 'ls', '/run/third-tree', check=False).stderr, True, 'it has no tree')
     except AssertionError as e:
         raise AssertionError('%s; it says %r; its log: %s' % (e, reason_of(c, 2, '/run/third'), c.inside(2, 'cat', '/run/third/coteried.log', check=False).stdout)) from None
     finally:
