@@ -1,5 +1,5 @@
-/* history_query.c: see history_query.h and ctl/history_protocol.h. */
-#include "history_query.h"
+/* history_query.c: see history_query.h, history_page.h and ctl/history_protocol.h. */
+#include "history_page.h"
 
 #include "base/log.h"
 #include "base/utc.h"
@@ -13,29 +13,7 @@
 #define FUTURE_SECONDS    5  /* that a time may be ahead of this node's clock */
 #define ONE_WRITE_SECONDS 10 /* between emptying a file and filling it */
 
-/* One side of a comparison. */
-struct moment {
-        struct history_mark at; /* the time is zero unless it was given as one */
-        bool present;
-};
-
-struct query {
-        const struct history_sources *sources;
-        struct ctl_call *call;
-        const char *top;
-        struct settings settings;
-        /* The top's present state was read before the view was opened, so that the view has all
-         * changes that led to it. */
-        struct position live_pos;
-        struct path_state live;
-        void *live_xattrs;
-        struct history_view *view;
-        struct moment from, to;
-        bool with_temporaries;
-        struct enc page;
-};
-
-static void query_done(struct query *q) {
+void query_done(struct query *q) {
         history_view_close(q->view);
         free(q->live_xattrs);
         enc_done(&q->page);
@@ -53,7 +31,7 @@ static bool fail(struct ctl_call *c, errint_t error) {
 }
 
 /* Like all functions here that return bool: false means that the call was answered. */
-static bool query_open(struct query *q) {
+bool query_open(struct query *q) {
         const struct state *state = NULL;
 
         enc_init(&q->page, CTL_REPLY_MAX - 2 * CTL_MESSAGE_MAX);
@@ -87,7 +65,7 @@ static bool was_away(const struct history_span *span) {
         return false;
 }
 
-static bool top_is_known(struct query *q) {
+bool query_top_is_known(struct query *q) {
         const struct position end = history_view_span(q->view)->end.pos;
         struct history_path any;
         char quoted[300], utc[UTC_TEXT];
@@ -128,7 +106,7 @@ static bool is_ahead(const struct when *w, struct position end) {
 }
 
 /* `clamp`: a moment before the history stands for its beginning. */
-static bool resolve(struct query *q, const char *text, bool clamp, struct moment *ret) {
+bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret) {
         const struct history_span *span = history_view_span(q->view);
         char position[POSITION_TEXT], utc[UTC_TEXT];
         struct when w;
@@ -186,7 +164,7 @@ static errint_t find_write_begin(struct query *q, const char *cursor, struct pos
         return r == -ENOENT ? 0 : r;
 }
 
-static bool resolve_last_change(struct query *q) {
+bool query_resolve_last_change(struct query *q) {
         g_autoptr(GString) cursor = g_string_new(NULL), before_last = g_string_new(NULL);
         struct position last = {0};
         struct history_path p;
@@ -217,90 +195,81 @@ static bool resolve_last_change(struct query *q) {
 
 /* --- pages */
 
-static void begin_item(struct query *q, enum history_item kind, const char *path, size_t len) {
+void query_begin_item(struct query *q, enum history_item kind, const char *path, size_t len) {
         enc_u8(&q->page, (uint8_t)kind);
         enc_bytes(&q->page, path, len);
 }
 
-static void put_mark(struct query *q, enum history_item kind, const char *path,
-                     struct history_mark mark) {
-        begin_item(q, kind, path, strlen(path));
+void query_put_mark(struct query *q, enum history_item kind, const char *path,
+                    struct history_mark mark) {
+        query_begin_item(q, kind, path, strlen(path));
         history_mark_encode(mark, &q->page);
 }
 
-static void begin_page(struct query *q) {
+void query_begin_page(struct query *q) {
         history_span_encode(history_view_span(q->view), &q->page);
         history_mark_encode(q->from.at, &q->page);
         history_mark_encode(q->to.at, &q->page);
         enc_text(&q->page, q->settings.history_exclude);
 }
 
-static void send_page(struct query *q, errint_t error) {
+void query_send_page(struct query *q, errint_t error) {
         if (error < 0 || q->page.err < 0)
                 (void)fail(q->call, error < 0 ? error : q->page.err);
         else
                 ctl_call_reply(q->call, CTL_OK, "", q->page.data, q->page.len);
 }
 
-static void fill_page(struct query *q, const char *cursor,
-                      void (*put)(struct query *q, const struct history_path *p)) {
+void query_fill_page(struct query *q, const char *cursor,
+                     void (*put)(struct query *q, const struct history_path *p)) {
         struct history_path p = {.path = cursor};
         errint_t r = 0;
 
         while ((r = history_view_next(q->view, p.path, q->from.at.pos, &p)) == 0) {
                 put(q, &p);
                 if (q->page.len >= HISTORY_PAGE_BYTES) {
-                        begin_item(q, HISTORY_MORE, p.path, strlen(p.path));
+                        query_begin_item(q, HISTORY_MORE, p.path, strlen(p.path));
                         break;
                 }
         }
-        send_page(q, r == -ENOENT ? 0 : r);
+        query_send_page(q, r == -ENOENT ? 0 : r);
 }
 
 /* Versions after the moment are gone. The position of a time is that of a version which is still
  * there, so it may be too early to tell. */
-static bool is_pruned(const struct history_path *p, const struct moment *m) {
+bool query_is_pruned(const struct history_path *p, const struct moment *m) {
         return position_cmp(p->floor.pos, m->at.pos) > 0 &&
                timestamp_cmp(p->floor.time, m->at.time) > 0;
 }
 
-static bool floor_is_damage(const struct query *q, const struct history_path *p) {
+bool query_floor_is_damage(const struct query *q, const struct history_path *p) {
         return position_cmp(p->floor.pos, history_view_lost(q->view).pos) == 0;
 }
 
-/* The top as the view has it, or as a path without a row. */
-static errint_t find_top(struct query *q, struct history_path *ret) {
-        errint_t r = history_view_next(q->view, "", q->from.at.pos, ret);
-
-        if (r < 0 || strcmp(ret->path, q->top) != 0)
-                *ret = (struct history_path){.path = q->top, .floor = history_view_lost(q->view)};
-        return r == -ENOENT ? 0 : r;
-}
-
 /* False: no version after FROM has lost its path. */
-static bool put_lost(struct query *q) {
+bool query_put_lost(struct query *q) {
         const struct history_path any = {.floor = history_view_lost(q->view)};
 
-        if (is_pruned(&any, &q->from))
-                put_mark(q, HISTORY_LOST, q->top, any.floor);
-        return is_pruned(&any, &q->from);
+        if (query_is_pruned(&any, &q->from))
+                query_put_mark(q, HISTORY_LOST, q->top, any.floor);
+        return query_is_pruned(&any, &q->from);
 }
 
 /* --- list */
 
 static void put_versions(struct query *q, const struct history_path *p) {
-        if (is_pruned(p, &q->from) && !floor_is_damage(q, p))
-                put_mark(q, HISTORY_PRUNED, p->path, p->floor);
+        if (query_is_pruned(p, &q->from) && !query_floor_is_damage(q, p))
+                query_put_mark(q, HISTORY_PRUNED, p->path, p->floor);
         for (size_t i = 0; i < p->n; i++) {
                 struct history_version v = p->versions[i];
                 if (v.what == VERSION_LOST) {
-                        put_mark(q, HISTORY_DAMAGED, p->path, v.at);
+                        query_put_mark(q, HISTORY_DAMAGED, p->path, v.at);
                         continue;
                 }
                 if (v.content_damaged)
-                        put_mark(q, HISTORY_DAMAGED_CONTENT, p->path, v.at);
+                        query_put_mark(q, HISTORY_DAMAGED_CONTENT, p->path, v.at);
                 v.was.xattrs_len = v.temp_states_len = 0;
-                begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
+                query_begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
                 history_version_encode(&v, &q->page);
                 enc_u8(&q->page, p->versions[i].temp_states_len > 0);
         }
@@ -310,13 +279,13 @@ void history_answer_list(const struct history_sources *s, struct ctl_call *c) {
         CLEANUP(query_done) struct query q = {.sources = s, .call = c};
         const char *since = ctl_call_word(c, 2);
 
-        if (!query_open(&q) || !top_is_known(&q) ||
-            (since[0] && !resolve(&q, since, true, &q.from)))
+        if (!query_open(&q) || !query_top_is_known(&q) ||
+            (since[0] && !query_resolve(&q, since, true, &q.from)))
                 return;
         history_view_verify_contents(q.view);
-        begin_page(&q);
-        (void)put_lost(&q); /* the item says it all */
-        fill_page(&q, ctl_call_word(c, 3), put_versions);
+        query_begin_page(&q);
+        (void)query_put_lost(&q); /* the item says it all */
+        query_fill_page(&q, ctl_call_word(c, 3), put_versions);
 }
 
 void history_answer_known(const struct history_sources *s, struct ctl_call *c) {
@@ -326,123 +295,10 @@ void history_answer_known(const struct history_sources *s, struct ctl_call *c) {
         if (!query_open(&q))
                 return;
         errint_t r = history_view_next(q.view, "", history_view_span(q.view)->end.pos, &any);
-        begin_page(&q);
+        query_begin_page(&q);
         if (r == 0)
-                begin_item(&q, HISTORY_KNOWN, q.top, strlen(q.top));
-        send_page(&q, r == -ENOENT ? 0 : r);
-}
-
-/* --- compare */
-
-static void put_side(struct query *q, bool known, const struct path_state *state,
-                     struct position at) {
-        enc_u8(&q->page, known);
-        history_state_encode(known ? state : &(struct path_state){0}, 0, &q->page);
-        history_mark_encode((struct history_mark){.pos = at}, &q->page);
-}
-
-static void put_present(struct query *q, const char *path) {
-        struct path_state now;
-
-        if (strcmp(path, q->top) == 0) {
-                put_side(q, true, &q->live, q->live_pos);
-                return;
-        }
-        const struct state *state = shared_state_read(q->sources->state);
-        tree_path_state(state->tree, path, &now);
-        put_side(q, true, &now, state->pos);
-        shared_state_done_read(q->sources->state);
-}
-
-static void put_state(struct query *q, const struct history_path *p, const struct moment *m) {
-        const struct history_version *first = NULL;
-        bool known = m->present || !is_pruned(p, m);
-
-        for (size_t i = p->n; !m->present && i-- > 0;) {
-                if (position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
-                        break;
-                first = &p->versions[i];
-                known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
-        }
-        known = known && !(first && first->what == VERSION_LOST);
-        if (first || !known) {
-                /* Not the moment itself: pruned versions may lie between that and a given time. */
-                struct position before = first ? first->at.pos : m->at.pos;
-                before.seq -= first != NULL;
-                put_side(q, known, first ? &first->was : NULL, before);
-        } else {
-                put_present(q, p->path);
-        }
-}
-
-static void put_damage(struct query *q, const struct history_path *p, const struct moment *m) {
-        size_t i = 0;
-
-        while (i < p->n && position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
-                i++;
-        if (!m->present && is_pruned(p, m) && floor_is_damage(q, p))
-                put_mark(q, HISTORY_DAMAGED, p->path, p->floor);
-        else if (!m->present && i < p->n && p->versions[i].what == VERSION_LOST)
-                put_mark(q, HISTORY_DAMAGED, p->path, p->versions[i].at);
-}
-
-static void put_states(struct query *q, const struct history_path *p) {
-        if (p->n == 0 && !is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
-                return;
-        put_damage(q, p, &q->from);
-        put_damage(q, p, &q->to);
-        begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
-        put_state(q, p, &q->from);
-        put_state(q, p, &q->to);
-        for (size_t i = 0; q->with_temporaries && i < p->n; i++) {
-                const struct history_version *v = &p->versions[i];
-                struct path_state from = {0}, to = {0};
-                bool at_from = history_temporary_at(v, q->from.at.pos, &from);
-                bool at_to = history_temporary_at(v, q->to.at.pos, &to);
-                if ((!at_from && !at_to) || strcmp(p->path, q->top) == 0)
-                        continue;
-                g_autofree char *path =
-                        g_strdup_printf("%.*s/%.*s", (int)(strrchr(p->path, '/') - p->path),
-                                        p->path, (int)v->other_len, v->other);
-                begin_item(q, HISTORY_TEMPORARY, path, strlen(path));
-                put_side(q, at_from, &from, q->from.at.pos);
-                put_side(q, at_to, &to, q->to.at.pos);
-        }
-}
-
-void history_answer_compare(const struct history_sources *s, struct ctl_call *c) {
-        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
-        const char *from = ctl_call_word(c, 2), *to = ctl_call_word(c, 3);
-
-        if (!query_open(&q) || !top_is_known(&q))
-                return;
-        q.to = (struct moment){.at.pos = history_view_span(q.view)->end.pos, .present = true};
-        q.with_temporaries = from[0] != '\0';
-        if ((to[0] && !resolve(&q, to, false, &q.to)) ||
-            !(from[0] ? resolve(&q, from, false, &q.from) : resolve_last_change(&q)))
-                return;
-        if (position_cmp(q.from.at.pos, q.to.at.pos) > 0 && !q.to.present) {
-                ctl_call_fail(c, CTL_USAGE, "--from is later than --to; swap them");
-                return;
-        }
-        begin_page(&q);
-        struct history_path top;
-        if (put_lost(&q) && !ctl_call_word(c, 4)[0] && find_top(&q, &top) == 0 && top.path == q.top)
-                put_states(&q, &top); /* it has no row, so the page would lack it */
-        fill_page(&q, ctl_call_word(c, 4), put_states);
-}
-
-void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
-        CLEANUP(query_done) struct query q = {.sources = s, .call = c, .to.present = true};
-        struct history_path p;
-
-        if (!query_open(&q) || !top_is_known(&q) ||
-            !resolve(&q, ctl_call_word(c, 2), false, &q.from))
-                return;
-        errint_t r = find_top(&q, &p);
-        begin_page(&q);
-        put_states(&q, &p);
-        send_page(&q, r);
+                query_begin_item(&q, HISTORY_KNOWN, q.top, strlen(q.top));
+        query_send_page(&q, r == -ENOENT ? 0 : r);
 }
 
 /* --- content */

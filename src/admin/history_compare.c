@@ -1,0 +1,125 @@
+/* history_compare.c: the requests `compare` and `state`; see ctl/history_protocol.h. */
+#include "history_page.h"
+
+#include <glib.h>
+
+/* The top as the view has it, or as a path without a row. */
+static errint_t find_top(struct query *q, struct history_path *ret) {
+        errint_t r = history_view_next(q->view, "", q->from.at.pos, ret);
+
+        if (r < 0 || strcmp(ret->path, q->top) != 0)
+                *ret = (struct history_path){.path = q->top, .floor = history_view_lost(q->view)};
+        return r == -ENOENT ? 0 : r;
+}
+
+static void put_side(struct query *q, bool known, const struct path_state *state,
+                     struct position at) {
+        enc_u8(&q->page, known);
+        history_state_encode(known ? state : &(struct path_state){0}, 0, &q->page);
+        history_mark_encode((struct history_mark){.pos = at}, &q->page);
+}
+
+static void put_present(struct query *q, const char *path) {
+        struct path_state now;
+
+        if (strcmp(path, q->top) == 0) {
+                put_side(q, true, &q->live, q->live_pos);
+                return;
+        }
+        const struct state *state = shared_state_read(q->sources->state);
+        tree_path_state(state->tree, path, &now);
+        put_side(q, true, &now, state->pos);
+        shared_state_done_read(q->sources->state);
+}
+
+static void put_state(struct query *q, const struct history_path *p, const struct moment *m) {
+        const struct history_version *first = NULL;
+        bool known = m->present || !query_is_pruned(p, m);
+
+        for (size_t i = p->n; !m->present && i-- > 0;) {
+                if (position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
+                        break;
+                first = &p->versions[i];
+                known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
+        }
+        known = known && !(first && first->what == VERSION_LOST);
+        if (first || !known) {
+                /* Not the moment itself: pruned versions may lie between that and a given time. */
+                struct position before = first ? first->at.pos : m->at.pos;
+                before.seq -= first != NULL;
+                put_side(q, known, first ? &first->was : NULL, before);
+        } else {
+                put_present(q, p->path);
+        }
+}
+
+static void put_damage(struct query *q, const struct history_path *p, const struct moment *m) {
+        size_t i = 0;
+
+        while (i < p->n && position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
+                i++;
+        if (!m->present && query_is_pruned(p, m) && query_floor_is_damage(q, p))
+                query_put_mark(q, HISTORY_DAMAGED, p->path, p->floor);
+        else if (!m->present && i < p->n && p->versions[i].what == VERSION_LOST)
+                query_put_mark(q, HISTORY_DAMAGED, p->path, p->versions[i].at);
+}
+
+static void put_states(struct query *q, const struct history_path *p) {
+        if (p->n == 0 && !query_is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
+                return;
+        put_damage(q, p, &q->from);
+        put_damage(q, p, &q->to);
+        query_begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
+        put_state(q, p, &q->from);
+        put_state(q, p, &q->to);
+        for (size_t i = 0; q->with_temporaries && i < p->n; i++) {
+                const struct history_version *v = &p->versions[i];
+                struct path_state from = {0}, to = {0};
+                bool at_from = history_temporary_at(v, q->from.at.pos, &from);
+                bool at_to = history_temporary_at(v, q->to.at.pos, &to);
+                if ((!at_from && !at_to) || strcmp(p->path, q->top) == 0)
+                        continue;
+                g_autofree char *path =
+                        g_strdup_printf("%.*s/%.*s", (int)(strrchr(p->path, '/') - p->path),
+                                        p->path, (int)v->other_len, v->other);
+                query_begin_item(q, HISTORY_TEMPORARY, path, strlen(path));
+                put_side(q, at_from, &from, q->from.at.pos);
+                put_side(q, at_to, &to, q->to.at.pos);
+        }
+}
+
+void history_answer_compare(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+        const char *from = ctl_call_word(c, 2), *to = ctl_call_word(c, 3);
+
+        if (!query_open(&q) || !query_top_is_known(&q))
+                return;
+        q.to = (struct moment){.at.pos = history_view_span(q.view)->end.pos, .present = true};
+        q.with_temporaries = from[0] != '\0';
+        if ((to[0] && !query_resolve(&q, to, false, &q.to)) ||
+            !(from[0] ? query_resolve(&q, from, false, &q.from) : query_resolve_last_change(&q)))
+                return;
+        if (position_cmp(q.from.at.pos, q.to.at.pos) > 0 && !q.to.present) {
+                ctl_call_fail(c, CTL_USAGE, "--from is later than --to; swap them");
+                return;
+        }
+        query_begin_page(&q);
+        struct history_path top;
+        if (query_put_lost(&q) && !ctl_call_word(c, 4)[0] && find_top(&q, &top) == 0 &&
+            top.path == q.top)
+                put_states(&q, &top); /* it has no row, so the page would lack it */
+        query_fill_page(&q, ctl_call_word(c, 4), put_states);
+}
+
+void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c, .to.present = true};
+        struct history_path p;
+
+        if (!query_open(&q) || !query_top_is_known(&q) ||
+            !query_resolve(&q, ctl_call_word(c, 2), false, &q.from))
+                return;
+        errint_t r = find_top(&q, &p);
+        query_begin_page(&q);
+        put_states(&q, &p);
+        query_send_page(&q, r);
+}

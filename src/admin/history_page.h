@@ -1,0 +1,45 @@
+/* history_page.h (private to admin): what the requests that answer with a page share. A function
+ * that takes a query and returns false has answered the call, unless it says otherwise. */
+#pragma once
+
+#include "history_query.h"
+
+#include "ctl/history_protocol.h"
+
+/* One side of a comparison. */
+struct moment {
+        struct history_mark at; /* the time is zero unless it was given as one */
+        bool present;
+};
+
+struct query {
+        const struct history_sources *sources;
+        struct ctl_call *call;
+        const char *top;
+        struct settings settings;
+        /* The top's present state was read before the view was opened, so that the view has all
+         * changes that led to it. */
+        struct position live_pos;
+        struct path_state live;
+        void *live_xattrs;
+        struct history_view *view;
+        struct moment from, to;
+        bool with_temporaries;
+        struct enc page;
+};
+
+void query_done(struct query *q);
+bool query_open(struct query *q);
+bool query_top_is_known(struct query *q);
+bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret);
+bool query_resolve_last_change(struct query *q);
+void query_begin_item(struct query *q, enum history_item kind, const char *path, size_t len);
+void query_put_mark(struct query *q, enum history_item kind, const char *path,
+                    struct history_mark mark);
+void query_begin_page(struct query *q);
+void query_send_page(struct query *q, errint_t error);
+void query_fill_page(struct query *q, const char *cursor,
+                     void (*put)(struct query *q, const struct history_path *p));
+bool query_is_pruned(const struct history_path *p, const struct moment *m);
+bool query_floor_is_damage(const struct query *q, const struct history_path *p);
+bool query_put_lost(struct query *q);
