@@ -8,7 +8,8 @@
 
 /* One side of a comparison. */
 struct moment {
-        struct history_mark at; /* the time is zero unless it was given as one */
+        struct history_mark at;        /* the time is zero unless it was given as one */
+        struct history_moment of_time; /* what that time means; else zeros */
         bool present;
 };
 
@@ -28,9 +29,11 @@ struct query {
         struct enc page;
 };
 
+bool query_fail(struct ctl_call *c, errint_t error);
 void query_done(struct query *q);
 bool query_open(struct query *q);
 bool query_top_is_known(struct query *q);
+/* `clamp`: a moment before the history stands for its beginning. */
 bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret);
 bool query_resolve_last_change(struct query *q);
 void query_begin_item(struct query *q, enum history_item kind, const char *path, size_t len);

@@ -3,14 +3,13 @@
 
 #include "base/log.h"
 #include "base/utc.h"
-#include "base/when.h"
 #include "core/feed.h"
 #include "ctl/history_protocol.h"
+#include "store/timeline.h"
 
 #include <glib.h>
 #include <sys/stat.h>
 
-#define FUTURE_SECONDS    5  /* that a time may be ahead of this node's clock */
 #define ONE_WRITE_SECONDS 10 /* between emptying a file and filling it */
 
 void query_done(struct query *q) {
@@ -19,7 +18,7 @@ void query_done(struct query *q) {
         enc_done(&q->page);
 }
 
-static bool fail(struct ctl_call *c, errint_t error) {
+bool query_fail(struct ctl_call *c, errint_t error) {
         if (error == -ESTALE)
                 ctl_call_fail(c, CTL_FAILED,
                               "the history is not available while the database is read-only");
@@ -37,7 +36,7 @@ bool query_open(struct query *q) {
         enc_init(&q->page, CTL_REPLY_MAX - 2 * CTL_MESSAGE_MAX);
         q->top = ctl_call_word(q->call, 1);
         if (q->top[0] != '/' || strlen(q->top) > LIMIT_PATH)
-                return fail(q->call, q->top[0] == '/' ? -ENAMETOOLONG : -EINVAL);
+                return query_fail(q->call, q->top[0] == '/' ? -ENAMETOOLONG : -EINVAL);
         state = shared_state_read(q->sources->state);
         q->settings = *tree_settings(state->tree);
         q->live_pos = state->pos;
@@ -49,7 +48,7 @@ bool query_open(struct query *q) {
                              ? history_view_open(q->sources->history, q->top, q->live_pos, &q->view)
                              : -ENODATA;
         if (r != -ENODATA)
-                return r == 0 || fail(q->call, r);
+                return r == 0 || query_fail(q->call, r);
         ctl_call_fail(
                 q->call, CTL_FAILED, "%s",
                 q->settings.feature_level < FEATURE_LEVEL_HISTORY
@@ -74,7 +73,7 @@ bool query_top_is_known(struct query *q) {
                 return true; /* it may be one of the lost paths */
         errint_t r = q->live.mode != 0 ? 0 : history_view_next(q->view, "", end, &any);
         if (r != -ENOENT)
-                return r == 0 || fail(q->call, r);
+                return r == 0 || query_fail(q->call, r);
         (void)log_quote(q->top, strlen(q->top), quoted, sizeof(quoted));
         if (history_excludes(q->settings.history_exclude, q->top))
                 ctl_call_fail(q->call, CTL_FAILED, "%s has no history: history_exclude matches it",
@@ -91,58 +90,6 @@ bool query_top_is_known(struct query *q) {
 }
 
 /* --- moments */
-
-static bool is_before(const struct when *w, struct history_mark begin) {
-        return w->kind == WHEN_TIME
-                       ? timestamp_cmp((struct timestamp){w->sec, w->nsec}, begin.time) < 0
-                       : position_cmp((struct position){w->epoch, w->seq}, begin.pos) < 0;
-}
-
-/* The position in `coterie status` may have a later epoch than the last operation. */
-static bool is_ahead(const struct when *w, struct position end) {
-        if (w->kind == WHEN_TIME)
-                return w->sec > time(NULL) + FUTURE_SECONDS;
-        return w->seq > end.seq || (w->epoch > end.epoch && w->seq != end.seq);
-}
-
-/* `clamp`: a moment before the history stands for its beginning. */
-bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret) {
-        const struct history_span *span = history_view_span(q->view);
-        char position[POSITION_TEXT], utc[UTC_TEXT];
-        struct when w;
-        const char *fault = when_parse(text, time(NULL), 0, &w);
-
-        if (fault) {
-                ctl_call_fail(q->call, CTL_USAGE, "%s", fault);
-                return false;
-        }
-        if (is_before(&w, span->begin) && !clamp) {
-                position_text(span->begin.pos, position);
-                ctl_call_fail(q->call, CTL_FAILED,
-                              "that is before this node's history, which begins at %s (%s); "
-                              "`coterie history` lists the positions since then",
-                              position, utc_text(span->begin.time.sec, utc));
-                return false;
-        }
-        if (is_ahead(&w, span->end.pos)) {
-                position_text(span->end.pos, position);
-                ctl_call_fail(q->call, CTL_FAILED, "that is in the future; this node is at %s (%s)",
-                              position, utc_text(time(NULL), utc));
-                return false;
-        }
-        *ret = (struct moment){.at = {{w.epoch, w.seq}, {w.sec, w.nsec}}};
-        errint_t r = 0;
-        if (w.kind == WHEN_TIME)
-                r = history_view_position(q->view, ret->at.time, &ret->at.pos);
-        else if (!is_before(&w, span->begin))
-                r = history_view_check(q->view, ret->at.pos);
-        if (r != -ENOENT)
-                return r == 0 || fail(q->call, r);
-        position_text(ret->at.pos, position);
-        ctl_call_fail(q->call, CTL_FAILED,
-                      "position %s does not exist; `coterie history` lists positions", position);
-        return false;
-}
 
 /* `echo x >f` empties or creates the file in one version, and fills it in the next. */
 static bool is_one_write(const struct history_version *first, const struct history_version *next) {
@@ -180,7 +127,7 @@ bool query_resolve_last_change(struct query *q) {
                 g_string_assign(cursor, p.path);
         }
         if (r != -ENOENT)
-                return fail(q->call, r);
+                return query_fail(q->call, r);
         if (last.seq == 0) {
                 ctl_call_fail(q->call, CTL_FAILED, "this node's history has no changes to it%s",
                               history_view_lost(q->view).pos.seq != 0
@@ -190,7 +137,7 @@ bool query_resolve_last_change(struct query *q) {
         }
         r = find_write_begin(q, before_last->str, &last);
         q->from = (struct moment){.at.pos = {last.epoch, last.seq - 1}};
-        return r == 0 || fail(q->call, r);
+        return r == 0 || query_fail(q->call, r);
 }
 
 /* --- pages */
@@ -215,7 +162,7 @@ void query_begin_page(struct query *q) {
 
 void query_send_page(struct query *q, errint_t error) {
         if (error < 0 || q->page.err < 0)
-                (void)fail(q->call, error < 0 ? error : q->page.err);
+                (void)query_fail(q->call, error < 0 ? error : q->page.err);
         else
                 ctl_call_reply(q->call, CTL_OK, "", q->page.data, q->page.len);
 }
@@ -239,7 +186,7 @@ void query_fill_page(struct query *q, const char *cursor,
  * there, so it may be too early to tell. */
 bool query_is_pruned(const struct history_path *p, const struct moment *m) {
         return position_cmp(p->floor.pos, m->at.pos) > 0 &&
-               timestamp_cmp(p->floor.time, m->at.time) > 0;
+               !history_moment_includes(&m->of_time, p->floor);
 }
 
 bool query_floor_is_damage(const struct query *q, const struct history_path *p) {
@@ -257,6 +204,16 @@ bool query_put_lost(struct query *q) {
 
 /* --- list */
 
+static void put_writer_time(struct query *q, const char *path, const struct history_version *v) {
+        const int64_t skew = timeline_skew(history_view_timeline(q->view), v->node, v->at.pos);
+        const int64_t stamp = timeline_ns(v->at.time);
+        const int64_t written = stamp + CLAMP(skew, -stamp, INT64_MAX - stamp);
+
+        if (skew != 0)
+                query_put_mark(q, HISTORY_WRITER_TIME, path,
+                               (struct history_mark){v->at.pos, timeline_timestamp(written)});
+}
+
 static void put_versions(struct query *q, const struct history_path *p) {
         if (query_is_pruned(p, &q->from) && !query_floor_is_damage(q, p))
                 query_put_mark(q, HISTORY_PRUNED, p->path, p->floor);
@@ -268,6 +225,7 @@ static void put_versions(struct query *q, const struct history_path *p) {
                 }
                 if (v.content_damaged)
                         query_put_mark(q, HISTORY_DAMAGED_CONTENT, p->path, v.at);
+                put_writer_time(q, p->path, &v);
                 v.was.xattrs_len = v.temp_states_len = 0;
                 query_begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
                 history_version_encode(&v, &q->page);
@@ -340,5 +298,5 @@ void history_answer_content(const struct history_sources *s, struct ctl_call *c)
         if (bytes)
                 ctl_call_reply(c, CTL_OK, "", bytes, blob_read(content, offset, bytes, n));
         else
-                (void)fail(c, r < 0 ? r : -ENOMEM);
+                (void)query_fail(c, r < 0 ? r : -ENOMEM);
 }

@@ -69,7 +69,24 @@ static errint_t from_local(time_t wall, time_t *ret) {
         return 0;
 }
 
-errint_t parse_time(const char *text, int64_t now_ms, int64_t *ret_ms) {
+/* A copy of the text, with the date in place of "today" or "yesterday" at its beginning. */
+static char *with_date(const char *text, int64_t now_ms) {
+        const size_t len = strcspn(text, " ");
+        const bool today = len == strlen("today") && g_ascii_strncasecmp(text, "today", len) == 0;
+        const time_t now = now_ms / 1000;
+        struct tm tm;
+
+        if (!today && (len != strlen("yesterday") || g_ascii_strncasecmp(text, "yesterday", len)))
+                return g_strdup(text);
+        tzset();
+        const time_t day = now + offset_at(now) - (today ? 0 : DAY_S);
+        return gmtime_r(&day, &tm) ? g_strdup_printf("%04d-%02d-%02d%s", tm.tm_year + 1900,
+                                                     tm.tm_mon + 1, tm.tm_mday, text + len)
+                                   : g_strdup(text);
+}
+
+errint_t parse_time(const char *given, int64_t now_ms, int64_t *ret_ms) {
+        g_autofree char *text = with_date(given, now_ms);
         struct tm tm;
         struct tm zone = {0};
         int ms = 0;
@@ -116,32 +133,36 @@ static bool is_partial_date(const char *text) {
 }
 
 /* What parse_time rounds away. Several changes fit into a millisecond. */
-static uint32_t below_ms(const char *text, uint32_t now_nsec) {
+static uint32_t below_ms(const char *text) {
         const char *fraction = strchr(text, '.');
         size_t digits = fraction ? strspn(fraction + 1, DIGITS) : 0;
         uint32_t nsec = 0;
 
-        if (!strchr(text, '-')) /* counted back from now */
-                return now_nsec % NS_PER_MS;
         for (size_t i = 4; i <= 9; i++)
                 nsec = 10 * nsec + (i <= digits ? (uint32_t)(fraction[i] - '0') : 0);
         return nsec;
 }
 
 const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, struct when *ret) {
-        int64_t ms = 0;
+        const int64_t now_ms = now_sec * 1000 + now_nsec / NS_PER_MS;
+        int64_t ms = 0, unused = 0;
 
         if (parse_position(text, ret))
                 return NULL;
-        errint_t r = parse_time(text, now_sec * 1000 + now_nsec / NS_PER_MS, &ms);
+        errint_t r = parse_time(text, now_ms, &ms);
         if (r == -EDOM)
                 return "this local time is ambiguous, as the clocks changed; add a zone (+01:00)";
         if (r < 0)
                 return is_partial_date(text) ? "the date is ambiguous; write YYYY-MM-DD HH:MM"
                                              : "give a position such as 3.1042, or " TIME_SYNTAX;
+        const bool counted = strcmp(text, "now") == 0 || parse_ago(text, now_ms, &unused) == 0;
+        const uint32_t rest = counted ? now_nsec % NS_PER_MS : below_ms(text);
+        const int64_t ago_ms = counted ? MAX_OF(now_ms, 0) - ms : 0;
         ms = MAX_OF(ms, 0);
         *ret = (struct when){.kind = WHEN_TIME,
                              .sec = ms / 1000,
-                             .nsec = (uint32_t)(ms % 1000) * NS_PER_MS + below_ms(text, now_nsec)};
+                             .nsec = (uint32_t)(ms % 1000) * NS_PER_MS + rest,
+                             .counted = counted,
+                             .ago_ms = ago_ms};
         return NULL;
 }

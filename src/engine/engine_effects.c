@@ -108,6 +108,7 @@ static errint_t append(struct engine *e, const struct repl_effect *f) {
                                       .head = f->commit.head,
                                       .head_len = f->commit.head_len,
                                       .changes = f->commit.changes,
+                                      .arrival = latency_arrival(e, f->commit.op),
                                       .state = e->shared};
 
         return store->ops->append(store, &record);

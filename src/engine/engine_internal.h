@@ -262,6 +262,7 @@ struct engine_latency *latency_new(void);
 void latency_free(struct engine_latency *l);
 void latency_sent(struct engine *e, const void *data, size_t len);
 void latency_event(struct engine *e, const struct repl_event *ev, uint64_t came_ns); /* is about to be stepped */
+enum arrival latency_arrival(const struct engine *e, const struct op *op); /* which is being applied */
 void latency_applied(struct engine *e, const struct repl_effect *f);
 void latency_written(struct engine *e, uint64_t seq);
 void latency_invalidated(struct engine *e, uint64_t seq);

@@ -128,6 +128,12 @@ bool engine_clock_behind(const struct engine *e, uint32_t node, int64_t *ret_ms)
         return false;
 }
 
+enum arrival latency_arrival(const struct engine *e, const struct op *op) {
+        if (!e->latency)
+                return ARRIVAL_OWN;
+        return !e->latency->was_primary ? ARRIVAL_FETCHED : op->origin.node == e->node ? ARRIVAL_OWN : ARRIVAL_REMOTE;
+}
+
 void latency_applied(struct engine *e, const struct repl_effect *f) {
         struct engine_latency *l = e->latency;
 

@@ -120,7 +120,8 @@ static errint_t apply_record(struct replay *x, const struct oplog_record *r, con
         if (e < 0)
                 return e;
         const struct store_record record = {
-                .pos = x->state->pos, .op = &op, .head = r->head, .head_len = r->head_len, .changes = &x->changes, .state = x->state};
+                .pos = x->state->pos, .op = &op, .head = r->head, .head_len = r->head_len, .changes = &x->changes, .state = x->state,
+                .arrival = ARRIVAL_REPLAYED};
         x->s->feature_level = state_feature_level(x->state);
         if (!x->s->read_only)
                 track_record(x->s, &record, placed);

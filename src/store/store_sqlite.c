@@ -495,6 +495,7 @@ static errint_t open_all(struct opening *o, struct state *state) {
                 r = replay(o, state, &x);
         if (r < 0)
                 return r;
+        history_replayed(s->history);
         out->unclean = !s->meta.clean;
         bool forgetful = s->meta.boot_id[0] == BOOT_FORGETFUL, flushed = s->meta.boot_id[0] == BOOT_FLUSHES;
         out->boot_changed = out->unclean && strcmp(s->meta.boot_id + (forgetful || flushed), s->boot_id) != 0;

@@ -11,6 +11,7 @@
 struct row {
         const char *path;
         struct history_version version; /* of what is pruned or damaged: only `at` */
+        struct timestamp written;       /* by its node's clock, if that was skewed; else zeros */
         bool temporary;
         bool only_content; /* is damaged */
 };
@@ -19,12 +20,18 @@ struct listing {
         struct session *session;
         GStringChunk *paths;
         GArray *versions, *pruned, *damaged; /* struct row */
+        struct timestamp written;            /* of the next version */
 };
 
 static void take_item(void *ctx, enum history_item kind, const char *path, struct dec *d) {
         struct listing *l = ctx;
         struct row row = {.path = g_string_chunk_insert_const(l->paths, path)};
 
+        if (kind == HISTORY_WRITER_TIME) {
+                l->written = history_mark_decode(d).time;
+                l->written.sec = MAX_OF(l->written.sec, 1);
+                return;
+        }
         if (kind != HISTORY_VERSION) {
                 row.version.at = history_mark_decode(d);
                 row.only_content = kind == HISTORY_DAMAGED_CONTENT;
@@ -33,6 +40,8 @@ static void take_item(void *ctx, enum history_item kind, const char *path, struc
         }
         row.version = history_version_decode(d);
         row.temporary = dec_u8(d) != 0;
+        row.written = l->written;
+        l->written = (struct timestamp){0};
         g_array_append_val(l->versions, row);
 }
 
@@ -87,6 +96,7 @@ static char *change_text(const struct session *s, const struct row *row) {
         GString *text = g_string_new(kind_text(row));
         g_autofree char *other = other_path(row);
         const char *separator = ": ";
+        char time[32];
 
         if (other)
                 g_string_append_printf(text, " %s%s", s->mountpoint, other);
@@ -98,6 +108,9 @@ static char *change_text(const struct session *s, const struct row *row) {
         }
         if (row->version.what & VERSION_CAUGHT_UP)
                 g_string_append(text, " (while this node was offline)");
+        if (row->written.sec != 0)
+                g_string_append_printf(text, " (at %s by that node's clock)",
+                                       local_time_text(row->written.sec, time));
         return g_string_free(text, FALSE);
 }
 
@@ -233,7 +246,7 @@ static json_t *version_json(const struct row *row) {
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
         g_autofree char *other = other_path(row);
         json_t *o = pruned_json(row), *changed = json_array();
-        char user[64];
+        char user[64], time[WHEN_TEXT];
 
         set(o, "before", position_json((struct position){v->at.pos.epoch, v->at.pos.seq - 1}));
         set(o, "change", json_string(kind_text(row)));
@@ -247,6 +260,8 @@ static json_t *version_json(const struct row *row) {
         if (anonymous)
                 return o;
         set(o, "node", json_integer(v->node));
+        if (row->written.sec != 0)
+                set(o, "writer_time", json_string(exact_time_text(row->written, time)));
         set(o, "uid", json_integer(v->caller.uid));
         (void)user_text(v->caller.uid, user);
         set_bytes(o, "user", user, strlen(user));
@@ -336,7 +351,7 @@ static int cli_history(struct cli *cli) {
         g_autoptr(GArray) versions = g_array_new(FALSE, FALSE, sizeof(struct row));
         g_autoptr(GArray) pruned = g_array_new(FALSE, FALSE, sizeof(struct row));
         g_autoptr(GArray) damaged = g_array_new(FALSE, FALSE, sizeof(struct row));
-        struct listing l = {&s, paths, versions, pruned, damaged};
+        struct listing l = {&s, paths, versions, pruned, damaged, {0}};
         char since[WHEN_TEXT];
         const bool forgets = cli->args.command != &command_history;
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #define WORDS_MAX 8
+#define WORD_FROM 2 /* after the request and PATH; TO follows */
 #define LAST_NSEC 999999999u
 
 void session_done(struct session *s) {
@@ -69,10 +70,12 @@ int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT])
                                 log_quote(value, strlen(value), quoted, sizeof(quoted)), fault);
         /* `history` prints times without a fraction. Such a time includes the changes that show it.
          */
-        if (strchr(value, '-') && !strchr(value, '.') && strcmp(option, "--since") != 0)
+        if (!w.counted && !strchr(value, '.') && strcmp(option, "--since") != 0)
                 w.nsec = LAST_NSEC;
         if (w.kind == WHEN_POSITION)
                 position_text((struct position){w.epoch, w.seq}, ret);
+        else if (w.counted) /* by the daemon, which knows how its clock was stepped */
+                (void)snprintf(ret, WHEN_TEXT, "%" PRId64 "ms ago", w.ago_ms);
         else
                 (void)exact_time_text((struct timestamp){MAX_OF(w.sec, 1), w.nsec}, ret);
         return 0;
@@ -178,6 +181,25 @@ static void decode_header(struct session *s, struct dec *d, bool first) {
         (void)g_strlcpy(s->exclude, exclude, sizeof(s->exclude));
 }
 
+/* Makes a duration mean the same moment in all requests. `answered`: the header of an answer to
+ * these words has been decoded. */
+static void pin_durations(struct session *s, const char **words, size_t n, bool answered) {
+        for (size_t i = 0; i < ARRAY_LEN(s->counted) && WORD_FROM + i < n; i++) {
+                struct counted_when *c = &s->counted[i];
+                const char **word = &words[WORD_FROM + i];
+                if (!g_str_has_suffix(*word, " ago"))
+                        continue;
+                if (answered) {
+                        (void)g_strlcpy(c->duration, *word, sizeof(c->duration));
+                        (void)exact_time_text(i == 0 ? s->from.time : s->to.time, c->time);
+                        c->time[strlen(c->time) - strlen("Z")] = '\0';
+                        (void)g_strlcat(c->time, HISTORY_COUNTED_ZONE, sizeof(c->time));
+                }
+                if (strcmp(*word, c->duration) == 0)
+                        *word = c->time;
+        }
+}
+
 int session_ask(struct session *s, const char *const *words, size_t n, bool single,
                 session_item_fn fn, void *ctx) {
         const char *all[WORDS_MAX] = {"history"};
@@ -185,6 +207,7 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
 
         PRE(n + 2 <= WORDS_MAX);
         memcpy(all + 1, words, n * sizeof(*words));
+        pin_durations(s, all + 1, n, false);
         for (bool first = true; cursor; first = false) {
                 CLEANUP(ctl_result_done) struct ctl_result page = {0};
                 struct dec d;
@@ -196,6 +219,7 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
                 dec_init(&d, page.body, page.len);
                 g_ptr_array_add(s->pages, steal_pointer(&page.body));
                 decode_header(s, &d, first);
+                pin_durations(s, all + 1, n, true);
                 while (d.err == 0 && !cursor && dec_left(&d) > 0) {
                         enum history_item kind = dec_u8(&d);
                         g_autofree char *path = dec_text(&d, LIMIT_PATH);
@@ -364,9 +388,10 @@ int session_content(struct session *s, const char *path, const struct side *side
 const struct history_gap *session_away_at(const struct session *s, struct history_mark m) {
         for (size_t i = 0; i < s->span.n_gaps; i++) {
                 const struct history_gap *g = &s->span.gaps[i];
-                bool after_from = m.time.sec != 0 ? timestamp_cmp(m.time, g->from.time) > 0
-                                                  : position_cmp(m.pos, g->from.pos) > 0 &&
-                                                            m.pos.seq != g->from.pos.seq;
+                const int order = position_cmp(m.pos, g->from.pos);
+                bool after_from = m.time.sec != 0
+                                          ? order >= 0 && timestamp_cmp(m.time, g->from.time) != 0
+                                          : order > 0 && m.pos.seq != g->from.pos.seq;
                 if (!g->patterns[0] && after_from && position_cmp(m.pos, g->to.pos) < 0)
                         return g;
         }

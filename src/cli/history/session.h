@@ -27,6 +27,10 @@ struct session {
         struct history_span span;
         struct history_mark from, to;
         char exclude[SETTING_TEXT_MAX];
+        /* For FROM and TO: a duration, and the time that the daemon first took it for. */
+        struct counted_when {
+                char duration[WHEN_TEXT], time[WHEN_TEXT];
+        } counted[2];
 };
 #define SESSION(name, c)                                                                           \
         CLEANUP(session_done) struct session name = {.cli = (c), .root = -1, .socket = -1}

@@ -164,6 +164,12 @@ static bool can_be_value(const struct arguments *a, const char *word) {
                !(has_syntax(a, SYNTAX_NO_DASH_VALUES) && g_str_has_prefix(word, "--"));
 }
 
+/* As in "10m ago" and "today 09:00". */
+static bool continues_time(const char *value, const char *word) {
+        return is(word, "ago") || (word && (is(value, "today") || is(value, "yesterday")) &&
+                                   g_regex_match_simple("^[0-9]{1,2}:[0-9:.]+$", word, 0, 0));
+}
+
 /* Takes the option at **at with its value, and leaves *at on the last word that it used. */
 static char *take_option(struct arguments *a, char ***at) {
         const struct cli_option *o = find_own(a, **at);
@@ -182,9 +188,8 @@ static char *take_option(struct arguments *a, char ***at) {
                 return usage_error(a, "%s needs a value", name);
         if (value[0] && o->valid && !to_number(o, value, &number))
                 return bad_value_error(name, value, o->valid);
-        const bool ago = o->ago && is((*at)[1], "ago");
-        *at += ago;
-        struct given given = {o, g_strconcat(value, ago ? " ago" : "", NULL)};
+        const char *rest = o->ago && continues_time(value, (*at)[1]) ? *++*at : NULL;
+        struct given given = {o, g_strjoin(" ", value, rest, NULL)};
         g_array_append_val(a->given, given);
         return NULL;
 }

@@ -25,7 +25,7 @@ struct cli_option {
         const char *valid;
         bool required;
         bool inherited; /* the subcommands take it too */
-        bool ago;       /* a following word "ago" belongs to the value */
+        bool ago;       /* a following "ago", or a time after "today", belongs to the value */
 };
 #define OPTION(spec_, ...) {.spec = (spec_), .help = __VA_ARGS__}
 #define OPTIONS(...)       ((const struct cli_option[]){__VA_ARGS__, {0}})

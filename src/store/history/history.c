@@ -3,6 +3,7 @@
  * The history is an undo log by path, local to the node. A version says who changed a path and what
  * the path was before. So the state of a path at a position is that in its first version after the
  * position, or the present one if there is none. Contents are found by inode number.
+ * Only positions order the versions; store/timeline.h says what their times mean.
  *
  * The ordinary path:
  * 1. Apply lists the paths that an operation changed (core/versions.h).
@@ -104,6 +105,7 @@ void history_reset(struct history *h) {
         }
         b->reset = true;
         b->begin = h->end;
+        timeline_restart(h->timeline, h->end);
 }
 
 struct history_backlog history_backlog_locked(const struct history *h) {
@@ -131,7 +133,8 @@ void history_capture(struct history *h, struct position pos) {
         if (!h)
                 return;
         HOLD(&h->lock);
-        h->end.pos = pos;
+        history_observe_clock(h);
+        h->end = timeline_advance(h->timeline, h->end, pos);
         if (h->batches->len > 1 && batch_current(h)->versions->len == 0 && !batch_current(h)->reset)
                 ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
                         h->end; /* a retry */
@@ -141,6 +144,9 @@ void history_capture(struct history *h, struct position pos) {
         for (guint i = 0; i + 1 < h->batches->len; i++)
                 g_ptr_array_add(h->captured, h->batches->pdata[i]);
         h->captured_settings = h->settings;
+        timeline_free(h->captured_timeline);
+        h->captured_timeline = timeline_copy(h->timeline);
+        timeline_trim(h->timeline, h->settings.history_age_max);
         h->urgent = h->fresh = false;
 }
 
@@ -193,6 +199,7 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->settings = *tree_settings(state->tree);
         h->batches = g_ptr_array_new_with_free_func(batch_free);
         h->captured = g_ptr_array_new();
+        h->timeline = timeline_new();
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         struct batch *first = batch_add(h, 0);
         errint_t r = load(h, state->pos, &meta);
@@ -209,8 +216,17 @@ errint_t history_open(const struct history_config *config, const struct state *s
         atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
         if (r < 0)
                 history_reset(h);
+        else
+                history_load_timeline(h, &meta.span);
         *ret = h;
         return 0;
+}
+
+void history_replayed(struct history *h) {
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        history_observe_clock(h);
 }
 
 void history_close(struct history *h) {
@@ -220,6 +236,9 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
         history_scan_free(h->salvage);
+        timeline_free(h->timeline);
+        timeline_free(h->captured_timeline);
+        timeline_free(h->stored_timeline);
         enc_done(&h->version);
         enc_done(&h->temp_states);
         (void)pthread_mutex_destroy(&h->lock);

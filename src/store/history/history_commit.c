@@ -7,10 +7,8 @@
 void history_span_begin_at(struct history_span *span, struct history_mark begin) {
         size_t kept = 0;
 
-        if (position_cmp(begin.pos, span->begin.pos) > 0)
-                span->begin.pos = begin.pos;
-        if (timestamp_cmp(begin.time, span->begin.time) > 0)
-                span->begin.time = begin.time;
+        if (position_cmp(begin.pos, span->begin.pos) >= 0)
+                span->begin = begin;
         for (size_t i = 0; i < span->n_gaps; i++)
                 if (position_cmp(span->gaps[i].to.pos, span->begin.pos) > 0)
                         span->gaps[kept++] = span->gaps[i];
@@ -292,7 +290,9 @@ static errint_t put(struct history *h) {
         p->meta.serial = last->serial;
         p->meta.span.end = last->end;
         if (r == 0 && on)
-                r = prune_to_settings(p, settings);
+                r = prune_to_settings(p, settings, h->captured_timeline);
+        if (r == 0 && on)
+                r = history_db_put_timeline(p->home, last->end.pos, h->captured_timeline);
         h->stored_after = p->meta.count;
         return r == 0 && on ? history_db_put_meta(p->home, &p->meta) : r;
 }
@@ -324,6 +324,8 @@ errint_t history_shed(struct history *h, bool all) {
         if (r < 0 || h->unowned)
                 return r < 0 ? r : -EBADMSG;
         r = all ? clear(h, p, true, true) : prune_to_bytes(p, p->meta.bytes / 4 * 3);
+        if (r == 0 && all && h->stored_timeline)
+                r = history_db_put_timeline(p->home, p->meta.span.end.pos, h->stored_timeline);
         h->stored_after = p->meta.count;
         return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
 }
@@ -341,6 +343,8 @@ void history_committed(struct history *h, uint64_t tick) {
         if (h->shedding)
                 return;
         h->unowned = h->drops_all = false;
+        timeline_free(h->stored_timeline);
+        h->stored_timeline = steal_pointer(&h->captured_timeline);
         HOLD(&h->lock);
         g_ptr_array_remove_range(h->batches, 0, h->captured->len);
         g_ptr_array_set_size(h->captured, 0);

@@ -7,6 +7,9 @@
 
 enum statement {
         HAS_TABLES,
+        HAS_TIMELINE,
+        GET_TIMELINE,
+        PUT_TIMELINE,
         GET_META,
         PUT_META,
         GET_ENTRY,
@@ -28,6 +31,9 @@ static_assert(STATEMENTS <= HOME_HISTORY_STATEMENTS, "struct home has a slot for
 
 static const char *const sql[STATEMENTS] = {
         [HAS_TABLES] = "SELECT 1 FROM sqlite_master WHERE name = 'history_paths'",
+        [HAS_TIMELINE] = "SELECT 1 FROM sqlite_master WHERE name = 'history_timeline'",
+        [GET_TIMELINE] = "SELECT data FROM history_timeline",
+        [PUT_TIMELINE] = "INSERT OR REPLACE INTO history_timeline VALUES(0, ?1)",
         [GET_META] = "SELECT data FROM history_paths WHERE path = x''",
         [PUT_META] =
                 "INSERT INTO history_paths VALUES(x'', ?1) ON CONFLICT DO UPDATE SET data = ?1",
@@ -122,6 +128,7 @@ errint_t history_db_create(struct home *h) {
 
 errint_t history_db_drop(struct home *h) {
         return home_exec(h, "DROP TABLE IF EXISTS history_paths;"
+                            "DROP TABLE IF EXISTS history_timeline;"
                             "DROP TABLE IF EXISTS history_versions;"
                             "DROP TABLE IF EXISTS history_contents;"
                             "DROP TABLE IF EXISTS history_extents");
@@ -210,6 +217,44 @@ errint_t history_db_put_meta(struct home *h, const struct history_meta *m) {
 
         enc_init(&e, HISTORY_VALUE_MAX);
         history_meta_encode(m, &e);
+        bind_value(&q, &e);
+        return run(&q);
+}
+
+/* --- the timeline */
+
+bool history_db_has_timeline(struct home *h) {
+        QUERY(has, h, HAS_TIMELINE);
+        return fetch(&has) != -ENOENT;
+}
+
+errint_t history_db_get_timeline(struct home *h, struct position *ret_end, struct timeline **ret) {
+        size_t n = 0;
+
+        if (!history_db_has_timeline(h))
+                return -ENOENT;
+        QUERY(q, h, GET_TIMELINE);
+        errint_t r = fetch(&q);
+        if (r < 0)
+                return r;
+        const void *p = column(&q, 0, &n);
+        cleanup_free uint8_t *value = memcpy(xmalloc(n + 1), p, n);
+        (void)history_value_correct(value, 0, value, n); /* a scan reports it */
+        return history_timeline_decode(value, n, ret_end, ret);
+}
+
+errint_t history_db_put_timeline(struct home *h, struct position end, const struct timeline *t) {
+        CLEANUP(enc_done) struct enc e = {0};
+        errint_t r = history_db_has_timeline(h)
+                             ? 0
+                             : home_exec(h, "CREATE TABLE history_timeline"
+                                            "(id INTEGER PRIMARY KEY, data BLOB)");
+
+        if (r < 0)
+                return r;
+        QUERY(q, h, PUT_TIMELINE);
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_timeline_encode(end, t, &e);
         bind_value(&q, &e);
         return run(&q);
 }

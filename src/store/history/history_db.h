@@ -30,6 +30,11 @@ errint_t history_db_each(struct home *h, const char *table, bool backwards,
 errint_t history_db_get_meta(struct home *h, struct history_meta *ret); /* -ENOENT: no tables */
 errint_t history_db_put_meta(struct home *h, const struct history_meta *m);
 
+/* The timeline's table is optional. A flipped bit in its row is corrected. */
+bool history_db_has_timeline(struct home *h);
+errint_t history_db_get_timeline(struct home *h, struct position *ret_end, struct timeline **ret);
+errint_t history_db_put_timeline(struct home *h, struct position end, const struct timeline *t);
+
 /* -ENOENT: there is no such row. */
 errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret);
 /* The first path above `after`. ret_path may be `after`. */

@@ -235,6 +235,23 @@ errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) 
         return dec_finish(&d);
 }
 
+void history_timeline_encode(struct position end, const struct timeline *t, struct enc *e) {
+        enc_u32(e, 0);
+        enc_varint(e, end.epoch);
+        enc_varint(e, end.seq);
+        timeline_encode(t, e);
+        seal(e, 0);
+}
+
+errint_t history_timeline_decode(const void *p, size_t n, struct position *ret_end,
+                                 struct timeline **ret) {
+        struct dec d = unseal(p, n, 0);
+
+        ret_end->epoch = dec_varint(&d);
+        ret_end->seq = dec_varint(&d);
+        return timeline_decode(&d, ret);
+}
+
 void history_entry_encode(const char *path, const struct history_entry *x, struct enc *e) {
         enc_u32(e, 0);
         enc_varint(e, x->n << 2 | (x->floor.pos.seq > 0 ? 2u : 0u) | x->deleted);

@@ -4,6 +4,7 @@
 
 #include "oplog/oplog.h"
 #include "store/history.h"
+#include "store/timeline.h"
 
 #include <glib.h>
 
@@ -55,6 +56,10 @@ bool history_value_correct(void *key, size_t key_len, uint8_t *value, size_t len
 /* Encoders fill an empty `e`. Decoders return -EBADMSG, or -ENOTSUP for a newer format. */
 void history_meta_encode(const struct history_meta *m, struct enc *e);
 errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret);
+/* `end` is the position up to which the timeline covers the history. */
+void history_timeline_encode(struct position end, const struct timeline *t, struct enc *e);
+errint_t history_timeline_decode(const void *p, size_t n, struct position *ret_end,
+                                 struct timeline **ret);
 void history_entry_encode(const char *path, const struct history_entry *x, struct enc *e);
 errint_t history_entry_decode(const char *path, const void *p, size_t n, struct history_entry *ret);
 /* The record of an encoded version. `place` has kind 0 if it has no content. Of a content in

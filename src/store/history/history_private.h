@@ -8,6 +8,7 @@
 #include "hold.h"
 
 #include "core/moved_paths.h"
+#include "store/timeline.h"
 
 #include <stdatomic.h>
 
@@ -73,13 +74,16 @@ struct history {
         /* protected by lock: */
         struct settings settings;
         struct history_mark end;
+        struct timestamp stamp; /* of the operation that is being recorded */
+        struct timeline *timeline;
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
-        bool urgent;                     /* a setting changed */
+        bool urgent;                     /* a setting or a clock changed */
         bool fresh;                      /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
+        struct timeline *captured_timeline;
 
         /* protected by home_lock: */
         bool unowned;          /* the tables' extents are not marked as used */
@@ -88,6 +92,7 @@ struct history {
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */
         _Atomic uint64_t stored;
+        struct timeline *stored_timeline; /* as in the tables; NULL: none */
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */
@@ -103,6 +108,18 @@ struct batch *batch_current(const struct history *h);
 struct batch *batch_close(struct history *h); /* returns it, and opens the next one */
 void history_reset(struct history *h);        /* drops all versions up to h->end */
 struct history_backlog history_backlog_locked(const struct history *h);
+
+/* history_clock.c. The first three need the history's lock. */
+void history_observe_clock(struct history *h);
+struct timestamp history_stamp(struct history *h, const struct store_record *r); /* once for each */
+struct timestamp history_stamp_now(struct history *h);
+void history_load_timeline(struct history *h, const struct history_span *span);
+/* Moves the beginning of the span past what is older than the age. `find` raises *pos to the last
+ * version that a moment includes. */
+typedef errint_t (*history_find_fn)(void *ctx, const struct history_moment *m,
+                                    struct position *pos);
+errint_t history_expire(const struct timeline *t, uint64_t age_s, history_find_fn find, void *ctx,
+                        struct history_span *span);
 
 /* history_record.c. Calls `fn` for each version, and returns its first error. The version is freed
  * after the call. No other version of the same operation has its path. */
@@ -135,5 +152,5 @@ errint_t prune_restore(struct pruning *p, const char *path); /* adds p->entry as
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
                    const struct history_mark *floor, uint64_t versions_max);
 errint_t prune_forget(struct pruning *p, const char *request);
-errint_t prune_to_settings(struct pruning *p, const struct settings *s);
+errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t);
 errint_t prune_to_bytes(struct pruning *p, uint64_t target);

@@ -153,22 +153,39 @@ errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
         return r;
 }
 
-/* A sweep reads every path, so it waits until a sixteenth of the age has piled up. Readers leave
- * out what is too old in the meantime. */
-static errint_t prune_by_age(struct pruning *p, uint64_t age) {
-        const struct timestamp limit = {history_now().sec - (int64_t)age, 0};
-        struct history_mark mark = {0};
-        uint64_t id = 0;
+struct expiry {
+        struct pruning *pruning;
+        uint64_t id; /* of the last version that has expired */
+};
 
-        if (p->meta.span.begin.time.sec >= limit.sec - (int64_t)age / 16)
-                return 0;
-        errint_t r = history_rows_find_time(&p->rows, p->meta.next_id, limit, &id, &mark);
-        mark.time = limit;
-        return r < 0 ? r : prune_up_to(p, id, mark);
+static errint_t find_expired(void *ctx, const struct history_moment *m, struct position *pos) {
+        struct expiry *x = ctx;
+        struct history_mark found = {0};
+        errint_t r = history_rows_find_time(&x->pruning->rows, x->pruning->meta.next_id, m, &x->id,
+                                            &found);
+
+        if (position_cmp(found.pos, *pos) > 0)
+                *pos = found.pos;
+        return r;
 }
 
-errint_t prune_to_settings(struct pruning *p, const struct settings *s) {
-        errint_t r = prune_by_age(p, s->history_age_max);
+/* A sweep reads every path, so it waits until a sixteenth of the age has piled up. Readers leave
+ * out what is too old in the meantime. */
+static errint_t prune_by_age(struct pruning *p, uint64_t age, const struct timeline *t) {
+        const struct history_mark begin = p->meta.span.begin;
+        struct history_span overdue = p->meta.span;
+        struct expiry x = {.pruning = p};
+        errint_t r = history_expire(t, age + age / 16, find_expired, &x, &overdue);
+
+        if (r < 0 || (position_cmp(overdue.begin.pos, begin.pos) == 0 &&
+                      timestamp_cmp(overdue.begin.time, begin.time) <= 0))
+                return r;
+        r = history_expire(t, age, find_expired, &x, &p->meta.span);
+        return r < 0 ? r : sweep(p, &(struct criteria){.up_to_id = x.id});
+}
+
+errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t) {
+        errint_t r = prune_by_age(p, s->history_age_max, t);
 
         if (r == 0 && s->history_versions_max < p->meta.versions_max)
                 r = sweep(p, &(struct criteria){.versions_max = s->history_versions_max});

@@ -17,6 +17,7 @@ struct history_view {
         char *top;
         struct history_span span;
         struct history_mark lost;
+        struct timeline *timeline;
         bool verifies; /* contents */
         uint64_t versions_max;
         uint64_t end_id;    /* stored versions from here on are in `pending`, or came later */
@@ -133,6 +134,8 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         if (r < 0)
                 return noting_damage(h, r);
         HOLD(&h->lock);
+        history_observe_clock(h);
+        v->timeline = timeline_copy(h->timeline);
         v->span = meta.span;
         for (guint i = first_pending(h, meta.serial, &tables_count); i < h->batches->len; i++)
                 copy_batch(v, h->batches->pdata[i]);
@@ -146,6 +149,10 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
 
 static void row_clear(void *row) {
         history_row_done(row);
+}
+
+static errint_t find_expired(void *view, const struct history_moment *m, struct position *pos) {
+        return history_view_position(view, m, pos);
 }
 
 errint_t history_view_open(struct history *h, const char *top, struct position live,
@@ -169,13 +176,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         if (r < 0)
                 return r;
         g_ptr_array_sort(v->pending, pending_by_path); /* stable */
-
-        struct history_mark oldest = {.time = history_now()};
-        oldest.time.sec -= (int64_t)age;
-        if (timestamp_cmp(oldest.time, v->span.begin.time) > 0) {
-                r = history_view_position(v, oldest.time, &oldest.pos);
-                history_span_begin_at(&v->span, oldest);
-        }
+        r = history_expire(v->timeline, age, find_expired, v, &v->span);
         if (r == 0)
                 *ret = steal_pointer(&v);
         return r;
@@ -190,6 +191,7 @@ void history_view_close(struct history_view *v) {
         g_array_unref(v->rows);
         g_array_unref(v->versions);
         history_rows_done(&v->stored);
+        timeline_free(v->timeline);
         free(v->top);
         free(v);
 }
@@ -207,27 +209,33 @@ void history_view_verify_contents(struct history_view *v) {
         v->verifies = true;
 }
 
-errint_t history_view_position(struct history_view *v, struct timestamp time,
+const struct timeline *history_view_timeline(const struct history_view *v) {
+        return v->timeline;
+}
+
+errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret) {
         struct history_mark found = v->span.begin;
         uint64_t id = 0;
         guint i = v->marks->len;
 
         while (i > 0 &&
-               timestamp_cmp(g_array_index(v->marks, struct history_mark, i - 1).time, time) > 0)
+               !history_moment_includes(m, g_array_index(v->marks, struct history_mark, i - 1)))
                 i--;
         if (i > 0) {
                 found = g_array_index(v->marks, struct history_mark, i - 1);
         } else {
                 HOLD(v->history->config.home_lock);
-                errint_t r = history_rows_find_time(&v->stored, v->end_id, time, &id, &found);
+                errint_t r = history_rows_find_time(&v->stored, v->end_id, m, &id, &found);
                 if (r < 0)
                         return noting_damage(v->history, r);
         }
-        for (size_t g = 0; g < v->span.n_gaps; g++)
-                if (timestamp_cmp(v->span.gaps[g].to.time, time) <= 0 &&
-                    position_cmp(v->span.gaps[g].to.pos, found.pos) > 0)
-                        found = v->span.gaps[g].to;
+        for (const struct history_gap *g = v->span.gaps; g < v->span.gaps + v->span.n_gaps; g++) {
+                const struct history_mark edge =
+                        history_moment_includes(m, g->to) ? g->to : g->from;
+                if (history_moment_includes(m, edge) && position_cmp(edge.pos, found.pos) > 0)
+                        found = edge;
+        }
         *ret = position_cmp(found.pos, v->span.begin.pos) > 0 ? found.pos : v->span.begin.pos;
         return 0;
 }

@@ -257,8 +257,9 @@ void history_record_begin(struct history *h, const struct store_record *r,
         if (!h)
                 return;
         HOLD(&h->lock);
+        h->stamp = history_stamp(h, r);
         const struct history_version v = {
-                .at = {r->pos, r->op->time}, .node = r->op->origin.node, .caller = r->op->caller};
+                .at = {r->pos, h->stamp}, .node = r->op->origin.node, .caller = r->op->caller};
         struct batch *b = batch_current(h);
         if (r->changes->versions.n == 0)
                 return;
@@ -281,9 +282,7 @@ void history_record_end(struct history *h, const struct store_record *r) {
                 return;
         HOLD(&h->lock);
         finish_contents(batch_current(h), &r->changes->versions, r->pos);
-        h->end.pos = r->pos;
-        if (r->changes->n > 0)
-                h->end.time = r->op->time;
+        h->end = (struct history_mark){r->pos, h->stamp};
         if (batch_current(h)->move)
                 (void)batch_close(h);
         if (r->op->kind == OP_SETTING && r->changes->n > 0) {
@@ -301,7 +300,7 @@ void history_replaced(struct history *h, const struct state *old, const struct s
         if (!h)
                 return;
         HOLD(&h->lock);
-        const struct history_mark from = h->end, to = {now->pos, history_now()};
+        const struct history_mark from = h->end, to = {now->pos, history_stamp_now(h)};
         bool same = position_cmp(now->pos, from.pos) == 0 &&
                     hash128_equal(tree_digest(old->tree), tree_digest(now->tree));
         if (same)

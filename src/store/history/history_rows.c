@@ -90,8 +90,9 @@ errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_ro
         return -ENOENT;
 }
 
-errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct timestamp time,
-                                uint64_t *ret_id, struct history_mark *ret) {
+errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
+                                const struct history_moment *m, uint64_t *ret_id,
+                                struct history_mark *ret) {
         *ret_id = 0;
         for (uint64_t low = 1, high = end_id; low < high;) {
                 CLEANUP(history_row_done) struct history_row row = {0};
@@ -99,7 +100,7 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct 
                 errint_t error = history_rows_next(r, middle - 1, &row);
                 if (error < 0 && error != -ENOENT)
                         return error;
-                if (error < 0 || timestamp_cmp(row.version.at.time, time) > 0) {
+                if (error < 0 || !history_moment_includes(m, row.version.at)) {
                         high = middle;
                         continue;
                 }

@@ -29,10 +29,11 @@ void history_rows_done(struct history_rows *r);
 /* -ENOENT: there is no such version. Changes are seen after history_rows_flush. */
 errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_row *ret);
 errint_t history_rows_next(struct history_rows *r, uint64_t after, struct history_row *ret);
-/* The newest version at or before `time`, by bisection below end_id. ret_id is 0 and `ret` is
+/* The newest version that the moment includes, by bisection below end_id. ret_id is 0 and `ret` is
  * untouched if there is none. */
-errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id, struct timestamp time,
-                                uint64_t *ret_id, struct history_mark *ret);
+errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
+                                const struct history_moment *m, uint64_t *ret_id,
+                                struct history_mark *ret);
 
 struct history_new_row {
         uint64_t id, ino;

@@ -192,6 +192,14 @@ static void see_index(struct scanner *s, const struct history_raw_row *row) {
                 g_array_append_val(s->index, found);
 }
 
+static void see_timeline(struct scanner *s, const struct history_raw_row *row) {
+        CLEANUP(timeline_freep) struct timeline *t = NULL;
+        struct position end;
+
+        if (row->number != 0 || history_timeline_decode(row->value, row->len, &end, &t) == -EBADMSG)
+                FAULT(s, "the record of this node's clock is damaged, but can be rebuilt");
+}
+
 /* --- tables */
 
 struct pass {
@@ -334,6 +342,8 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
                 read_table(s, home, "history_versions", see_versions);
                 read_table(s, home, "history_extents", see_places);
                 read_table(s, home, "history_contents", see_index);
+                if (history_db_has_timeline(home))
+                        read_table(s, home, "history_timeline", see_timeline);
         }
         if (s->error < 0)
                 return s->error;

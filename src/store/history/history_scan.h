@@ -11,6 +11,7 @@
  *   in an inline content       that content; in a block without checks, the whole block
  *   in a block of extents      the contents that it names
  *   in history_contents        nothing: it is an index
+ *   in history_timeline        how old the versions are, and what is known about clocks
  *
  * Nothing may write to the database during a call: hold home_lock, or use a connection of your own
  * on files that do not change. No transaction may be open. */

@@ -9,6 +9,7 @@ struct history_config {
         struct home *home;
         pthread_mutex_t *home_lock;
         struct content *content;
+        uint64_t boot; /* differs from boot to boot */
         /* Writes for the running checkpoint, as store_write_content does. -ENOSPC: no room. */
         errint_t (*write)(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,
                           size_t *ret_n);
@@ -19,6 +20,7 @@ struct history_config {
  */
 errint_t history_open(const struct history_config *config, const struct state *state,
                       struct history **ret);
+void history_replayed(struct history *h); /* after replay */
 void history_close(struct history *h);
 
 /* --- an operation: begin, any number of offers, end. One thread at a time. */

@@ -58,6 +58,23 @@ START_TEST(dates) {
 }
 END_TEST
 
+START_TEST(today_and_yesterday_are_local_dates) {
+        const int64_t after_the_change = 1792968600; /* 2026-10-25 23:50, a day of 25 hours */
+        struct when w;
+
+        ck_assert_int_eq(setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1), 0);
+        ck_assert_int_eq(seconds_of("today"), seconds_of("2027-01-15"));
+        ck_assert_int_eq(seconds_of("today 09:00"), seconds_of("2027-01-15 09:00"));
+        ck_assert_int_eq(seconds_of("Yesterday 9:05:07"), seconds_of("2027-01-14 09:05:07"));
+        ck_assert_ptr_null(when_parse("yesterday", after_the_change, 7, &w));
+        ck_assert(w.sec == seconds_of("2026-10-24") && w.nsec == 0 && !w.counted);
+        ck_assert_ptr_nonnull(when_parse("today 02:30", after_the_change, 0, &w));
+        const char *const wrong[] = {"today 25:00", "today 9", "todays", "yesterday ago"};
+        for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
+                refuses(wrong[i], "today 09:00");
+}
+END_TEST
+
 START_TEST(a_printed_time_is_parsed_back) {
         g_autoptr(GRand) r = g_rand_new_with_seed(1);
         char text[UTC_TEXT];
@@ -71,6 +88,7 @@ END_TEST
 
 static Suite *suite_moment(void) {
         const TTest *const tests[] = {positions_and_durations, dates,
+                                      today_and_yesterday_are_local_dates,
                                       a_printed_time_is_parsed_back};
         return suite_of("moment", tests, ARRAY_LEN(tests));
 }

@@ -17,6 +17,8 @@
 #define HISTORY_PAGE_BYTES    (1u << 20)
 #define HISTORY_CONTENT_BYTES (7u << 20) /* of one answer */
 #define HISTORY_DAMAGED_TEXT  "damaged"
+/* Ends a time that an earlier answer gave for a duration. It is counted back from now, too. */
+#define HISTORY_COUNTED_ZONE " UTC"
 
 enum history_item {
         HISTORY_MORE = 1,    /* the last item: ask again with this path as the cursor */
@@ -32,4 +34,6 @@ enum history_item {
         HISTORY_DAMAGED = 7,
         HISTORY_DAMAGED_CONTENT = 8, /* the mark of a version whose old content is damaged */
         HISTORY_LOST = 9,            /* history_view_lost, if it is after FROM; first item */
+        /* Before a version whose node had a skewed clock: its mark, with the time by that clock. */
+        HISTORY_WRITER_TIME = 20,
 };

@@ -15,11 +15,20 @@
 
 struct history;
 struct store;
+struct timeline;
 
 struct history_mark {
         struct position pos;
         struct timestamp time;
 };
+
+/* What a time means (store/timeline.h): all up to the position `after`, and of the rest up to
+ * `last` what was stamped by then. */
+struct history_moment {
+        struct position after, last;
+        struct timestamp time;
+};
+bool history_moment_includes(const struct history_moment *m, struct history_mark mark);
 
 struct history_version {
         struct history_mark at;
@@ -87,8 +96,10 @@ const struct history_span *history_view_span(const struct history_view *v);
 struct history_mark history_view_lost(const struct history_view *v);
 /* From now on history_view_next reads the versions' contents, to set content_damaged. */
 void history_view_verify_contents(struct history_view *v);
-/* Of the last version of any path at or before that time; at least the span's beginning. */
-errint_t history_view_position(struct history_view *v, struct timestamp time, struct position *ret);
+const struct timeline *history_view_timeline(const struct history_view *v);
+/* Of the last version of any path that the moment includes; at least the span's beginning. */
+errint_t history_view_position(struct history_view *v, const struct history_moment *m,
+                               struct position *ret);
 /* -ENOENT: the versions around this position show that its epoch never had this sequence. */
 errint_t history_view_check(struct history_view *v, struct position pos);
 /* The first path above `cursor` ("" to begin) in byte order, with its versions after `after`.

@@ -80,12 +80,15 @@ struct store_loaded {
         bool incomplete; /* more than contents is damaged: names may be missing */
 };
 
+/* How an operation reached this node, which tells the history whether it was made just now. */
+enum arrival { ARRIVAL_OWN, ARRIVAL_REMOTE, ARRIVAL_FETCHED /* in catching up */, ARRIVAL_REPLAYED };
 struct store_record {
         struct position pos; /* that of the state after it */
         const struct op *op;
         const void *head; /* as encoded; payload is op->payload */
         size_t head_len;
         const struct change_set *changes;
+        enum arrival arrival;
         const struct state *state; /* after the operation, not locked: of it, position and checksums are looked at, during the call only */
 };
 

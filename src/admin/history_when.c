@@ -1,0 +1,100 @@
+/* history_when.c: finds the moment that a WHEN means; see history_page.h. */
+#include "history_page.h"
+
+#include "base/utc.h"
+#include "base/when.h"
+#include "core/feed.h"
+#include "store/timeline.h"
+
+#include <glib.h>
+
+static bool refuse_before(struct query *q) {
+        const struct history_mark begin = history_view_span(q->view)->begin;
+        char position[POSITION_TEXT], utc[UTC_TEXT];
+
+        position_text(begin.pos, position);
+        ctl_call_fail(q->call, CTL_FAILED,
+                      "that is before this node's history, which begins at %s (%s); "
+                      "`coterie history` lists the positions since then",
+                      position, utc_text(begin.time.sec, utc));
+        return false;
+}
+
+static bool refuse_future(struct query *q) {
+        char position[POSITION_TEXT], utc[UTC_TEXT];
+
+        position_text(history_view_span(q->view)->end.pos, position);
+        ctl_call_fail(q->call, CTL_FAILED, "that is in the future; this node is at %s (%s)",
+                      position, utc_text(timeline_now(history_view_timeline(q->view)).sec, utc));
+        return false;
+}
+
+static bool refuse_ambiguous(struct query *q, struct position first, struct position last) {
+        char from[POSITION_TEXT], to[POSITION_TEXT];
+
+        position_text(first, from);
+        position_text(last, to);
+        ctl_call_fail(q->call, CTL_FAILED,
+                      "that time is ambiguous, as a clock was wrong: it can mean position %s or "
+                      "%s, or one between them; give a position from `coterie history`",
+                      from, to);
+        return false;
+}
+
+static bool resolve_time(struct query *q, struct timestamp time, bool counted, bool clamp,
+                         struct moment *ret) {
+        const struct history_mark begin = history_view_span(q->view)->begin;
+        struct history_moment first, last;
+        struct position last_pos = {0};
+        const enum timeline_answer answer =
+                timeline_find(history_view_timeline(q->view), time, counted, &first, &last);
+
+        *ret = (struct moment){.at = {begin.pos, time}};
+        if (answer == TIMELINE_FUTURE)
+                return refuse_future(q);
+        if (answer == TIMELINE_BEFORE || !history_moment_includes(&last, begin))
+                return clamp || refuse_before(q);
+        errint_t r = history_view_position(q->view, &first, &ret->at.pos);
+        if (r == 0)
+                r = history_view_position(q->view, &last, &last_pos);
+        if (r < 0)
+                return query_fail(q->call, r);
+        ret->of_time = first;
+        return position_cmp(ret->at.pos, last_pos) == 0 ||
+               refuse_ambiguous(q, ret->at.pos, last_pos);
+}
+
+static bool resolve_position(struct query *q, struct position pos, bool clamp, struct moment *ret) {
+        const struct history_span *span = history_view_span(q->view);
+        const struct position end = span->end.pos;
+        char text[POSITION_TEXT];
+
+        *ret = (struct moment){.at.pos = pos};
+        if (position_cmp(pos, span->begin.pos) < 0 && !clamp)
+                return refuse_before(q);
+        /* The position in `coterie status` may have a later epoch than the last operation. */
+        if (pos.seq > end.seq || (pos.epoch > end.epoch && pos.seq != end.seq))
+                return refuse_future(q);
+        errint_t r = position_cmp(pos, span->begin.pos) < 0 ? 0 : history_view_check(q->view, pos);
+        if (r != -ENOENT)
+                return r == 0 || query_fail(q->call, r);
+        position_text(pos, text);
+        ctl_call_fail(q->call, CTL_FAILED,
+                      "position %s does not exist; `coterie history` lists positions", text);
+        return false;
+}
+
+bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret) {
+        const struct timestamp now = timeline_now(history_view_timeline(q->view));
+        struct when w;
+        const char *fault = when_parse(text, now.sec, now.nsec, &w);
+
+        if (fault) {
+                ctl_call_fail(q->call, CTL_USAGE, "%s", fault);
+                return false;
+        }
+        if (w.kind == WHEN_POSITION)
+                return resolve_position(q, (struct position){w.epoch, w.seq}, clamp, ret);
+        return resolve_time(q, (struct timestamp){w.sec, w.nsec},
+                            w.counted || g_str_has_suffix(text, HISTORY_COUNTED_ZONE), clamp, ret);
+}
