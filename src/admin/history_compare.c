@@ -12,6 +12,27 @@ static errint_t find_top(struct query *q, struct history_path *ret) {
         return r == -ENOENT ? 0 : r;
 }
 
+/* The top may have had a row that was merged, unless its own goes back to FROM. */
+static bool find_merged(struct query *q) {
+        struct history_merged above;
+        struct history_path p;
+        errint_t r = history_merged_above(q->sources->history, q->top, &above);
+
+        if (r < 0 || (above.any.pos.seq == 0 && above.deleted.pos.seq == 0))
+                return r == 0 || query_fail(q->call, r);
+        r = history_view_next(q->view, "", (struct position){0}, &p);
+        if (r < 0 && r != -ENOENT)
+                return query_fail(q->call, r);
+        const struct history_version *oldest =
+                r == 0 && p.n > 0 && strcmp(p.path, q->top) == 0 ? p.versions : NULL;
+        if (oldest && position_cmp(oldest->at.pos, q->from.at.pos) <= 0)
+                return true;
+        const bool existed = (oldest ? oldest->was.mode : q->live.mode) != 0;
+        q->merged = existed || position_cmp(above.any.pos, above.deleted.pos) > 0 ? above.any
+                                                                                  : above.deleted;
+        return true;
+}
+
 static void put_side(struct query *q, bool known, const struct path_state *state,
                      struct position at) {
         enc_u8(&q->page, known);
@@ -35,6 +56,9 @@ static void put_present(struct query *q, const char *path) {
 static void put_state(struct query *q, const struct history_path *p, const struct moment *m) {
         const struct history_version *first = NULL;
         bool known = m->present || !query_is_pruned(p, m);
+
+        if (!m->present && strcmp(p->path, q->top) == 0)
+                known = known && !query_is_pruned(&(struct history_path){.floor = q->merged}, m);
 
         for (size_t i = p->n; !m->present && i-- > 0;) {
                 if (position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
@@ -103,10 +127,12 @@ void history_answer_compare(const struct history_sources *s, struct ctl_call *c)
                 ctl_call_fail(c, CTL_USAGE, "--from is later than --to; swap them");
                 return;
         }
+        if (!find_merged(&q))
+                return;
         query_begin_page(&q);
         struct history_path top;
-        if (query_put_lost(&q) && !ctl_call_word(c, 4)[0] && find_top(&q, &top) == 0 &&
-            top.path == q.top)
+        if ((query_put_lost(&q) || q.merged.pos.seq != 0) && !ctl_call_word(c, 4)[0] &&
+            find_top(&q, &top) == 0 && top.path == q.top)
                 put_states(&q, &top); /* it has no row, so the page would lack it */
         query_fill_page(&q, ctl_call_word(c, 4), put_states);
 }
@@ -116,7 +142,7 @@ void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
         struct history_path p;
 
         if (!query_open(&q) || !query_top_is_known(&q) ||
-            !query_resolve(&q, ctl_call_word(c, 2), false, &q.from))
+            !query_resolve(&q, ctl_call_word(c, 2), false, &q.from) || !find_merged(&q))
                 return;
         errint_t r = find_top(&q, &p);
         query_begin_page(&q);

@@ -25,6 +25,7 @@ struct query {
         void *live_xattrs;
         struct history_view *view;
         struct moment from, to;
+        struct history_mark merged; /* a floor of the top that another row has; zeros: none */
         bool with_temporaries;
         struct enc page;
 };

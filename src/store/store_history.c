@@ -25,6 +25,7 @@ errint_t store_open_history(struct sqlite_store *s, const struct state *state) {
         const struct history_config config = {.home = s->home,
                                               .home_lock = &s->home_lock,
                                               .content = s->content,
+                                              .metrics = s->metrics,
                                               .boot = hash128_of(s->boot_id, strlen(s->boot_id)).lo,
                                               .write = write_version,
                                               .repair = repair,

@@ -101,7 +101,8 @@ def bytes_go_from_the_largest_path_and_deleted_files_last(t):
     eq(shown(d, gone, before) == lost, True)
     d.coterie('set', 'history_bytes_max=64K')
     d.sync(checkpoint=True)
-    refused(d.coterie('show', d.mnt, '--at', before, check=False), 1, "before this node's history")
+    refused(d.coterie('show', gone, '--at', before, check=False), 1, 'pruned')
+    eq(shown(d, calm, before) == calm.read_bytes(), True)
 
 
 @test

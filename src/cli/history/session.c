@@ -299,7 +299,7 @@ static void take_change(void *ctx, enum history_item kind, const char *path, str
         const struct side from = decode_side(d), to = decode_side(d);
         struct path_change *change = g_tree_lookup(c->changes, path);
 
-        if (history_excludes(c->session->exclude, path))
+        if (history_excludes(c->session->exclude, path) && !history_path_is_merged(path))
                 return;
         if (!change) {
                 change = NEW(struct path_change);

@@ -12,7 +12,8 @@
  *    kept whole or as a patch against the inode's next content; an append needs neither.
  * 3. A checkpoint closes the batch. history_commit.c writes its contents, then its rows within the
  *    checkpoint's transaction, so the tables always end at the database's position.
- * 4. In that transaction, history_prune.c removes the versions beyond the limits.
+ * 4. In that transaction, history_prune.c removes the versions beyond the limits. For the size,
+ *    history_space.c chooses them.
  * 5. history_read.c presents the tables and the pending batches as one history.
  *
  * What can fail:

@@ -191,6 +191,7 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
                 to = end_of_path(sorted, from);
                 guint first = to - (guint)MIN_OF(to - from, versions_max);
+                p->early->by_count += first - from;
                 r = prune_add(p, all[from]->path, all + first, to - first,
                               first > from ? &all[first - 1]->at : NULL, versions_max);
         }
@@ -214,6 +215,7 @@ static errint_t clear(struct history *h, struct pruning *p, bool exists, bool cr
         if (r == 0 && exists)
                 r = history_drop_tables(h);
         p->meta.lost = (struct history_mark){0};
+        p->early->by_size += h->shedding || h->drops_all ? p->meta.count : 0;
         p->meta.count = p->meta.bytes = 0;
         p->meta.next_id = MAX_OF(p->meta.next_id, UINT64_C(1));
         p->meta.span.begin = p->meta.span.end;
@@ -227,6 +229,7 @@ struct pruning *pruning_new(struct history *h) {
         p->home = p->rows.home = h->config.home;
         p->freed = g_array_set_size(h->freed, 0);
         h->abandons = false;
+        p->early = memset(&h->early, 0, sizeof(h->early));
         return p;
 }
 
@@ -337,6 +340,7 @@ void history_committed(struct history *h, uint64_t tick) {
         g_array_unref(h->freed);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         atomic_store(&h->stored, h->stored_after);
+        prune_report(h);
         g_clear_pointer(&h->salvage, history_scan_free);
         h->abandoned = h->abandoned || h->abandons;
         h->pages_damaged = false;

@@ -67,6 +67,13 @@ struct batch {
         GPtrArray *by_path; /* the checkpoint's own: `versions`, sorted */
 };
 
+/* The versions that a transaction prunes before their age. */
+struct early_pruning {
+        uint64_t by_size, by_count;
+        uint64_t most; /* by size, of one user: */
+        uint32_t uid;
+};
+
 struct history {
         struct history_config config;
 
@@ -92,6 +99,8 @@ struct history {
         GArray *freed;         /* by the transaction: struct oplog_extent */
         uint64_t stored_after; /* versions, if it commits */
         _Atomic uint64_t stored;
+        struct early_pruning early;
+        uint64_t size_log_due_ms, count_log_due_ms;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
@@ -140,6 +149,7 @@ struct pruning {
         struct history_rows rows;
         struct history_meta meta;
         GArray *freed;
+        struct early_pruning *early;
         struct history_entry entry; /* scratch */
 };
 struct pruning *pruning_new(struct history *h); /* history_commit.c, as the next two */
@@ -153,4 +163,16 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
                    const struct history_mark *floor, uint64_t versions_max);
 errint_t prune_forget(struct pruning *p, const char *request);
 errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t);
-errint_t prune_to_bytes(struct pruning *p, uint64_t target);
+/* Of each path that has versions, removes as many of the oldest as `count` says. */
+typedef size_t (*prune_count_fn)(void *ctx, const char *path, const struct history_entry *x);
+errint_t prune_each(struct pruning *p, prune_count_fn count, void *ctx);
+errint_t prune_all(struct pruning *p); /* the history begins at its end */
+void prune_report(struct history *h);  /* logs and counts h->early, after the commit */
+errint_t prune_to_bytes(struct pruning *p, uint64_t target); /* history_space.c */
+/* history_merge.c. Merges the rows of deleted paths without versions, or of `existing` ones too. */
+errint_t prune_merge_rows(struct pruning *p, bool existing);
+
+/* What a path's row counts towards the size of the history, besides its versions. */
+static inline uint64_t history_entry_bytes(const char *path) {
+        return 40 + strlen(path);
+}

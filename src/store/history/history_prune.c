@@ -4,16 +4,19 @@
  * remembers the mark of what it lost. The row goes when the whole history begins after that. */
 #include "history_private.h"
 
-#define ENTRY_BYTES 40u /* what a path's row counts, besides the path */
+#include "base/env.h"
+#include "base/log.h"
+
+#define SIZE_LOG_MS  (60 * 1000u)
+#define COUNT_LOG_MS (3600 * 1000u) /* one busy file reaches that limit at every checkpoint */
 
 /* What a sweep removes. Zeros remove nothing. */
 struct criteria {
         uint64_t versions_max;
         uint64_t up_to_id;
-        uint64_t share;  /* bytes that a path may keep, besides the last version of a deleted one */
-        uint64_t target; /* with `share`: stop at this size of the history */
         const char *forget;
-        uint64_t largest; /* result: the most that a path has left, counted as for `share` */
+        prune_count_fn count;
+        void *ctx;
 };
 
 static errint_t remove_oldest(struct pruning *p, struct history_entry *x, size_t count) {
@@ -43,7 +46,7 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
         if (r == -ENOENT) {
                 x->floor = p->meta.lost; /* it may have had a row before */
                 x->n = 0;
-                p->meta.bytes += ENTRY_BYTES + strlen(path);
+                p->meta.bytes += history_entry_bytes(path);
         } else if (r < 0) {
                 return r;
         }
@@ -53,7 +56,9 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
                 p->meta.bytes += versions[i]->ref.bytes;
                 p->meta.count++;
         }
-        r = remove_oldest(p, x, x->n - MIN_OF(x->n, versions_max));
+        const size_t beyond = x->n - MIN_OF(x->n, versions_max);
+        p->early->by_count += beyond;
+        r = remove_oldest(p, x, beyond);
         if (floor)
                 x->floor = *floor;
         return r < 0 ? r : history_db_put_entry(p->home, path, x);
@@ -62,7 +67,7 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
 errint_t prune_restore(struct pruning *p, const char *path) {
         struct history_entry *x = &p->entry;
 
-        p->meta.bytes += ENTRY_BYTES + strlen(path);
+        p->meta.bytes += history_entry_bytes(path);
         p->meta.count += x->n;
         for (size_t i = 0; i < x->n; i++)
                 p->meta.bytes += x->refs[i].bytes;
@@ -71,40 +76,31 @@ errint_t prune_restore(struct pruning *p, const char *path) {
 }
 
 static size_t count_to_remove(const struct pruning *p, const char *path,
-                              struct criteria *criteria) {
+                              const struct criteria *criteria) {
         const struct history_entry *x = &p->entry;
         size_t count = criteria->versions_max > 0 ? x->n - MIN_OF(x->n, criteria->versions_max) : 0;
-        size_t prunable = x->n - (x->deleted && x->n > 0);
-        uint64_t bytes = 0, total = p->meta.bytes;
 
+        if (criteria->count && x->n > 0)
+                return criteria->count(criteria->ctx, path, x);
         if (criteria->forget && history_forget_covers(criteria->forget, path))
                 return x->n;
         while (count < x->n && x->refs[count].id <= criteria->up_to_id)
                 count++;
-        for (size_t i = count; i < prunable; i++)
-                bytes += x->refs[i].bytes;
-        for (; criteria->target > 0 && bytes > criteria->share && total > criteria->target;
-             count++) {
-                bytes -= x->refs[count].bytes;
-                total -= MIN_OF(total, x->refs[count].bytes);
-        }
-        criteria->largest = MAX_OF(criteria->largest, bytes);
         return count;
 }
 
-static errint_t sweep(struct pruning *p, struct criteria *criteria) {
+static errint_t sweep(struct pruning *p, const struct criteria *criteria) {
         struct history_entry *x = &p->entry;
         char path[LIMIT_PATH + 1] = "";
         errint_t r = 0;
 
-        criteria->largest = 0;
         while (r == 0 && (r = history_db_next_entry(p->home, path, path, x)) == 0) {
                 size_t count = count_to_remove(p, path, criteria);
                 r = remove_oldest(p, x, count);
                 if (r < 0)
                         return r;
                 if (x->n == 0 && position_cmp(x->floor.pos, p->meta.span.begin.pos) <= 0) {
-                        p->meta.bytes -= MIN_OF(p->meta.bytes, ENTRY_BYTES + strlen(path));
+                        p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
                         r = history_db_delete_entry(p->home, path);
                 } else if (count > 0) {
                         r = history_db_put_entry(p->home, path, x);
@@ -117,40 +113,13 @@ errint_t prune_forget(struct pruning *p, const char *request) {
         return sweep(p, &(struct criteria){.forget = request});
 }
 
-/* The history begins at this version from now on. */
-static errint_t prune_up_to(struct pruning *p, uint64_t id, struct history_mark mark) {
-        history_span_begin_at(&p->meta.span, mark);
-        return sweep(p, &(struct criteria){.up_to_id = id});
+errint_t prune_each(struct pruning *p, prune_count_fn count, void *ctx) {
+        return sweep(p, &(struct criteria){.count = count, .ctx = ctx});
 }
 
-/* The paths that hold most lose first, so a busy file cannot push out the others' versions. When
- * only the last versions of deleted paths are left, the oldest of those go. */
-errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
-        struct criteria criteria = {.share = UINT64_MAX, .target = MAX_OF(target, UINT64_C(1))};
-        errint_t r = 0;
-
-        while (r == 0 && p->meta.bytes > target && criteria.share > 0) {
-                r = sweep(p, &criteria);
-                criteria.share =
-                        criteria.largest - MIN_OF(criteria.largest, criteria.largest / 4 + 1);
-                if (r == 0 && criteria.share == 0 && p->meta.bytes > target)
-                        r = sweep(p, &criteria);
-        }
-        while (r == 0 && p->meta.bytes > target) {
-                struct history_mark mark = p->meta.span.end;
-                uint64_t id = 0;
-                for (uint64_t i = 0; r == 0 && i <= p->meta.count / 16; i++) {
-                        CLEANUP(history_row_done) struct history_row row = {0};
-                        r = history_rows_next(&p->rows, id, &row);
-                        id = r == 0 ? row.id : UINT64_MAX;
-                        mark = r == 0 ? row.version.at : p->meta.span.end;
-                }
-                if (r == -ENOENT)
-                        return prune_up_to(p, id, mark);
-                if (r == 0)
-                        r = prune_up_to(p, id, mark);
-        }
-        return r;
+errint_t prune_all(struct pruning *p) {
+        history_span_begin_at(&p->meta.span, p->meta.span.end);
+        return sweep(p, &(struct criteria){.up_to_id = UINT64_MAX});
 }
 
 struct expiry {
@@ -186,11 +155,44 @@ static errint_t prune_by_age(struct pruning *p, uint64_t age, const struct timel
 
 errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t) {
         errint_t r = prune_by_age(p, s->history_age_max, t);
+        const uint64_t count = p->meta.count;
 
         if (r == 0 && s->history_versions_max < p->meta.versions_max)
                 r = sweep(p, &(struct criteria){.versions_max = s->history_versions_max});
+        p->early->by_count += count - p->meta.count;
         p->meta.versions_max = s->history_versions_max;
         if (r == 0 && p->meta.bytes > s->history_bytes_max)
                 r = prune_to_bytes(p, s->history_bytes_max - s->history_bytes_max / 8);
         return r;
+}
+
+/* --- reporting */
+
+static bool is_time_to_log(uint64_t *due_ms, uint64_t pause_ms) {
+        const uint64_t now_ms = env_now_ms();
+
+        if (now_ms < *due_ms)
+                return false;
+        *due_ms = now_ms + pause_ms;
+        return true;
+}
+
+void prune_report(struct history *h) {
+        const struct early_pruning *e = &h->early;
+        const bool full = h->shedding || h->drops_all;
+        char user[48] = "";
+
+        metric_add(h->config.metrics, METRIC_HISTORY_PRUNED_BY_SIZE, e->by_size);
+        metric_add(h->config.metrics, METRIC_HISTORY_PRUNED_BY_COUNT, e->by_count);
+        if (e->most > 0)
+                (void)g_snprintf(user, sizeof(user), "; user %u lost most", e->uid);
+        if (e->by_size > 0 && is_time_to_log(&h->size_log_due_ms, SIZE_LOG_MS))
+                log_warning("store: versions pruned from the history before history_age_max, as "
+                            "%s: %ju%s",
+                            full ? "the disk is full" : "it exceeds history_bytes_max",
+                            (uintmax_t)e->by_size, user);
+        if (e->by_count > 0 && is_time_to_log(&h->count_log_due_ms, COUNT_LOG_MS))
+                log_notice("store: versions pruned from the history before history_age_max, as "
+                           "paths exceed history_versions_max: %ju",
+                           (uintmax_t)e->by_count);
 }

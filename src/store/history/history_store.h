@@ -5,10 +5,13 @@
 #include "history_format.h"
 #include "home/home.h"
 
+#include "base/metrics.h"
+
 struct history_config {
         struct home *home;
         pthread_mutex_t *home_lock;
         struct content *content;
+        struct metrics *metrics;
         uint64_t boot; /* differs from boot to boot */
         /* Writes for the running checkpoint, as store_write_content does. -ENOSPC: no room. */
         errint_t (*write)(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,

@@ -5,7 +5,7 @@
 #define STEP_NS        (SECOND_NS / 2) /* the least that counts as a step of the clock */
 /* A writer's time that is at most so old is taken as the stamp. Nodes with synchronized clocks then
  * show the same times, and replay gives the same stamps again. */
-#define TRANSIT_NS (SECOND_NS / 4)
+#define TRANSIT_NS (SECOND_NS / 10 * 9)
 
 int64_t timeline_ns(struct timestamp t) {
         return t.sec < 0 ? 0 : add_clamped(seconds_ns((uint64_t)t.sec), t.nsec);

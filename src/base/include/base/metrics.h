@@ -45,6 +45,8 @@
         X(BARRIERS, "barriers", "barriers completed")                                                                                           \
         X(CHECKPOINTS, "checkpoints", "checkpoints completed")                                                                                  \
         X(STORE_ERRORS, "store_errors", "failed I/O calls on the database files")                                                                 \
+        X(HISTORY_PRUNED_BY_SIZE, "history_pruned_by_size", "versions pruned early for history_bytes_max or a full disk")                  \
+        X(HISTORY_PRUNED_BY_COUNT, "history_pruned_by_count", "versions pruned early for history_versions_max")                            \
         X(MESSAGES_SENT, "messages_sent", "messages handed to the transport")                                                              \
         X(MESSAGES_DELIVERED, "messages_delivered", "messages delivered by the transport")                                                 \
         X(VIEW_CHANGES, "view_changes", "membership changes")                                                                                     \

@@ -78,6 +78,16 @@ bool history_temporary_at(const struct history_version *v, struct position at,
 bool history_excludes(const char *patterns, const char *path); /* as in history_exclude */
 bool history_path_within(const char *path, const char *top);   /* it is top, or below it */
 
+/* Paths that have lost all their versions may share one row, which has this name in a directory
+ * above them. It has only a floor. */
+#define HISTORY_MERGED_NAME "."
+bool history_path_is_merged(const char *path);
+struct history_merged {
+        struct history_mark deleted; /* the floor of paths that did not exist afterwards */
+        struct history_mark any;
+};
+errint_t history_merged_above(struct history *h, const char *path, struct history_merged *ret);
+
 /* Of a store from store_open_sqlite; NULL unless store_config.history was set. */
 struct history *store_history(struct store *s);
 /* Another state was taken over. Call it under the state's lock, before the store's `replace`. */

@@ -1,0 +1,231 @@
+/* history_space.c: chooses the versions that go when the history is too large.
+ *
+ * Between users: those who hold most lose, down to a common level. So nobody who holds less than an
+ * equal share loses anything. A path counts for the author of its largest version, or for the
+ * file's owner if that author is root.
+ *
+ * Within a user, each version has a rank, and the highest go first:
+ * 1. Versions of busy paths, which hold more than 1/512 of the space without the last version of a
+ *    deleted path. That version is not among them.
+ * 2. All others.
+ * In each group, the rank grows with the bytes that the path holds from that version on, in powers
+ * of two, and then with age. So a path loses its oldest version first, as it must.
+ *
+ * One pass sums the bytes of each user by rank, and a second one removes. The memory that this
+ * takes does not depend on the number of paths. */
+#include "history_private.h"
+
+#define BUSY_PARTS 512u
+#define AGE_SLICES 1024u
+#define RANK_BUSY  (UINT32_C(1) << 31)
+
+/* From this id on, the versions count for this user. */
+struct run {
+        uint64_t id;
+        uint32_t uid;
+};
+
+struct bucket {
+        uint64_t key; /* the uid, then the rank */
+        uint64_t bytes;
+};
+
+struct user {
+        uint64_t bytes;
+        uint32_t rank;   /* higher ones go */
+        uint64_t excess; /* bytes of that rank that go, too */
+        uint64_t lost;   /* versions */
+};
+
+struct survey {
+        struct pruning *pruning;
+        uint64_t busy_bytes, total;
+        GArray *runs;
+        GHashTable *buckets; /* key -> struct bucket */
+        GHashTable *users;   /* uid -> struct user */
+        /* Of the versions of the current path: */
+        uint32_t ranks[2 * HISTORY_VERSIONS_MAX];
+};
+
+static void survey_free(struct survey *s) {
+        g_array_unref(s->runs);
+        g_hash_table_destroy(s->buckets);
+        g_hash_table_destroy(s->users);
+        free(s);
+}
+DEFINE_FREEP(survey_free, struct survey)
+
+static errint_t find_runs(struct survey *s) {
+        for (struct run last = {0};;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                errint_t r = history_rows_next(&s->pruning->rows, last.id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? 0 : r;
+                const struct run run = {row.id, row.version.caller.uid ?: row.version.was.uid};
+                if (run.uid != last.uid)
+                        g_array_append_val(s->runs, run);
+                last = run;
+        }
+}
+
+static uint32_t uid_of(const struct survey *s, const struct history_entry *x) {
+        const struct history_ref *largest = &x->refs[0];
+        guint low = 0, high = s->runs->len;
+
+        for (size_t i = 1; i < x->n; i++)
+                largest = x->refs[i].bytes >= largest->bytes ? &x->refs[i] : largest;
+        while (low < high) {
+                const guint middle = low + (high - low) / 2;
+                if (g_array_index(s->runs, struct run, middle).id <= largest->id)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low > 0 ? g_array_index(s->runs, struct run, low - 1).uid : 0;
+}
+
+/* The path's row counts with its last version. */
+static uint64_t bytes_of(const char *path, const struct history_entry *x, size_t i) {
+        return x->refs[i].bytes + (i + 1 == x->n ? history_entry_bytes(path) : 0);
+}
+
+static void rank_versions(struct survey *s, const char *path, const struct history_entry *x) {
+        const uint64_t next_id = s->pruning->meta.next_id;
+        const uint64_t slice = MAX_OF(s->pruning->meta.count / AGE_SLICES, UINT64_C(1));
+        const uint64_t last = x->deleted ? bytes_of(path, x, x->n - 1) : 0;
+        uint64_t held = 0;
+
+        for (size_t i = x->n; i-- > 0;) {
+                const uint64_t age = (next_id - MIN_OF(x->refs[i].id, next_id)) / slice;
+                held += bytes_of(path, x, i);
+                const bool busy = held - last > s->busy_bytes;
+                s->ranks[i] = (busy ? RANK_BUSY : 0) |
+                              g_bit_storage(busy ? held - last : held) << 16 |
+                              (uint32_t)(age < AGE_SLICES ? age : AGE_SLICES + g_bit_storage(age));
+        }
+}
+
+static size_t add_up(void *survey, const char *path, const struct history_entry *x) {
+        struct survey *s = survey;
+        const uint32_t uid = uid_of(s, x);
+        struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
+
+        if (!user) {
+                user = NEW(struct user);
+                user->rank = UINT32_MAX;
+                g_hash_table_insert(s->users, GUINT_TO_POINTER(uid), user);
+        }
+        rank_versions(s, path, x);
+        for (size_t i = 0; i < x->n; i++) {
+                const uint64_t key = (uint64_t)uid << 32 | s->ranks[i];
+                struct bucket *b = g_hash_table_lookup(s->buckets, &key);
+                if (!b) {
+                        b = NEW(struct bucket);
+                        b->key = key;
+                        g_hash_table_insert(s->buckets, &b->key, b);
+                }
+                b->bytes += bytes_of(path, x, i);
+                user->bytes += bytes_of(path, x, i);
+                s->total += bytes_of(path, x, i);
+        }
+        return 0;
+}
+
+/* The most that each user can keep if all together keep at most `target`. */
+static uint64_t common_level(const struct survey *s, uint64_t target) {
+        g_autoptr(GList) users = g_hash_table_get_values(s->users);
+        uint64_t low = 0, high = target;
+
+        while (low < high) {
+                const uint64_t level = high - (high - low) / 2;
+                uint64_t kept = 0;
+                for (const GList *u = users; u; u = u->next)
+                        kept += MIN_OF(((const struct user *)u->data)->bytes, level);
+                if (kept <= target)
+                        low = level;
+                else
+                        high = level - 1;
+        }
+        return low;
+}
+
+static gint by_key_descending(gconstpointer a, gconstpointer b) {
+        const uint64_t x = ((const struct bucket *)a)->key, y = ((const struct bucket *)b)->key;
+        return x > y ? -1 : x < y;
+}
+
+static void find_limits(struct survey *s, uint64_t level) {
+        g_autoptr(GList) buckets =
+                g_list_sort(g_hash_table_get_values(s->buckets), by_key_descending);
+
+        for (const GList *item = buckets; item; item = item->next) {
+                const struct bucket *b = item->data;
+                struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(b->key >> 32));
+                if (user->bytes <= level)
+                        continue;
+                user->rank = (uint32_t)b->key;
+                user->excess = user->bytes - level;
+                user->bytes -= b->bytes;
+        }
+}
+
+static size_t count_to_go(void *survey, const char *path, const struct history_entry *x) {
+        struct survey *s = survey;
+        struct early_pruning *early = s->pruning->early;
+        const uint32_t uid = uid_of(s, x);
+        struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
+        size_t count = 0;
+
+        if (!user)
+                return 0;
+        rank_versions(s, path, x);
+        while (count < x->n && s->ranks[count] > user->rank)
+                count++;
+        for (; count < x->n && s->ranks[count] == user->rank && user->excess > 0; count++)
+                user->excess -= MIN_OF(user->excess, bytes_of(path, x, count));
+        user->lost += count;
+        if (user->lost > early->most) {
+                early->most = user->lost;
+                early->uid = uid;
+        }
+        return count;
+}
+
+/* Until the paths that have versions take at most `target` bytes. */
+static errint_t remove_versions(struct pruning *p, uint64_t target) {
+        CLEANUP(survey_freep) struct survey *s = NEW(struct survey);
+
+        s->pruning = p;
+        s->busy_bytes = target / BUSY_PARTS;
+        s->runs = g_array_new(FALSE, FALSE, sizeof(struct run));
+        s->buckets = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, free);
+        s->users = g_hash_table_new_full(NULL, NULL, NULL, free);
+        errint_t r = find_runs(s);
+        if (r == 0)
+                r = prune_each(p, add_up, s);
+        if (r < 0 || s->total <= target)
+                return r;
+        find_limits(s, common_level(s, target));
+        return prune_each(p, count_to_go, s);
+}
+
+/* The rows of paths without versions get a sixteenth more. If even their merged rows need more than
+ * that, the versions make room for them. */
+errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
+        const uint64_t bound = target + target / 16, count = p->meta.count;
+        errint_t r = 0;
+
+        for (uint64_t room = target; r == 0; room /= 2) {
+                r = remove_versions(p, room);
+                if (r == 0 && p->meta.bytes > bound)
+                        r = prune_merge_rows(p, false);
+                if (r == 0 && p->meta.bytes > bound)
+                        r = prune_merge_rows(p, true);
+                if (p->meta.bytes <= bound || room == 0)
+                        break;
+        }
+        if (r == 0 && p->meta.bytes > bound)
+                r = prune_all(p);
+        p->early->by_size += count - MIN_OF(count, p->meta.count);
+        return r;
+}
