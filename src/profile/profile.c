@@ -55,8 +55,7 @@ static errint_t refuse_write(void *profile, const void *p, size_t n) {
 }
 
 static errint_t read_versions(void *profile, struct enc *e) {
-        service_versions(&((struct profile *)profile)->service, e);
-        return 0;
+        return service_versions(&((struct profile *)profile)->service, e);
 }
 
 static errint_t read_members(void *profile, struct enc *e) {
@@ -65,8 +64,7 @@ static errint_t read_members(void *profile, struct enc *e) {
 }
 
 static errint_t read_guests(void *profile, struct enc *e) {
-        service_guests(&((struct profile *)profile)->service, e);
-        return 0;
+        return service_guests(&((struct profile *)profile)->service, e);
 }
 
 static errint_t read_log(void *profile, struct enc *e) {
@@ -201,6 +199,7 @@ static void *create(const struct extension_host *host) {
         p->host_config = host->cluster->standalone ? NULL : host_config_new(&p->host);
         s->self = p->name;
         s->state = host->state;
+        s->cluster = host->cluster;
         const struct tree *tree = shared_state_read(host->state)->tree;
         s->counters = counters_new(tree);
         s->guests = guests_new(tree);

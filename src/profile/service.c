@@ -9,7 +9,14 @@
 #include <syslog.h>
 #include <time.h>
 
-void service_versions(struct service *s, struct enc *out) {
+/* A node that gets a tree keeps it, so the answer holds for the rest of a request. */
+static bool lacks_tree(const struct service *s) {
+        return s->cluster->engine && !engine_has_tree(s->cluster->engine);
+}
+
+errint_t service_versions(struct service *s, struct enc *out) {
+        if (lacks_tree(s))
+                return -EIO;
         json_raw(out, "{\n\"starttime\": ");
         enc_decimal(out, s->start_time);
         json_raw(out, ",\n\"clinfo\": ");
@@ -23,20 +30,26 @@ void service_versions(struct service *s, struct enc *out) {
         json_raw(out, "\"kvstore\": ");
         status_versions_json(s->status, out);
         json_raw(out, "\n}\n");
+        return 0;
 }
 
 void service_members(struct service *s, struct enc *out) {
         members_json(s->members, atomic_load(&s->quorate), out);
 }
 
-void service_guests(struct service *s, struct enc *out) {
+errint_t service_guests(struct service *s, struct enc *out) {
+        if (lacks_tree(s))
+                return -EIO;
         (void)shared_state_read(s->state);
         guests_json(s->guests, out);
         shared_state_done_read(s->state);
+        return 0;
 }
 
 static errint_t get_properties(struct service *s, const struct property_query *query,
                                struct enc *out) {
+        if (lacks_tree(s))
+                return -EIO;
         (void)shared_state_read(s->state);
         errint_t r = guests_properties(s->guests, query, out);
         shared_state_done_read(s->state);
@@ -48,6 +61,8 @@ static errint_t get_file(struct service *s, bool is_root, const char *path, stru
 
         if (!is_root && stored_is_private(path))
                 return -EPERM;
+        if (lacks_tree(s))
+                return -EIO;
         const struct tree *t = shared_state_read(s->state)->tree;
         /* Another rule may have made it private. */
         bool denied = !is_root && stored_find(t, path, &a) && !(a.mode & S_IRGRP);
@@ -69,7 +84,7 @@ static errint_t verify_token(struct service *s, const char *token) {
                 found |= n == len && memeql_sec(line, token, len); /* in constant time */
                 at += n + 1;
         }
-        return found ? 0 : -ENOENT;
+        return found ? 0 : r == -EIO ? r : -ENOENT;
 }
 
 static errint_t set_status(struct service *s, const struct pve_request *q) {
@@ -97,14 +112,12 @@ static errint_t dispatch(struct service *s, struct service_client client,
                          const struct pve_request *q, struct enc *out) {
         switch (q->id) {
         case REQUEST_VERSIONS:
-                service_versions(s, out);
-                return 0;
+                return service_versions(s, out);
         case REQUEST_MEMBERS:
                 service_members(s, out);
                 return 0;
         case REQUEST_GUESTS:
-                service_guests(s, out);
-                return 0;
+                return service_guests(s, out);
         case REQUEST_SET_STATUS:
                 return client.is_root ? set_status(s, q) : -EPERM;
         case REQUEST_GET_STATUS:

@@ -12,6 +12,7 @@ struct service {
         const char *self;
         uint64_t start_time;
         struct shared_state *state;
+        const struct cluster *cluster;
         struct counters *counters;
         struct guests *guests;
         struct status *status;
@@ -30,6 +31,7 @@ struct service_client {
 errint_t service_answer(struct service *s, struct service_client client, int32_t id,
                         const void *body, size_t len, struct enc *out);
 
-void service_versions(struct service *s, struct enc *out);
+/* These two, like every request about the tree, fail with -EIO while the node has none. */
+errint_t service_versions(struct service *s, struct enc *out);
+errint_t service_guests(struct service *s, struct enc *out);
 void service_members(struct service *s, struct enc *out);
-void service_guests(struct service *s, struct enc *out);

@@ -46,6 +46,7 @@ void profile_rig_init(struct profile_rig *rig, const void *guest, size_t len) {
         *rig = (struct profile_rig){.service = {.self = "alder", .state = shared_state_new(1)},
                                     .cluster.standalone = true,
                                     .env = {.monotonic_ns = monotonic_ns, .ctx = rig}};
+        s->cluster = &rig->cluster;
         struct tree *t = shared_state_write(s->state)->tree;
         add_file(t, TREE_TOKENS, RIG_SECRET "\n", sizeof(RIG_SECRET));
         if (!memmem(guest, len, RIG_SECRET, strlen(RIG_SECRET)))

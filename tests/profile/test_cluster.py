@@ -1,5 +1,6 @@
 """The pmxcfs profile on several nodes, each with a corosync."""
 import errno
+import json
 import os
 import signal
 import stat
@@ -122,6 +123,20 @@ def reloads(host):
     return host.output.read_text().count('Config reload requested')
 
 
+def assert_no_tree(host):
+    """What describes the tree fails. Proxmox VE can still wait for the quorum."""
+    c = host.client()
+    for name in ('.vmlist', '.version', 'user.cfg', 'local/qemu-server'):
+        fails(errno.EIO, (host.tree / name).read_text)
+    fails(errno.EIO, c.properties, 100, 'name')
+    for request in ((client.VERSIONS,), (client.GUESTS,), (client.TOKEN, client.strings('a b')),
+                    (client.GET_FILE, client.strings('user.cfg')),
+                    (client.PROPERTY, bytes(4) + client.strings('name'))):
+        eq(c.call(*request), (-errno.EIO, b''), request)
+    eq((host.is_quorate(), host.members()['nodename'], c.json(client.MEMBERS)['nodename']),
+       (False, host.name, host.name))
+
+
 @test(timeout=400)
 def a_cluster_is_founded_joined_and_reconfigured(t):
     """With the steps that Proxmox VE takes."""
@@ -147,8 +162,11 @@ def a_cluster_is_founded_joined_and_reconfigured(t):
     birch.start()
     birch.stop()  # an empty node is still a new one
     birch.start()
+    assert_no_tree(birch)
     birch.start_corosync()
     network.wait_complete()
+    eq(birch.client().ask(client.GET_FILE, client.strings('origin')), b'alder')
+    eq('version' in json.loads((birch.tree / '.vmlist').read_text()), True)
     eq((birch.tree / 'origin').read_text(), 'alder')
     eq(len(list(birch.path('/var/lib/pve-cluster/backup').glob('config-*.db-oplog'))), 1)
 
