@@ -166,6 +166,13 @@ static struct dentry_name name_of(const struct replay_held *h) {
         return (struct dentry_name){.dir = h->dir, .text = h->name, .len = h->len};
 }
 
+static bool entry_to_show(struct fuse_edge *e, const struct replay_held *h, struct fs_entry *ret) {
+        if (edge_entry_of(e, h->ino, ret))
+                return true;
+        *ret = (struct fs_entry){.ino = h->ino, .attr = {.ino = h->ino, .mode = h->face == REPLAY_REMOVED_DIR ? S_IFDIR : S_IFREG}};
+        return h->face >= REPLAY_REMOVED_FILE && !fs_is_gone(e->config.fs, h->ino);
+}
+
 /* As it is now, for once: attributes are asked for again by whoever wants them next. A directory that moves keeps a lifetime, so that no
  * revalidation races with its next move. */
 static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, const struct replay_held *h) {
@@ -174,7 +181,7 @@ static void answer_inode(struct fuse_edge *e, const struct fuse_in_header *in, c
         struct fuse_entry_out out;
 
         atomic_store(&worker_self->active, notify_generation(e->notify));
-        if (!edge_entry_of(e, ino, &entry)) {
+        if (!entry_to_show(e, h, &entry)) {
                 (void)answer(e, in, -ENOENT, NULL, 0);
                 return;
         }
@@ -248,7 +255,7 @@ static bool lookup(struct fuse_edge *e, const struct fuse_in_header *in) {
         (void)pthread_mutex_unlock(&r->lock);
         if (h.face == REPLAY_MISSING)
                 (void)answer(e, in, -ENOENT, NULL, 0);
-        else if (h.face == REPLAY_INODE || h.face == REPLAY_PARKED)
+        else if (h.face >= REPLAY_INODE)
                 answer_inode(e, in, &h);
         else
                 (void)answer_decoy(e, in, h.ino, h.face == REPLAY_DIR);

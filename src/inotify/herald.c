@@ -68,7 +68,7 @@ void herald_lost(struct herald *h) {
         if (!h)
                 return;
         (void)pthread_mutex_lock(&h->lock);
-        herald_queue_clear(&h->queue);
+        herald_queue_rebase(&h->queue);
         atomic_store(&h->told_seq, 0); /* it counted in the old history */
         h->lost = true;
         (void)pthread_mutex_unlock(&h->lock);

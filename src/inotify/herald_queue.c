@@ -33,22 +33,30 @@ void herald_queue_init(struct herald_queue *q) {
         q->missed = g_hash_table_new(g_direct_hash, g_direct_equal);
 }
 
-void herald_queue_clear(struct herald_queue *q) {
-        while (q->entries.head) {
-                struct herald_entry *e = q->entries.head->data;
-                herald_queue_take(q, e);
-                free(e);
-        }
-}
-
 void herald_queue_done(struct herald_queue *q) {
-        herald_queue_clear(q);
+        herald_backlog_clear(&q->backlog);
+        for (GList *l; (l = g_queue_pop_head_link(&q->entries));)
+                free(l->data);
         g_hash_table_destroy(q->names);
         g_hash_table_destroy(q->touched);
         g_hash_table_destroy(q->missed);
 }
 
+static void count(struct herald_queue *q) {
+        atomic_store(&q->n, q->entries.length + q->backlog.n);
+}
+
+static void append(struct herald_queue *q, struct herald_entry *e) {
+        if (e->kind == HERALD_TOUCH && e->from.dir == 0)
+                (void)g_hash_table_replace(q->touched, &e->ino, e);
+        e->link.data = e;
+        g_queue_push_tail_link(&q->entries, &e->link);
+        count(q);
+}
+
 struct herald_entry *herald_queue_head(struct herald_queue *q, uint64_t seq) {
+        if (!q->entries.head && q->backlog.n > 0)
+                append(q, herald_backlog_pop(&q->backlog));
         struct herald_entry *e = q->entries.head ? q->entries.head->data : NULL;
         return e && e->seq <= seq ? e : NULL;
 }
@@ -63,22 +71,65 @@ static void forget(struct herald_queue *q, struct herald_entry *e) {
 void herald_queue_take(struct herald_queue *q, struct herald_entry *e) {
         forget(q, e);
         g_queue_unlink(&q->entries, &e->link);
-        atomic_store(&q->n, q->entries.length);
+        count(q);
 }
 
-static void append(struct herald_queue *q, struct herald_entry *e) {
-        e->link.data = e;
-        g_queue_push_tail_link(&q->entries, &e->link);
-        atomic_store(&q->n, q->entries.length);
+static bool moves_directory(const struct herald_entry *e) {
+        return e->kind == HERALD_MOVE && e->is_dir;
 }
 
-static bool has_room(struct herald_queue *q, uint64_t ino) {
-        if (q->entries.length < q->room)
-                return true;
+/* Path walks wait for the move of a directory, so it overtakes the backlog. */
+static bool is_for_backlog(const struct herald_queue *q, const struct herald_entry *e) {
+        return !moves_directory(e) && (q->backlog.n > 0 || q->entries.length >= HERALD_DECODED_MAX);
+}
+
+static void drop(struct herald_queue *q, const struct herald_entry *e) {
+        uint64_t ino = e->kind == HERALD_TOUCH ? e->ino : e->kind == HERALD_MOVE ? e->to.dir : e->from.dir;
         if (g_hash_table_size(q->missed) < HERALD_MISSED_MAX)
                 (void)g_hash_table_add(q->missed, (gpointer)(uintptr_t)ino);
         q->dropped++;
-        return false;
+}
+
+static void defer(struct herald_queue *q, const struct herald_entry *e) {
+        if (!herald_backlog_push(&q->backlog, e))
+                drop(q, e);
+        count(q);
+}
+
+static void add(struct herald_queue *q, const struct herald_entry *new) {
+        if (is_for_backlog(q, new)) {
+                defer(q, new);
+        } else if (q->entries.length >= q->room) {
+                drop(q, new);
+        } else {
+                struct herald_entry *e = NEW(struct herald_entry);
+                *e = *new;
+                if (e->kind != HERALD_TOUCH)
+                        (void)g_hash_table_add(q->names, e);
+                append(q, e);
+        }
+}
+
+void herald_queue_restore(struct herald_queue *q, struct herald_entry *e) {
+        if (!is_for_backlog(q, e)) {
+                append(q, e);
+                return;
+        }
+        defer(q, e);
+        free(e);
+}
+
+void herald_queue_rebase(struct herald_queue *q) {
+        struct herald_backlog kept = {0};
+
+        for (struct herald_entry *e; (e = herald_queue_head(q, UINT64_MAX)); free(e)) {
+                herald_queue_take(q, e);
+                e->seq = 0;
+                if (!moves_directory(e) && !herald_backlog_push(&kept, e))
+                        drop(q, e);
+        }
+        q->backlog = kept;
+        count(q);
 }
 
 gpointer *herald_queue_missed(struct herald_queue *q) {
@@ -106,17 +157,12 @@ static void name_touched(struct herald_queue *q, uint64_t ino, const struct hera
 
 static void add_named(struct herald_queue *q, const struct herald_entry *new) {
         struct herald_entry *old = g_hash_table_lookup(q->names, new);
-        if (old && !(new->kind == HERALD_MOVE && new->is_dir)) { /* the same once more: those who watch hear of the last time */
+        if (old && !moves_directory(new)) { /* the same once more: those who watch hear of the last time */
                 herald_queue_take(q, old);
                 free(old);
                 q->coalesced++;
         }
-        if (!has_room(q, new->kind == HERALD_MOVE ? new->to.dir : new->from.dir))
-                return;
-        struct herald_entry *e = NEW(struct herald_entry);
-        *e = *new;
-        (void)g_hash_table_add(q->names, e);
-        append(q, e);
+        add(q, new);
 }
 
 static void add_touched(struct herald_queue *q, uint64_t ino, bool is_dir, unsigned bits, uint64_t seq, uint64_t now_ms) {
@@ -127,12 +173,7 @@ static void add_touched(struct herald_queue *q, uint64_t ino, bool is_dir, unsig
                 q->coalesced++;
                 return;
         }
-        if (!has_room(q, ino))
-                return;
-        e = NEW(struct herald_entry);
-        *e = (struct herald_entry){.kind = HERALD_TOUCH, .bits = bits, .ino = ino, .is_dir = is_dir, .seq = seq, .queued_ms = now_ms};
-        (void)g_hash_table_insert(q->touched, &e->ino, e);
-        append(q, e);
+        add(q, &(struct herald_entry){.kind = HERALD_TOUCH, .bits = bits, .ino = ino, .is_dir = is_dir, .seq = seq, .queued_ms = now_ms});
 }
 
 /* --- */
@@ -225,6 +266,8 @@ static void queue_part(struct herald_queue *q, const struct change_set *s, uint6
                         struct herald_entry *e = g_hash_table_lookup(q->touched, &c->ino);
                         if (e)
                                 e->writer = s->origin;
+                } else if (c->kind == CHANGE_INODE_GONE && !entries) {
+                        add_touched(q, c->ino, c->is_dir, HERALD_GONE_ITSELF | HERALD_SELF, seq, now_ms);
                 } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !find(s, CHANGE_CONTENT, NULL, c->ino)) {
                         add_touched(q, c->ino, c->is_dir, HERALD_ATTRIB, seq, now_ms);
                 }
@@ -233,10 +276,10 @@ static void queue_part(struct herald_queue *q, const struct change_set *s, uint6
 
 /* A transaction, and what a node has missed, arrive faster than any replay: they bring their own room, until the queue has run empty. */
 void herald_queue_changes(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms, bool missed) {
-        if (q->entries.length == 0)
+        if (atomic_load(&q->n) == 0)
                 q->room = HERALD_QUEUE_MAX;
-        if (missed)
-                q->room = MAX_OF(q->room, (size_t)HERALD_BACKLOG_MAX);
+        if (missed) /* the second half is for moves of directories */
+                q->room = MAX_OF(q->room, (size_t)2 * HERALD_DECODED_MAX);
         q->room = MAX_OF(q->room, HERALD_QUEUE_MAX + 2 * s->n_steps);
         for (size_t i = 0; i < change_set_parts(s); i++) {
                 const struct change_set part = change_set_part(s, i);

@@ -3,17 +3,19 @@
 
 #include "core/change.h"
 #include "core/limits.h"
+#include "herald_backlog.h"
 
 #include <glib.h>
 #include <stdatomic.h>
 
 #define HERALD_QUEUE_MAX 4096u
-#define HERALD_BACKLOG_MAX 65536u /* while the node catches up */
+#define HERALD_DECODED_MAX 65536u /* while the node catches up; further changes go to the backlog */
 #define HERALD_MISSED_MAX 1024u
 
 enum herald_kind { HERALD_CREATE, HERALD_DELETE, HERALD_MOVE, HERALD_TOUCH };
 enum { HERALD_MODIFY = 1 /* and closed */, HERALD_ATTRIB = 2, HERALD_SELF = 4 /* of interest to those alone who watch the inode itself */,
-       HERALD_KEEP_OPEN = 8 /* with MODIFY: not closed before CALL_CLOSE */ };
+       HERALD_KEEP_OPEN = 8 /* with MODIFY: not closed before CALL_CLOSE */,
+       HERALD_GONE_ITSELF = 16 /* it was removed, under whatever name */ };
 struct herald_name {
         uint64_t dir; /* 0: not known */
         uint16_t len;
@@ -35,17 +37,20 @@ struct herald_entry {
 };
 struct herald_queue {
         GQueue entries;
+        struct herald_backlog backlog; /* comes after them */
         GHashTable *names;   /* CREATE, DELETE, MOVE: the entry is its own key */
         GHashTable *touched; /* ino -> TOUCH of something that still has its name */
         GHashTable *missed;  /* inodes whose changes found no room: directories for names; at most HERALD_MISSED_MAX */
         struct herald_entry *delayed; /* NULL, or a TOUCH that was taken and still follows the loss of its name */
         size_t room; /* entries that it may hold */
-        _Atomic size_t n;
+        _Atomic size_t n; /* with the backlog */
         uint64_t coalesced, dropped; /* counted by the owner, and reset */
 };
 void herald_queue_init(struct herald_queue *q);
 void herald_queue_done(struct herald_queue *q);
-void herald_queue_clear(struct herald_queue *q);
+/* Sequence numbers begin to count in another history: moves of directories are dropped, and the rest is due at once. */
+void herald_queue_rebase(struct herald_queue *q);
+void herald_queue_restore(struct herald_queue *q, struct herald_entry *e); /* appends it as it is, and owns it */
 void herald_queue_changes(struct herald_queue *q, const struct change_set *changes, uint64_t seq, uint64_t now_ms, bool missed);
 struct herald_entry *herald_queue_head(struct herald_queue *q, uint64_t seq); /* the first one if it is due up to seq */
 gpointer *herald_queue_missed(struct herald_queue *q); /* zero-terminated, the caller's; forgotten here */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -194,12 +195,34 @@ static errint_t touch_name(struct herald *h, const struct herald_name *name, uns
         return error == -EBUSY ? try_once(h, NULL, 0, false, &busy) : error; /* the kernel still has the directory under this name */
 }
 
+/* IN_DELETE_SELF without the old name, whose directory may be gone too: the kernel raises it when it drops any name of an inode that
+ * has no links. So the inode is looked up under a name that nobody else sees. */
+static errint_t tell_gone(struct herald *h, uint64_t ino, bool is_dir) {
+        struct herald_place place;
+        struct herald_name name = {.dir = INO_ROOT};
+        size_t busy;
+
+        if (!herald_is_watched(h, ino) || !is_known(h, ino) || herald_place_of(h, ino, &place) == 0)
+                return -ENOENT;
+        name.len = (uint16_t)snprintf(name.text, sizeof(name.text), ".coterie-removed-%" PRIu64, ino);
+        const struct replay_name gone = shown(&name, is_dir ? REPLAY_REMOVED_DIR : REPLAY_REMOVED_FILE, ino);
+        errint_t error = is_there(h, &name) ? -EEXIST : prepare(h, CALL_FETCH, &name, NULL);
+        if (error < 0)
+                return error;
+        error = insist(h, &gone, 1, &busy);
+        h->command.call = CALL_TOUCH;
+        (void)try_once(h, NULL, 0, false, &busy); /* finds that there is no such name, which drops it */
+        return error;
+}
+
 static errint_t touch(struct herald *h, const struct herald_entry *e) {
         struct herald_place place;
         size_t busy;
 
         if ((e->bits & HERALD_SELF) && !herald_is_watched(h, e->ino))
                 return 0;
+        if (e->bits & HERALD_GONE_ITSELF)
+                return tell_gone(h, e->ino, e->is_dir);
         if (e->from.dir != 0)
                 return touch_name(h, &e->from, e->bits);
         errint_t error = herald_place_of(h, e->ino, &place);
@@ -352,6 +375,8 @@ void herald_replay(struct herald *h, const struct herald_entry *e) {
                 error = touch(h, e);
                 break;
         }
+        if (error < 0 && e->kind != HERALD_TOUCH) /* the failure is counted below */
+                (void)tell_gone(h, e->kind == HERALD_DELETE ? e->ino : e->replaced, e->is_dir);
         /* The permissions of somebody else's directory may bind the process: its capabilities are the daemon's. */
         if ((error == -EACCES || error == -EPERM) && e->kind != HERALD_TOUCH) {
                 const struct herald_entry whole = {.kind = HERALD_TOUCH, .bits = HERALD_ATTRIB, .ino = e->from.dir};

@@ -1,12 +1,11 @@
 /* missed.c: see inotify/missed.h. */
 #include "inotify/missed.h"
 
-#include "herald_queue.h"
-
+#include <glib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#define STEP_ITEMS 4u
+#define STEP_ITEMS 3u
 #define AFTER_DOTS 2u /* the cookie of ".." */
 
 /* The change set of one operation. */
@@ -29,7 +28,6 @@ struct missed {
         struct fuse_edge *edge;
         uint64_t seq;
         GArray *steps[PHASES];
-        size_t n_files; /* steps that concern no directory */
         GStringChunk *names;
         /* Only within missed_find: */
         const struct tree *old, *now;
@@ -83,13 +81,7 @@ static void push(struct step *s, struct change c) {
         s->items[s->n++] = c;
 }
 
-/* The herald would drop further steps anyway. */
-static bool is_full(const struct missed *m) {
-        return m->n_files > HERALD_BACKLOG_MAX;
-}
-
 static void add(struct missed *m, enum phase phase, const struct step *s) {
-        m->n_files += !s->items[0].is_dir;
         (void)g_array_append_vals(m->steps[phase], s, 1);
 }
 
@@ -187,7 +179,7 @@ static bool old_name(void *ctx, uint64_t cookie, const char *text, size_t len, u
         uint64_t now = ino_at(m->now, m->dir, name);
 
         (void)cookie;
-        if (is_followed(m, ino) || (!S_ISDIR(mode) && is_full(m)))
+        if (is_followed(m, ino))
                 return true;
         if (now == ino && survives(m, ino)) {
                 compare_inode(m, ino);
@@ -210,8 +202,7 @@ static bool new_name(void *ctx, uint64_t cookie, const char *text, size_t len, u
         uint64_t was = ino_at(m->old, m->dir, name);
 
         (void)cookie;
-        if (is_followed(m, ino) || (was == ino && survives(m, ino)) ||
-            (!S_ISDIR(mode) && is_full(m)))
+        if (is_followed(m, ino) || (was == ino && survives(m, ino)))
                 return true;
         struct step s = {{entry(m, CHANGE_ENTRY_ADD, m->dir, name, ino)}, 1};
         push(&s, (struct change){.kind = CHANGE_INODE_NEW, .ino = ino});
@@ -221,16 +212,34 @@ static bool new_name(void *ctx, uint64_t cookie, const char *text, size_t len, u
         return true;
 }
 
-static bool compare_directory(void *ctx, const struct tree_inode_state *inode) {
-        struct missed *m = ctx;
+static void compare_directory(struct missed *m, uint64_t dir) {
+        m->dir = dir;
+        add_move(m, dir);
+        compare_inode(m, dir);
+        (void)tree_readdir(m->old, dir, AFTER_DOTS, old_name, m);
+        (void)tree_readdir(m->now, dir, AFTER_DOTS, new_name, m);
+}
 
-        m->dir = inode->attr.ino;
-        if (!S_ISDIR(inode->attr.mode) || !is_followed(m, m->dir))
+static bool has_followed_parent(const struct missed *m, uint64_t ino) {
+        char name[LIMIT_NAME + 1];
+        uint64_t dir = 0;
+
+        return tree_name(m->old, ino, &dir, name) == 0 && is_followed(m, dir);
+}
+
+/* A watch keeps its inode in the kernel, but not the directory above. */
+static bool compare(void *ctx, const struct tree_inode_state *inode) {
+        struct missed *m = ctx;
+        const uint64_t ino = inode->attr.ino;
+
+        if (!is_known(m, ino))
                 return true;
-        add_move(m, m->dir);
-        compare_inode(m, m->dir);
-        (void)tree_readdir(m->old, m->dir, AFTER_DOTS, old_name, m);
-        (void)tree_readdir(m->now, m->dir, AFTER_DOTS, new_name, m);
+        if (!survives(m, ino))
+                add_touch(m, CHANGE_INODE_GONE, ino, S_ISDIR(inode->attr.mode));
+        else if (S_ISDIR(inode->attr.mode))
+                compare_directory(m, ino);
+        else if (!has_followed_parent(m, ino))
+                compare_inode(m, ino);
         return true;
 }
 
@@ -248,7 +257,7 @@ struct missed *missed_find(struct fuse_edge *edge, const struct tree *old, const
                              .seen = seen};
         for (size_t i = 0; i < PHASES; i++)
                 m->steps[i] = g_array_new(false, false, sizeof(struct step));
-        tree_each_inode(old, INO_ROOT, compare_directory, m);
+        tree_each_inode(old, INO_ROOT, compare, m);
         m->seen = NULL;
         return m;
 }

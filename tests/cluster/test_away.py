@@ -1,51 +1,111 @@
 """What services see on a node that was away: replaced, booted alone, renamed, or far behind."""
+import contextlib
 import errno
 import os
+import shutil
 import subprocess
+import time
 from pathlib import Path
 
-from damage import ALL, DB, LONG, file_of, start_ok, status, stop
+from damage import ALL, DB, LONG, file_of, kill, start_ok, status, stop
 from harness import eq
 from machine import need_program
 from test_heal import error_of
-from test_inotify import Watcher, enter
+from test_inotify import Watcher, counters, enter
 
 TOKEN_MS = 1000
 GOLDEN = Path(__file__).resolve().parent.parent / 'data/node-v1.ini'
 
 
-def no_tree_is_not_an_empty_tree(c):
-    c.write(1, 'kept', 'precious')
+def replace_node_3(c):
     stop(c, 3)
     c.inside(3, 'sh', '-c', 'rm -rf %s*' % DB)
-    for _ in range(2):
-        start_ok(c, 3, '--group=alone')
-        eq(status(c, 3)['has_tree'], False)
-        eq((error_of(os.listdir, c.mnt(3)), error_of(os.stat, c.mnt(3) / 'kept'),
-            error_of(os.stat, c.mnt(3))), (errno.EIO, errno.EIO, 0))
-        for command in (['backup', '/run/saved'], ['dump', '/run/saved'], ['usage']):
-            done = c.coterie(3, *command, check=False)
-            eq((done.returncode != 0, 'no tree yet' in done.stderr), (True, True), done.stderr)
-        stop(c, 3)
-    c.script('start', 3, 'daemon')
+
+
+def assert_no_tree(c, *commands):
+    eq(status(c, 3)['has_tree'], False)
+    eq((error_of(os.listdir, c.mnt(3)), error_of(os.stat, c.mnt(3) / 'kept'),
+        error_of(os.stat, c.mnt(3))), (errno.EIO, errno.EIO, 0))
+    for command in (['backup', '/run/saved'], *commands):
+        done = c.coterie(3, *command, check=False)
+        eq((done.returncode != 0, 'no tree yet' in done.stderr), (True, True), done.stderr)
+    eq(list((c.mnt(3).parent / 'run').glob('*saved*')), [])
+
+
+def wait_for_tree(c):
     c.wait(lambda: not error_of(c.read, 3, 'kept'), 30, 'the tree has arrived')
     eq(('kept' in os.listdir(c.mnt(3)), status(c, 3)['has_tree']), (True, True))
     c.wait_primary(ALL, 30, synced=3)
 
 
-def away(c, change):
-    """Node 3 misses the change, and catches up by difference."""
+def no_tree_is_not_an_empty_tree(c):
+    c.write(1, 'kept', 'precious')
+    replace_node_3(c)
+    c.coterie(3, 'repo', 'init', '/run/repo')
+    repository = sorted((c.mnt(3).parent / 'run/repo').rglob('*'))
+    for _ in range(2):
+        start_ok(c, 3, '--group=alone')
+        assert_no_tree(c, ['dump', '/run/saved'], ['export', 'pmxcfs', '/run/saved'],
+                       ['repo', 'backup', '/run/repo'], ['usage'])
+        stop(c, 3)
+    eq(sorted((c.mnt(3).parent / 'run/repo').rglob('*')), repository)
+    c.script('start', 3, 'daemon')
+    wait_for_tree(c)
+
+
+@contextlib.contextmanager
+def slow_network(c):
+    for node in (1, 2):
+        c.inside(node, 'tc', 'qdisc', 'add', 'dev', 'eth0', 'root', 'tbf', 'rate', '16mbit',
+                 'burst', '64k', 'latency', '1s')
+    yield
+    for node in (1, 2):
+        c.inside(node, 'tc', 'qdisc', 'del', 'dev', 'eth0', 'root')
+
+
+def start_receiving(c):
+    start_ok(c, 3)
+    c.wait(lambda: status(c, 3).get('catching_up', {}).get('received_bytes', 0) > 1 << 19, 30,
+           lambda: 'the transfer is under way: %s' % status(c, 3))
+
+
+def half_a_transfer_is_no_tree(c):
+    c.write(1, 'kept', 'precious')
+    for i in range(64):
+        (c.mnt(1) / ('bulk%d' % i)).write_bytes(os.urandom(1 << 18))
+    replace_node_3(c)
+    with slow_network(c):
+        start_receiving(c)
+        assert_no_tree(c)
+        kill(c, 3)
+        start_ok(c, 3, '--group=alone')
+        assert_no_tree(c)
+        stop(c, 3)
+        start_receiving(c)
+        c.script('partition', '1,2', '3')
+    c.wait(lambda: 'catching_up' not in status(c, 3), 30, 'the transfer has ended')
+    assert_no_tree(c)
+    stop(c, 3)
+    start_ok(c, 3)
+    assert_no_tree(c)
+    c.script('heal')
+    wait_for_tree(c)
+    c.wait_equal()
+
+
+def away(c, change, by='difference'):
+    """Node 3 misses the change, and catches up by difference or by a donor's log."""
     c.script('partition', '1,2', '3')
     c.wait_primary((1, 2), 30, synced=2)
     change()
-    for node in (1, 2):
+    for node in (1, 2) if by == 'difference' else ():
         c.coterie(node, 'sync', '--checkpoint')
         c.coterie(node, 'restart')
         c.wait_primary((1, 2), 30, synced=2)
     c.script('heal')
     c.wait_primary(ALL, 60, synced=3)
     log = (c.mnt(3).parent / 'run/coterie/coteried.log').read_text()
-    eq('by difference' in [x for x in log.splitlines() if ' by ' in x and 'catching' in x][-1],
+    eq('by ' + by in [x for x in log.splitlines() if ' by ' in x and 'catching' in x][-1],
        True)
 
 
@@ -83,29 +143,113 @@ def watchers_and_mounts_follow(c):
         c.inside(3, 'umount', '/mnt/app/%s/m' % new)
 
 
-def lsyncd_mirrors_12000_files(c):
-    need_program('lsyncd', 'rsync')
-    names = ['d%d/f%d' % (i % 20, i) for i in range(12000)]
-    mirror = c.mnt(3).parent / 'run/mirror'
+def remove_what_is_watched(c, name, miss):
+    """Node 3 has nothing open, and has dropped what it can of its caches."""
+    top = c.mnt(1) / name
+    files = ['file', 'replaced', 'now-a-directory', 'tree/file', 'tree/deep/file', 'far/file']
+    directories = ['empty', 'tree', 'tree/deep', 'again']
+    for path in directories + ['far', 'other']:
+        (top / path).mkdir(parents=True)
+    for path in files + ['stays', 'other/changes']:
+        (top / path).write_text('1')
 
-    def write(text):
-        for name in names:
-            c.write(1, 'many/' + name, text)
+    def change():
+        for path in ('file', 'now-a-directory', 'far/file'):
+            (top / path).unlink()
+        for path in ('empty', 'tree', 'again'):
+            shutil.rmtree(top / path)
+        for path in ('again', 'now-a-directory'):
+            (top / path).mkdir()
+        (top / 'new').write_text('2')
+        (top / 'new').rename(top / 'replaced')
+        (top / 'other/changes').write_text('2')
 
-    def stale(text):
-        return sum(not (mirror / n).exists() or (mirror / n).read_text() != text for n in names)
-    for i in range(20):
-        (c.mnt(1) / ('many/d%d' % i)).mkdir(parents=True)
-    write('old')
-    mirror.mkdir()
-    script = 'echo $$ >/run/lsyncd.pid; exec lsyncd -nodaemon -delay 1 -rsync /mnt/many /run/mirror'
-    with subprocess.Popen([*enter(c, 3), 'sh', '-c', script], stdout=subprocess.DEVNULL):
+    def heard(flag):
+        return sorted(e[0].partition('/')[2] for e in w.look() if flag in e[1] and not e[2])
+    paths = files + directories + ['stays', 'other/changes']
+    with Watcher(c, 3, *(name + '/' + path for path in paths)) as w, Watcher(c, 3, '.') as root:
+        c.inside(3, 'mount', '-i', '-o', 'remount', '/mnt')
+        miss(c, change)
+        c.wait(lambda: heard('DELETE_SELF') == sorted(files + directories), 20,
+               lambda: 'IN_DELETE_SELF, so far of %s' % heard('DELETE_SELF'))
+        c.wait(lambda: 'other/changes' in heard('CLOSE_WRITE'), 20, 'IN_CLOSE_WRITE')
+        eq([e for e in root.look() if e[2].startswith('.coterie-')], [])
+    eq(sorted(os.listdir(c.mnt(3) / name)), sorted(os.listdir(top)))
+
+
+def removals_reach_their_watchers_by_difference(c):
+    remove_what_is_watched(c, 'difference', away)
+
+
+def removals_reach_their_watchers_by_log(c):
+    remove_what_is_watched(c, 'log', lambda c, change: away(c, change, 'its log'))
+
+
+def differences(c, name, mirror):
+    return c.inside(3, 'rsync', '-rn', '--size-only', '--delete', '--out-format=%n',
+                    '/mnt/%s/' % name, mirror).stdout.splitlines()
+
+
+@contextlib.contextmanager
+def running(c, script):
+    with subprocess.Popen([*enter(c, 3), 'sh', '-c', 'echo $$ >/run/pid.$0; exec ' + script,
+                           script.split()[0]]):
         try:
-            c.wait(lambda: stale('old') == 0, 120, 'the first copy')
-            away(c, lambda: write('newer'))
-            c.wait(lambda: stale('newer') == 0, 120, lambda: '%d are stale' % stale('newer'))
+            yield
         finally:
-            c.inside(3, 'sh', '-c', 'kill -KILL $(cat /run/lsyncd.pid)')
+            c.inside(3, 'sh', '-c', 'kill -KILL $(cat /run/pid.$0)', script.split()[0])
+
+
+def mirror_follows(c, name, added):
+    """12,000 files change. So many are added, and 600 go, as does a directory."""
+    need_program('lsyncd', 'rsync', 'inotifywait')
+    top, mirror = c.mnt(1) / name, '/run/mirror-' + name
+    events = c.mnt(3).parent / 'run/events'
+    names = ['d%d/f%d' % (i % 20, i) for i in range(12000 + added)]
+
+    def change():
+        for path in names:
+            (top / path).write_text('newer')
+        for path in names[19:12000:20]:
+            (top / path).unlink()
+        shutil.rmtree(top / 'gone')
+        (top / 'made/deep').mkdir(parents=True)
+        (top / 'made/deep/file').write_text('new')
+
+    def unheard():
+        lines = set(events.read_text().splitlines())
+        return [path for i, path in enumerate(names) if '%s /mnt/%s/%s' % (
+            'DELETE' if i < 12000 and i % 20 == 19 else 'CLOSE_WRITE,CLOSE', name, path)
+            not in lines]
+
+    def wait_mirrored():
+        c.wait(lambda: not differences(c, name, mirror) or time.sleep(1), 300,
+               lambda: '%d paths are stale' % len(differences(c, name, mirror)))
+    for directory in ['d%d' % i for i in range(20)] + ['gone/deep']:
+        (top / directory).mkdir(parents=True)
+    for path in names[:12000]:
+        (top / path).write_text('old')
+    c.inside(3, 'mkdir', mirror)
+    with running(c, 'lsyncd -nodaemon -delay 1 -rsync /mnt/%s %s >/dev/null' % (name, mirror)), \
+            running(c, 'inotifywait -qmr -e close_write,create,delete --format "%%e %%w%%f" '
+                       '/mnt/%s >/run/events' % name):
+        wait_mirrored()
+        away(c, change)
+        c.wait(lambda: status(c, 3)['notify']['queued'] == 0 or time.sleep(1), 600, 'all is told')
+        c.wait(lambda: not unheard(), 20, lambda: 'inotifywait missed %d files' % len(unheard()))
+        wait_mirrored()
+        (top / 'made/deep/later').write_text('new')  # both watch the new directories
+        c.wait(lambda: 'made/deep/later' in events.read_text(), 20, 'inotifywait hears of it')
+        wait_mirrored()
+    eq(counters(c, 3)['dropped'], 0)
+
+
+def lsyncd_mirrors_12000_files(c):
+    mirror_follows(c, 'many', 0)
+
+
+def lsyncd_mirrors_more_than_the_queue_holds(c):
+    mirror_follows(c, 'more', 30000)
 
 
 def own_files_follow_a_rename(c):
@@ -131,7 +275,29 @@ def own_files_follow_a_rename(c):
     eq(os.listdir(c.mnt(3) / '.coterie/self'), ['version'])
 
 
-TESTS = [(no_tree_is_not_an_empty_tree, 90)]
+def overlayfs_misses_changes_that_a_bind_mount_shows(c):
+    """As docs/SERVICE-CONFIG.md says."""
+    def look(directory):
+        return c.inside(3, 'sh', '-c', 'cd $0; ls; cat conf added', directory, check=False).stdout
+    top = c.mnt(1) / 'layer'
+    top.mkdir()
+    (top / 'conf').write_text('old\n')
+    c.inside(3, 'sh', '-ec', 'cd /run; mkdir bound overlay empty; mount --bind /mnt/layer bound;'
+             'mount -t overlay -o lowerdir=/mnt/layer:empty overlay overlay')
+    eq([look('/run/bound'), look('/run/overlay')], ['conf\nold\n'] * 2)
+    (top / 'added').write_text('added\n')
+    (top / 'new').write_text('new\n')
+    (top / 'new').rename(top / 'conf')
+    eq(look('/run/bound'), 'added\nconf\nnew\nadded\n')
+    c.notes.append('overlayfs shows %r' % look('/run/overlay'))
+    eq(look('/run/overlay') == look('/run/bound'), False)
+    c.inside(3, 'umount', '/run/overlay', '/run/bound')
+
+
+TESTS = [(no_tree_is_not_an_empty_tree, 90), (half_a_transfer_is_no_tree, 120),
+         (removals_reach_their_watchers_by_difference, 120)]
 if LONG:
-    TESTS += [(watchers_and_mounts_follow, 120), (lsyncd_mirrors_12000_files, 600),
+    TESTS += [(removals_reach_their_watchers_by_log, 120), (watchers_and_mounts_follow, 120),
+              (lsyncd_mirrors_12000_files, 600), (lsyncd_mirrors_more_than_the_queue_holds, 1200),
+              (overlayfs_misses_changes_that_a_bind_mount_shows, 60),
               (own_files_follow_a_rename, 90)]

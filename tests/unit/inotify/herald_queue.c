@@ -134,6 +134,54 @@ START_TEST(it_has_a_bound) {
 }
 END_TEST
 
+/* Takes the next entry, which must create this inode. */
+static void expect_created(uint64_t ino) {
+        cleanup_free struct herald_entry *e = herald_queue_head(&queue, seq);
+        if (!e || e->kind != HERALD_CREATE || e->ino != ino)
+                ck_abort_msg("inode %d is not next", (int)ino);
+        herald_queue_take(&queue, e);
+}
+
+START_TEST(nothing_that_was_missed_is_dropped) {
+        const unsigned n = 2 * HERALD_DECODED_MAX + 100;
+        char name[16];
+        for (unsigned i = 0; i < n; i++) {
+                (void)snprintf(name, sizeof(name), "n%u", i);
+                item(CHANGE_INODE_NEW, 10 + i, 0, NULL);
+                item(CHANGE_ENTRY_ADD, 10 + i, 1, name);
+                herald_queue_changes(&queue, &changes, ++seq, 0, true);
+                change_set_reset(&changes);
+        }
+        ck_assert_uint_eq(queue.n, n);
+        ck_assert_uint_eq(queue.entries.length, HERALD_DECODED_MAX);
+        expect_created(10);
+        create(10 + n, "later");
+        for (unsigned i = 1; i <= n; i++)
+                expect_created(10 + i);
+        ck_assert_uint_eq(queue.n + queue.dropped + queue.backlog.bytes.cap, 0);
+}
+END_TEST
+
+static void move_directory(uint64_t ino, const char *from, const char *to) {
+        item(CHANGE_ENTRY_DEL, ino, 1, from);
+        item(CHANGE_ENTRY_ADD, ino, 1, to);
+        changes.items[0].is_dir = changes.items[1].is_dir = true;
+        queue_it();
+}
+
+START_TEST(a_takeover_keeps_all_but_moves_of_directories) {
+        create(5, "a");
+        move_directory(6, "old", "dropped");
+        create(7, "b");
+        herald_queue_rebase(&queue);
+        seq = 0;
+        expect_created(5);
+        create(8, "c");
+        move_directory(9, "new", "first");
+        ck_assert_str_eq(told(), "move new first, create b, create c");
+}
+END_TEST
+
 START_TEST(nothing_is_due_before_the_kernel_was_told) {
         create(5, "a");
         ck_assert_ptr_null(herald_queue_head(&queue, 0));
@@ -150,6 +198,8 @@ static Suite *herald_queue_suite(void) {
         tcase_add_test(t, directories_that_contain_changes_are_not_touched);
         tcase_add_test(t, an_exchange_is_two_moves);
         tcase_add_test(t, it_has_a_bound);
+        tcase_add_test(t, nothing_that_was_missed_is_dropped);
+        tcase_add_test(t, a_takeover_keeps_all_but_moves_of_directories);
         tcase_add_test(t, nothing_is_due_before_the_kernel_was_told);
         suite_add_tcase(s, t);
         return s;

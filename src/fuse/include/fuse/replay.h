@@ -6,7 +6,8 @@
  * - a name that is to appear is shown to be missing, and what is then created is a decoy: an inode that exists for the caller only;
  * - a name that has gone is shown as a decoy, which is then removed or renamed;
  * - the inode itself, where somebody watches it: for one that has gone for good, or moves;
- * - a directory itself under a name that the tree does not have, where it then stays: it is parked.
+ * - a directory itself under a name that the tree does not have, where it then stays: it is parked;
+ * - a removed inode, without links, also if only the kernel still has it.
  * Decoys have no links and no time to live: the kernel forgets them as soon as the caller lets go, and everybody else who comes by the
  * name asks again and is told the truth. No attribute, page or count of a real inode is touched.
  *
@@ -26,13 +27,13 @@
 
 #define REPLAY_NAMES 2u
 
-enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE, REPLAY_PARKED };
+enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE, REPLAY_PARKED, REPLAY_REMOVED_FILE, REPLAY_REMOVED_DIR };
 struct replay_name {
         uint64_t dir;
         const char *name;
         size_t len;
         enum replay_face face;
-        uint64_t ino; /* REPLAY_INODE, REPLAY_PARKED */
+        uint64_t ino; /* from REPLAY_INODE on */
         uint64_t seq; /* of the change, if it moves a directory */
 };
 

@@ -14,7 +14,8 @@
  * guest is taken, who comes by himself (`coteried --herald-of RUN-DIR`): where the daemon's service may not look into others' processes and act in others'
  * directories, one with these rights, and few others, does.
  *
- * herald_queue.c: the queue. herald_caller.c: the life of the process and its commands. herald_process.c: the process.
+ * herald_queue.c: the queue. herald_backlog.c: its compact part, for a node that catches up.
+ * herald_caller.c: the life of the process and its commands. herald_process.c: the process.
  * herald_writers.c: files that are still open on another node. */
 #pragma once
 
@@ -43,7 +44,7 @@ void herald_changed(struct herald *h, const struct change_set *changes, uint64_t
 void herald_told(struct herald *h, uint64_t seq);
 /* The answer to a question of config.ask. */
 void herald_closed(struct herald *h, const struct close_notice *answer);
-/* Another history was taken over: what was queued is dropped, and every watched inode gets IN_ATTRIB. */
+/* Another history was taken over: queued moves of directories are dropped, and every watched inode gets IN_ATTRIB. */
 void herald_lost(struct herald *h);
 
 struct herald_status {
