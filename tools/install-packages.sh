@@ -11,7 +11,7 @@ tests="acl attr bindfs binutils bpftrace ca-certificates corosync e2fsprogs fuse
        btrfs-progs bzip2 fish rrdcached rrdtool strace xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
-nightly="cppcheck haproxy lintian nginx openssh-server qemu-system-x86 spin"
+nightly="cppcheck dbus haproxy lintian nginx openssh-server qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in
@@ -46,14 +46,14 @@ trap 'rm -f "${temporary[@]}"' EXIT
 device_services=()
 for package in "${missing[@]}"; do
         case $package in
-        corosync-q* | rrdcached | haproxy | nginx) device_services+=("$package") ;;
+        corosync-q* | rrdcached | haproxy | lsyncd | nginx) device_services+=("$package") ;;
         openssh-server) device_services+=(ssh) ;;
         esac
 done
 policy=/usr/sbin/policy-rc.d
 if [ ${#device_services[@]} -gt 0 ] && [ ! -e $policy ] && [ ! -L $policy ]; then
         temporary+=("$policy")
-        printf '#!/bin/sh\ncase "$*" in *corosync-q* | *rrdcached* | *haproxy* | *nginx* | *ssh*) exit 101 ;; esac\n' >$policy
+        printf '#!/bin/sh\ncase "$*" in *corosync-q* | *rrdcached* | *haproxy* | *lsyncd* | *nginx* | *ssh*) exit 101 ;; esac\n' >$policy
         chmod 755 $policy
 fi
 echo "installing: ${missing[*]}"

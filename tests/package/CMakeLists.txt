@@ -17,7 +17,7 @@ coterie_package_test(package.rolling 1200 rolling.py ${packages})
 add_test(NAME package.setup COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/setup_cluster.py ${CMAKE_BINARY_DIR})
 set_tests_properties(package.setup PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800)
 
-foreach(name boots guide)
+foreach(name boots guide shutdown)
   add_test(NAME package.${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${CMAKE_BINARY_DIR})
   set_tests_properties(package.${name} PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800)
 endforeach()

@@ -28,6 +28,16 @@ systemctl enable ssh nginx haproxy
 '''
 WRITER = ('ExecStop=/bin/sh -c "sleep 0.5; cat %s/sites/site >>/var/log/stops; '
           'echo stop >>%s/stops"' % (TREE, TREE))
+TRACED = ('ExecStart=\nExecStart=+/usr/bin/strace -D -P /var/lib/coterie/tree.db -e pread64 '
+          '-e inject=pread64:%s:when=1 coteried --foreground --config /etc/coterie/coterie.conf\n')
+ADD_USER = '''useradd -m -p '*' visitor
+cd /home/visitor
+mkdir .ssh
+ssh-keygen -q -t ed25519 -N '' -f key
+cp key.pub .ssh/authorized_keys
+'''
+LOG_IN = ('ssh -F none -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null'
+          ' -i /home/visitor/key visitor@127.0.0.1 id -un')
 GET = r'exec 3<>/dev/tcp/127.0.0.1/%d; printf "GET / HTTP/1.0\r\n\r\n" >&3; cat <&3'
 
 
@@ -126,6 +136,35 @@ def boots_without_the_tree(host):
             assert 'publickey' in login_methods(m), line
 
 
+def a_hanging_daemon_lets_users_in(host):
+    """Every start stops at its first read of the database. sshd is set up as the guide says, and
+    logins wait for remote-fs.target."""
+    with host.booted() as m:
+        m.sh('ssh-keygen -A\n' + ADD_USER)
+    host.write('etc/ssh/sshd_config.d/cluster.conf',
+               'PasswordAuthentication no\nInclude %s/sshd/*.conf\n' % TREE)
+    host.systemctl('enable', 'ssh')
+    host.systemctl('add-wants', 'multi-user.target', 'remote-fs.target',
+                   'systemd-user-sessions.service')
+    drop_in, delays = UNITS + 'coterie.service.d/hang.conf', []
+    for log_size, limit in (('1M', 30), ('256M', 90)):
+        host.write(drop_in, '')
+        with host.booted() as m:
+            m.sh('coterie stop; rm /var/lib/coterie/*')
+            m.path('/etc/coterie/coterie.conf').write_text(STANDALONE + 'log_size = ' + log_size)
+            m.systemctl('restart', 'coterie')
+        host.write(drop_in, '[Service]\n' + TRACED % 'signal=STOP')
+        with host.booted(2 * limit + 60) as m:
+            assert m.sh(LOG_IN) == 'visitor\n'
+            assert login_methods(m) == '(publickey).', login_methods(m)
+            assert m.show('coterie', 'ActiveState') != 'active'
+            assert 'start operation timed out' in m.sh('journalctl -b -u coterie')
+            began, ended = (int(m.show(unit, 'ActiveEnterTimestampMonotonic'))
+                            for unit in ('local-fs.target', 'systemd-user-sessions'))
+            delays.append('%d s' % ((ended - began) / 1e6))
+    return 'logins after ' + ' and '.join(delays)
+
+
 def a_large_database_gets_more_time(host):
     """strace makes the first read of the database take longer than the unit allows."""
     host.reader('reader', TREE)
@@ -133,9 +172,7 @@ def a_large_database_gets_more_time(host):
         m.sh('coterie stop; rm /var/lib/coterie/*; echo log_size = 64M >>/etc/coterie/coterie.conf;'
              'systemctl restart coterie')
     host.write(UNITS + 'coterie.service.d/slow.conf',
-               '[Service]\nTimeoutStartSec=3\nExecStart=\nExecStart=+/usr/bin/strace -D '
-               '-P /var/lib/coterie/tree.db -e inject=pread64:delay_enter=4s:when=1 -e pread64 '
-               'coteried --foreground --config /etc/coterie/coterie.conf\n')
+               '[Service]\nTimeoutStartSec=3\n' + TRACED % 'delay_enter=4s')
     with host.booted() as m:
         assert 'DELAYED' in m.sh('journalctl -b')
         assert (seen(m, 'reader'), m.show('coterie', 'NRestarts')) == ('fuse', '0')
@@ -192,11 +229,12 @@ def an_upgrade_needs_no_new_enable(host):
 
 
 TESTS = (mount_units_wait_for_their_trees, dependents_outlive_a_crash, boots_without_the_tree,
-         a_large_database_gets_more_time, boots_with_any_filesystem,
+         a_hanging_daemon_lets_users_in, a_large_database_gets_more_time, boots_with_any_filesystem,
          an_upgrade_needs_no_new_enable, services_find_the_tree)
 PROGRAMS = {services_find_the_tree: ('corosync', 'ssh', 'sshd', 'nginx', 'haproxy'),
             an_upgrade_needs_no_new_enable: ('corosync', 'git'),
             a_large_database_gets_more_time: ('strace',),
+            a_hanging_daemon_lets_users_in: ('ssh', 'sshd', 'strace'),
             boots_without_the_tree: ('ssh', 'sshd')}
 
 if __name__ == '__main__':

@@ -80,9 +80,9 @@ class Host:
                    COROSYNC_CONF if quorate else COROSYNC_CONF[:-2] + absent + '}\n')
 
     @contextlib.contextmanager
-    def booted(self):
+    def booted(self, seconds=60):
         try:
-            m = Machine(self.root)
+            m = Machine(self.root, seconds)
         except Skip as e:
             if 'does not come up' in str(e):  # a boot that hangs is what these tests look for
                 raise AssertionError(str(e)) from None
@@ -91,13 +91,20 @@ class Host:
             cycles = m.sh('journalctl -b | grep -i "ordering cycle" || true')
             assert not cycles, cycles
             yield m
-            os.kill(m.pid, signal.SIGRTMIN + 4)  # power off
-            wait(lambda: m.unshare.poll() is not None, 60, m.console)
+            power_off(m)
         except Exception:
             print(m.inside('journalctl', '--no-pager', '-n', '60', check=False).stdout)
             raise
         finally:
             m.end()
+
+
+def power_off(*machines):
+    for m in machines:
+        if m.unshare.poll() is None:
+            os.kill(m.pid, signal.SIGRTMIN + 4)
+    for m in machines:
+        wait(lambda: m.unshare.poll() is not None, 60, m.console)
 
 
 def seen(m, reader):

@@ -65,7 +65,7 @@ def wait(condition, seconds, what):
 class Machine:
     """A booted root."""
 
-    def __init__(self, root):
+    def __init__(self, root, boot_seconds=60):
         self.root = root
         self.cgroup = make_cgroup()
         master, slave = pty.openpty()
@@ -77,7 +77,7 @@ class Machine:
         os.close(slave)
         self.pid = wait(self.find_init, 10, lambda: 'systemd does not start: ' + self.console())
         try:
-            wait(lambda: self.systemctl('is-system-running', check=False).stdout.strip() in ('running', 'degraded'), 60,
+            wait(lambda: self.systemctl('is-system-running', check=False).stdout.strip() in ('running', 'degraded'), boot_seconds,
                  lambda: 'booted: %s\n%s' % (self.systemctl('list-jobs', check=False).stdout, self.console()))
         except AssertionError as e:
             self.end()
