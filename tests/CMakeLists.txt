@@ -14,6 +14,7 @@ function(coterie_unit name)
     target_link_libraries(unit_${name} PRIVATE coterie_${layer})
   endforeach()
   target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK)
+  target_link_options(unit_${name} PRIVATE -Wl,--wrap=_mark_point) # unit.c
   target_include_directories(unit_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/unit
     ${CMAKE_SOURCE_DIR}/src/${name}) # private headers of the layer under test
   target_compile_definitions(unit_${name} PRIVATE TEST_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")
@@ -56,15 +57,14 @@ endif()
 coterie_unit(profile profile_rig)
 set_tests_properties(unit.profile PROPERTIES LABELS quick) # slow under ASan, so only nightly there
 # These count heap bytes or install signal handlers, which a sanitizer prevents.
-set_tests_properties(unit.core PROPERTIES LABELS "quick;asan-nightly")
-set_tests_properties(unit.guardian PROPERTIES LABELS "quick;asan-too")
+set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-nightly")
 # Minutes each under ASan, so only the nightly tier runs them there.
 set_tests_properties(unit.fs unit.repl unit.store PROPERTIES LABELS quick)
 if(COTERIE_SANITIZE AND COTERIE_TIER STREQUAL "full")
-  set_target_properties(unit_fs unit_repl unit_store PROPERTIES EXCLUDE_FROM_ALL ON)
+  set_target_properties(unit_core unit_fs unit_fuse unit_guardian unit_profile unit_repl unit_store PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 # Drops the kernel's caches and occupies a processor at real-time priority.
-set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON)
+set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON LABELS "quick;asan-nightly")
 
 # Every other kind of test has a folder with its own CMakeLists.txt.
 foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster profile amplification tools)

@@ -16,6 +16,7 @@ INPUT_DATA = ('tests/data', 'tests/fuzz/corpus')
 SUFFIXES = {'.c': 'c', '.h': 'c', '.py': 'python', '.sh': 'shell'}
 LINTERS = ('clang-format', 'clang-tidy', 'flake8', 'mypy', 'shellcheck')
 CLANG_FORMAT, CLANG_TIDY = 'clang-format-19', 'clang-tidy-19'
+TIDY_BATCH = 16  # files per process; starting one costs more than checking most headers
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
 SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=10000')
 IGNORE_GCC_FLAGS = ('-Wno-ignored-optimization-argument',)  # such as -ffat-lto-objects
@@ -70,8 +71,9 @@ def run(command: list[str], files: list[str]) -> bool:
 
     if command[0] != CLANG_TIDY:
         return not files or check(files)
+    batches = (files[at:at + TIDY_BATCH] for at in range(0, len(files), TIDY_BATCH))
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        return all(list(pool.map(check, ([path] for path in files))))
+        return all(list(pool.map(check, batches)))
 
 
 def main() -> int:

@@ -47,7 +47,7 @@ build() {
 # Optimised, the simulator runs three times as fast. GCC then warns falsely; the release build has the warnings as errors.
 asan_build=(build/asan all -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_C_FLAGS_DEBUG=-g1 -O1" -DCOTERIE_WERROR=OFF "-DCOTERIE_SANITIZE=address,undefined"
         "-DCOTERIE_TIER=$tier")
-tsan_build=(build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCOTERIE_SANITIZE=thread)
+tsan_build=(build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-g1 -DCOTERIE_SANITIZE=thread)
 
 # Makes the sanitizer builds in the processor time that the release tests leave. Their errors are reported by the later calls of build.
 build_ahead() {
@@ -95,7 +95,7 @@ remains() {
 
 case $tier in
 quick) release=(-L '^quick$') ;;
-full) release=(-L '^(quick|full)$' -LE '^asan$') asan=(-L '^asan(-too)?$') ;;
+full) release=(-L '^(quick|full)$' -LE '^asan$') asan=(-L '^asan$') ;;
 nightly) release=(-L '^(quick|full|nightly)$') asan=(-L '^(quick|asan)') ;;
 esac
 

@@ -39,9 +39,9 @@ coterie_cli_group(readers 900 full asan-nightly)
 coterie_cli_group(pages 900 full)
 coterie_cli_group(rescue_dump 900 full asan-nightly)
 coterie_cli_group(messages 900 quick asan)
-coterie_cli_group(observe 900 quick asan-too)
+coterie_cli_group(observe 900 quick asan-nightly)
 coterie_cli_group(monitoring 900 full)
-coterie_cli_group(progress 900 full asan-too)
+coterie_cli_group(progress 900 full asan-nightly)
 
 add_test(NAME cli.conflict_paths_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} conflict_paths)

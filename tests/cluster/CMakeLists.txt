@@ -28,9 +28,11 @@ endforeach()
 set_tests_properties(cluster.faults cluster.stale_nodes cluster.upgrade PROPERTIES COST 140)
 set_tests_properties(cluster.matrix cluster.badinput PROPERTIES COST 60 PROCESSORS 2)
 set_property(TEST cluster.matrix APPEND PROPERTY ENVIRONMENT COTERIE_SECONDS=5)
+set_property(TEST cluster.mounts APPEND PROPERTY ENVIRONMENT COTERIE_ROUNDS=30)
 # Overloads every processor on purpose.
 set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)
 set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
+set_property(TEST cluster.writers APPEND PROPERTY ENVIRONMENT COTERIE_APPENDS=150 COTERIE_READS=750)
 
 # Also a quorum device under partitions, and corosync's rarer quorum modes.
 add_test(NAME cluster.votes_long

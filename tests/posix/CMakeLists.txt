@@ -11,6 +11,7 @@ add_test(NAME posix.concurrent COMMAND ${posix} concurrent)
 set_tests_properties(posix.suite posix.exercise posix.concurrent PROPERTIES LABELS "full;asan" SKIP_RETURN_CODE 77 TIMEOUT 900)
 set_tests_properties(posix.suite posix.exercise PROPERTIES LABELS "full;asan-nightly")
 set_property(TEST posix.concurrent APPEND PROPERTY LABELS tsan)
+set_property(TEST posix.concurrent APPEND PROPERTY ENVIRONMENT COTERIE_CONCURRENT_ROUNDS=150)
 
 # That the exercisers ask for nothing that ext4 does not do; and longer at night.
 add_test(NAME posix.exercise_on_ext4 COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} --on ext4 exercise concurrent)

@@ -6,9 +6,20 @@
 
 #define SUITES_MAX 32u
 #define TIMEOUT_S  "600"
+#define MARKS_APART 1000u
 
 static Suite *(*makers[SUITES_MAX])(void);
 static size_t n_makers;
+
+/* Every assertion that holds writes its place to a file, for the report of a crash. In long loops that takes most of the time, so
+ * there only one in MARKS_APART does. */
+void __real__mark_point(const char *file, int line);
+void __wrap__mark_point(const char *file, int line);
+void __wrap__mark_point(const char *file, int line) {
+        static _Thread_local uint64_t marks;
+        if (++marks < MARKS_APART || marks % MARKS_APART == 0)
+                __real__mark_point(file, line);
+}
 
 void unit_add(Suite *(*make)(void)) {
         if (n_makers == SUITES_MAX)
