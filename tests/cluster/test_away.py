@@ -200,35 +200,46 @@ def running(c, script):
             c.inside(3, 'sh', '-c', 'kill -KILL $(cat /run/pid.$0)', script.split()[0])
 
 
+def apply(c, name, paths, text):
+    """One transaction for each directory, which is quicker than writing the files."""
+    source = c.mnt(1).parent / 'run/source'
+    for path in paths:
+        (source / path).parent.mkdir(parents=True, exist_ok=True)
+        (source / path).write_text(text)
+    for directory in os.listdir(source):
+        c.coterie(1, 'apply', '/run/source/' + directory, '--delete', '--to',
+                  '/mnt/%s/%s' % (name, directory))
+    shutil.rmtree(source)
+
+
 def mirror_follows(c, name, added):
-    """12,000 files change. So many are added, and 600 go, as does a directory."""
+    """Of 12,000 files, 600 are removed and the rest change. So do whole directories."""
     need_program('lsyncd', 'rsync', 'inotifywait')
     top, mirror = c.mnt(1) / name, '/run/mirror-' + name
     events = c.mnt(3).parent / 'run/events'
     names = ['d%d/f%d' % (i % 20, i) for i in range(12000 + added)]
+    removed = set(names[:600])
 
     def change():
-        for path in names:
-            (top / path).write_text('newer')
-        for path in names[19:12000:20]:
-            (top / path).unlink()
+        if added:
+            apply(c, name, set(names) - removed, 'newer')
+        else:
+            for path in names:
+                (top / path).unlink() if path in removed else (top / path).write_text('newer')
         shutil.rmtree(top / 'gone')
         (top / 'made/deep').mkdir(parents=True)
         (top / 'made/deep/file').write_text('new')
 
     def unheard():
         lines = set(events.read_text().splitlines())
-        return [path for i, path in enumerate(names) if '%s /mnt/%s/%s' % (
-            'DELETE' if i < 12000 and i % 20 == 19 else 'CLOSE_WRITE,CLOSE', name, path)
-            not in lines]
+        return [path for path in names if '%s /mnt/%s/%s' % (
+            'DELETE' if path in removed else 'CLOSE_WRITE,CLOSE', name, path) not in lines]
 
     def wait_mirrored():
         c.wait(lambda: not differences(c, name, mirror) or time.sleep(1), 300,
                lambda: '%d paths are stale' % len(differences(c, name, mirror)))
-    for directory in ['d%d' % i for i in range(20)] + ['gone/deep']:
-        (top / directory).mkdir(parents=True)
-    for path in names[:12000]:
-        (top / path).write_text('old')
+    (top / 'gone/deep').mkdir(parents=True)
+    apply(c, name, names[:12000], 'old')
     c.inside(3, 'mkdir', mirror)
     with running(c, 'lsyncd -nodaemon -delay 1 -rsync /mnt/%s %s >/dev/null' % (name, mirror)), \
             running(c, 'inotifywait -qmr -e close_write,create,delete --format "%%e %%w%%f" '
