@@ -186,8 +186,10 @@ def removals_reach_their_watchers_by_log(c):
 
 
 def differences(c, name, mirror):
-    return c.inside(3, 'rsync', '-rn', '--size-only', '--delete', '--out-format=%n',
-                    '/mnt/%s/' % name, mirror).stdout.splitlines()
+    """With errors: lsyncd's temporary files may vanish meanwhile."""
+    done = c.inside(3, 'rsync', '-rn', '--size-only', '--delete', '--out-format=%n',
+                    '/mnt/%s/' % name, mirror, check=False)
+    return (done.stdout + done.stderr).splitlines()
 
 
 @contextlib.contextmanager
@@ -300,7 +302,6 @@ def overlayfs_misses_changes_that_a_bind_mount_shows(c):
     (top / 'new').write_text('new\n')
     (top / 'new').rename(top / 'conf')
     eq(look('/run/bound'), 'added\nconf\nnew\nadded\n')
-    c.notes.append('overlayfs shows %r' % look('/run/overlay'))
     eq(look('/run/overlay') == look('/run/bound'), False)
     c.inside(3, 'umount', '/run/overlay', '/run/bound')
 
