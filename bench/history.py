@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
-"""Measures what the history costs on one node. Needs root, and takes about two minutes.
+"""Measures what the history costs on one node. Needs root, and takes about three minutes.
 
 Fails if a replace is over 10 % slower than with history=off, if memory grows by over 10 MB, or if
-`coterie history PATH` takes over 50 ms among 1,000,000 versions."""
+`coterie history PATH` takes over 50 ms among 1,000,000 versions. Also fails if undoing the rename
+of 100,000 paths, or repeating that revert, takes the daemon over 3 s of processor time, or over 12
+times as much as for 10,000."""
 import argparse
 import contextlib
+import ctypes
 import json
 import os
 import random
@@ -19,6 +22,7 @@ from typing import Iterator
 VERSIONS = 1_000_000
 DIRECTORIES, FILES = 40, 250
 SLOWDOWN_MAX, MEMORY_MAX, QUERY_MAX_S = 1.10, 10**7, 0.050
+REVERT_PATHS, REVERT_MAX_S, REVERT_GROWTH_MAX = (10_000, 100_000), 3.0, 12
 
 
 class Node:
@@ -37,8 +41,11 @@ class Node:
         return 1024 * int(self.proc('status').partition('VmHWM:')[2].split()[0])
 
     def cpu_seconds(self) -> float:
-        fields = self.proc('stat').rpartition(')')[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+        pid = int((self.work / 'run/coteried.pid').read_text())
+        clock = ctypes.c_int()  # /proc counts in hundredths of a second
+        if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+            raise OSError(error, os.strerror(error))
+        return time.clock_gettime(clock.value)
 
 
 @contextlib.contextmanager
@@ -127,13 +134,47 @@ def measure_queries(programs: Path) -> bool:
     return count >= VERSIONS and p99 <= QUERY_MAX_S and growth <= MEMORY_MAX
 
 
+def time_reverts(programs: Path, paths: int) -> list[float]:
+    """The daemon's processor time to undo a rename, with its checkpoint, and to do it again."""
+    with node(programs, 'on') as n:
+        for d in range(paths // FILES):
+            (n.mnt / f'app/{d}').mkdir(parents=True)
+            for f in range(FILES - 1):
+                (n.mnt / f'app/{d}/file{f}').write_text(f'{d} {f}\n')
+        status = json.loads(n.coterie('status', '--json'))
+        (n.mnt / 'app').rename(n.mnt / 'oops')
+        n.coterie('sync', '--checkpoint')
+        seconds = []
+        for expected in ('Reverted 1 path', 'Nothing to revert'):
+            before = n.cpu_seconds()
+            said = n.coterie('revert', n.mnt, '--to', '{epoch}.{sequence}'.format(**status))
+            n.coterie('sync', '--checkpoint')
+            seconds.append(n.cpu_seconds() - before)
+            if expected not in said:
+                sys.exit(f'the revert said: {said[-200:]}')
+    return seconds
+
+
+def measure_reverts(programs: Path) -> bool:
+    few, many = (time_reverts(programs, paths) for paths in REVERT_PATHS)
+    for what, a, b in zip(('revert of a rename', 'the same again'), few, many):
+        print(f'{what}, CPU time: {a:.2f} s for {REVERT_PATHS[0]:,} paths, '
+              f'{b:.2f} s for {REVERT_PATHS[1]:,}; ratio {b / a:.1f}')
+    return all(b <= min(REVERT_MAX_S, REVERT_GROWTH_MAX * a) for a, b in zip(few, many))
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--bin', type=Path, default=Path('build/bin'))
     parser.add_argument('--rounds', type=int, default=20, help='of 4,000 replaces on each side')
+    parser.add_argument('--only', choices=('replaces', 'queries', 'reverts'))
     options = parser.parse_args()
     programs = options.bin.resolve()
-    return 0 if all([measure_replaces(programs, options.rounds), measure_queries(programs)]) else 1
+    parts = {'replaces': lambda: measure_replaces(programs, options.rounds),
+             'queries': lambda: measure_queries(programs),
+             'reverts': lambda: measure_reverts(programs)}
+    passed = [measure() for name, measure in parts.items() if options.only in (None, name)]
+    return 0 if all(passed) else 1
 
 
 if __name__ == '__main__':

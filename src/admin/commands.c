@@ -399,7 +399,7 @@ static void run_history(struct ctl_call *c) {
 
 static void run_txn(struct ctl_call *c) {
         if (needs_tree(c))
-                txn_command(targets_of(c)->cluster, targets_of(c)->fs, c);
+                txn_command(targets_of(c), c);
 }
 
 static void run_scrub(struct ctl_call *c) {
@@ -429,11 +429,11 @@ const struct ctl_command daemon_commands[] = {
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
-        {"txn", 1, 1, "txn TABLE-LENGTH", run_txn, NULL},
+        {"txn", 1, 2, "txn TABLE-LENGTH [dry-run]", run_txn, NULL},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"restart", 1, 1, "restart TIME-LIMIT", run_restart, NULL},
-        {"history", 2, 6, "history list|compare|state|content|forget ...", run_history, NULL},
+        {"history", 1, 6, "history REQUEST ...", run_history, NULL},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL},
         {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},

@@ -88,6 +88,13 @@ static void put_damage(struct query *q, const struct history_path *p, const stru
                 query_put_mark(q, HISTORY_DAMAGED, p->path, p->versions[i].at);
 }
 
+static bool was_renamed_to(const struct history_path *p) {
+        for (size_t i = 0; i < p->n; i++)
+                if (p->versions[i].what & VERSION_MOVED_IN && p->versions[i].temp_states_len == 0)
+                        return true;
+        return false;
+}
+
 static void put_states(struct query *q, const struct history_path *p) {
         if (p->n == 0 && !query_is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
                 return;
@@ -95,7 +102,10 @@ static void put_states(struct query *q, const struct history_path *p) {
         put_damage(q, p, &q->to);
         query_begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
         put_state(q, p, &q->from);
+        const size_t to_flags = q->page.len;
         put_state(q, p, &q->to);
+        if (q->page.err == 0 && q->page.data[to_flags] != 0 && was_renamed_to(p))
+                q->page.data[to_flags] |= HISTORY_SIDE_RENAMED;
         for (size_t i = 0; q->with_temporaries && i < p->n; i++) {
                 const struct history_version *v = &p->versions[i];
                 struct path_state from = {0}, to = {0};

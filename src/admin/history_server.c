@@ -20,14 +20,35 @@ struct history_server {
         bool ending;  /* protected by lock */
 };
 
+static void answer_hold(const struct history_sources *s, struct ctl_call *c) {
+        const bool held = strcmp(ctl_call_word(c, 0), "hold") == 0;
+        const char *reply = history_hold(s->history, ctl_call_word(c, 1), held)
+                                    ? "{\"changed\": true}"
+                                    : "{\"changed\": false}";
+
+        ctl_call_reply(c, CTL_OK, "", reply, strlen(reply));
+}
+
+static void answer_size(const struct history_sources *s, struct ctl_call *c) {
+        g_autofree char *reply =
+                g_strdup_printf("{\"bytes\": %ju}", (uintmax_t)history_size(s->history));
+
+        ctl_call_reply(c, CTL_OK, "", reply, strlen(reply));
+}
+
 static const struct query_kind {
         const char *name;
         size_t words;
         void (*answer)(const struct history_sources *s, struct ctl_call *c);
 } kinds[] = {
-        {"list", 4, history_answer_list},       {"compare", 5, history_answer_compare},
-        {"state", 3, history_answer_state},     {"known", 2, history_answer_known},
+        {"list", 4, history_answer_list},
+        {"compare", 5, history_answer_compare},
+        {"state", 3, history_answer_state},
+        {"known", 2, history_answer_known},
         {"content", 6, history_answer_content},
+        {"hold", 2, answer_hold},
+        {"release", 2, answer_hold},
+        {"size", 1, answer_size},
 };
 
 static const struct query_kind *kind_of(const struct ctl_call *c) {
@@ -161,8 +182,9 @@ void history_command(struct history_server *s, struct ctl_call *c) {
                 return;
         }
         if (!kind_of(c)) {
-                ctl_call_fail(c, CTL_USAGE,
-                              "usage: history list|compare|state|known|content|forget ...");
+                ctl_call_fail(
+                        c, CTL_USAGE,
+                        "usage: history list|compare|state|known|content|hold|release|size|forget ...");
                 return;
         }
         int error = s->started ? 0 : pthread_create(&s->thread, NULL, serve, s);

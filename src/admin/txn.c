@@ -4,8 +4,10 @@
 #include "admin/caller.h"
 #include "base/log.h"
 #include "core/txn.h"
+#include "ctl/protocol.h"
 
 #include <fcntl.h>
+#include <glib.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -15,6 +17,7 @@
 
 struct submission {
         const struct cluster *cluster;
+        struct shared_state *state;
         struct ctl_call *call;
         void *bytes; /* the mapped memfd */
         size_t len;
@@ -68,6 +71,17 @@ static const char *explain(errint_t error, const struct txn_entry *e) {
         }
 }
 
+static void refuse(const struct submission *s, errint_t error, const char *why) {
+        const bool condition = error == -ECANCELED || error == -ENOTEMPTY;
+        const char *body =
+                error == -ENOSPC || error == -EDQUOT || error == -ENOTUNIQ ? CTL_TXN_NO_ROOM : "";
+        char message[CTL_MESSAGE_MAX];
+
+        (void)snprintf(message, sizeof(message), "%s; nothing was changed", why);
+        ctl_call_reply(s->call, condition ? CTL_CONDITION : CTL_FAILED, message, body,
+                       strlen(body));
+}
+
 static void refuse_entry(const struct submission *s, const struct op_result *result) {
         struct txn_entry e = {.path = ""};
         struct txn_reader reader;
@@ -76,11 +90,10 @@ static void refuse_entry(const struct submission *s, const struct op_result *res
         txn_reader_init(&reader, &s->op);
         for (uint64_t i = 0; i < result->offset && txn_next(&reader, &e);)
                 i++;
-        bool condition = result->error == -ECANCELED || result->error == -ENOTEMPTY;
-        ctl_call_fail(s->call, condition ? CTL_CONDITION : CTL_FAILED,
-                      "%s: %s; nothing was changed",
-                      log_quote(e.path, strlen(e.path), quoted, sizeof(quoted)),
-                      explain(result->error, &e));
+        g_autofree char *why =
+                g_strdup_printf("%s: %s", log_quote(e.path, strlen(e.path), quoted, sizeof(quoted)),
+                                explain(result->error, &e));
+        refuse(s, result->error, why);
 }
 
 static void answer(void *ctx, const struct op_result *result) {
@@ -99,9 +112,11 @@ static void answer(void *ctx, const struct op_result *result) {
                               "this command runs under a lock or lease that has been lost; "
                               "nothing was changed; take the lock again and retry");
         } else if (result->error == -ENOSPC && result->offset == 0) {
-                ctl_call_fail(s->call, CTL_FAILED,
-                              "no space: the disk is full, or the tree would exceed tree_size_max "
-                              "or inodes_max; nothing was changed");
+                refuse(s, result->error,
+                       "no space: the disk is full, or the tree would exceed tree_size_max or "
+                       "inodes_max");
+        } else if (result->error == -EDQUOT) {
+                refuse(s, result->error, strerror(EDQUOT));
         } else if (result->offset > 0) {
                 refuse_entry(s, result);
         } else {
@@ -114,6 +129,15 @@ static void submit(void *ctx) {
 
         env_system()->realtime(NULL, &s->op.time.sec, &s->op.time.nsec);
         engine_submit_fenced(s->cluster->engine, &s->op, fs_guard_fence(s->guard), answer, s);
+}
+
+static void dry_run(void *ctx) {
+        struct submission *s = ctx;
+
+        env_system()->realtime(NULL, &s->op.time.sec, &s->op.time.nsec);
+        const struct op_result result = txn_dry_run(shared_state_read(s->state)->tree, &s->op);
+        shared_state_done_read(s->state);
+        answer(s, &result);
 }
 
 /* The seals keep the bytes as they were checked, and prove that reading them cannot block. */
@@ -154,10 +178,18 @@ static bool refuse_virtual(const struct submission *s, const struct fs *fs) {
         return false;
 }
 
-void txn_command(const struct cluster *cluster, struct fs *fs, struct ctl_call *c) {
+void txn_command(const struct command_targets *t, struct ctl_call *c) {
         CLEANUP(submission_freep) struct submission *s = NEW(struct submission);
+        const struct cluster *cluster = t->cluster;
+        struct fs *fs = t->fs;
+        const bool dry = ctl_call_count(c) > 1;
 
-        *s = (struct submission){.cluster = cluster, .call = c, .op.caller = caller_of(c)};
+        if (dry && strcmp(ctl_call_word(c, 1), "dry-run") != 0) {
+                ctl_call_fail(c, CTL_USAGE, "usage: txn TABLE-LENGTH [dry-run]");
+                return;
+        }
+        *s = (struct submission){
+                .cluster = cluster, .state = t->state, .call = c, .op.caller = caller_of(c)};
         errint_t r = load(s, ctl_call_attachment(c), ctl_call_word(c, 0));
         if (r < 0) {
                 ctl_call_fail(c, CTL_FAILED, "not a valid transaction: %s", strerror(-r));
@@ -165,6 +197,10 @@ void txn_command(const struct cluster *cluster, struct fs *fs, struct ctl_call *
         }
         if (refuse_virtual(s, fs))
                 return;
+        if (dry) {
+                fs_flush_all(fs, dry_run, steal_pointer(&s));
+                return;
+        }
         s->guard = fs_guard_new(fs, s->op.caller.pid);
         r = txn_only_deletes(&s->op) ? fs_removable(fs) : fs_writable(fs);
         if (r < 0 && fs_removable(fs) == 0)

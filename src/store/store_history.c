@@ -22,7 +22,8 @@ static errint_t repair(void *store) {
 }
 
 errint_t store_open_history(struct sqlite_store *s, const struct state *state) {
-        const struct history_config config = {.home = s->home,
+        const struct history_config config = {.db = s->path,
+                                              .home = s->home,
                                               .home_lock = &s->home_lock,
                                               .content = s->content,
                                               .metrics = s->metrics,

@@ -24,6 +24,8 @@ coterie_cli_group(daily 900 quick asan)
 coterie_cli_group(history 900 full asan-nightly)
 coterie_cli_group(history_damage 900 full asan-nightly)
 coterie_cli_group(history_limits 900 nightly)
+coterie_cli_group(revert 900 full asan-nightly)
+coterie_cli_group(revert_large 1800 nightly)
 coterie_cli_group(watch 900 full asan-nightly)
 coterie_cli_group(txn 900 full asan-nightly)
 coterie_cli_group(trust 900 full asan)
@@ -55,6 +57,10 @@ add_test(NAME cli.history_damage_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history_damage)
 set_tests_properties(cli.history_damage_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=500)
 
+add_test(NAME cli.revert_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} revert)
+set_tests_properties(cli.revert_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=60)
+
 add_test(NAME cli.watch_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} watch)
 set_tests_properties(cli.watch_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 900 ENVIRONMENT COTERIE_LONG=1)
@@ -72,6 +78,10 @@ set_tests_properties(cli.repo_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77
 add_library(slowread MODULE slowread.c)
 target_link_libraries(slowread PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(slowread PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+
+# Loaded before the command, to interrupt a revert between two steps.
+add_library(dieatstep MODULE dieatstep.c)
+set_target_properties(dieatstep PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 # Loaded before the daemon, to imitate a kernel with larger pages.
 add_library(largepages MODULE largepages.c)

@@ -129,9 +129,7 @@ def a_large_directory_is_renamed_like_a_small_one(t):
         else:
             d.sync(checkpoint=True)
     d.coterie('revert', large, '--to', before, '--partial', check=False)
-    for name in ('a.lock', 'sub.d'):
-        del wanted['old/kinds/' + name]
-    eq({path: entry for path, entry in state(large).items() if not path.startswith('last')}, wanted)
+    eq(difference(state(large), wanted), '')  # the excluded files move with their directory
 
 
 @test

@@ -1,274 +1,357 @@
 /* revert.c: `coterie revert`. The old states come from this node's history and travel in a
- * transaction, so no other node needs to have them. */
+ * transaction, so no other node needs to have them.
+ *
+ * 1. The daemon compares the two moments, and then suspends pruning (store/history.h).
+ * 2. restoration.c works out the steps and fetches the contents. If one is missing, that is the
+ * end.
+ * 3. Renames take files and directories back to their paths (moves.h).
+ * 4. One transaction restores the rest. If it takes several, those that delete come last.
+ *
+ * Each step is atomic, and a revert keeps no record of them: another run compares again and finds
+ * what is left. After an interruption or a failure the hold stays, so that the versions do too. */
 #include "commands.h"
-#include "session.h"
+#include "restoration.h"
 
-#include "conflicts/mounted.h"
 #include "txn/plan.h"
+#include "txn/submit.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
-#define MISSING_SHOWN 3u
+#define VERSIONS_PER_PATH 3u  /* that the steps may add: a rename away, one back, and the rest */
+#define SMALL_SHARE       64u /* of history_bytes_max */
 
 struct revert {
+        const struct cli *cli;
         struct session *session;
+        struct restoration restoration;
         struct plan *plan;
-        GTree *changes;
-        GHashTable *directories; /* path -> enum parent, for what is below it */
-        GPtrArray *missing;      /* paths that cannot be restored */
-        size_t links;            /* restored paths that were hard links */
-        int exit;
+        char when[WHEN_TEXT];
+        bool dry_run, partial;
+        struct position before; /* of the first step */
+        bool holds;             /* this run has suspended pruning, and no earlier one had */
+        bool started;           /* the tree may have changed */
+        bool undoable;
+        char *incomplete; /* restoration_shortfall */
 };
 
-static bool is_directory_now(const struct session *s, const char *path) {
-        return S_ISDIR(mounted_type(s->root, path));
+static void revert_done(struct revert *r) {
+        restoration_done(&r->restoration);
+        g_clear_pointer(&r->restoration.changes, g_tree_unref);
+        plan_free(r->plan);
+        g_free(r->incomplete);
 }
 
-/* Excluded paths have no history, so a revert that deleted them could not be reverted. */
-static bool holds_excluded(const struct session *s, const char *path) {
-        g_autoptr(GPtrArray) entries = NULL;
-        bool found = false;
-
-        (void)mounted_list(s->root, path, &entries); /* the plan meets the same error */
-        for (size_t i = 0; entries && !found && i < entries->len; i++) {
-                const struct mounted_entry *e = entries->pdata[i];
-                g_autofree char *child = g_strconcat(path, "/", e->name, NULL);
-                found = history_excludes(s->exclude, child) ||
-                        (e->is_directory && holds_excluded(s, child));
-        }
-        return found;
+static guint count_moves(const struct revert *r) {
+        return r->restoration.moves.steps ? r->restoration.moves.steps->len : 0;
 }
 
-/* What becomes of the directory that holds a path. */
-enum parent { PARENT_STAYS, PARENT_GOES, PARENT_MISSING };
-static enum parent parent_of(const struct revert *r, const char *path) {
-        g_autofree char *dir = g_path_get_dirname(path);
-        gpointer outcome = NULL;
-
-        if (g_hash_table_lookup_extended(r->directories, dir, NULL, &outcome))
-                return (enum parent)GPOINTER_TO_INT(outcome);
-        return is_directory_now(r->session, dir) ? PARENT_STAYS : PARENT_MISSING;
+static const struct move *move_at(const struct revert *r, guint i) {
+        return &g_array_index(r->restoration.moves.steps, struct move, i);
 }
 
-static void set_outcome(struct revert *r, const char *path, enum parent outcome) {
-        g_hash_table_insert(r->directories, g_strdup(path), GINT_TO_POINTER(outcome));
+static bool has_several_steps(const struct revert *r) {
+        return count_moves(r) + (r->restoration.paths->len > 0) > 1;
 }
 
-static int give_up(struct revert *r, const char *path) {
-        g_ptr_array_add(r->missing, g_strdup(path));
-        return 0;
+/* g_free it. */
+static char *command_line(const struct session *s, struct position to) {
+        cleanup_free char *shown = session_shown(s, s->path);
+        g_autofree char *quoted = g_shell_quote(shown);
+        char position[POSITION_TEXT];
+
+        position_text(to, position);
+        return g_strdup_printf("coterie revert %s --to %s", quoted, position);
 }
 
-/* A path that changed while the node was offline has only its states before and after that. */
-static bool is_known(const struct session *s, const struct side *then) {
-        const struct history_gap *away = session_away_at(s, s->from);
+/* --- preparing */
 
-        return then->known && (!away || position_cmp(then->at, away->to.pos) >= 0);
+/* Whether the request changed anything. A daemon of version 0.2.0 does not know it. */
+static bool ask_hold(const struct revert *r, const char *request) {
+        json_auto_t *reply =
+                cli_ask_quietly(r->cli, r->cli->timeout_ms, 3,
+                                (const char *const[]){"history", request, r->session->path});
+
+        return cli_flag(reply, "changed");
 }
 
-static int want(struct revert *r, const char *path, const struct path_change *c) {
-        const struct path_state *then = &c->from.state;
-        CLEANUP(blob_unrefp) struct blob *content = NULL;
-        enum parent parent = parent_of(r, path);
-        bool kept = false;
+static int restore(struct revert *r, bool cautious) {
+        r->restoration.cautious = cautious;
+        int exit = restoration_make(&r->restoration);
 
-        if (parent == PARENT_GOES) { /* whatever was pruned: it did not exist then */
-                set_outcome(r, path, PARENT_GOES);
-                return 0;
-        }
-        if (!is_known(r->session, &c->from) || (parent == PARENT_MISSING && then->mode != 0))
-                return give_up(r, path);
-        const enum parent outcome = S_ISDIR(then->mode) ? PARENT_STAYS : PARENT_GOES;
-        if (path_state_equal(then, &c->to.state)) {
-                set_outcome(r, path, outcome);
-                return 0;
-        }
-        if (S_ISDIR(c->to.state.mode) && !S_ISDIR(then->mode) && r->session->exclude[0] &&
-            holds_excluded(r->session, path))
-                return then->mode == 0 ? 0 : give_up(r, path);
-        int exit = session_content(r->session, path, &c->from, &content, &kept);
-        if (exit != 0 || !kept)
-                return exit != 0 ? exit : give_up(r, path);
-        set_outcome(r, path, outcome);
-        r->links += !S_ISDIR(then->mode) && then->nlink > 1;
-        return plan_want(r->plan, path,
-                         &(struct txn_node){.mode = then->mode,
-                                            .uid = then->uid,
-                                            .gid = then->gid,
-                                            .rdev = then->rdev,
-                                            .mtime = then->mtime,
-                                            .xattrs = then->xattrs,
-                                            .xattrs_len = then->xattrs_len,
-                                            .content = content});
+        g_free(r->incomplete);
+        r->incomplete = exit == 0 ? restoration_shortfall(&r->restoration, r->partial) : NULL;
+        return exit;
 }
 
-static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
-        struct revert *r = ctx;
+static int prepare(struct revert *r) {
+        struct restoration *x = &r->restoration;
 
-        r->exit = want(r, path, change);
-        return r->exit != 0;
-}
-
-/* Brings back the directories above the path that were deleted since. */
-static int want_ancestors(struct revert *r, const char *when) {
-        struct session *s = r->session;
-        const struct path_change *top = g_tree_lookup(r->changes, s->path);
-
-        if (!top || top->from.state.mode == 0)
-                return 0;
-        for (const char *slash = s->path; (slash = strchr(slash + 1, '/'));) {
-                g_autofree char *dir = g_strndup(s->path, (size_t)(slash - s->path));
-                cleanup_free char *shown = session_shown(s, dir);
-                struct path_change c;
-                if (is_directory_now(s, dir))
-                        continue;
-                int exit = session_state(s, dir, when, &c);
-                if (exit == 0 && c.to.state.mode != 0)
-                        exit = cli_fail(s->cli, CTL_FAILED,
-                                        "%s is no longer a directory; revert that instead", shown);
-                if (exit != 0 || (exit = want(r, dir, &c)) != 0)
-                        return exit;
-        }
-        return 0;
-}
-
-static const char *why_missing(const struct revert *r) {
-        guint damaged = 0;
-
-        for (guint i = 0; i < r->missing->len; i++)
-                damaged += session_is_damaged(r->session, r->missing->pdata[i]);
-        return damaged == 0                 ? "was pruned, forgotten or not recorded"
-               : damaged == r->missing->len ? "is damaged"
-                                            : "is damaged or missing";
-}
-
-/* Why the result will not be the state of that time; NULL if it will. `listed`: the missing paths
- * were printed before. */
-static char *shortfall(const struct revert *r, bool listed) {
-        const struct session *s = r->session;
-        const struct history_gap *away = session_away_at(s, s->from);
-        const struct history_gap *excluded = session_excluded_since(s, NULL);
-        char mark[MARK_TEXT];
-
-        if (away)
-                return session_away_text(away);
-        if (excluded && session_may_be_directory(s, r->changes))
-                return g_strdup_printf("until %s, %s was not recorded",
-                                       mark_text(excluded->to, mark), excluded->patterns);
-        if (s->lost.pos.seq != 0 && session_may_be_directory(s, r->changes))
-                return session_lost_text(s);
-        if (r->missing->len == 0)
-                return NULL;
-        GString *text = g_string_new(NULL);
-        g_string_printf(text, "the version from that time %s for", why_missing(r));
-        if (listed) {
-                g_string_append_printf(text, " the path%s above", r->missing->len == 1 ? "" : "s");
-                return g_string_free(text, FALSE);
-        }
-        for (guint i = 0; i < MIN_OF(r->missing->len, MISSING_SHOWN); i++) {
-                cleanup_free char *shown = session_shown(s, r->missing->pdata[i]);
-                g_string_append_printf(text, "%s %s", i > 0 ? "," : "", shown);
-        }
-        if (r->missing->len > MISSING_SHOWN)
-                g_string_append_printf(text, " and %u more", r->missing->len - MISSING_SHOWN);
-        return g_string_free(text, FALSE);
-}
-
-static int refuse_incomplete(struct session *s, const char *why, bool dry_run) {
-        g_autofree char *read_only = dry_run ? NULL : session_read_only_reason(s);
-
+        restoration_done(x);
+        g_clear_pointer(&x->changes, g_tree_unref);
+        int exit = session_compare(r->session, r->when, "", &x->changes);
+        if (exit != 0)
+                return exit;
+        if (!r->dry_run && ask_hold(r, "hold"))
+                r->holds = true;
+        restoration_skip_locks(x);
+        exit = restore(r, false);
+        if (r->incomplete && r->partial)
+                exit = restore(r, true);
+        if (exit != 0 || !r->incomplete || r->partial)
+                return exit;
+        g_autofree char *read_only = r->dry_run ? NULL : session_read_only_reason(r->session);
         if (read_only)
-                return cli_fail(s->cli, CTL_NO_QUORUM, "the node is read-only: %s", read_only);
-        return cli_fail(s->cli, CTL_FAILED,
-                        "nothing was changed: %s; try another node or time, or restore the rest "
-                        "with --partial",
-                        why);
+                return cli_fail(r->cli, CTL_NO_QUORUM, "the node is read-only: %s", read_only);
+        return cli_fail(r->cli, CTL_FAILED,
+                        "%s: %s; try another node or time, or restore the rest with --partial",
+                        r->started ? "incomplete" : "nothing was changed", r->incomplete);
 }
 
-static void print_notes(const struct revert *r, const char *incomplete) {
-        const struct session *s = r->session;
+static int get_setting(const struct cli *cli, const char *name, uint64_t *ret) {
+        json_auto_t *list = NULL;
+        int exit = cli_ask_json(cli, 2, (const char *const[]){"get", name}, &list);
 
-        if (s->exclude[0] && session_may_be_directory(s, r->changes))
+        *ret = cli_number(json_array_get(list, 0), "value");
+        return exit;
+}
+
+static bool is_confirmed(void) {
+        char answer[16] = "";
+
+        if (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
+                return true;
+        (void)fputs("Revert anyway? [y/N] ", stderr);
+        return fgets(answer, sizeof(answer), stdin) && g_ascii_tolower(answer[0]) == 'y';
+}
+
+/* Pruning goes down to seven eighths of the limit. A history that is full of other versions keeps
+ * small additions, as large ones go first. What the revert restores is no loss. */
+static bool fits_history(const struct revert *r, uint64_t limit) {
+        const uint64_t needed = r->restoration.displaced_bytes;
+
+        if (needed > limit - limit / 8 || needed <= limit / SMALL_SHARE)
+                return needed <= limit / SMALL_SHARE;
+        json_auto_t *size = cli_ask_quietly(r->cli, r->cli->timeout_ms, 2,
+                                            (const char *const[]){"history", "size"});
+        return cli_number(size, "bytes") + needed <= limit + r->restoration.restored_bytes;
+}
+
+static int check_undoable(struct revert *r) {
+        uint64_t bytes_max = 0, versions_max = 0;
+        char bytes[32], limit[32];
+
+        int exit = get_setting(r->cli, "history_bytes_max", &bytes_max);
+        if (exit != 0 || (exit = get_setting(r->cli, "history_versions_max", &versions_max)) != 0)
+                return exit;
+        cli_bytes(r->restoration.displaced_bytes, bytes, sizeof(bytes));
+        cli_bytes(bytes_max, limit, sizeof(limit));
+        if (!fits_history(r, bytes_max))
+                (void)cli_fail(r->cli, 0,
+                               "this revert may be impossible to undo: it replaces or deletes %s, "
+                               "too much for what is left of history_bytes_max (%s); raise that "
+                               "or make a backup first",
+                               bytes, limit);
+        else if (has_several_steps(r) && versions_max < VERSIONS_PER_PATH)
+                (void)cli_fail(r->cli, 0,
+                               "this revert may be impossible to undo: it needs a "
+                               "history_versions_max of %u; raise that or make a backup first",
+                               VERSIONS_PER_PATH);
+        else
+                r->undoable = true;
+        return r->undoable || r->dry_run || is_confirmed()
+                       ? 0
+                       : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
+}
+
+/* --- changing the tree */
+
+static struct plan *new_plan(struct revert *r) {
+        return plan_new(r->cli, r->session->root,
+                        (struct plan_options){.times = true,
+                                              .split = true,
+                                              .keeps = restoration_keeps,
+                                              .ctx = &r->restoration});
+}
+
+static void note_move(const struct revert *r, const struct move *m) {
+        const char *verb = m->kind == MOVE_MKDIR      ? m->blocker ? "replace" : "create"
+                           : m->kind == MOVE_EXCHANGE ? "swap"
+                                                      : "rename";
+
+        plan_note(r->plan, verb, m->from, m->to, S_ISDIR(m->source->mode));
+}
+
+/* *ret_refused: a rule or a mount forbids the rename, but a transaction may have the same effect.
+ */
+static int make_move(struct revert *r, const struct move *m, bool *ret_refused) {
+        errint_t error = m->kind == MOVE_MKDIR ? 0 : move_make(r->session->root, m);
+
+        if (m->kind == MOVE_MKDIR) {
+                CLEANUP(plan_freep) struct plan *plan = new_plan(r);
+                const struct txn_node node = restoration_node(m->source);
+                int exit = plan_want(plan, m->to, &node);
+                return exit != 0 ? exit : plan_submit(plan);
+        }
+        if (error == -ESTALE)
+                return submit_fail_path(r->cli, CTL_CONDITION, m->from,
+                                        "it was changed in the meantime");
+        if (error == -EIO || error == -ENOTCONN || error == -ECONNABORTED)
+                return submit_fail_path(r->cli, CTL_FAILED, m->from, strerror(-error));
+        *ret_refused = error < 0; /* if the tree takes no changes at all, the plan says why */
+        return 0;
+}
+
+/* If a rename is refused, the revert starts over without renames. */
+static int make_moves(struct revert *r) {
+        bool refused = false;
+
+        for (guint i = 0; i < count_moves(r); i++) {
+                int exit = make_move(r, move_at(r, i), &refused);
+                r->started = r->started || !refused; /* a failure may leave the outcome unknown */
+                if (exit != 0)
+                        return exit;
+                if (refused) {
+                        r->restoration.no_renames = true;
+                        exit = prepare(r);
+                        return exit != 0 || !r->undoable ? exit : check_undoable(r);
+                }
+                note_move(r, move_at(r, i));
+        }
+        return 0;
+}
+
+static int fill_plan(struct revert *r) {
+        const GArray *paths = r->restoration.paths;
+        int exit = 0;
+
+        for (guint i = 0; exit == 0 && i < paths->len; i++) {
+                const struct restored *x = &g_array_index(paths, struct restored, i);
+                if (r->dry_run && count_moves(r) > 0) /* the mount does not show these paths yet */
+                        plan_note(r->plan, x->verb, NULL, x->path, x->is_directory);
+                else if (!x->implied)
+                        exit = plan_want(r->plan, x->path, &x->node);
+        }
+        return exit;
+}
+
+static int dry_run(struct revert *r) {
+        for (guint i = 0; i < count_moves(r); i++)
+                note_move(r, move_at(r, i));
+        int exit = fill_plan(r);
+        return exit != 0 ? exit : plan_dry_run(r->plan);
+}
+
+/* A time such as "10m ago" would mean another moment in the next run. */
+static void say_how_to_finish(const struct revert *r) {
+        g_autofree char *again = command_line(r->session, r->session->from.pos);
+
+        (void)cli_fail(r->cli, 0, "this takes several steps; if it stops early, finish it with: %s",
+                       again);
+}
+
+static int carry_out(struct revert *r) {
+        const bool announced = has_several_steps(r);
+
+        if (announced)
+                say_how_to_finish(r);
+        int exit = make_moves(r);
+        if (exit != 0 || (exit = fill_plan(r)) != 0)
+                return exit;
+        if (plan_may_split(r->plan)) {
+                r->started = true;
+                if (!announced)
+                        say_how_to_finish(r);
+        }
+        return plan_submit(r->plan);
+}
+
+/* --- the result */
+
+static void print_notes(const struct revert *r) {
+        const struct session *s = r->session;
+        const struct restoration *x = &r->restoration;
+
+        if (s->exclude[0] && session_may_be_directory(s, x->changes))
                 (void)cli_fail(s->cli, 0,
                                "paths that match %s have no history and stay as they are",
                                s->exclude);
-        if (r->links > 0)
+        if (x->skips_locks)
+                (void)cli_fail(s->cli, 0, "lock directories stay as they are");
+        if (x->links > 0)
                 (void)cli_fail(s->cli, 0, "hard links are restored as separate files (%zu)",
-                               r->links);
-        for (guint i = 0; i < r->missing->len; i++) {
-                cleanup_free char *shown = session_shown(s, r->missing->pdata[i]);
+                               x->links);
+        for (guint i = 0; i < x->missing->len; i++) {
+                cleanup_free char *shown = session_shown(s, x->missing->pdata[i]);
                 (void)cli_fail(s->cli, 0, "left unchanged: %s", shown);
         }
-        if (incomplete)
-                (void)cli_fail(s->cli, 0, "INCOMPLETE: %s", incomplete);
+        if (r->incomplete)
+                (void)cli_fail(s->cli, 0, "INCOMPLETE: %s", r->incomplete);
 }
 
-static void print_result(const struct revert *r, bool dry_run, bool complete) {
-        const struct session *s = r->session;
-        cleanup_free char *shown = session_shown(s, s->path);
-        g_autofree char *quoted = g_shell_quote(shown);
-        size_t count = plan_count(r->plan);
-        char before[POSITION_TEXT];
+static void print_result(const struct revert *r) {
+        g_autofree char *undo = command_line(r->session, r->before);
+        const size_t count = plan_count(r->plan);
 
         plan_print(r->plan);
-        position_text(s->span.end.pos, before);
-        if (s->cli->json || dry_run)
+        if (r->cli->json || r->dry_run)
                 return;
         if (count == 0)
-                (void)puts(complete ? "Nothing to revert." : "Nothing was reverted.");
+                (void)puts(r->incomplete ? "Nothing was reverted." : "Nothing to revert.");
         else
-                (void)printf("Reverted %zu path%s%s. To undo: coterie revert %s --to %s\n", count,
-                             count == 1 ? "" : "s", complete ? "" : ", but not all", quoted,
-                             before);
+                (void)printf("Reverted %zu path%s%s. To undo%s: %s\n", count, count == 1 ? "" : "s",
+                             r->incomplete ? ", but not all" : "",
+                             r->undoable ? "" : " as far as the history allows", undo);
+}
+
+static int run(struct revert *r) {
+        int exit = prepare(r);
+
+        if (exit != 0 || (exit = check_undoable(r)) != 0)
+                return exit;
+        r->before = r->session->span.end.pos;
+        r->plan = new_plan(r);
+        return r->dry_run ? dry_run(r) : carry_out(r);
 }
 
 static int cli_revert(struct cli *cli) {
         SESSION(s, cli);
-        g_autoptr(GTree) changes = NULL;
-        const bool dry_run = arg_given(&cli->args, "--dry-run");
-        const bool partial = arg_given(&cli->args, "--partial");
-        char to[WHEN_TEXT];
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        CLEANUP(revert_done)
+        struct revert r = {.cli = cli,
+                           .session = &s,
+                           .restoration = {.session = &s, .rules = rules, .when = r.when},
+                           .dry_run = arg_given(&cli->args, "--dry-run"),
+                           .partial = arg_given(&cli->args, "--partial")};
 
-        int exit = session_when(cli, "--to", to);
+        int exit = session_when(cli, "--to", r.when);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
-        if (exit != 0 || (exit = session_compare(&s, to, "", &changes)) != 0)
+        if (exit != 0 || (exit = submit_load_rules(cli, rules)) != 0)
                 return exit;
-
-        CLEANUP(plan_freep)
-        struct plan *plan =
-                plan_new(cli, s.root, (struct plan_options){.times = true, .split = true});
-        g_autoptr(GHashTable) directories =
-                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        g_autoptr(GPtrArray) missing = g_ptr_array_new_with_free_func(g_free);
-        struct revert r = {&s, plan, changes, directories, missing, 0, 0};
-        const struct position end = s.span.end.pos;
-        r.exit = want_ancestors(&r, to);
-        s.span.end.pos = end;
-        if (r.exit == 0)
-                g_tree_foreach(changes, visit, &r);
-        if (r.exit != 0)
-                return r.exit;
-
-        g_autofree char *incomplete = shortfall(&r, partial);
-        if (incomplete && !partial)
-                return refuse_incomplete(&s, incomplete, dry_run);
-        if (!dry_run && (exit = plan_submit(plan)) != 0)
+        exit = run(&r);
+        if (!r.dry_run && (exit == 0 || (r.holds && !r.started)))
+                (void)ask_hold(&r, "release"); /* else it lapses */
+        if (exit != 0 && r.started && count_moves(&r) > 0)
+                return cli_fail(
+                        cli, exit,
+                        "incomplete: some paths may have been renamed back; run the command again");
+        if (exit != 0)
                 return exit;
-        print_result(&r, dry_run, !incomplete);
-        print_notes(&r, incomplete);
-        if (dry_run)
+        print_result(&r);
+        print_notes(&r);
+        if (r.dry_run)
                 session_warn_if_behind(&s);
-        return incomplete ? CTL_FAILED : 0;
+        return r.incomplete ? CTL_FAILED : 0;
 }
 
 const struct cli_command command_revert = COMMAND(
         "revert", "PATH", cli_revert,
         "bring a file, a directory or the tree back to an earlier state",
-        .help = "Restores what was changed or deleted since WHEN, and deletes what was "
-                "created, in one transaction. Above the size limit of a transaction it uses "
-                "several and says so. A revert can itself be reverted. If a version is "
-                "missing, nothing is changed.",
+        .help = "Undoes renames by renaming. Then restores what was changed or deleted since "
+                "WHEN, and deletes what was created, in one transaction, or in several if it is "
+                "too large. If it is interrupted, run it again. If a version is missing, nothing "
+                "is changed. A revert can itself be reverted, or says beforehand that it cannot.",
         .examples = "coterie revert /mnt/coterie/app --to '10m ago' --dry-run\n"
                     "coterie revert /mnt/coterie --to 3.1042",
         .options = OPTIONS(

@@ -239,7 +239,8 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
 }
 
 static struct side decode_side(struct dec *d) {
-        struct side side = {.known = dec_u8(d) != 0};
+        const unsigned flags = dec_u8(d);
+        struct side side = {.known = flags != 0, .renamed = flags & HISTORY_SIDE_RENAMED};
 
         side.state = history_state_decode(d, 0);
         side.at = history_mark_decode(d).pos;

@@ -55,6 +55,7 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
 
 struct side {
         bool known;
+        bool renamed; /* HISTORY_SIDE_RENAMED */
         struct path_state state;
         struct position at;
 };

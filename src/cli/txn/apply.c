@@ -81,23 +81,6 @@ static int want(const struct apply *a, const char *path, GPtrArray *todo) {
         return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
 }
 
-/* What a rule forces is no difference: it would be listed on every run. */
-static int load_rules(const struct apply *a) {
-        json_auto_t *rules = NULL;
-        int exit = cli_ask_json(a->cli, 2, (const char *const[]){"rule", "list"}, &rules);
-
-        for (size_t i = 0; exit == 0 && i < json_array_size(rules); i++) {
-                json_t *rule = json_array_get(rules, i), *lines = json_object_get(rule, "lines");
-                g_autoptr(GString) text = g_string_new(NULL);
-                for (size_t k = 0; k < json_array_size(lines); k++)
-                        g_string_append_printf(text, "%s%s", k > 0 ? "\n" : "",
-                                               json_string_value(json_array_get(lines, k)));
-                if (rule_shaper_add(a->rules, cli_text(rule, "name"), text->str) < 0)
-                        exit = cli_fail_asking(a->cli, -EPROTO);
-        }
-        return exit;
-}
-
 static int make_plan(const struct apply *a) {
         g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
         int exit = 0;
@@ -138,11 +121,11 @@ static int cli_apply(struct cli *cli) {
         a.plan = plan;
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
         a.rules = rules;
-        exit = load_rules(&a);
+        exit = submit_load_rules(cli, rules); /* what a rule forces would be listed on every run */
         if (exit == 0)
                 exit = make_plan(&a);
-        if (exit == 0 && !arg_given(&cli->args, "--dry-run"))
-                exit = plan_submit(plan);
+        if (exit == 0)
+                exit = arg_given(&cli->args, "--dry-run") ? plan_dry_run(plan) : plan_submit(plan);
         if (exit == 0)
                 plan_print(plan);
         return exit;
@@ -159,7 +142,7 @@ const struct cli_command command_apply = COMMAND(
                 OPTION("--to PATH",
                        "the subtree; by default the whole tree, whose root keeps its owner and mode"),
                 OPTION("--delete", "delete what DIR does not have"),
-                OPTION("--dry-run", "list the changes without making them"),
+                OPTION("--dry-run", "list the changes, and check them against rules and limits"),
                 OPTION("--owner USER[:GROUP]", "use this owner instead of those in DIR"),
                 OPTION("--times", "also update paths that differ only in their mtime"),
                 OPTION_JSON));

@@ -1,6 +1,7 @@
 /* plan.c: see plan.h. */
 #include "plan.h"
 
+#include "batches.h"
 #include "conflicts/mounted.h"
 #include "submit.h"
 
@@ -10,6 +11,7 @@ struct item {
         struct txn_entry entry; /* owns path, xattrs and content */
         const char *verb;       /* NULL: a directory that only has to keep its mtime */
         bool is_directory;
+        char *from; /* of a note; may be NULL */
 };
 
 struct plan {
@@ -20,7 +22,8 @@ struct plan {
         GHashTable *gone; /* directories that are deleted or replaced */
         GHashTable *dirs; /* with options.times: unchanged directory -> struct item */
         GPtrArray *items; /* struct item */
-        size_t count;     /* of those with a verb */
+        GPtrArray *notes; /* likewise, but only printed */
+        size_t count;     /* of items with a verb */
         uint64_t bytes;   /* of their contents */
 };
 
@@ -30,6 +33,7 @@ static void item_free(void *p) {
         free((void *)(uintptr_t)x->entry.path);
         g_free((void *)(uintptr_t)x->entry.node.xattrs);
         blob_unref(x->entry.node.content);
+        g_free(x->from);
         free(x);
 }
 
@@ -42,7 +46,8 @@ struct plan *plan_new(const struct cli *cli, int root, struct plan_options optio
                            .seen = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL),
                            .gone = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL),
                            .dirs = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, item_free),
-                           .items = g_ptr_array_new_with_free_func(item_free)};
+                           .items = g_ptr_array_new_with_free_func(item_free),
+                           .notes = g_ptr_array_new_with_free_func(item_free)};
         return p;
 }
 
@@ -53,11 +58,12 @@ void plan_free(struct plan *p) {
         g_hash_table_unref(p->gone);
         g_hash_table_unref(p->dirs);
         g_ptr_array_unref(p->items);
+        g_ptr_array_unref(p->notes);
         free(p);
 }
 
 size_t plan_count(const struct plan *p) {
-        return p->count;
+        return p->count + p->notes->len;
 }
 
 /* --- comparing */
@@ -207,7 +213,8 @@ static int prune_directory(struct plan *p, const char *path, GPtrArray *todo) {
                 g_autofree char *child = g_build_filename(path, e->name, NULL);
                 uint32_t mode = e->is_directory ? S_IFDIR : 0;
                 bool stays = g_hash_table_contains(p->seen, child);
-                if (is_spared(p, e))
+                if (is_spared(p, e) ||
+                    (p->options.keeps && p->options.keeps(p->options.ctx, child, e->is_directory)))
                         continue;
                 /* A directory that goes was searched already. */
                 if (!stays && e->is_directory && !g_hash_table_contains(p->gone, path))
@@ -254,32 +261,61 @@ static int by_path(const void *a, const void *b) {
                             (*(struct item *const *)b)->entry.path);
 }
 
-static json_t *describe(const struct item *x) {
-        g_autofree char *valid = g_utf8_make_valid(x->entry.path, -1);
-        json_t *o = json_pack("{s:s,s:s,s:b}", "action", x->verb, "path", valid, "directory",
-                              x->is_directory);
+void plan_note(struct plan *p, const char *verb, const char *from, const char *path,
+               bool is_directory) {
+        struct item *x = NEW(struct item);
 
-        if (strcmp(valid, x->entry.path) != 0) {
-                g_autoptr(GString) hex = g_string_new(NULL);
-                for (const char *c = x->entry.path; *c; c++)
-                        g_string_append_printf(hex, "%02x", (unsigned char)*c);
-                (void)json_object_set_new(o, "path_hex", json_string(hex->str));
-        }
+        *x = (struct item){.entry.path = xstrdup(path),
+                           .verb = verb,
+                           .is_directory = is_directory,
+                           .from = g_strdup(from)};
+        g_ptr_array_add(p->notes, x);
+}
+
+static void set_path(json_t *o, const char *key, const char *hex_key, const char *path) {
+        g_autofree char *valid = g_utf8_make_valid(path, -1);
+
+        (void)json_object_set_new(o, key, json_string(valid));
+        if (strcmp(valid, path) == 0)
+                return;
+        g_autoptr(GString) hex = g_string_new(NULL);
+        for (const char *c = path; *c; c++)
+                g_string_append_printf(hex, "%02x", (unsigned char)*c);
+        (void)json_object_set_new(o, hex_key, json_string(hex->str));
+}
+
+static json_t *describe(const struct item *x) {
+        json_t *o = json_pack("{s:s}", "action", x->verb);
+
+        set_path(o, "path", "path_hex", x->entry.path);
+        (void)json_object_set_new(o, "directory", json_boolean(x->is_directory));
+        if (x->from)
+                set_path(o, "from", "from_hex", x->from);
         return o;
+}
+
+static void print_item(const struct item *x) {
+        cleanup_free char *path = cli_shown(x->entry.path);
+        cleanup_free char *from = x->from ? cli_shown(x->from) : NULL;
+        const char *slash = x->is_directory && x->entry.path[1] ? "/" : "";
+
+        if (from)
+                (void)printf("%-7s %s%s -> %s%s\n", x->verb, from, slash, path, slash);
+        else
+                (void)printf("%-7s %s%s\n", x->verb, path, slash);
 }
 
 void plan_print(struct plan *p) {
         json_t *changes = json_array(), *all = json_pack("{s:o}", "changes", changes);
+        const size_t notes = p->notes->len;
 
         g_ptr_array_sort(p->items, by_path);
-        for (size_t i = 0; i < p->items->len; i++) {
-                const struct item *x = p->items->pdata[i];
-                cleanup_free char *shown = cli_shown(x->entry.path);
+        for (size_t i = 0; i < notes + p->items->len; i++) {
+                const struct item *x = i < notes ? p->notes->pdata[i] : p->items->pdata[i - notes];
                 if (x->verb && p->cli->json)
                         (void)json_array_append_new(changes, describe(x));
                 else if (x->verb)
-                        (void)printf("%-7s %s%s\n", x->verb, shown,
-                                     x->is_directory && x->entry.path[1] ? "/" : "");
+                        print_item(x);
         }
         if (p->cli->json)
                 cli_print_json(all);
@@ -294,118 +330,53 @@ static void keep_directory_times(struct plan *p) {
                 const struct item *x = p->items->pdata[i];
                 g_autofree char *parent = g_path_get_dirname(x->entry.path);
                 void *dir = NULL;
-                if (g_hash_table_steal_extended(p->dirs, parent, NULL, &dir))
+                if (x->verb && g_hash_table_steal_extended(p->dirs, parent, NULL, &dir))
                         g_ptr_array_add(p->items, dir);
         }
         g_ptr_array_sort(p->items, by_path);
 }
 
-/* Adds entries from *at on, while they fit. */
-static errint_t build(struct txn_builder *b, const struct txn_entry *entries, size_t end,
-                      size_t *at) {
-        for (; *at < end; ++*at) {
-                errint_t r = txn_builder_add(b, &entries[*at]);
-                if (r < 0)
-                        return r;
-        }
-        return 0;
-}
-
-static size_t table_bytes(const struct txn_entry *e) {
-        return strlen(e->path) + e->node.xattrs_len + 128;
-}
-
-/* How many entries fit one transaction for certain, counted from the first or from the last. */
-static size_t fitting(const struct txn_entry *entries, size_t n, bool from_last) {
-        uint64_t content = 0, table = 0;
-        size_t i = 0;
-
-        for (; i < n && i < LIMIT_TXN_PATHS; i++) {
-                const struct txn_entry *e = &entries[from_last ? n - 1 - i : i];
-                content += blob_size(e->node.content);
-                table += table_bytes(e);
-                if (i > 0 && (content > LIMIT_TXN_CONTENT || table > LIMIT_TXN_TABLE))
-                        break;
-        }
-        return i;
-}
-
-static int fail_building(const struct plan *p, const struct txn_entry *e, errint_t error) {
-        return error == -E2BIG ? too_large(p)
-                               : submit_fail_path(p->cli, CTL_FAILED, e->path, strerror(-error));
-}
-
-struct batch {
-        const struct txn_entry *entries;
-        size_t n;
-};
-
-static void add_batches(GArray *batches, const GArray *list, bool from_last) {
-        const struct txn_entry *entries = (void *)list->data;
-
-        for (size_t left = list->len; left > 0;) {
-                size_t n = fitting(entries, left, from_last);
-                left -= n;
-                struct batch b = {from_last ? entries + left : entries, n};
-                g_array_append_val(batches, b);
-                entries += from_last ? 0 : n;
-        }
-}
-
-/* Deletions, deepest first; then the rest, parents first; then the mtimes of directories, which
- * later transactions have disturbed. */
-static int submit_several(const struct plan *p, const GArray *all) {
-        g_autoptr(GArray) deletions = g_array_new(false, false, sizeof(struct txn_entry));
-        g_autoptr(GArray) puts = g_array_new(false, false, sizeof(struct txn_entry));
-        g_autoptr(GArray) times = g_array_new(false, false, sizeof(struct txn_entry));
-        g_autoptr(GArray) batches = g_array_new(false, false, sizeof(struct batch));
-
-        for (size_t i = 0; i < all->len; i++) {
-                struct txn_entry e = g_array_index(all, struct txn_entry, i);
-                (void)g_array_append_vals(e.action == TXN_DELETE ? deletions : puts, &e, 1);
-                if (!S_ISDIR(e.node.mode) || !(e.set & TXN_SET_MTIME))
-                        continue;
-                e.condition = TXN_IF_ANY;
-                e.set = TXN_SET_MTIME;
-                g_array_append_val(times, e);
-        }
-        add_batches(batches, deletions, true);
-        add_batches(batches, puts, false);
-        add_batches(batches, times, false);
-        (void)cli_fail(p->cli, 0, "too large for one transaction: using %u, each of them atomic",
-                       batches->len);
-        for (unsigned i = 0; i < batches->len; i++) {
-                const struct batch *batch = &g_array_index(batches, struct batch, i);
-                CLEANUP(txn_builder_done) struct txn_builder b;
-                size_t at = 0;
-                txn_builder_init(&b);
-                errint_t r = build(&b, batch->entries, batch->n, &at);
-                int exit =
-                        r < 0 ? fail_building(p, &batch->entries[at], r) : submit_txn(p->cli, &b);
-                if (exit != 0)
-                        return cli_fail(p->cli, exit,
-                                        "incomplete: %u of %u transactions were applied; run the "
-                                        "command again for the rest",
-                                        i, batches->len);
-        }
-        return 0;
-}
-
-int plan_submit(struct plan *p) {
-        g_autoptr(GArray) all = g_array_new(false, false, sizeof(struct txn_entry));
+static GArray *entries_of(struct plan *p) {
+        GArray *all = g_array_new(false, false, sizeof(struct txn_entry));
         const struct txn_entry nothing = {.path = "/", .action = TXN_CHECK};
-        CLEANUP(txn_builder_done) struct txn_builder b;
-        size_t at = 0;
 
-        txn_builder_init(&b);
         keep_directory_times(p);
         for (size_t i = 0; i < p->items->len; i++)
                 g_array_append_val(all, ((struct item *)p->items->pdata[i])->entry);
         if (all->len == 0)
                 g_array_append_val(all, nothing);
+        return all;
+}
+
+bool plan_may_split(struct plan *p) {
+        g_autoptr(GArray) all = entries_of(p);
+
+        return !batches_fit_one(all);
+}
+
+static int send_plan(struct plan *p, bool dry_run) {
+        g_autoptr(GArray) all = entries_of(p);
         const struct txn_entry *entries = (void *)all->data;
-        errint_t r = build(&b, entries, all->len, &at);
+        CLEANUP(txn_builder_done) struct txn_builder b;
+        errint_t r = 0;
+        size_t at = 0;
+
+        txn_builder_init(&b);
+        while (at < all->len && (r = txn_builder_add(&b, &entries[at])) == 0)
+                at++;
         if (r == -E2BIG && p->options.split)
-                return submit_several(p, all);
-        return r < 0 ? fail_building(p, &entries[at], r) : submit_txn(p->cli, &b);
+                return dry_run ? 0 : batches_submit(p->cli, all, p->gone);
+        if (r < 0)
+                return r == -E2BIG ? too_large(p)
+                                   : submit_fail_path(p->cli, CTL_FAILED, entries[at].path,
+                                                      strerror(-r));
+        return dry_run ? submit_dry_run(p->cli, &b) : submit_txn(p->cli, &b);
+}
+
+int plan_submit(struct plan *p) {
+        return send_plan(p, false);
+}
+
+int plan_dry_run(struct plan *p) {
+        return send_plan(p, true);
 }

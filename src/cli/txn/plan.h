@@ -31,6 +31,9 @@ struct plan_options {
         bool times;         /* a different mtime alone is a difference */
         bool split;         /* above the size limit, use several transactions instead of refusing */
         const char *spared; /* entries of this name are never deleted; may be NULL */
+        /* Nor are these, so deleting their directory fails with CTL_CONDITION; may be NULL. */
+        bool (*keeps)(void *ctx, const char *path, bool is_directory);
+        void *ctx;
 };
 struct plan;
 struct plan *plan_new(const struct cli *cli, int root, struct plan_options options);
@@ -45,9 +48,16 @@ int plan_want(struct plan *p, const char *path, const struct txn_node *node);
  * and the directories that hold them. */
 int plan_prune(struct plan *p, const char *path);
 
+/* A change that the caller makes itself; it is counted, and printed first. `from` may be NULL. */
+void plan_note(struct plan *p, const char *verb, const char *from, const char *path,
+               bool is_directory);
+
 size_t plan_count(const struct plan *p); /* paths that differ */
 /* One line per path that differs; with cli->json, one object: {"changes": [...]}. */
 void plan_print(struct plan *p);
+bool plan_may_split(struct plan *p); /* false: it fits one transaction */
 /* An empty plan submits nothing, but needs a quorum. CTL_CONDITION: a path changed meanwhile. If
  * it takes several transactions, a line on standard error says so, and how far they got. */
 int plan_submit(struct plan *p);
+/* Fails as plan_submit would for rules and limits. Several transactions are not checked. */
+int plan_dry_run(struct plan *p);

@@ -33,8 +33,8 @@ static errint_t seal(const struct enc *bytes, int *ret_fd) {
         return 0;
 }
 
-int submit_txn(const struct cli *cli, struct txn_builder *b) {
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+static int request(const struct cli *cli, struct txn_builder *b, bool dry_run,
+                   struct ctl_result *ret) {
         cleanup_fd int memfd = -1, socket = -1;
         struct op op = {0};
         char table_len[24];
@@ -49,19 +49,52 @@ int submit_txn(const struct cli *cli, struct txn_builder *b) {
         r = ctl_connect(cli->run_dir, cli->timeout_ms + b->content_bytes / MIB * TIMEOUT_MS_PER_MIB,
                         &socket);
         if (r == 0)
-                r = ctl_send_attached(socket, 2, (const char *const[]){"txn", table_len}, memfd);
+                r = ctl_send_attached(socket, dry_run ? 3 : 2,
+                                      (const char *const[]){"txn", table_len, "dry-run"}, memfd);
         if (r < 0)
                 return cli_fail_asking(cli, r);
         progress_step(cli, "waiting for the daemon", 0, PROGRESS_SHARE);
-        r = ctl_next(socket, &result);
+        r = ctl_next(socket, ret);
         progress_end();
+        if (r < 0 && dry_run)
+                return cli_fail_asking(cli, r);
         if (r < 0)
                 return cli_fail(cli, r == -ECONNRESET ? CTL_NO_DAEMON : CTL_FAILED,
                                 "the outcome is unknown: the daemon did not answer (%s); the "
                                 "transaction is applied either completely or not at all",
                                 strerror(-r));
-        return result.status == CTL_OK ? 0
-                                       : cli_fail(cli, (int)result.status, "%s", result.message);
+        return 0;
+}
+
+static int report(const struct cli *cli, const struct ctl_result *result) {
+        return result->status == CTL_OK ? 0
+                                        : cli_fail(cli, (int)result->status, "%s", result->message);
+}
+
+int submit_txn(const struct cli *cli, struct txn_builder *b) {
+        return submit_txn_if_room(cli, b, NULL);
+}
+
+int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_no_room) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        int exit = request(cli, b, false, &result);
+
+        if (exit != 0 || !ret_no_room)
+                return exit != 0 ? exit : report(cli, &result);
+        *ret_no_room = result.status == CTL_FAILED && result.len == strlen(CTL_TXN_NO_ROOM) &&
+                       memcmp(result.body, CTL_TXN_NO_ROOM, result.len) == 0;
+        return *ret_no_room ? 0 : report(cli, &result);
+}
+
+int submit_dry_run(const struct cli *cli, struct txn_builder *b) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        int exit = request(cli, b, true, &result);
+
+        if (exit == 0 && result.status == CTL_USAGE)
+                return cli_fail(cli, 0,
+                                "rules and limits were not checked: the daemon is older than this "
+                                "command; run `coterie restart`");
+        return exit != 0 ? exit : report(cli, &result);
 }
 
 static bool parse_id(const char *text, uint32_t *ret) {
@@ -97,5 +130,21 @@ int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *se
 
         for (size_t i = 0; exit == 0 && i < arg_count(&cli->args, "--owner"); i++)
                 exit = parse_owner(cli, arg_nth(&cli->args, "--owner", i), node, set);
+        return exit;
+}
+
+int submit_load_rules(const struct cli *cli, struct rule_shaper *shaper) {
+        json_auto_t *rules = NULL;
+        int exit = cli_ask_json(cli, 2, (const char *const[]){"rule", "list"}, &rules);
+
+        for (size_t i = 0; exit == 0 && i < json_array_size(rules); i++) {
+                json_t *rule = json_array_get(rules, i), *lines = json_object_get(rule, "lines");
+                g_autoptr(GString) text = g_string_new(NULL);
+                for (size_t k = 0; k < json_array_size(lines); k++)
+                        g_string_append_printf(text, "%s%s", k > 0 ? "\n" : "",
+                                               json_string_value(json_array_get(lines, k)));
+                if (rule_shaper_add(shaper, cli_text(rule, "name"), text->str) < 0)
+                        exit = cli_fail_asking(cli, -EPROTO);
+        }
         return exit;
 }

@@ -3,10 +3,17 @@
 #pragma once
 
 #include "cli.h"
+#include "core/rule_shape.h"
 #include "core/txn.h"
 
 /* Finishes the builder and waits for the daemon's answer. */
 int submit_txn(const struct cli *cli, struct txn_builder *b);
+/* With *ret_no_room, it returns 0 and prints nothing: the transaction was refused for lack of space
+ * or of a unique name, which deleting other paths might give. NULL: that is a failure too. */
+int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_no_room);
+/* Fails as the transaction would on this node's tree, and changes nothing. */
+int submit_dry_run(const struct cli *cli, struct txn_builder *b);
 /* Parses --owner into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
 int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *set);
+int submit_load_rules(const struct cli *cli, struct rule_shaper *shaper); /* the daemon's */
 int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why);

@@ -401,6 +401,14 @@ errint_t txn_plan_make(struct apply *a, struct txn_plan *ret) {
         return r < 0 ? refuse(a, index, r) : check_room(a, ret);
 }
 
+struct op_result txn_dry_run(const struct tree *t, const struct op *op) {
+        struct apply a = {.t = (struct tree *)t, .op = op}; /* it is only read */
+        CLEANUP(txn_plan_done) struct txn_plan plan = {0};
+
+        a.result.error = txn_plan_make(&a, &plan);
+        return a.result;
+}
+
 /* --- a transaction that was given up */
 
 static errint_t fill_item(const struct op *op, const struct txn_entry *e, struct txn_path *x,

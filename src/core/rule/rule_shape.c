@@ -53,3 +53,17 @@ errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *no
         node->xattrs_len = xattrs_len(s->shaped);
         return 0;
 }
+
+bool rule_shaper_has_locks(const struct rule_shaper *s) {
+        for (unsigned i = 0; s->set && i < s->set->n_lines; i++)
+                if (s->set->lines[i].kind == RULE_LOCK)
+                        return true;
+        return false;
+}
+
+bool rule_shaper_is_lock(const struct rule_shaper *s, const char *path) {
+        if (!rule_shaper_has_locks(s))
+                return false;
+        const struct rule_place place = place_of_path(s->set, path);
+        return place_is_lock(&place, S_IFDIR);
+}

@@ -144,11 +144,34 @@ void history_capture(struct history *h, struct position pos) {
         g_ptr_array_set_size(h->captured, 0);
         for (guint i = 0; i + 1 < h->batches->len; i++)
                 g_ptr_array_add(h->captured, h->batches->pdata[i]);
-        h->captured_settings = h->settings;
+        h->captured_settings = history_holds_limits(h->holds, h->settings);
         timeline_free(h->captured_timeline);
         h->captured_timeline = timeline_copy(h->timeline);
-        timeline_trim(h->timeline, h->settings.history_age_max);
+        timeline_trim(h->timeline, h->captured_settings.history_age_max);
         h->urgent = h->fresh = false;
+}
+
+bool history_hold(struct history *h, const char *path, bool held) {
+        if (!h)
+                return false;
+        HOLD(h->config.home_lock);
+        return history_holds_set(h->holds, path, held);
+}
+
+uint64_t history_size(struct history *h) {
+        struct history_meta meta = {0};
+
+        if (!h)
+                return 0;
+        HOLD_AS(home, h->config.home_lock);
+        if (h->unowned || h->salvage || history_db_get_meta(h->config.home, &meta) < 0)
+                meta.bytes = 0;
+        HOLD(&h->lock);
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                meta.bytes += b->memory + b->kept;
+        }
+        return meta.bytes;
 }
 
 /* --- opening */
@@ -194,6 +217,7 @@ errint_t history_open(const struct history_config *config, const struct state *s
         struct history_meta meta = {0};
 
         h->config = *config;
+        h->holds = history_holds_load(config->db);
         enc_init(&h->version, HISTORY_VALUE_MAX);
         enc_init(&h->temp_states, HISTORY_VALUE_MAX);
         (void)pthread_mutex_init(&h->lock, NULL);
@@ -240,6 +264,7 @@ void history_close(struct history *h) {
         timeline_free(h->timeline);
         timeline_free(h->captured_timeline);
         timeline_free(h->stored_timeline);
+        history_holds_free(h->holds);
         enc_done(&h->version);
         enc_done(&h->temp_states);
         (void)pthread_mutex_destroy(&h->lock);

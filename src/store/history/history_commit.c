@@ -1,6 +1,8 @@
 /* history_commit.c: the history's part of a checkpoint. */
 #include "history_private.h"
 
+#include "base/env.h"
+
 #define FLUSH_EVERY 16384u /* versions of a move; bounds the list of those that they push out */
 #define INLINE_MAX  511u   /* larger contents go to the content file */
 
@@ -346,6 +348,7 @@ void history_committed(struct history *h, uint64_t tick) {
         h->pages_damaged = false;
         if (h->shedding)
                 return;
+        history_holds_expire(h->holds, env_now_ms());
         h->unowned = h->drops_all = false;
         timeline_free(h->stored_timeline);
         h->stored_timeline = steal_pointer(&h->captured_timeline);

@@ -2,6 +2,7 @@
  * Lock order: home_lock, the store's lock, history.lock. */
 #pragma once
 
+#include "history_holds.h"
 #include "history_rows.h"
 #include "history_scan.h"
 #include "history_store.h"
@@ -76,6 +77,7 @@ struct early_pruning {
 
 struct history {
         struct history_config config;
+        struct history_holds *holds;
 
         pthread_mutex_t lock;
         /* protected by lock: */

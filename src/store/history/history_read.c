@@ -142,8 +142,9 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         v->span.end = h->end;
         v->end_id = tables_count ? meta.next_id : 0;
         v->lost = tables_count ? meta.lost : (struct history_mark){0};
-        v->versions_max = h->settings.history_versions_max;
-        *ret_age = h->settings.history_age_max;
+        const struct settings limits = history_holds_limits(h->holds, h->settings);
+        v->versions_max = limits.history_versions_max;
+        *ret_age = limits.history_age_max;
         return 0;
 }
 

@@ -15,6 +15,8 @@ void history_rows_done(struct history_rows *r) {
         for (size_t i = 0; i < ARRAY_LEN(r->tables); i++) {
                 history_block_done(&r->tables[i].read);
                 history_block_done(&r->tables[i].added);
+                for (size_t k = 0; k < HISTORY_RECENT_BLOCKS; k++)
+                        history_block_done(&r->tables[i].recent[k]);
                 g_clear_pointer(&r->tables[i].deleted, g_array_unref);
         }
         enc_done(&r->scratch);
@@ -22,12 +24,31 @@ void history_rows_done(struct history_rows *r) {
 
 /* --- reading */
 
+static bool covers(const struct history_block *b, uint64_t id) {
+        return b->n > 0 && id >= b->items[0].id && id <= history_block_key(b);
+}
+
+/* Exchanges `read` for the recent block that covers the id, or else for one that can go. */
+static void recall(struct history_pending_table *t, uint64_t id) {
+        const struct history_block read = t->read;
+        size_t i = 0;
+
+        while (i < HISTORY_RECENT_BLOCKS && !covers(&t->recent[i], id))
+                i++;
+        if (i == HISTORY_RECENT_BLOCKS)
+                i = t->replaced++ % HISTORY_RECENT_BLOCKS;
+        t->read = t->recent[i];
+        t->recent[i] = read;
+}
+
 /* The first record from `id` on. It is in the table's `read` block. */
 static errint_t find(struct history_rows *r, enum history_table table, uint64_t id,
                      const struct history_item **ret) {
         struct history_block *b = &r->tables[table].read;
 
-        if (b->n == 0 || id < b->items[0].id || id > history_block_key(b)) {
+        if (!covers(b, id))
+                recall(&r->tables[table], id);
+        if (!covers(b, id)) {
                 history_block_done(b);
                 errint_t error = history_db_next_block(r->home, table, id, b);
                 if (error < 0)

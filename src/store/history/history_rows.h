@@ -14,13 +14,19 @@ struct history_row {
 };
 void history_row_done(struct history_row *row);
 
+/* The versions of one path lie in as many blocks as it has versions, and those of the next path
+ * often in the same ones, as after the renames of their directory. */
+#define HISTORY_RECENT_BLOCKS 16u
+
 /* Keeps the blocks that were read last, and changes that are not written yet. Begin with all zeros
  * but the first two fields. */
 struct history_rows {
         struct home *home;
         struct history_pending_table {
                 struct history_block read, added;
-                GArray *deleted; /* ids */
+                struct history_block recent[HISTORY_RECENT_BLOCKS]; /* what `read` was before */
+                size_t replaced;                                    /* how many of those */
+                GArray *deleted;                                    /* ids */
         } tables[HISTORY_PLACES + 1];
         struct enc scratch;
 };

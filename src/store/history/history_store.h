@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 
 struct history_config {
+        const char *db; /* its path */
         struct home *home;
         pthread_mutex_t *home_lock;
         struct content *content;

@@ -47,5 +47,6 @@ void rules_command(const struct command_targets *t, struct ctl_call *c);
 
 /* `txn TABLE-LENGTH` comes with a memfd, sealed against writing and shrinking, that holds the
  * contents and the table of a transaction (core/txn.h). The answer comes when that is stable or
- * refused; its body is the number of steps, in decimal. */
-void txn_command(const struct cluster *cluster, struct fs *fs, struct ctl_call *c);
+ * refused; its body is the number of steps, in decimal. With `dry-run` as a second word, it is
+ * only checked against this node's tree. */
+void txn_command(const struct command_targets *t, struct ctl_call *c);

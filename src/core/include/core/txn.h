@@ -114,5 +114,7 @@ bool txn_only_deletes(const struct op *op); /* false for other kinds */
 struct discarded;
 struct tree;
 errint_t txn_list_wanted(const struct tree *t, const struct op *op, struct discarded *list);
+/* The error and offset that applying it to `t` would give. Changes nothing. */
+struct op_result txn_dry_run(const struct tree *t, const struct op *op);
 /* The content that a decoded entry carries. -EBADMSG, -ENOMEM. */
 errint_t txn_entry_content(const struct txn_entry *e, struct blob **ret);

@@ -8,6 +8,8 @@
  *   known PATH                    whether PATH or anything below it has a history
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
+ *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
+ *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH
  *
  * The first four answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
@@ -16,7 +18,9 @@
 
 #define HISTORY_PAGE_BYTES    (1u << 20)
 #define HISTORY_CONTENT_BYTES (7u << 20) /* of one answer */
-#define HISTORY_DAMAGED_TEXT  "damaged"
+#define HISTORY_SIDE_RENAMED                                                                       \
+        2u /* in `known` of TO: since FROM, something was renamed to the path */
+#define HISTORY_DAMAGED_TEXT "damaged"
 /* Ends a time that an earlier answer gave for a duration. It is counted back from now, too. */
 #define HISTORY_COUNTED_ZONE " UTC"
 

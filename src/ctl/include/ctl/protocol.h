@@ -13,6 +13,7 @@
 
 #define CTL_SOCKET "control.sock" /* in the run directory */
 #define CTL_VERSION 1u
+#define CTL_TXN_NO_ROOM "no room" /* the body of a refusal of `txn` that deleting other paths might lift */
 #define CTL_REQUEST_MAX (64u * 1024u) /* body of a request */
 #define CTL_REPLY_MAX (8u * 1024u * 1024u)
 #define CTL_WORDS_MAX 32u

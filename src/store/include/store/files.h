@@ -17,6 +17,7 @@
 #define REPAIRED_SUFFIX  "-repaired"
 #define REPAIRS_SUFFIX   "-repairs"
 #define ASIDE_SUFFIX     "-aside"     /* a directory: store/set_aside.h */
+#define HOLDS_SUFFIX     "-holds"     /* a directory: history/history_holds.h */
 #define CONFLICTS_SUFFIX "-conflicts" /* a directory */
 
 struct store_file {
@@ -25,7 +26,7 @@ struct store_file {
 };
 
 /* The first is PATH itself, with an empty suffix. */
-#define STORE_FILES 18u
+#define STORE_FILES 19u
 extern const struct store_file store_files[STORE_FILES];
 
 /* Renames the files that exist, and PATH last, so that a database at `to` is always complete.

@@ -93,6 +93,12 @@ struct history *store_history(struct store *s);
 /* Another state was taken over. Call it under the state's lock, before the store's `replace`. */
 void history_replaced(struct history *h, const struct state *old, const struct state *now);
 
+/* Suspends pruning, except on a full disk, while a revert of `path` is unfinished; or ends that.
+ * See history/history_holds.h. False: it changed nothing. */
+bool history_hold(struct history *h, const char *path, bool held);
+/* About what counts against history_bytes_max, with the versions that wait for a checkpoint. */
+uint64_t history_size(struct history *h);
+
 /* A view of `top` and what is below it, with all changes up to at least `live`.
  * -ENODATA: history is off. -ESTALE: the store does not record, as it is read-only. */
 struct history_view;

@@ -1,0 +1,311 @@
+/* restoration.c: see restoration.h. */
+#include "restoration.h"
+
+#include "conflicts/mounted.h"
+
+#include <sys/stat.h>
+
+#define MISSING_SHOWN 3u
+#define VERSION_BYTES 80u /* that the history counts for a path, besides its name and content */
+
+static void restored_clear(void *item) {
+        struct restored *x = item;
+
+        g_free(x->path);
+        blob_unref(x->node.content);
+}
+
+void restoration_done(struct restoration *r) {
+        moves_done(&r->moves);
+        g_clear_pointer(&r->paths, g_array_unref);
+        g_clear_pointer(&r->missing, g_ptr_array_unref);
+        g_clear_pointer(&r->directories, g_hash_table_unref);
+        g_clear_pointer(&r->renamed, g_hash_table_unref);
+        r->links = r->restored_bytes = r->displaced_bytes = 0;
+}
+
+/* --- what stays as it is */
+
+bool restoration_keeps(void *restoration, const char *path, bool is_directory) {
+        const struct restoration *r = restoration;
+
+        return history_excludes(r->session->exclude, path) ||
+               (is_directory && rule_shaper_is_lock(r->rules, path));
+}
+
+/* `departed`: entries that are moved away first; may be NULL. */
+static bool holds_kept(struct restoration *r, const char *path, GHashTable *departed) {
+        g_autoptr(GPtrArray) entries = NULL;
+        bool found = false;
+
+        if (!r->session->exclude[0] && !rule_shaper_has_locks(r->rules))
+                return false;
+        (void)mounted_list(r->session->root, path, &entries); /* the plan meets the same error */
+        for (size_t i = 0; entries && !found && i < entries->len; i++) {
+                const struct mounted_entry *e = entries->pdata[i];
+                g_autofree char *child = g_strconcat(path, "/", e->name, NULL);
+                if (!departed || !g_hash_table_contains(departed, child))
+                        found = restoration_keeps(r, child, e->is_directory) ||
+                                (e->is_directory && holds_kept(r, child, departed));
+        }
+        return found;
+}
+
+static bool is_pinned(void *restoration, const char *path) {
+        return holds_kept(restoration, path, NULL);
+}
+
+/* A path without versions is a directory if something below it has any. */
+static bool is_in_lock(const struct restoration *r, const char *path) {
+        g_autofree char *at = g_strdup(path);
+
+        for (char *slash; (slash = strrchr(at, '/')); *slash = '\0') {
+                const struct path_change *c = g_tree_lookup(r->changes, at);
+                if ((!c || S_ISDIR(c->from.state.mode) || S_ISDIR(c->to.state.mode)) &&
+                    rule_shaper_is_lock(r->rules, at))
+                        return true;
+        }
+        return false;
+}
+
+void restoration_skip_locks(struct restoration *r) {
+        g_autoptr(GPtrArray) skipped = g_ptr_array_new();
+
+        if (!rule_shaper_has_locks(r->rules))
+                return;
+        for (GTreeNode *n = g_tree_node_first(r->changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (!is_in_lock(r, c->path))
+                        continue;
+                g_ptr_array_add(skipped, c->path);
+                r->skips_locks |= !path_state_equal(&c->from.state, &c->to.state);
+        }
+        for (guint i = 0; i < skipped->len; i++)
+                g_tree_remove(r->changes, skipped->pdata[i]);
+}
+
+/* --- path by path */
+
+static bool is_directory_now(const struct session *s, const char *path) {
+        return S_ISDIR(mounted_type(s->root, path));
+}
+
+/* What becomes of the directory that holds a path. */
+enum parent { PARENT_STAYS, PARENT_GOES, PARENT_MISSING };
+
+static void set_outcome(struct restoration *r, const char *path, enum parent outcome) {
+        g_hash_table_insert(r->directories, g_strdup(path), GINT_TO_POINTER(outcome));
+}
+
+static enum parent parent_of(struct restoration *r, const char *path) {
+        g_autofree char *dir = g_path_get_dirname(path);
+        gpointer known = NULL;
+
+        if (g_hash_table_lookup_extended(r->directories, dir, NULL, &known))
+                return (enum parent)GPOINTER_TO_INT(known);
+        const struct path_change *moved = r->moves.rest ? g_tree_lookup(r->moves.rest, dir) : NULL;
+        const bool exists =
+                moved ? S_ISDIR(moved->to.state.mode) : is_directory_now(r->session, dir);
+        if (path[1])
+                set_outcome(r, dir, exists ? PARENT_STAYS : PARENT_MISSING);
+        return exists ? PARENT_STAYS : PARENT_MISSING;
+}
+
+static int give_up(struct restoration *r, const char *path) {
+        g_ptr_array_add(r->missing, g_strdup(path));
+        return 0;
+}
+
+/* A path that changed while the node was offline has only its states before and after that. One
+ * that a rename brings about has no versions, which proves nothing if some are missing. */
+static bool is_known(const struct restoration *r, const char *path, const struct side *then) {
+        const struct session *s = r->session;
+        const struct history_gap *away = session_away_at(s, s->from);
+
+        if (r->moves.rest && !g_tree_lookup(r->changes, path))
+                return !r->cautious;
+        return then->known && (!away || position_cmp(then->at, away->to.pos) >= 0);
+}
+
+struct txn_node restoration_node(const struct path_state *then) {
+        return (struct txn_node){.mode = then->mode,
+                                 .uid = then->uid,
+                                 .gid = then->gid,
+                                 .rdev = then->rdev,
+                                 .mtime = then->mtime,
+                                 .xattrs = then->xattrs,
+                                 .xattrs_len = then->xattrs_len};
+}
+
+static const char *verb_for(const struct path_state *then, const struct path_state *now) {
+        if (then->mode == 0 || now->mode == 0)
+                return then->mode == 0 ? "delete" : "create";
+        return (then->mode & S_IFMT) == (now->mode & S_IFMT) && then->size == now->size &&
+                               then->check == now->check && then->rdev == now->rdev
+                       ? "update"
+                       : "replace";
+}
+
+/* Takes `content`. */
+static void add(struct restoration *r, const char *path, const struct path_state *then,
+                const struct path_state *now, struct blob *content) {
+        struct restored x = {.path = g_strdup(path),
+                             .verb = verb_for(then, now),
+                             .is_directory = S_ISDIR(then->mode != 0 ? then->mode : now->mode),
+                             .implied = parent_of(r, path) == PARENT_GOES,
+                             .node = restoration_node(then)};
+
+        x.node.content = content;
+        g_array_append_val(r->paths, x);
+        if (then->size != now->size || then->check != now->check) {
+                r->restored_bytes += then->size;
+                r->displaced_bytes += now->size;
+        }
+}
+
+static int want(struct restoration *r, const char *path, const struct path_change *c) {
+        const struct path_state *then = &c->from.state, *now = &c->to.state;
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        enum parent parent = parent_of(r, path);
+        bool kept = false;
+
+        if (parent == PARENT_GOES) { /* whatever was pruned: it did not exist then */
+                set_outcome(r, path, PARENT_GOES);
+                if (now->mode != 0)
+                        add(r, path, &(struct path_state){0}, now, NULL);
+                return 0;
+        }
+        if (!is_known(r, path, &c->from) || (parent == PARENT_MISSING && then->mode != 0))
+                return give_up(r, path);
+        const enum parent outcome = S_ISDIR(then->mode) ? PARENT_STAYS : PARENT_GOES;
+        if (path_state_equal(then, now)) {
+                set_outcome(r, path, outcome);
+                return 0;
+        }
+        if (!S_ISDIR(then->mode) && (then->mode == 0 || S_ISDIR(now->mode)) &&
+            g_hash_table_contains(r->renamed, path))
+                return give_up(r, path);
+        if (S_ISDIR(now->mode) && !S_ISDIR(then->mode) && holds_kept(r, c->path, r->moves.departed))
+                return then->mode == 0 ? 0 : give_up(r, path);
+        int exit = session_content(r->session, path, &c->from, &content, &kept);
+        if (exit != 0 || !kept)
+                return exit != 0 ? exit : give_up(r, path);
+        set_outcome(r, path, outcome);
+        r->links += !S_ISDIR(then->mode) && then->nlink > 1;
+        add(r, path, then, now, steal_pointer(&content));
+        return 0;
+}
+
+/* Brings back the directories above the path that were deleted since. */
+static int want_ancestors(struct restoration *r) {
+        struct session *s = r->session;
+        const struct path_change *top = g_tree_lookup(r->changes, s->path);
+
+        if (!top || top->from.state.mode == 0)
+                return 0;
+        for (const char *slash = s->path; (slash = strchr(slash + 1, '/'));) {
+                g_autofree char *dir = g_strndup(s->path, (size_t)(slash - s->path));
+                cleanup_free char *shown = session_shown(s, dir);
+                struct path_change c;
+                if (is_directory_now(s, dir))
+                        continue;
+                int exit = session_state(s, dir, r->when, &c);
+                if (exit == 0 && c.to.state.mode != 0)
+                        exit = cli_fail(s->cli, CTL_FAILED,
+                                        "%s is no longer a directory; revert that instead", shown);
+                if (exit != 0 || (exit = want(r, dir, &c)) != 0)
+                        return exit;
+        }
+        return 0;
+}
+
+/* What the history needs besides the contents that `add` has counted. */
+static void count_versions(struct restoration *r) {
+        for (guint i = 0; r->moves.steps && i < r->moves.steps->len; i++) {
+                const struct move *m = &g_array_index(r->moves.steps, struct move, i);
+                r->displaced_bytes += m->blocker && m->kind != MOVE_EXCHANGE ? m->blocker->size : 0;
+        }
+        for (GTreeNode *n = g_tree_node_first(r->changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (!path_state_equal(&c->from.state, &c->to.state))
+                        r->displaced_bytes += VERSION_BYTES + 2 * strlen(c->path);
+        }
+}
+
+/* The paths that a rename has brought about, and the directories above them. */
+static void find_renamed(struct restoration *r, GTree *changes) {
+        for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                char *path = c->to.renamed && c->to.state.mode != 0 ? g_strdup(g_tree_node_key(n))
+                                                                    : NULL;
+                while (path)
+                        path = g_hash_table_add(r->renamed, path) ? g_path_get_dirname(path) : NULL;
+        }
+}
+
+int restoration_make(struct restoration *r) {
+        struct session *s = r->session;
+        const struct position end = s->span.end.pos;
+
+        restoration_done(r);
+        r->paths = g_array_new(FALSE, FALSE, sizeof(struct restored));
+        g_array_set_clear_func(r->paths, restored_clear);
+        r->missing = g_ptr_array_new_with_free_func(g_free);
+        r->directories = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        r->renamed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        if (!r->no_renames && !session_away_at(s, s->from))
+                moves_find(r->changes, (struct moves_options){!r->cautious, is_pinned, r},
+                           &r->moves);
+        int exit = want_ancestors(r);
+        s->span.end.pos = end;
+        GTree *changes = r->moves.rest ? r->moves.rest : r->changes;
+        if (r->cautious)
+                find_renamed(r, changes);
+        for (GTreeNode *n = g_tree_node_first(changes); n && exit == 0; n = g_tree_node_next(n))
+                if (!history_excludes(s->exclude, g_tree_node_key(n)))
+                        exit = want(r, g_tree_node_key(n), g_tree_node_value(n));
+        count_versions(r);
+        return exit;
+}
+
+/* --- what is missing */
+
+static const char *why_missing(const struct restoration *r) {
+        guint damaged = 0;
+
+        for (guint i = 0; i < r->missing->len; i++)
+                damaged += session_is_damaged(r->session, r->missing->pdata[i]);
+        return damaged == 0                 ? "was pruned, forgotten or not recorded"
+               : damaged == r->missing->len ? "is damaged"
+                                            : "is damaged or missing";
+}
+
+char *restoration_shortfall(const struct restoration *r, bool listed) {
+        const struct session *s = r->session;
+        const struct history_gap *away = session_away_at(s, s->from);
+        const struct history_gap *excluded = session_excluded_since(s, NULL);
+        char mark[MARK_TEXT];
+
+        if (away)
+                return session_away_text(away);
+        if (excluded && session_may_be_directory(s, r->changes))
+                return g_strdup_printf("until %s, %s was not recorded",
+                                       mark_text(excluded->to, mark), excluded->patterns);
+        if (s->lost.pos.seq != 0 && session_may_be_directory(s, r->changes))
+                return session_lost_text(s);
+        if (r->missing->len == 0)
+                return NULL;
+        GString *text = g_string_new(NULL);
+        g_string_printf(text, "the version from that time %s for", why_missing(r));
+        if (listed) {
+                g_string_append_printf(text, " the path%s above", r->missing->len == 1 ? "" : "s");
+                return g_string_free(text, FALSE);
+        }
+        for (guint i = 0; i < MIN_OF(r->missing->len, MISSING_SHOWN); i++) {
+                cleanup_free char *shown = session_shown(s, r->missing->pdata[i]);
+                g_string_append_printf(text, "%s %s", i > 0 ? "," : "", shown);
+        }
+        if (r->missing->len > MISSING_SHOWN)
+                g_string_append_printf(text, " and %u more", r->missing->len - MISSING_SHOWN);
+        return g_string_free(text, FALSE);
+}

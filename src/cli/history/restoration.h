@@ -1,0 +1,52 @@
+/* restoration.h: what a revert has to do: renames, and then the states that paths get.
+ *
+ * Making one reads the history and the mount, and changes nothing. It holds all the contents that
+ * it needs. Main thread only. */
+#pragma once
+
+#include "core/rule_shape.h"
+#include "core/txn.h"
+#include "moves.h"
+
+struct restored {
+        char *path;
+        const char *verb; /* as a plan would print it */
+        bool is_directory;
+        bool implied; /* it is deleted with its directory */
+        struct txn_node node;
+};
+
+struct restoration {
+        /* Set and owned by the caller; the rest begins as zeros. */
+        struct session *session;
+        const struct rule_shaper *rules;
+        const char *when;
+        GTree *changes; /* from session_compare */
+        bool no_renames;
+        /* For a history that lacks something. A path that a rename has brought about may then be
+         * all that is left of a file of that time, so it is neither deleted nor displaced. */
+        bool cautious;
+
+        struct moves moves;
+        GArray *paths;            /* struct restored, parents first; as they are after the moves */
+        GPtrArray *missing;       /* paths that cannot be restored */
+        size_t links;             /* restored paths that were hard links */
+        bool skips_locks;         /* a lock directory differs */
+        uint64_t restored_bytes;  /* of the contents that come back */
+        uint64_t displaced_bytes; /* about what the revert adds to the history, uncompressed */
+        GHashTable *directories, *renamed; /* private */
+};
+void restoration_done(struct restoration *r);
+
+/* Removes lock directories, and what is in them, from r->changes. */
+void restoration_skip_locks(struct restoration *r);
+/* Whether a revert must not delete that path: it is a lock, or it has no history. */
+bool restoration_keeps(void *restoration, const char *path, bool is_directory);
+
+/* Replaces an earlier result. Returns an exit status, after printing one line if it is not 0. */
+int restoration_make(struct restoration *r);
+/* Why the result will not be the state of that time; NULL if it will. `listed`: the missing paths
+ * were printed before. g_free it. */
+char *restoration_shortfall(const struct restoration *r, bool listed);
+
+struct txn_node restoration_node(const struct path_state *then); /* without its content */

@@ -1,0 +1,120 @@
+/* batches.c: see batches.h.
+ *
+ * Paths are created and replaced first, parents before their entries. Removals follow, deepest
+ * first, so an interruption never leaves less in the tree than either the old or the new state has.
+ * A removal comes early only if the daemon has no room for the next batch without it. Last come the
+ * mtimes of directories, which later transactions have disturbed. */
+#include "batches.h"
+
+#include "submit.h"
+
+#include <sys/stat.h>
+
+#define ENTRY_BYTES 128u /* in the table, at most, besides path and xattrs */
+
+struct batch {
+        const struct txn_entry *entries;
+        size_t n;
+};
+
+struct batches {
+        const struct cli *cli;
+        GArray *all; /* struct batch */
+        guint applied;
+};
+
+/* How many entries fit one transaction for certain, counted from the first or from the last. */
+static size_t fitting(const struct txn_entry *entries, size_t n, bool from_last) {
+        uint64_t content = 0, table = 0;
+        size_t i = 0;
+
+        for (; i < n && i < LIMIT_TXN_PATHS; i++) {
+                const struct txn_entry *e = &entries[from_last ? n - 1 - i : i];
+                content += blob_size(e->node.content);
+                table += strlen(e->path) + e->node.xattrs_len + ENTRY_BYTES;
+                if (i > 0 && (content > LIMIT_TXN_CONTENT || table > LIMIT_TXN_TABLE))
+                        break;
+        }
+        return i;
+}
+
+bool batches_fit_one(const GArray *entries) {
+        return fitting((void *)entries->data, entries->len, false) == entries->len;
+}
+
+/* Returns the number of batches so far. */
+static guint add_batches(GArray *batches, const GArray *list, bool from_last) {
+        const struct txn_entry *entries = (void *)list->data;
+
+        for (size_t left = list->len; left > 0;) {
+                size_t n = fitting(entries, left, from_last);
+                left -= n;
+                struct batch b = {from_last ? entries + left : entries, n};
+                g_array_append_val(batches, b);
+                entries += from_last ? 0 : n;
+        }
+        return batches->len;
+}
+
+/* See submit_txn_if_room. */
+static int submit(struct batches *all, guint index, bool *ret_no_room) {
+        const struct batch *batch = &g_array_index(all->all, struct batch, index);
+        CLEANUP(txn_builder_done) struct txn_builder b;
+
+        txn_builder_init(&b);
+        for (size_t i = 0; i < batch->n; i++) {
+                errint_t r = txn_builder_add(&b, &batch->entries[i]);
+                if (r < 0)
+                        return submit_fail_path(all->cli, CTL_FAILED, batch->entries[i].path,
+                                                strerror(-r));
+        }
+        int exit = submit_txn_if_room(all->cli, &b, ret_no_room);
+        all->applied += exit == 0 && !(ret_no_room && *ret_no_room);
+        return exit;
+}
+
+static int submit_all(struct batches *b, guint puts_end, guint removals_end) {
+        guint next = puts_end;
+        int exit = 0;
+
+        for (guint put = 0; exit == 0 && put < puts_end;) {
+                bool no_room = false;
+                exit = submit(b, put, next < removals_end ? &no_room : NULL);
+                if (no_room)
+                        exit = submit(b, next++, NULL);
+                else
+                        put++;
+        }
+        while (exit == 0 && next < b->all->len)
+                exit = submit(b, next++, NULL);
+        return exit;
+}
+
+int batches_submit(const struct cli *cli, const GArray *entries, GHashTable *gone) {
+        g_autoptr(GArray) puts = g_array_new(false, false, sizeof(struct txn_entry));
+        g_autoptr(GArray) removals = g_array_new(false, false, sizeof(struct txn_entry));
+        g_autoptr(GArray) times = g_array_new(false, false, sizeof(struct txn_entry));
+        g_autoptr(GArray) all = g_array_new(false, false, sizeof(struct batch));
+        struct batches b = {.cli = cli, .all = all};
+
+        for (size_t i = 0; i < entries->len; i++) {
+                struct txn_entry e = g_array_index(entries, struct txn_entry, i);
+                const bool removes = e.action == TXN_DELETE || g_hash_table_contains(gone, e.path);
+                (void)g_array_append_vals(removes ? removals : puts, &e, 1);
+                if (!S_ISDIR(e.node.mode) || !(e.set & TXN_SET_MTIME))
+                        continue;
+                e.condition = TXN_IF_ANY;
+                e.set = TXN_SET_MTIME;
+                g_array_append_val(times, e);
+        }
+        const guint puts_end = add_batches(all, puts, false);
+        const guint removals_end = add_batches(all, removals, true);
+        (void)cli_fail(cli, 0, "too large for one transaction: using %u, each of them atomic",
+                       add_batches(all, times, false));
+        int exit = submit_all(&b, puts_end, removals_end);
+        return exit == 0 ? 0
+                         : cli_fail(cli, exit,
+                                    "incomplete: %u of %u transactions were applied; run the "
+                                    "command again for the rest",
+                                    b.applied, all->len);
+}
