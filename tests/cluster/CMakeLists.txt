@@ -34,6 +34,11 @@ set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)
 set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
 set_property(TEST cluster.writers APPEND PROPERTY ENVIRONMENT COTERIE_APPENDS=150 COTERIE_READS=750)
 
+# Waits for seconds between its writes.
+add_test(NAME cluster.clocks
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} clocks)
+set_tests_properties(cluster.clocks PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200)
+
 # Also a quorum device under partitions, and corosync's rarer quorum modes.
 add_test(NAME cluster.votes_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} votes)

@@ -34,6 +34,8 @@ def any_node_reverts_what_another_deleted(c):
     good, wanted = now(c), state(c.mnt(1) / 'app')
     shutil.rmtree(c.mnt(2) / 'app')
     lists = [listing(c.coterie(n, 'history', '--json', '/mnt/app'))['versions'] for n in ALL]
+    for version in sum(lists, []):
+        del version['time']  # each node stamps its own
     eq(lists[1:], lists[:1] * 2)
     eq([v['node'] for v in lists[0]], [1, 1, 1, 1, 2, 2, 2])
     c.coterie(3, 'revert', '/mnt/app', '--to', good)

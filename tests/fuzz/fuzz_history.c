@@ -81,6 +81,30 @@ static void check_values(const uint8_t *data, size_t size) {
                 history_block_done(&block);
 }
 
+/* Whatever was stored, the timeline goes on, and can be stored again. */
+static void check_timeline(const uint8_t *data, size_t size) {
+        CLEANUP(timeline_freep) struct timeline *t = NULL, *again = NULL;
+        const struct clock_reading now = {INT64_C(1) << data[size - 1] % 63, (int64_t)size, 0};
+        const struct position end = {1, size};
+        CLEANUP(enc_done) struct enc out;
+        struct history_moment first, last;
+        struct timestamp begin;
+        struct dec d;
+
+        enc_init(&out, HISTORY_VALUE_MAX);
+        dec_init(&d, data, size);
+        if (timeline_decode(&d, &t) < 0)
+                return;
+        (void)timeline_stamp_replayed(t, end, 1, now.wall / 2, now);
+        (void)timeline_observe(t, end, now);
+        (void)timeline_stamp(t, now.wall);
+        (void)timeline_find(t, timeline_timestamp(now.wall / 2), size % 2, &first, &last);
+        (void)timeline_expired(t, size, &first, &begin);
+        timeline_encode(t, &out);
+        dec_init(&d, out.data, out.len);
+        POST(timeline_decode(&d, &again) == 0);
+}
+
 static void check_patches(const uint8_t *data, size_t size) {
         CLEANUP(blob_unrefp) struct blob *old = NULL, *next = NULL, *made = NULL, *any = NULL;
         CLEANUP(enc_done) struct enc patch;
@@ -101,6 +125,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         if (size == 0 || size > MIB)
                 return -1;
         check_values(data, size);
+        check_timeline(data, size);
         check_patches(data, size);
         g_autofree char *text = g_strndup((const char *)data, size);
         if (!history_exclude_fault((const char *)data, size))

@@ -375,7 +375,7 @@ const struct cli_command command_history = COMMAND(
         "history", "[PATH]", cli_history, "list who changed what, also for deleted paths",
         .help = "Lists the versions that this node keeps of PATH and everything below it, or "
                 "of the whole tree, oldest first. PATH need not exist any more. WHEN is a "
-                "position (3.1042), a time (2026-11-30 18:05), or a duration (10m ago). Only "
+                "position (3.1042), a time (2026-11-30 18:05, today 09:00), or a duration (10m ago). Only "
                 "root and the daemon's user can read the history.",
         .examples = "coterie history /mnt/coterie/app --since '2h ago'\n"
                     "coterie history forget /mnt/coterie/app/password",

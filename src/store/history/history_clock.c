@@ -98,22 +98,18 @@ struct timestamp history_stamp(struct history *h, const struct store_record *r) 
 
 /* --- loading */
 
-/* Adds the stored versions after `end`. Version 0.2.0 may have moved the time of the history's
- * beginning past them. */
+/* Adds the stored versions after `end`. A time that it has begins the timeline. */
 static void borrow_times(struct history *h, struct history_mark end) {
         CLEANUP(history_rows_done) struct history_rows rows = {.home = h->config.home};
         const struct clock_reading now = read_clocks(h);
         errint_t r = 0;
 
+        /* Version 0.2.0 may have moved the history's beginning past its end. */
+        if (end.time.sec != 0 && timestamp_cmp(end.time, h->end.time) <= 0)
+                (void)timeline_stamp_replayed(h->timeline, end.pos, 0, timeline_ns(end.time), now);
         for (uint64_t id = 0; r == 0;) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 r = h->salvage ? -EBADMSG : history_rows_next(&rows, id, &row);
-                if (id == 0 && end.time.sec != 0) {
-                        if (r == 0 && timestamp_cmp(row.version.at.time, end.time) < 0)
-                                end.time = row.version.at.time;
-                        (void)timeline_stamp_replayed(h->timeline, end.pos, 0,
-                                                      timeline_ns(end.time), now);
-                }
                 id = row.id;
                 if (r < 0 || position_cmp(row.version.at.pos, end.pos) <= 0)
                         continue;

@@ -6,6 +6,9 @@
 /* A writer's time that is at most so old is taken as the stamp. Nodes with synchronized clocks then
  * show the same times, and replay gives the same stamps again. */
 #define TRANSIT_NS (SECOND_NS / 10 * 9)
+/* A longer pause between late operations may be a step of their writer's clock. No era covers it,
+ * so that the times in it stay free for later eras. */
+#define PAUSE_NS (SECOND_NS * 6 * 3600)
 
 int64_t timeline_ns(struct timestamp t) {
         return t.sec < 0 ? 0 : add_clamped(seconds_ns((uint64_t)t.sec), t.nsec);
@@ -48,11 +51,8 @@ static struct era *last_era(const struct timeline *t) {
 
 static struct era *add_era(struct timeline *t, enum era_kind kind, struct position after,
                            int64_t begin) {
-        struct era *last = last_era(t);
         const struct era next = {kind, after, begin, begin, 0, t->running, t->boots, 0};
 
-        if (last && last->kind == ERA_UNTIMED)
-                last->end = MAX_OF(last->end, begin);
         if (t->eras->len == TIMELINE_ERAS_MAX) {
                 struct era *second = era_at(t, 1);
                 second->kind = ERA_UNTIMED;
@@ -166,7 +166,7 @@ static void confirm(struct timeline *t, uint32_t node, bool skew_changed) {
                 struct era *e = era_at(t, i);
                 if (skew_changed && e->unconfirmed & node_bit(node)) {
                         e->kind = ERA_UNTIMED;
-                        e->end = MAX_OF(e->end, e[1].begin);
+                        e->begin = i > 0 ? MIN_OF(e->begin, e[-1].end) : e->begin;
                 }
                 e->unconfirmed &= ~node_bit(node);
         }
@@ -194,7 +194,7 @@ bool timeline_compare(struct timeline *t, struct position end, uint32_t node, in
 
 /* --- late operations */
 
-/* The measured eras since the last operation saw nothing only because this node was away. */
+/* Since the last operation, the measured eras saw nothing only because this node was away. */
 static struct era *late_era(struct timeline *t, enum era_kind kind, struct position end,
                             int64_t begin) {
         struct era *e = NULL;
@@ -203,10 +203,13 @@ static struct era *late_era(struct timeline *t, enum era_kind kind, struct posit
                (t->eras->len > 1 || e->begin > begin))
                 g_array_set_size(t->eras, t->eras->len - 1);
         e = last_era(t);
-        if (e && e->kind == kind && e->boot == t->boots && e->correction == 0)
+        if (e && e->kind == kind && e->boot == t->boots && e->correction == 0 && begin <= e->end)
                 return e;
-        if (e && e->kind == ERA_MEASURED)
-                e->end = CLAMP(time_plus(begin, -e->correction), e->begin, e->end);
+        if (e && e->kind == ERA_MEASURED) {
+                const int64_t seen = CLAMP(time_plus(t->latest, -e->correction), e->begin, e->end);
+                e->running = time_plus(e->running, seen - e->end);
+                e->end = seen;
+        }
         return add_era(t, kind, end, begin);
 }
 
@@ -221,12 +224,13 @@ static int64_t stamp_late(struct timeline *t, struct position end, uint32_t node
         const struct era *last = last_era(t);
         /* An era without times lasts until the next operation that has one. */
         const bool ends_untimed = fits && last && last->kind == ERA_UNTIMED;
-        struct era *e = late_era(t, fits ? ERA_BORROWED : ERA_UNTIMED, end,
-                                 ends_untimed || t->latest == 0 ? stamp : t->latest);
+        const bool apart = ends_untimed || t->latest == 0 || stamp - t->latest > PAUSE_NS;
+        struct era *e =
+                late_era(t, fits ? ERA_BORROWED : ERA_UNTIMED, end, apart ? stamp : t->latest);
 
         e->end = MAX_OF(e->end, stamp);
         e->running = t->running;
-        t->latest = stamp;
+        t->latest = fits ? stamp : t->latest;
         return stamp;
 }
 

@@ -62,10 +62,26 @@ static void widen(struct range *r, struct point p) {
         r->any = true;
 }
 
+/* An era without times lasts until the next one in time begins. */
+static int64_t end_of(const struct timeline *t, guint i) {
+        const struct era *e = era_at(t, i);
+        int64_t next = INT64_MAX;
+
+        if (i + 1 == t->eras->len)
+                return add_clamped(e->end, SLACK_NS);
+        for (guint k = i + 1; e->kind == ERA_UNTIMED && k < t->eras->len; k++) {
+                const struct era *later = era_at(t, k);
+                const int64_t begin =
+                        time_plus(later->begin, add_clamped(later->correction, -e->correction));
+                next = begin >= e->end ? MIN_OF(next, begin) : next;
+        }
+        return next < INT64_MAX ? next : e->end;
+}
+
 static void try_era(const struct timeline *t, guint i, int64_t time, struct range *r) {
         const struct era *e = era_at(t, i);
 
-        if (time < e->begin || time - e->end > (i + 1 == t->eras->len ? SLACK_NS : 0))
+        if (time < e->begin || time > end_of(t, i))
                 return;
         if (e->kind != ERA_UNTIMED) {
                 widen(r, (struct point){i, time});

@@ -1,0 +1,85 @@
+"""A node with a wrong clock neither erases nor hides the others' history."""
+import datetime
+import struct
+import time
+
+from harness import eq
+from versions import listing, refused
+
+ALL = (1, 2, 3)
+TOKEN_MS = 1000
+OPTIONS = ['--ack-timeout=60s']
+YEAR = 365 * 86400
+
+
+def set_clock(c, node, seconds):
+    with open(c.dir / ('node%d/clock' % node), 'r+b') as f:
+        f.write(struct.pack('=q', seconds))
+
+
+def start(c):
+    if not c.preload:
+        c.down()
+        c.up(preload=True)
+    c.wait_primary(ALL, 60, 3)
+
+
+def save(c, node, name, text):
+    """Returns a time at which the file had this text, with a second to spare on each side."""
+    c.write(node, name, text)
+    time.sleep(1)
+    then = datetime.datetime.now(datetime.UTC).isoformat()
+    time.sleep(1)
+    return then
+
+
+def crash(c, node):
+    c.inside(node, 'sh', '-c', 'kill -9 $(cat /run/coterie/*.pid)')
+    c.shutdown(node)
+    c.boot(node)
+    c.wait_primary(ALL, 60, 3)
+
+
+def a_skewed_writer_changes_no_time(c):
+    start(c)
+    times = {'first': save(c, 1, 'conf', 'first')}
+    for skew in (-YEAR, -900, YEAR):
+        set_clock(c, 2, skew)
+        times[str(skew)] = save(c, 2, 'conf', str(skew))
+    c.write(2, 'conf', 'bad')
+    set_clock(c, 2, 0)
+    log = (c.mnt(1).parent / 'run/coterie/coteried.log').read_text()
+    for words in ('365 days behind', '15 minutes behind', '365 days ahead'):
+        eq('the clock of node 2 is ' + words in log, True, words)
+    last = listing(c.coterie(1, 'history', '--json', '/mnt/conf'))['versions'][-1]
+    written, kept = (datetime.datetime.fromisoformat(last[key]) for key in ('writer_time', 'time'))
+    eq(round((written - kept).total_seconds() / 86400), 365)
+    crash(c, 1)
+    c.coterie(3, 'sync', '--checkpoint')
+    for n in ALL:
+        eq({text: c.coterie(n, 'show', '/mnt/conf', '--at', at).stdout for text, at in times.items()},
+           {text: text for text in times}, 'node %d' % n)
+
+
+def a_node_that_catches_up_takes_only_plausible_times(c):
+    start(c)
+    c.write(2, 'away', 'before')
+    for skew in (0, -900):
+        c.coterie(3, 'stop')
+        c.wait_primary((1, 2), 60, 2)
+        set_clock(c, 2, skew)
+        then = save(c, 2, 'away', 'good')
+        c.write(2, 'away', 'bad')
+        c.boot(3)
+        c.wait_primary(ALL, 60, 3)
+        eq(c.coterie(1, 'show', '/mnt/away', '--at', then).stdout, 'good')
+        done = c.coterie(3, 'show', '/mnt/away', '--at', then, check=False)
+        if skew == 0:
+            eq(done.stdout, 'good', done.stderr)
+        else:
+            refused(done, 1, 'ambiguous', 'position')
+    set_clock(c, 2, 0)
+
+
+TESTS = [(a_skewed_writer_changes_no_time, 240),
+         (a_node_that_catches_up_takes_only_plausible_times, 240)]
