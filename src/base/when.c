@@ -85,8 +85,7 @@ static char *with_date(const char *text, int64_t now_ms) {
                                    : g_strdup(text);
 }
 
-errint_t parse_time(const char *given, int64_t now_ms, int64_t *ret_ms) {
-        g_autofree char *text = with_date(given, now_ms);
+errint_t parse_time(const char *text, int64_t now_ms, int64_t *ret_ms) {
         struct tm tm;
         struct tm zone = {0};
         int ms = 0;
@@ -143,8 +142,9 @@ static uint32_t below_ms(const char *text) {
         return nsec;
 }
 
-const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, struct when *ret) {
+const char *when_parse(const char *given, int64_t now_sec, uint32_t now_nsec, struct when *ret) {
         const int64_t now_ms = now_sec * 1000 + now_nsec / NS_PER_MS;
+        g_autofree char *text = with_date(given, now_ms);
         int64_t ms = 0, unused = 0;
 
         if (parse_position(text, ret))
@@ -154,7 +154,8 @@ const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, str
                 return "this local time is ambiguous, as the clocks changed; add a zone (+01:00)";
         if (r < 0)
                 return is_partial_date(text) ? "the date is ambiguous; write YYYY-MM-DD HH:MM"
-                                             : "give a position such as 3.1042, or " TIME_SYNTAX;
+                                             : "give a position such as 3.1042, or " TIME_SYNTAX
+                                               "; today 09:00 and yesterday work too";
         const bool counted = strcmp(text, "now") == 0 || parse_ago(text, now_ms, &unused) == 0;
         const uint32_t rest = counted ? now_nsec % NS_PER_MS : below_ms(text);
         const int64_t ago_ms = counted ? MAX_OF(now_ms, 0) - ms : 0;

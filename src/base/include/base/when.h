@@ -4,13 +4,12 @@
 #include "base/base.h"
 
 /* Examples for error messages. */
-#define TIME_SYNTAX "a time such as 10m ago, today 09:00, 2026-11-30 or 2026-11-30 18:05"
+#define TIME_SYNTAX "a time such as 10m ago, 2026-11-30 or 2026-11-30 18:05"
 
 /* Returns milliseconds since 1970 for
  * - a duration with a unit (units.h) and an optional "ago", counted back from now_ms; "now"
  * - YYYY-MM-DD, optionally followed by HH:MM, :SS and .mmm. That is local time unless it ends with
  *   Z, UTC or an offset such as +01:00.
- * - "today" or "yesterday" in place of YYYY-MM-DD: that day of the local calendar.
  *
  * -EINVAL: anything else, or a day that the calendar lacks. -EDOM: a change of daylight saving time
  * repeats or skips this local time; *ret_ms is then the earlier reading. */
@@ -26,6 +25,6 @@ struct when {
         int64_t ago_ms;
 };
 
-/* Takes EPOCH.SEQUENCE, or what parse_time takes, to the nanosecond. Returns NULL, or why
- * the text is refused. */
+/* Takes EPOCH.SEQUENCE, or what parse_time takes, to the nanosecond. "today" or "yesterday" can
+ * stand for that date of the local calendar. Returns NULL, or why the text is refused. */
 const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, struct when *ret);
