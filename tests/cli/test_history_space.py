@@ -82,7 +82,8 @@ def many_names_push_out_nothing_and_count_as_pruned(t):
         eq(kept(d, before), [b'good\n'] * 2)
         at_most(len(listing(history(d))['pruned']), 100, 'rows of pruned paths')
         first.write_text('again')
-        for words in (['show', first, '--at'], ['revert', first, '--to'], ['revert', d.mnt, '--to']):
+        for words in (['show', first, '--at'], ['revert', first, '--to'],
+                      ['revert', d.mnt, '--to']):
             refused(d.coterie(*words, existed, check=False), 1, 'pruned')
         d.coterie('revert', d.mnt / 'conf', '--to', before)
         d.stop()

@@ -57,8 +57,8 @@ def a_skewed_writer_changes_no_time(c):
     crash(c, 1)
     c.coterie(3, 'sync', '--checkpoint')
     for n in ALL:
-        eq({text: c.coterie(n, 'show', '/mnt/conf', '--at', at).stdout for text, at in times.items()},
-           {text: text for text in times}, 'node %d' % n)
+        for text, at in times.items():
+            eq(c.coterie(n, 'show', '/mnt/conf', '--at', at).stdout, text, 'node %d' % n)
 
 
 def a_node_that_catches_up_takes_only_plausible_times(c):
