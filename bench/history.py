@@ -134,13 +134,12 @@ def measure_queries(programs: Path) -> bool:
     return count >= VERSIONS and p99 <= QUERY_MAX_S and growth <= MEMORY_MAX
 
 
-def time_reverts(programs: Path, paths: int) -> list[float]:
+def time_reverts(programs: Path, source: Path, paths: int) -> list[float]:
     """The daemon's processor time to undo a rename, with its checkpoint, and to do it again."""
     with node(programs, 'on') as n:
-        for d in range(paths // FILES):
-            (n.mnt / f'app/{d}').mkdir(parents=True)
-            for f in range(FILES - 1):
-                (n.mnt / f'app/{d}/file{f}').write_text(f'{d} {f}\n')
+        (n.mnt / 'app').mkdir()
+        for copy in range(paths // (DIRECTORIES * FILES)):
+            n.coterie('apply', source, '--to', n.mnt / f'app/{copy}')
         status = json.loads(n.coterie('status', '--json'))
         (n.mnt / 'app').rename(n.mnt / 'oops')
         n.coterie('sync', '--checkpoint')
@@ -156,7 +155,12 @@ def time_reverts(programs: Path, paths: int) -> list[float]:
 
 
 def measure_reverts(programs: Path) -> bool:
-    few, many = (time_reverts(programs, paths) for paths in REVERT_PATHS)
+    with tempfile.TemporaryDirectory(dir='/dev/shm') as source:
+        for d in range(DIRECTORIES):
+            Path(source, str(d)).mkdir()
+            for f in range(FILES - 1):
+                Path(source, f'{d}/file{f}').write_text(f'{d} {f}\n')
+        few, many = (time_reverts(programs, Path(source), paths) for paths in REVERT_PATHS)
     for what, a, b in zip(('revert of a rename', 'the same again'), few, many):
         print(f'{what}, CPU time: {a:.2f} s for {REVERT_PATHS[0]:,} paths, '
               f'{b:.2f} s for {REVERT_PATHS[1]:,}; ratio {b / a:.1f}')
