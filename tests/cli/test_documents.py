@@ -105,7 +105,8 @@ def every_key_of_json_is_documented(t):
     calls = [['status'], ['members'], ['usage'], ['locks'], ['get'], ['log'], ['node', 'get'], ['doctor'], ['backup', t.dir / 'b'], ['dump', t.dir / 't'],
              ['load', t.dir / 't', '--merge'], ['restore', t.dir / 'b', '--db', t.dir / 'r.db'], ['check', t.dir / 'r.db'], ['conflicts'], ['history'],
              ['bench', 'write', t.dir, '--max-bytes', '64K'], ['probe-sync', t.dir, '--seconds', '1'], ['watch', '--since', '1.0', '--count', '3'],
-             ['apply', t.dir / 'd/db', '--dry-run']]
+             ['apply', t.dir / 'source', '--dry-run']]
+    (t.dir / 'source/new').mkdir(parents=True)
     for call in calls:
         text, at, keys = d.coterie(*call, '--json', check=call[0] != 'doctor').stdout.strip(), 0, set()
         while at < len(text):
