@@ -1,7 +1,7 @@
 /* client.c: asking the daemon. */
 #include "ctl/client.h"
 
-#include "attachment.h"
+#include "base/attachment.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* server.c: the control socket's thread. */
 #include "access.h"
-#include "attachment.h"
+#include "base/attachment.h"
 #include "reader_thread.h"
 
 #include "base/altstack.h"

@@ -9,7 +9,9 @@
 #include "completion.h"
 #include "config/small_vm.h"
 #include "engine/note.h"
+#include "fuse/interim.h"
 #include "guardian/crash.h"
+#include "guardian/keeper.h"
 #include "logging.h"
 #include "mountpoint.h"
 #include "rundir.h"
@@ -183,7 +185,7 @@ static errint_t found_cluster(struct daemon *d, struct fault *f) {
         const bool has_one = !cluster_id_is_none(d->loaded.cluster_id);
         uint8_t id[CLUSTER_ID_SIZE];
 
-        if (!d->options->standalone.number || d->loaded.read_only)
+        if (!d->options->standalone.number || d->loaded.read_only || d->recovery /* it goes on as after a restart */)
                 return 0;
         if (has_one)
                 next_cluster_id(id, d->loaded.cluster_id);
@@ -274,6 +276,7 @@ static void make_fs(struct daemon *d) {
                                    .damaged = d->loaded.damaged,
                                    .n_damaged = d->loaded.n_damaged,
                                    .feed = d->feed,
+                                   .crash_table = d->crash.table,
                                    .root_files = extension_files(&d->extension)};
 
         d->fs = fs_new(&config);
@@ -299,7 +302,8 @@ errint_t daemon_start_engine(struct daemon *d, struct fault *f) {
         (void)pthread_mutex_unlock(&d->lock);
         if (!primary)
                 log_warning("not writable yet: %s", reason ? reason : "the disk is slow");
-        user_mount_own_tree(d->engine, d->state);
+        if (!d->recovery)
+                user_mount_own_tree(d->engine, d->state);
         return 0;
 }
 
@@ -346,7 +350,9 @@ struct fuse_edge_config daemon_edge_config(struct daemon *d) {
                                           .posix_locks_local = options_locks_local(o),
                                           .quick_wakeup = options_quick_wakeup(o),
                                           .cache = o->cache.number != 0,
-                                          .standalone = o->standalone.number != 0,
+                                          .names_unrecorded = d->crash.names_unrecorded,
+                                          .recovered = d->crash.recovered,
+                                          .crash_table = d->crash.table,
                                           .no_prune = o->epoch.number == 0,
                                           .no_expire = o->expire.number == 0,
                                           .max_write = (unsigned)o->max_write.number,
@@ -363,6 +369,7 @@ void daemon_guard_mount(struct daemon *d) {
         daemon_set_patience(d, d->options->ack_timeout.number);
         (void)fuse_edge_abort_file(atomic_load(&d->edge), &abort_file);
         guardian_mounted(d->guardian, abort_file);
+        daemon_keep_mount(d);
 }
 
 static errint_t start_edge(struct daemon *d, struct fault *f) {
@@ -551,8 +558,11 @@ static errint_t start_logging(struct daemon *d, struct fault *f) {
         return error < 0 ? error : logging_start(o, rundir_path(d->rundir), f);
 }
 
-static errint_t check_mountpoint(const struct options *o, struct fault *f) {
-        errint_t error = mountpoint_check(o->mountpoint, f);
+static errint_t check_mountpoint(struct daemon *d, struct fault *f) {
+        const struct options *o = d->options;
+
+        daemon_recovery_find(d);
+        errint_t error = d->recovery ? 0 : mountpoint_check(o->mountpoint, f);
 
         if (error == 0)
                 error = user_mount_check(o, f);
@@ -562,17 +572,17 @@ static errint_t check_mountpoint(const struct options *o, struct fault *f) {
 }
 
 /* A killed daemon cannot end while its thread that tells the kernel of a change waits for a directory whose lock a process holds that waits
- * for this very daemon; the connection ends with the last thread only. So it is cut here. */
+ * for this very daemon; the connection ends with the last thread only. So it is cut here, unless its guardian sees to that. */
 static errint_t open_rundir(struct daemon *d, struct fault *f) {
         const char *path = d->options->run_dir.text;
-        cleanup_free char *control = xmalloc(strlen(path) + sizeof("/" CTL_SOCKET));
+        g_autofree char *control = g_strconcat(path, "/" CTL_SOCKET, NULL);
         errint_t error = rundir_open(path, &d->rundir, f);
 
-        (void)sprintf(control, "%s/" CTL_SOCKET, path);
         for (unsigned tries = 0; error == -EBUSY && tries < DYING_TRIES; tries++) {
-                if (rundir_holder_is_dying(path))
+                bool dying = rundir_holder_is_dying(path);
+                if (dying && !keeper_is_listening(path))
                         fuse_mount_cut(d->options->mountpoint);
-                else if (!rundir_holder_is_gone(path) && access(control, F_OK) == 0) /* without one it is stopping, or starting */
+                else if (!dying && !rundir_holder_is_gone(path) && access(control, F_OK) == 0) /* without one it is stopping, or starting */
                         break;
                 (void)usleep(DYING_WAIT_US);
                 error = rundir_open(path, &d->rundir, f);
@@ -582,7 +592,12 @@ static errint_t open_rundir(struct daemon *d, struct fault *f) {
 
 static errint_t start_guardian(struct daemon *d, struct fault *f) {
         const struct options *o = d->options;
-        struct guardian_config config = {.mountpoint = o->mountpoint,
+        struct guardian_config config = {.calls = {.begin = fuse_interim_begin,
+                                                   .serve = fuse_interim_serve,
+                                                   .retry = fuse_interim_retry,
+                                                   .queue_fd = fuse_interim_queue_fd},
+                                         .keep_ms = o->dead_mount_delay.number,
+                                         .mountpoint = o->mountpoint,
                                          .log_fd = logging_file(),
                                          .keep_stderr = o->foreground,
                                          .detach = o->dead_mount.number == 1,
@@ -605,12 +620,10 @@ errint_t daemon_open_store(struct daemon *d, struct fault *f) {
 /* In a restart they keep their locks, and are handed over. */
 static void inherit_holders(struct daemon *d) {
         g_autoptr(GArray) alive = g_array_new(FALSE, FALSE, sizeof(struct fs_holder));
-        char boot_id[64];
 
         if (d->options->standalone.number)
                 return;
-        read_boot_id(boot_id, sizeof(boot_id));
-        d->holders = holder_file_open(rundir_path(d->rundir), boot_id, alive);
+        d->holders = holder_file_open(rundir_path(d->rundir), d->boot_id, alive);
         for (guint i = 0; i < alive->len && !d->resume; i++)
                 fs_inherit_holder(d->fs, g_array_index(alive, struct fs_holder, i).ino, g_array_index(alive, struct fs_holder, i).locker);
 }
@@ -618,6 +631,7 @@ static void inherit_holders(struct daemon *d) {
 errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuation, struct fault *f) {
         errint_t error;
 
+        daemon_make_crash_table(d);
         d->conflicts = conflicts_new(d->options->db.text);
         make_engine(d, continuation);
         d->net = cluster_net_new(d);
@@ -649,19 +663,27 @@ static errint_t check_symlinks(const struct options *o, struct fault *f) {
 errint_t daemon_start(struct daemon *d, struct fault *f) {
         errint_t error = check_symlinks(d->options, f);
 
-        if (error < 0 || (error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d->options, f)) < 0 ||
+        if (error < 0 || (error = open_rundir(d, f)) < 0 || (error = start_logging(d, f)) < 0 || (error = check_mountpoint(d, f)) < 0 ||
             (error = open_ctl(d, true, -1, f)) < 0)
                 return error;
         service_allow_loading(d->options->db.text);
-        mountpoint_warn_hidden(d->options->mountpoint);
-        if ((error = daemon_open_store(d, f)) < 0 || (error = found_cluster(d, f)) < 0)
+        if (!d->recovery)
+                mountpoint_warn_hidden(d->options->mountpoint);
+        if ((error = daemon_open_store(d, f)) < 0)
                 return error;
+        daemon_recovery_check(d);
+        if ((error = found_cluster(d, f)) < 0)
+                return error;
+        d->crash.names_unrecorded = d->options->standalone.number && d->options->dead_mount_delay.number == 0;
         d->network = service_take_network();
         d->incarnation = env_random64(env_system());
-        if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0 || (error = daemon_start_engine(d, f)) < 0 ||
-            (error = extension_start(&d->extension, f)) < 0 || (error = daemon_start_ctl(d, -1, f)) < 0 || (error = start_edge(d, f)) < 0)
+        if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0 || (d->recovery && (error = daemon_recover_begin(d, f)) < 0) ||
+            (error = daemon_start_engine(d, f)) < 0 || (error = extension_start(&d->extension, f)) < 0 ||
+            (error = daemon_start_ctl(d, -1, f)) < 0)
                 return error;
-        return daemon_start_herald(d, f);
+        if (d->recovery)
+                return daemon_recover_end(d, f);
+        return (error = start_edge(d, f)) < 0 ? error : daemon_start_herald(d, f);
 }
 
 /* --- stopping */
@@ -719,6 +741,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         herald_free(atomic_exchange(&d->herald, NULL));
         fuse_edge_free(atomic_exchange(&d->edge, NULL)); /* stopped before the engine, which invalidates until it ends */
         fs_free(d->fs);
+        daemon_recovery_end(d);
         holder_file_close(d->holders);
         if (d->net)
                 d->net->ops->close(d->net);
@@ -744,6 +767,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         watermark_close(d->watermark);
         shared_state_free(d->state);
         guardian_stop(d->guardian);
+        crash_table_free(d->crash.table);
         rundir_close(d->rundir);
         ctl_server_free(d->ctl);
         release_stop_clients(d, error); /* last: `coterie stop` waits for it */

@@ -55,6 +55,7 @@ static errint_t hook_rebuild(void *ctx, const struct engine_rebuild *what, struc
 static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
 
+        daemon_record_lost_ino(d, lost_ino);
         history_replaced(store_history(engine_store(d->engine)), old, engine_state(d->engine));
         fs_replaced(d->fs, old, lost_ino);
         images_replaced(d->admin.images);
@@ -125,6 +126,7 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
         if (engine_ring_stalled(d->engine))
                 fs_locks_stalled(d->fs);
         if (primary) {
+                daemon_record_lost_ino(d, UINT64_MAX);
                 conflict_alarm_set_unsaved(d->admin.alarm, 0); /* saved, or its own history goes on */
                 waker_wake(d->wake); /* the main loop announces conflict records */
         }

@@ -5,6 +5,7 @@
 #include "base/resolve.h"
 #include "fuse/fuse.h"
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -59,6 +60,16 @@ errint_t mountpoint_check(const char *path, struct fault *f) {
         return error < 0 ? fault_set(f, 1, error, "%s", reason) : fuse_device_check(path, f);
 }
 
+/* Unlike stat(2), this does not wait for the daemon of a mount. */
+static bool identify(const char *path, struct stat *ret) {
+        struct statx st;
+
+        if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
+                return false;
+        *ret = (struct stat){.st_dev = makedev(st.stx_dev_major, st.stx_dev_minor), .st_ino = st.stx_ino};
+        return true;
+}
+
 /* Is path the directory that at describes, or below it? As far up as there is something: a database need not be there yet. */
 static bool lies_in(const char *path, const struct stat *at) {
         cleanup_free char *real = NULL;
@@ -68,7 +79,7 @@ static bool lies_in(const char *path, const struct stat *at) {
         if (resolve_path(path, (struct resolve_options){.missing = true}, &real, why) < 0)
                 real = xstrdup(path);
         for (char *p = real; *p;) {
-                if (stat(p, &st) == 0 && st.st_dev == at->st_dev && st.st_ino == at->st_ino)
+                if (identify(p, &st) && st.st_dev == at->st_dev && st.st_ino == at->st_ino)
                         return true;
                 last = strrchr(p, '/');
                 if (!last)
@@ -81,7 +92,7 @@ static bool lies_in(const char *path, const struct stat *at) {
 errint_t mountpoint_check_outside(const char *path, const char *what, const char *place, struct fault *f) {
         struct stat st;
 
-        if (!place || !place[0] || stat(path, &st) < 0 || !lies_in(place, &st))
+        if (!place || !place[0] || !identify(path, &st) || !lies_in(place, &st))
                 return 0;
         return fault_set(f, 1, -EINVAL, "%s %s is inside the mount point %s, which would hide it; choose another path", what, place, path);
 }

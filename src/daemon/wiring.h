@@ -1,11 +1,12 @@
 /* wiring.h: the parts of a running daemon, for the code that creates and connects them.
  *
- * Only launch.c, daemon.c, daemon_hooks.c, restart.c and resume.c may include this; a module is
+ * Only the files that docs/ARCHITECTURE.md lists under "Wiring" may include this; a module is
  * handed what it needs instead. The main thread creates and frees the parts, and hooks use them
  * from any thread. The struct owns all of them except the options and the origin. */
 #pragma once
 
 #include "admin/commands.h"
+#include "base/crash_table.h"
 #include "daemon/fault.h"
 #include "extension_slot.h"
 #include "healer.h"
@@ -64,6 +65,12 @@ struct daemon {
                 uint64_t timeout_ms;
         } restart;
         struct resume *resume; /* until the restart that started this daemon is answered */
+        struct {
+                struct crash_table *table; /* NULL: the mount does not survive a crash */
+                struct crash_record *record;
+                bool names_unrecorded, recovered; /* see struct fuse_edge_config */
+        } crash;
+        struct recovery *recovery; /* while the mount of a crashed daemon is taken over */
 
         int wake; /* waker of the main loop */
         _Atomic bool stop, stopping;
@@ -112,6 +119,20 @@ errint_t daemon_resume(struct daemon *d, struct fault *f); /* in place of daemon
 /* Answers the restart once the node can write again. Returns the milliseconds until the next call
  * is due, or -1 for never. */
 int daemon_resume_finish(struct daemon *d);
+
+/* recover.c. For this daemon's own crash: */
+void daemon_make_crash_table(struct daemon *d);
+void daemon_keep_mount(struct daemon *d);
+/* From this number on, the database and memory may mean different inodes. UINT64_MAX: they agree.
+ */
+void daemon_record_lost_ino(struct daemon *d, uint64_t lost_ino);
+/* For that of its predecessor. The first two leave d->recovery set if there is a mount to take
+ * over; the others need that. */
+void daemon_recovery_find(struct daemon *d);  /* once the run directory is locked */
+void daemon_recovery_check(struct daemon *d); /* once the store is open */
+errint_t daemon_recover_begin(struct daemon *d, struct fault *f); /* before the engine starts */
+errint_t daemon_recover_end(struct daemon *d, struct fault *f);
+void daemon_recovery_end(struct daemon *d); /* before the commit, the guardian goes on waiting */
 
 /* Installs the engine's hooks. Call before the engine starts. */
 void daemon_set_hooks(struct daemon *d);

@@ -156,7 +156,9 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         uint64_t seen = n ? errors_seen(n) : 0;
         bool may_be_opening = size && !more_than_size(s) && fh == 0 && s->size == 0;
         CLEANUP(handle_unrefp) struct handle *opening = may_be_opening ? opening_take(n, c->pid) : NULL;
-        if (size)
+        if (may_be_opening && !opening && handle_record_take_opening(fs, ino, c->pid))
+                error = -EIO;
+        else if (size)
                 error = truncate_gather(fs, c, n, s, fh != 0 ? handle_of(fh) : opening);
         if (error < 0) {
                 r->ops->err(r, error);

@@ -15,7 +15,7 @@ struct entry {
         struct handle *handle;
 };
 
-static struct handle *find(uint64_t fh) {
+struct handle *handle_table_find(uint64_t fh) {
         (void)pthread_mutex_lock(&lock);
         const struct entry *entry = handles ? g_hash_table_lookup(handles, &fh) : NULL;
         struct handle *h = entry ? entry->handle : NULL;
@@ -47,11 +47,11 @@ void handle_table_remove(uint64_t fh) {
 }
 
 bool handle_table_is_free(uint64_t fh) {
-        return fh >= FH_FIRST && fh < INT64_MAX && !find(fh);
+        return fh >= FH_FIRST && fh < INT64_MAX && !handle_table_find(fh);
 }
 
 struct handle *handle_of(uint64_t fh) {
-        struct handle *h = find(fh);
+        struct handle *h = handle_table_find(fh);
 
         PRE(h != NULL);
         return h;

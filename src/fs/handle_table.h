@@ -11,6 +11,7 @@ struct handle;
 /* Gives h the number fh, or a new one if fh is 0. Returns the number. */
 uint64_t handle_table_add(struct handle *h, uint64_t fh);
 void handle_table_remove(uint64_t fh);
-bool handle_table_is_free(uint64_t fh); /* valid, and not in use */
+bool handle_table_is_free(uint64_t fh);        /* valid, and not in use */
+struct handle *handle_table_find(uint64_t fh); /* NULL: there is none */
 /* The handle must exist. */
 struct handle *handle_of(uint64_t fh);

@@ -262,8 +262,8 @@ static void settle_orphan(struct fs *fs, const struct loaded_orphan *o) {
 }
 
 /* Returns a reference. A file that the tree lacks is stale from now on. */
-static struct node *reopen_node(struct fs *fs, uint64_t ino, enum handle_kind kind, bool gone) {
-        if (kind == HANDLE_VIRTUAL)
+struct node *node_reopen(struct fs *fs, uint64_t ino, unsigned handle_kind, bool gone) {
+        if (handle_kind == HANDLE_VIRTUAL)
                 return node_get(fs, ino);
         if (!gone) {
                 struct node *n = node_get(fs, ino);
@@ -306,6 +306,8 @@ static void load_owners(struct handle *h, struct dec *d) {
                         break;
                 }
                 owner_add(h, owner, flock);
+                if (state != GRANT_NONE)
+                        handle_record_locked(h);
                 grants_restore(h->node->fs, (struct lock_id){h->node->ino, owner, flock},
                                (enum grant_state)state, h->opener.pid);
         }
@@ -341,6 +343,11 @@ static void load_writing(struct fs *fs, struct handle *h, unsigned saved, struct
         fs->resumed_truncations = g_slist_prepend(fs->resumed_truncations, t);
 }
 
+bool handle_is_valid(uint64_t fh, uint64_t ino, uint64_t kind) {
+        return kind <= HANDLE_VIRTUAL && (kind == HANDLE_VIRTUAL) == fs_is_virtual(ino) &&
+               handle_table_is_free(fh);
+}
+
 static errint_t load_handle(struct fs *fs, struct dec *d) {
         uint64_t fh = dec_varint(d);
         uint64_t ino = dec_varint(d);
@@ -351,10 +358,9 @@ static errint_t load_handle(struct fs *fs, struct dec *d) {
 
         opener.gid = dec_u32(d);
         opener.pid = (int32_t)dec_u32(d);
-        if (d->err || kind > HANDLE_VIRTUAL || (kind == HANDLE_VIRTUAL) != fs_is_virtual(ino) ||
-            !handle_table_is_free(fh))
+        if (d->err || !handle_is_valid(fh, ino, kind))
                 return -EBADMSG;
-        struct node *n = reopen_node(fs, ino, (enum handle_kind)kind, saved & SAVED_GONE);
+        struct node *n = node_reopen(fs, ino, kind, saved & SAVED_GONE);
         struct handle *h = handle_new_numbered(n, (enum handle_kind)kind, flags, &opener, fh);
         n->tmpfile = saved & SAVED_TMPFILE;
         n->error_seen = saved & SAVED_ERROR_SEEN;

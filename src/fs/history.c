@@ -97,13 +97,16 @@ uint64_t fs_generation(struct fs *fs, uint64_t ino) {
         (void)pthread_mutex_lock(&fs->gone.lock);
         for (unsigned i = 0; i < fs->gone.n_ranges; i++)
                 generation += ino >= fs->gone.ranges[i].first && ino < fs->gone.ranges[i].end;
-        if (g_hash_table_remove(fs->gone.inodes, (gconstpointer)(uintptr_t)ino))
+        gpointer record = NULL;
+        if (g_hash_table_steal_extended(fs->gone.inodes, (gconstpointer)(uintptr_t)ino, NULL, &record))
                 (void)atomic_fetch_sub(&fs->gone.n_inodes, 1);
         (void)pthread_mutex_unlock(&fs->gone.lock);
+        crash_remove(fs->config.crash_table, record);
         return generation;
 }
 
 static void range_is_gone(struct fs *fs, uint64_t first, uint64_t end) {
+        (void)crash_add(fs->config.crash_table, CRASH_GONE_RANGE, 2, &(struct crash_item){.words = {first, end}}); /* stays to the end */
         (void)pthread_mutex_lock(&fs->gone.lock);
         unsigned n = fs->gone.n_ranges;
         fs->gone.ranges = xrealloc(fs->gone.ranges, (n + 1) * sizeof(*fs->gone.ranges));
@@ -115,8 +118,11 @@ static void range_is_gone(struct fs *fs, uint64_t first, uint64_t end) {
 
 /* It was asked whether the kernel knows it: not under the lock. */
 static void inode_is_gone(struct fs *fs, uint64_t ino) {
+        if (fs_is_gone(fs, ino))
+                return;
+        struct crash_record *record = crash_add(fs->config.crash_table, CRASH_GONE_INODE, 1, &(struct crash_item){.words = {ino}});
         (void)pthread_mutex_lock(&fs->gone.lock);
-        if (g_hash_table_add(fs->gone.inodes, (gpointer)(uintptr_t)ino))
+        if (g_hash_table_insert(fs->gone.inodes, (gpointer)(uintptr_t)ino, record))
                 (void)atomic_fetch_add_explicit(&fs->gone.n_inodes, 1, memory_order_release);
         (void)pthread_mutex_unlock(&fs->gone.lock);
 }
@@ -142,6 +148,28 @@ void history_load(struct fs *fs, struct dec *d) {
         }
         for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--)
                 inode_is_gone(fs, dec_varint(d));
+}
+
+/* The kernel may have learned of an inode whose operation had not reached the log. */
+void history_recover(struct fs *fs, const struct crash_view *v, uint64_t lost_ino) {
+        struct crash_item item;
+        struct tree_usage usage;
+        uint64_t end = 0;
+        tree_usage(shared_state_read(fs->config.state)->tree, &usage);
+        shared_state_done_read(fs->config.state);
+        lost_ino = MIN_OF(lost_ino, usage.next_ino);
+        for (size_t at = 0; crash_next(v, CRASH_GONE_RANGE, &at, &item);)
+                range_is_gone(fs, item.words[0], item.words[1]);
+        for (size_t at = 0; crash_next(v, CRASH_GONE_INODE, &at, &item);)
+                inode_is_gone(fs, item.words[0]);
+        for (size_t at = 0; crash_next(v, CRASH_INODE, &at, &item);) {
+                if (item.words[0] < lost_ino || fs_is_virtual(item.words[0]))
+                        continue;
+                inode_is_gone(fs, item.words[0]);
+                end = MAX_OF(end, item.words[0] + 1);
+        }
+        if (end != 0)
+                range_is_gone(fs, lost_ino, end);
 }
 
 static void carry_over(struct node *n, struct tree *now, const struct tree *from, uint64_t lost_ino) {

@@ -15,6 +15,7 @@
 
 #include "write/edit.h"
 #include "fs/fs.h"
+#include "handle_record.h"
 #include "handle_table.h"
 #include "lock/guard.h"
 #include "lock/lock_budget.h"
@@ -123,6 +124,7 @@ void node_unref(struct node *n); /* with no lock held but the state's */
 DEFINE_FREEP(node_unref, struct node)
 void node_gone(struct node *n); /* state's write lock held */
 struct node *node_new_gone(struct fs *fs, uint64_t ino); /* opened once; for a handle whose inode is gone */
+struct node *node_reopen(struct fs *fs, uint64_t ino, unsigned handle_kind, bool gone); /* likewise, for an earlier daemon's handle */
 GPtrArray *node_all(struct fs *fs); /* references to all there are now, given back with the array */
 void flush_all_behind(struct fs *fs, struct gate *g); /* all of them; g waits for everything under way */
 /* The first handle pins the inode in the tree. -ENOENT. */
@@ -303,11 +305,13 @@ struct handle {
         struct handle_owner *owners;
         size_t n_owners;
         struct write_sequence *sequence;
+        struct handle_record crash;
         struct handle *lost_next; /* of a flight */
         _Atomic(enum mapping_mode) mapping; /* written under node->lock */
 };
 struct handle *handle_new(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c); /* takes a reference of n */
 struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int flags, const struct fs_caller *c, uint64_t fh);
+bool handle_is_valid(uint64_t fh, uint64_t ino, uint64_t kind); /* an earlier daemon's, for handle_new_numbered */
 struct handle *handle_ref(struct handle *h);
 void handle_unref(struct handle *h);
 DEFINE_FREEP(handle_unref, struct handle)
@@ -340,6 +344,7 @@ struct fs {
         pthread_mutex_t handles_lock;
         struct handle *handles;      /* all; protected by handles_lock */
         _Atomic unsigned n_owners;   /* of all handles */
+        _Atomic unsigned n_lost_handles; /* see fs/crash.h */
         struct grants *grants;       /* protected by handles_lock, as is: */
         GQueue guards;
         _Atomic bool review_due;     /* locks or acknowledged writes may have been lost: see locks_review */
@@ -387,6 +392,7 @@ void locks_shutdown(struct fs *fs); /* whoever waits is interrupted */
 uint64_t locks_take_resumed(struct fs *fs, uint64_t unique); /* the number under which the request is queued; 0: it is new */
 void history_save(struct fs *fs, struct enc *e);
 void history_load(struct fs *fs, struct dec *d);
+void history_recover(struct fs *fs, const struct crash_view *v, uint64_t lost_ino);
 void history_init(struct fs *fs);
 void history_done(struct fs *fs);
 /* past.c. state's lock held (to follow: for writing) */

@@ -173,6 +173,7 @@ struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int fl
         h->node = n;
         h->flags = flags;
         h->opener = *c;
+        handle_record_add(h);
         h->sequence = handle_writes(h) ? sequence_new(flags) : NULL;
         (void)pthread_mutex_init(&h->lock, NULL);
         (void)pthread_mutex_lock(&n->lock);
@@ -201,6 +202,7 @@ void handle_unref(struct handle *h) {
                 return;
         struct fs *fs = h->node->fs;
         handle_table_remove(h->fh);
+        handle_record_remove(h);
         opening_end(h);
         (void)pthread_mutex_lock(&fs->handles_lock);
         *h->link = h->next;

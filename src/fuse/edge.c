@@ -109,6 +109,9 @@ static errint_t workers_new(struct fuse_edge *e) {
                 w->memory = aligned_alloc(page, w->allocated);
                 if (!w->memory)
                         return -ENOMEM;
+                const struct crash_item none = {.text = &(struct fuse_in_header){0}, .len = sizeof(*w->header)};
+                struct crash_record *record = crash_add(e->config.crash_table, CRASH_WORKER, 0, &none);
+                w->header = record ? crash_text(record) : NULL;
         }
         return 0;
 }
@@ -181,7 +184,7 @@ errint_t edge_session_adopt(struct fuse_edge *e) {
                 r = notifier_start(e);
         if (r < 0)
                 return r;
-        worker_feed(e, e->init.data, e->init.len);
+        worker_feed(e, e->init.data, e->init.len, false);
         e->ready = true;
         return fuse_session_exited(e->session) ? -EPROTO : 0;
 }
@@ -196,13 +199,13 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         e->fd = -1;
         env_cond_init(&e->changed);
         (void)pthread_mutex_init(&e->lock, NULL);
-        e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX);
+        e->dentries = dentries_new(!config->names_unrecorded, DENTRIES_BYTES_MAX, config->crash_table);
         e->retries = retries_new();
         e->pauses = pauses_new(e->retries);
         e->revalidator = revalidator_new(e);
         replay_init(&e->replay);
         crew_init(&e->crew);
-        e->hold = hold_new();
+        e->hold = hold_new(config->crash_table);
         enc_init(&e->init, EDGE_REQUEST_HEAD);
         return e;
 }
@@ -234,8 +237,7 @@ void fuse_edge_free(struct fuse_edge *e) {
         enc_done(&e->init);
         (void)pthread_cond_destroy(&e->changed);
         (void)pthread_mutex_destroy(&e->lock);
-        (void)pthread_cond_destroy(&e->replay.idle);
-        (void)pthread_mutex_destroy(&e->replay.lock);
+        replay_done(&e->replay);
         free(e->mountpoint);
         free((char *)e->config.source);
         free((char *)e->config.mountpoint);
@@ -260,9 +262,11 @@ static errint_t start(struct fuse_edge *e, char *reason, size_t reason_size) {
                 return r;
         }
         r = threads_start(e, reason, reason_size);
-        if (r == 0)
-                edge_readahead(e->mount);
-        return r;
+        if (r < 0)
+                return r;
+        edge_readahead(e->mount);
+        edge_record_mount(e);
+        return 0;
 }
 
 errint_t fuse_edge_start(const struct fuse_edge_config *config, struct fuse_edge **ret, char *ret_reason, size_t reason_size) {

@@ -5,6 +5,7 @@
  * known.h, dentries.h, pause.h, parking and the request layer's past (fs_told), and under parking that of dentries.h; else none is taken under another. */
 #pragma once
 
+#include "base/crash_table.h"
 #include "crew.h"
 #include "cache/dentries.h"
 #include "fuse/replay.h"
@@ -26,6 +27,7 @@
 #define EDGE_MAX_PAGES_OLD 32u            /* of a request, in kernels without FUSE_MAX_PAGES */
 #define EDGE_HEADROOM 64u                 /* in front of a request: room to move its header up */
 #define EDGE_REQUEST_HEAD 4096u           /* headers and names in front of a WRITE's payload; READDIR fills what lies behind */
+#define REPLAY_FORMERS 4u
 #define EDGE_FOREVER_S UINT64_C(1000000000)
 
 struct notify;
@@ -53,6 +55,7 @@ struct edge_req {
         bool names_directory;   /* a RENAME: the kernel has a directory under one of its names */
         uint64_t since;         /* of a LOOKUP: dentries_clock before it began */
         struct dentry_op *op;   /* the change of a name that it asks for; NULL: none */
+        struct crash_record *record, *name_records[2]; /* until the answer is written */
         bool waits;             /* may be answered later: on the heap */
         bool answered;          /* parking */
         bool parked;            /* parking: in edge->parked, answered from another thread */
@@ -72,6 +75,7 @@ struct worker {
         char *memory; /* EDGE_HEADROOM, then the request */
         size_t allocated; /* of `memory`: whole pages of this machine, which it shares with nothing */
         size_t size;
+        struct fuse_in_header *header; /* in the crash table, where the kernel writes it; NULL: there is none */
         const struct fuse_in_header *raw; /* the request that is being handled, as the kernel sent it */
         uint32_t setxattr_flags;          /* of a SETXATTR with the extended header */
         bool tmpfile;                     /* it is a TMPFILE, told to libfuse as a CREATE of the same layout */
@@ -102,6 +106,12 @@ struct replay {
         pthread_mutex_t lock; /* all that follows. A leaf */
         pthread_cond_t idle;
         int caller_pidfd;
+        struct crash_record *caller_record;
+        struct {
+                int32_t pid;
+                int pidfd;
+        } formers[REPLAY_FORMERS]; /* callers of daemons that crashed; set before the workers start */
+        size_t n_formers;
         struct replay_held names[REPLAY_NAMES];
         size_t n;
         uint64_t decoys; /* numbers given out */
@@ -157,10 +167,20 @@ errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int
 /* Writes back mapped pages and unmounts, lazily when busy: false then, for somebody goes on using it. Does nothing when another mount is
  * there by now. */
 bool edge_unmount(const char *path, struct mount_id id);
+bool edge_is_mounted(const char *mountpoint, struct mount_id id); /* and is the topmost there; asks no filesystem */
 /* A file is read in as few requests as it is written in. After INIT. */
 void edge_readahead(struct mount_id id);
 /* Ends the connection, whoever uses it: their calls fail with ENOTCONN from now on. */
 errint_t edge_abort(int session_fd, struct mount_id id); /* session_fd -1: the caller knows that the session lives */
+
+/* handover.c */
+void edge_feed_held(struct fuse_edge *e, bool may_hold); /* see worker_feed */
+
+/* crash.c */
+void edge_record_mount(struct fuse_edge *e); /* once INIT is answered */
+/* The caller removes these when it has written the answer. */
+struct crash_record *edge_record_request(struct crash_table *t, const struct fuse_in_header *in);
+struct crash_record *edge_record_name(struct crash_table *t, struct dentry_name name);
 
 /* init.c */
 void edge_init(void *userdata, struct fuse_conn_info *conn); /* fuse_lowlevel_ops.init */
@@ -174,8 +194,8 @@ void edge_workers_dismiss(struct fuse_edge *e); /* ends them; the connection sta
 
 /* worker.c */
 #define WORKER_SIGNAL SIGURG /* interrupts a worker's read(2) */
-/* Handles a request that was read earlier, on the calling thread. One thread at a time. */
-void worker_feed(struct fuse_edge *e, const void *request, size_t n);
+/* Handles a request that was read earlier, on the calling thread. One thread at a time. `may_hold`: as if it were read now. */
+void worker_feed(struct fuse_edge *e, const void *request, size_t n, bool may_hold);
 void *worker_main(void *worker);
 void worker_end(struct fuse_edge *e, errint_t error);
 

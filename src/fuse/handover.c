@@ -15,15 +15,18 @@ void fuse_edge_hold(struct fuse_edge *e) {
         hold_set(e->hold, true);
 }
 
-void fuse_edge_release(struct fuse_edge *e) {
+void edge_feed_held(struct fuse_edge *e, bool may_hold) {
         GPtrArray *held = hold_take(e->hold);
 
         for (guint i = 0; i < held->len; i++) {
-                gsize len = 0;
-                const void *request = g_bytes_get_data(g_ptr_array_index(held, i), &len);
-                worker_feed(e, request, len);
+                const struct held_request *q = g_ptr_array_index(held, i);
+                worker_feed(e, q->bytes, q->len, may_hold);
         }
         g_ptr_array_unref(held);
+}
+
+void fuse_edge_release(struct fuse_edge *e) {
+        edge_feed_held(e, false);
 }
 
 bool fuse_edge_is_handling(struct fuse_edge *e) {
@@ -123,6 +126,7 @@ errint_t fuse_edge_adopt(const struct fuse_edge_config *config, int fd, struct d
                 return r;
         }
         e->mounted = true;
+        edge_record_mount(e);
         *ret = e;
         return 0;
 }

@@ -1,7 +1,7 @@
 /* hold.c: see hold.h. */
 #include "hold.h"
 
-#include "fs/fs.h"
+#include "edge.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -9,6 +9,7 @@
 enum gate { GATE_OPEN, GATE_CLOSED, GATE_ENDED };
 
 struct hold {
+        struct crash_table *table;
         _Atomic bool holding; /* written under lock */
         _Atomic unsigned handling;
         _Atomic unsigned n_waiting; /* written under lock */
@@ -29,13 +30,31 @@ static gint compare_unique(gconstpointer a, gconstpointer b, gpointer ctx) {
         return (x > y) - (x < y);
 }
 
-static GPtrArray *requests_new(void) {
-        return g_ptr_array_new_with_free_func((GDestroyNotify)g_bytes_unref);
+static void request_free(gpointer request) {
+        struct held_request *q = request;
+
+        crash_remove(q->table, q->record);
+        free(q);
 }
 
-struct hold *hold_new(void) {
+static GPtrArray *requests_new(void) {
+        return g_ptr_array_new_with_free_func(request_free);
+}
+
+/* `in` is a copy of the header of `bytes`, which may be unaligned. */
+static void request_add(struct hold *h, const struct fuse_in_header *in, const void *bytes) {
+        struct held_request *q = xmalloc(sizeof(*q) + in->len);
+
+        *q = (struct held_request){
+                .table = h->table, .record = edge_record_request(h->table, in), .len = in->len};
+        memcpy(q->bytes, bytes, q->len);
+        g_ptr_array_add(h->held, q);
+}
+
+struct hold *hold_new(struct crash_table *table) {
         struct hold *h = NEW(struct hold);
 
+        h->table = table;
         (void)pthread_mutex_init(&h->lock, NULL);
         (void)pthread_cond_init(&h->opened, NULL);
         h->held = requests_new();
@@ -63,7 +82,7 @@ static void unlock(struct hold *h) {
 
 /* --- requests */
 
-static bool only_reads(const struct fuse_in_header *in) {
+bool hold_only_reads(const struct fuse_in_header *in) {
         switch (in->opcode) {
         case FUSE_LOOKUP:
         case FUSE_FORGET:
@@ -84,7 +103,7 @@ static bool only_reads(const struct fuse_in_header *in) {
 }
 
 enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in) {
-        if (only_reads(in))
+        if (hold_only_reads(in))
                 return HOLD_READS;
         /* Counted first: whoever sets `holding` and then finds none being handled can rely on
          * it. */
@@ -94,7 +113,7 @@ enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in) {
         lock(h);
         bool held = atomic_load(&h->holding);
         if (held)
-                g_ptr_array_add(h->held, g_bytes_new(in, in->len));
+                request_add(h, in, in);
         unlock(h);
         if (!held)
                 return HOLD_COUNTED;
@@ -220,9 +239,8 @@ void hold_save(struct hold *h, struct enc *e) {
         enc_varint(e, (uint64_t)g_tree_nnodes(h->waiting) + h->held->len);
         g_tree_foreach(h->waiting, save_waiting, e);
         for (guint i = 0; i < h->held->len; i++) {
-                gsize len = 0;
-                const void *request = g_bytes_get_data(g_ptr_array_index(h->held, i), &len);
-                enc_bytes(e, request, len);
+                const struct held_request *q = g_ptr_array_index(h->held, i);
+                enc_bytes(e, q->bytes, q->len);
         }
         unlock(h);
 }
@@ -237,6 +255,6 @@ void hold_load(struct hold *h, struct dec *d, size_t request_max) {
                 if (in.len != len || len == 0)
                         dec_fail(d);
                 else
-                        g_ptr_array_add(h->held, g_bytes_new(request, len));
+                        request_add(h, &in, request);
         }
 }

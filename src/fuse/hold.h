@@ -7,21 +7,23 @@
  * A thread that is blocked in a notification would keep the process from executing another
  * program, so notifications pass a gate that closes only while none is in the kernel.
  *
- * Any thread may call. The object's lock is a leaf. */
+ * Any thread may call. Under the object's lock, only the crash table's is taken. */
 #pragma once
 
 #include "base/codec.h"
+#include "base/crash_table.h"
 
 #include <glib.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
 
 struct hold;
-struct hold *hold_new(void);
+struct hold *hold_new(struct crash_table *table);
 void hold_free(struct hold *h);
 
 /* --- for workers and those who reply or notify */
 
+bool hold_only_reads(const struct fuse_in_header *in);
 enum hold_verdict { HOLD_HELD, HOLD_READS, HOLD_COUNTED };
 /* Unless the request is held, call hold_leave after handling it. */
 enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in);
@@ -35,7 +37,14 @@ errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n);
 /* --- for the thread that restarts */
 
 void hold_set(struct hold *h, bool on);
-/* The held requests as GBytes, oldest first. The caller owns the array. */
+struct held_request {
+        struct crash_table *table;
+        struct crash_record *record;
+        size_t len;
+        uint8_t bytes[];
+};
+/* The held requests, oldest first. The caller owns the array, and frees it when they are handled.
+ */
 GPtrArray *hold_take(struct hold *h);
 bool hold_is_handling(struct hold *h); /* a request of a kind that is held is being handled */
 bool hold_is_notifying(struct hold *h);

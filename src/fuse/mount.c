@@ -248,9 +248,17 @@ errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int
         return 0;
 }
 
-bool edge_unmount(const char *path, struct mount_id id) {
+bool edge_is_mounted(const char *mountpoint, struct mount_id id) {
+        cleanup_free char *path = NULL;
+        bool is_dir;
+        if (resolve(mountpoint, &path, &is_dir) < 0)
+                return false;
         struct found_mount m = find_mount(path);
-        if (!m.found || m.id.dev_major != id.dev_major || m.id.dev_minor != id.dev_minor)
+        return m.found && m.id.dev_major == id.dev_major && m.id.dev_minor == id.dev_minor;
+}
+
+bool edge_unmount(const char *path, struct mount_id id) {
+        if (!edge_is_mounted(path, id))
                 return false;
         /* Stores through mmap that are still in the page cache become WRITEs now; after the session is closed they would be lost. */
         int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

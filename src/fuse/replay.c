@@ -2,13 +2,16 @@
 #include "replay.h"
 
 #include "base/env.h"
+#include "base/io.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"
+#include "hold.h"
 
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -21,6 +24,13 @@
 void replay_init(struct replay *r) {
         (void)pthread_mutex_init(&r->lock, NULL);
         (void)pthread_cond_init(&r->idle, NULL);
+}
+
+void replay_done(struct replay *r) {
+        for (size_t i = 0; i < r->n_formers; i++)
+                cleanup_fdp_(&r->formers[i].pidfd);
+        (void)pthread_cond_destroy(&r->idle);
+        (void)pthread_mutex_destroy(&r->lock);
 }
 
 static struct replay_held *held(struct replay *r, uint64_t dir, const char *name, size_t len) {
@@ -278,8 +288,11 @@ static bool note_rename(struct fuse_edge *e, const struct words *w, bool exchang
 static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
         struct replay *r = &e->replay;
         struct words w = words_of(in);
+        struct crash_record *records[REPLAY_NAMES] = {0};
         uint64_t decoy = 0;
 
+        for (size_t i = 0; i < w.n; i++)
+                records[i] = edge_record_name(e->config.crash_table, (struct dentry_name){w.dir[i], w.name[i], w.len[i]});
         (void)pthread_mutex_lock(&r->lock);
         bool ours = is_active(r) && w.n > 0;
         for (size_t i = 0; i < w.n && ours; i++)
@@ -306,6 +319,8 @@ static void pretend(struct fuse_edge *e, const struct fuse_in_header *in) {
                 (void)answer_decoy(e, in, decoy, in->opcode == FUSE_MKDIR);
         else
                 (void)answer(e, in, 0, NULL, 0);
+        for (size_t i = 0; i < w.n; i++)
+                crash_remove(e->config.crash_table, records[i]);
 }
 
 static void getattr(struct fuse_edge *e, const struct fuse_in_header *in) {
@@ -374,6 +389,34 @@ bool replay_is_caller(struct fuse_edge *e, int32_t pid) {
         return pid != 0 && pid == atomic_load_explicit(&e->replay.caller, memory_order_acquire) && caller_lives(&e->replay);
 }
 
+static struct crash_record *record_caller(struct fuse_edge *e, int32_t pid) {
+        return crash_add(e->config.crash_table, CRASH_HERALD, 1, &(struct crash_item){.words = {(uint32_t)pid}});
+}
+
+void replay_add_former(struct fuse_edge *e, int32_t pid) {
+        struct replay *r = &e->replay;
+        cleanup_fd int pidfd = pidfd_open(pid, 0);
+        struct pollfd end = {.fd = pidfd, .events = POLLIN};
+        char path[32], name[32];
+
+        (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
+        (void)io_read_text(AT_FDCWD, path, name, sizeof(name)); /* else it is empty */
+        if (pidfd < 0 || poll(&end, 1, 0) > 0 || strcmp(name, REPLAY_CALLER_NAME "\n") != 0 || r->n_formers == REPLAY_FORMERS)
+                return; /* it has exited, and its number may be another process's */
+        r->formers[r->n_formers].pid = pid;
+        r->formers[r->n_formers++].pidfd = steal_fd(&pidfd);
+        (void)record_caller(e, pid); /* stays to the end */
+}
+
+static bool is_former(const struct replay *r, int32_t pid) {
+        for (size_t i = 0; i < r->n_formers; i++) {
+                struct pollfd end = {.fd = r->formers[i].pidfd, .events = POLLIN};
+                if (r->formers[i].pid == pid && poll(&end, 1, 0) == 0)
+                        return true;
+        }
+        return false;
+}
+
 bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in) {
         struct replay *r = &e->replay;
 
@@ -383,6 +426,10 @@ bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in) {
         }
         if (in->opcode == FUSE_RELEASE && ((const struct fuse_release_in *)(const void *)(in + 1))->fh == HANDLE) {
                 (void)answer(e, in, 0, NULL, 0);
+                return true;
+        }
+        if (is_former(r, (int32_t)in->pid) && !hold_only_reads(in) && in->opcode != FUSE_RELEASEDIR) {
+                (void)answer(e, in, -ECANCELED, NULL, 0);
                 return true;
         }
         if (is_active(r))
@@ -395,6 +442,8 @@ bool replay_takes(struct fuse_edge *e, const struct fuse_in_header *in) {
 void fuse_replay_caller(struct fuse_edge *e, pid_t pid, int pidfd) {
         struct replay *r = &e->replay;
 
+        crash_remove(e->config.crash_table, r->caller_record);
+        r->caller_record = pid != 0 ? record_caller(e, pid) : NULL;
         (void)pthread_mutex_lock(&r->lock);
         r->caller_pidfd = pidfd;
         atomic_store(&r->caller, (int32_t)pid);

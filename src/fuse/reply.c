@@ -74,6 +74,7 @@ struct edge_req *edge_req_begin(fuse_req_t req) {
         struct edge_req *q = w->spare ? steal_pointer(&w->spare) : xmalloc(sizeof(*q));
         req_setup(q, req, true);
         note_locks(q, w->raw);
+        q->record = edge_record_request(q->edge->config.crash_table, w->raw);
         if (q->locks[0] != 0)
                 retries_changes(q->edge->retries, (int32_t)w->raw->pid, w->taken_ns);
         w->submitting = q;
@@ -161,6 +162,11 @@ static struct edge_req take(struct fs_reply *r) {
 
 /* The session must not go away under a thread that is not ours while it answers. */
 static void answered(struct edge_req *q) {
+        if (q->edge) {
+                crash_remove(q->edge->config.crash_table, q->record);
+                for (size_t i = 0; i < ARRAY_LEN(q->name_records); i++)
+                        crash_remove(q->edge->config.crash_table, q->name_records[i]);
+        }
         if (!q->elsewhere)
                 return;
         (void)pthread_mutex_lock(&parking);

@@ -86,8 +86,10 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
 
 static struct edge_req *name_req_begin(fuse_req_t req, enum dentry_op_kind kind, uint64_t parent, const char *name) {
         struct edge_req *q = edge_req_begin(req);
-        if (strlen(name) <= LIMIT_NAME) /* a longer one is refused */
-                q->op = dentries_op_begin(q->edge->dentries, kind, dentry_name(parent, name), (struct dentry_name){0}, fuse_req_ctx(req)->pid);
+        if (strlen(name) > LIMIT_NAME) /* it is refused */
+                return q;
+        q->name_records[0] = edge_record_name(q->edge->config.crash_table, dentry_name(parent, name));
+        q->op = dentries_op_begin(q->edge->dentries, kind, dentry_name(parent, name), (struct dentry_name){0}, fuse_req_ctx(req)->pid);
         return q;
 }
 
@@ -169,7 +171,7 @@ static bool is_directory(struct fs *fs, struct dentry_name name) {
 
 /* Whether an invalidation that waits for this rename's lock would detach the mounts of a directory that it moves. */
 static bool would_be_hit(const struct edge_req *q, struct dentry_name from, struct dentry_name to) {
-        return dentries_op_would_be_hit(q->op) && (!q->edge->config.standalone || is_directory(q->fs, from) || is_directory(q->fs, to));
+        return dentries_op_would_be_hit(q->op) && (!q->edge->config.names_unrecorded || is_directory(q->fs, from) || is_directory(q->fs, to));
 }
 
 static void restart_call(void *reply, uint64_t seq) {
@@ -186,6 +188,8 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
                 uint64_t target = moved_directory_at(q->edge, to);
                 q->names_directory = target != 0 || moved_directory_at(q->edge, from) != 0;
                 c.victim = exchange ? 0 : target;
+                q->name_records[0] = edge_record_name(q->edge->config.crash_table, from);
+                q->name_records[1] = edge_record_name(q->edge->config.crash_table, to);
                 q->op = dentries_op_begin(q->edge->dentries, exchange ? DENTRY_EXCHANGE : DENTRY_RENAME, from, to, c.pid);
                 notify_renaming(q->edge->notify, from, to);
                 if (exchange)
@@ -428,9 +432,12 @@ static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 struct waker {
         struct fs_waker fs;
         struct fuse_pollhandle *handle;
+        struct crash_table *table;
+        struct crash_record *record;
 };
 static void waker_drop(struct fs_waker *fs) {
         struct waker *w = CONTAINER_OF(fs, struct waker, fs);
+        crash_remove(w->table, w->record);
         fuse_pollhandle_destroy(w->handle);
         free(w);
 }
@@ -443,8 +450,11 @@ static void op_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
         struct edge_req q;
         struct waker *w = handle ? NEW(struct waker) : NULL;
         edge_sync_begin(&q, req);
-        if (w)
-                *w = (struct waker){.fs = {.wake = waker_wake, .drop = waker_drop}, .handle = handle};
+        if (w) {
+                const struct fuse_poll_in *in = raw_body();
+                *w = (struct waker){.fs = {.wake = waker_wake, .drop = waker_drop}, .handle = handle, .table = q.edge->config.crash_table};
+                w->record = crash_add(w->table, CRASH_POLL, 1, &(struct crash_item){.words = {in->kh}});
+        }
         fs_poll(fs_of(req), ino, fi->fh, w ? &w->fs : NULL, &q.reply);
 }
 

@@ -6,12 +6,14 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "base/usdt.h"
+#include "fs/crash.h"
 #include "hold.h"
 #include "replay.h"
 
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define WARM_BUFFERS 3              /* so many workers keep a large request's pages for the next one */
@@ -98,11 +100,34 @@ static void process(struct worker *w, struct fuse_in_header *in) {
         atomic_store_explicit(&w->active, 0, memory_order_release);
 }
 
+/* The handle that a request works through; 0: none, or it gives the handle back. */
+static uint64_t handle_of_request(const struct fuse_in_header *in) {
+        const struct fuse_setattr_in *set = (const void *)(in + 1);
+        switch (in->opcode) {
+        case FUSE_READ:
+        case FUSE_WRITE:
+        case FUSE_FLUSH:
+        case FUSE_FSYNC:
+        case FUSE_FALLOCATE:
+        case FUSE_LSEEK:
+        case FUSE_POLL:
+        case FUSE_GETLK:
+        case FUSE_SETLK:
+        case FUSE_SETLKW: /* first in all of them */
+                return in->len >= sizeof(*in) + sizeof(uint64_t) ? *(const uint64_t *)(const void *)(in + 1) : 0;
+        case FUSE_SETATTR:
+                return in->len >= sizeof(*in) + sizeof(*set) && set->valid & FATTR_FH ? set->fh : 0;
+        default:
+                return 0;
+        }
+}
+
 static bool refuse_gone(const struct fuse_edge *e, const struct fuse_in_header *in) {
-        if (in->opcode == FUSE_INTERRUPT || !is_about_gone(e, in))
+        errint_t error = in->opcode != FUSE_INTERRUPT && is_about_gone(e, in) ? -ESTALE : fs_handle_error(e->config.fs, handle_of_request(in));
+        if (error == 0)
                 return false;
-        metric_error(e->config.metrics, -ESTALE);
-        refuse(e, in, -ESTALE);
+        metric_error(e->config.metrics, error);
+        refuse(e, in, error);
         return true;
 }
 
@@ -132,16 +157,29 @@ static bool handle(struct worker *w, size_t n) {
         return true;
 }
 
-void worker_feed(struct fuse_edge *e, const void *request, size_t n) {
+void worker_feed(struct fuse_edge *e, const void *request, size_t n, bool may_hold) {
         struct worker *w = &e->workers[e->n_workers - 1];
         PRE(!worker_self && n >= sizeof(struct fuse_in_header) && n <= w->size);
         struct fuse_in_header *in = memcpy(w->memory + EDGE_HEADROOM, request, n);
         worker_self = w;
         w->kind = edge_request_kind(in->opcode);
         w->taken_ns = env_monotonic_ns(env_system());
-        if (!refuse_gone(e, in))
+        if (may_hold)
+                (void)handle(w, n);
+        else if (!refuse_gone(e, in))
                 process(w, in);
         worker_self = NULL;
+}
+
+/* The kernel itself writes the header into the crash table, so no request is taken without a trace. */
+static ssize_t read_request(const struct worker *w) {
+        char *request = w->memory + EDGE_HEADROOM;
+        if (!w->header)
+                return read(w->edge->fd, request, w->size);
+        const struct iovec iov[2] = {{w->header, sizeof(*w->header)}, {request + sizeof(*w->header), w->size - sizeof(*w->header)}};
+        ssize_t n = readv(w->edge->fd, iov, 2);
+        memcpy(request, w->header, sizeof(*w->header));
+        return n;
 }
 
 /* Returns 0 to go on, 1 when the mount is gone, or what is wrong with the device. */
@@ -149,7 +187,7 @@ static errint_t receive(struct worker *w, size_t *ret_n) {
         crew_wait(&w->edge->crew);
         /* Stopping cancels workers here, and only here: unmounting wakes them as well, but not while the mount lives on elsewhere. */
         (void)pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, NULL);
-        ssize_t n = read(w->edge->fd, w->memory + EDGE_HEADROOM, w->size);
+        ssize_t n = read_request(w);
         int error = errno;
         (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
         w->taken_ns = crew_taken(&w->edge->crew, n > 0);

@@ -1,7 +1,9 @@
 /* guardian.c: the daemon's side: starting it, and what it is told. */
 #include "guardian_process.h"
 
+#include "base/attachment.h"
 #include "base/log.h"
+#include "keeper_socket.h"
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
@@ -22,6 +24,7 @@ struct guardian {
         pid_t pid;      /* protected by lock; 0: not forked yet, or ended */
         errint_t error; /* protected by lock: why not */
         _Atomic bool told_end;
+        char *run_dir; /* has its socket; NULL: there is none */
 };
 
 static int crash_fd = -1; /* set before there are threads, cleared after they ended; read by the signal handler */
@@ -142,25 +145,34 @@ void guardian_stop(struct guardian *g) {
         (void)pthread_mutex_unlock(&g->lock);
         (void)pthread_join(g->thread, NULL);
         crash_fd = -1;
+        if (g->run_dir)
+                keeper_unlink(g->run_dir);
+        free(g->run_dir);
         release(g);
 }
 
-void guardian_mounted(struct guardian *g, int abort_fd) {
-        uint8_t bytes[2] = {GUARDIAN_MOUNTED, 0};
-        struct iovec iov = {bytes, sizeof(bytes)};
-        _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
-        struct msghdr message = {.msg_iov = &iov, .msg_iovlen = 1};
+/* EPIPE: it has ended, which the next beat tells. */
+static errint_t pass(struct guardian *g, enum guardian_message type, unsigned detail, int fd) {
+        const uint8_t message[2] = {(uint8_t)type, (uint8_t)detail};
 
-        if (abort_fd >= 0) {
-                message.msg_control = space;
-                message.msg_controllen = sizeof(space);
-                struct cmsghdr *c = CMSG_FIRSTHDR(&message);
-                c->cmsg_level = SOL_SOCKET;
-                c->cmsg_type = SCM_RIGHTS;
-                c->cmsg_len = CMSG_LEN(sizeof(int));
-                memcpy(CMSG_DATA(c), &abort_fd, sizeof(int));
-        }
-        (void)sendmsg(g->fd, &message, MSG_NOSIGNAL); /* EPIPE: it has ended, which the next beat tells */
+        return attachment_send(g->fd, message, sizeof(message), fd) < 0 ? -errno : 0;
+}
+
+void guardian_mounted(struct guardian *g, int abort_fd) {
+        (void)pass(g, GUARDIAN_MOUNTED, 0, abort_fd);
+}
+
+errint_t guardian_keep(struct guardian *g, const char *run_dir, int connection, int table, unsigned crashes) {
+        cleanup_fd int listener = -1;
+        errint_t error = keeper_listen(run_dir, &listener);
+
+        if (error < 0)
+                return error;
+        g->run_dir = xstrdup(run_dir);
+        error = pass(g, GUARDIAN_LISTENER, 0, listener);
+        if (error == 0)
+                error = pass(g, GUARDIAN_TABLE, 0, table);
+        return error < 0 ? error : pass(g, GUARDIAN_CONNECTION, crashes, connection);
 }
 
 void guardian_beat(struct guardian *g, uint32_t late) {

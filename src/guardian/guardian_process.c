@@ -1,10 +1,12 @@
 /* guardian_process.c: what the guardian does. See guardian.h. */
 #include "guardian_process.h"
 
+#include "base/attachment.h"
 #include "base/env.h"
 #include "base/fusermount.h"
 #include "base/io.h"
 #include "base/log.h"
+#include "keeper.h"
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -36,6 +38,7 @@ struct guard {
         int fd, life; /* messages; ends with the daemon's life */
         int abort_fd; /* of the connection; -1: none was handed over */
         bool mounted, cut, told_slow;
+        struct keeper keeper;
         struct place place;
         uint64_t cut_ms;
         bool beating, killed, told_stopped;
@@ -71,6 +74,7 @@ static void cut(struct guard *g) {
                 return;
         g->cut = true;
         g->cut_ms = env_monotonic_ms(env_system());
+        keeper_end(&g->keeper);
         if (g->abort_fd >= 0)
                 done = write(g->abort_fd, "1", 1) == 1;
         if (!done && place_is_ours(g))
@@ -86,25 +90,50 @@ static _Noreturn void finish(struct guard *g) {
 
 /* --- what is heard */
 
-static void died(struct guard *g, int signal) { /* 0: unknown */
-        bool first = !g->cut && g->mounted;
-
-        cut(g);
-        if (!first)
-                return;
-        if (signal)
-                log_error("coteried (pid %d) crashed (signal %d, %s): its mount at %s is disconnected", (int)g->daemon, signal,
-                          strsignal(signal), g->config.mountpoint);
-        else
-                log_error("coteried (pid %d) was killed: its mount at %s is disconnected", (int)g->daemon, g->config.mountpoint);
+static bool is_keeping(const struct guard *g) {
+        return g->keeper.died_ms != 0;
 }
 
-static void take_file(struct guard *g, struct msghdr *message) {
+static void died(struct guard *g, int signal) { /* 0: unknown */
+        char how[64] = "was killed";
+
+        g->beating = false;
+        if (g->cut || !g->mounted || is_keeping(g))
+                return;
+        if (signal)
+                (void)snprintf(how, sizeof(how), "crashed (signal %d, %s)", signal, strsignal(signal));
+        if (keeper_begin(&g->keeper)) {
+                log_error("coteried (pid %d) %s: calls on %s wait up to %llu ms for the next daemon", (int)g->daemon, how,
+                          g->config.mountpoint, (unsigned long long)g->config.keep_ms);
+                return;
+        }
+        bool again = g->keeper.offer.crashes >= KEEPER_CRASHES_MAX;
+        cut(g);
+        log_error("coteried (pid %d) %s: its mount at %s is disconnected%s", (int)g->daemon, how, g->config.mountpoint,
+                  again ? " after three crashes in quick succession" : "");
+}
+
+static enum keeper_daemon daemon_state(const struct guard *g) {
+        return g->fd < 0 ? DAEMON_EXITED : g->life < 0 ? DAEMON_EXITING : DAEMON_CRASHING;
+}
+
+static void keep_mount(struct guard *g) {
+        enum keeper_state state = keeper_step(&g->keeper, daemon_state(g));
+
+        if (state == KEEPER_TAKEN_OVER)
+                _exit(0);
+        if (state == KEEPER_WAITING)
+                return;
+        cut(g);
+        if (state == KEEPER_TIMED_OUT)
+                log_error("no daemon has taken over within %llu ms: the mount at %s is disconnected", (unsigned long long)g->config.keep_ms,
+                          g->config.mountpoint);
+}
+
+static void take_file(struct guard *g, int abort_fd) {
         g->mounted = true;
         (void)place_of(g->config.mountpoint, &g->place); /* else it is nobody's, and left alone */
-        for (struct cmsghdr *c = CMSG_FIRSTHDR(message); c; c = CMSG_NXTHDR(message, c))
-                if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS && c->cmsg_len == CMSG_LEN(sizeof(int)))
-                        memcpy(&g->abort_fd, CMSG_DATA(c), sizeof(int));
+        g->abort_fd = abort_fd;
 }
 
 static void take_beat(struct guard *g, uint8_t late) {
@@ -125,20 +154,32 @@ static void take_beat(struct guard *g, uint8_t late) {
 
 static bool hear_message(struct guard *g) { /* false: there was none */
         uint8_t bytes[2] = {0};
-        struct iovec iov = {bytes, sizeof(bytes)};
-        _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))];
-        struct msghdr message = {.msg_iov = &iov, .msg_iovlen = 1, .msg_control = space, .msg_controllen = sizeof(space)};
-        ssize_t n = recvmsg(g->fd, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT);
+        int attached = -1;
 
+        if (g->fd < 0)
+                return false;
+        ssize_t n = attachment_receive(g->fd, bytes, sizeof(bytes), &attached);
         if (n < 0 && (errno == EAGAIN || errno == EINTR))
                 return false;
         if (n <= 0) { /* its last thread has ended */
                 died(g, 0);
-                finish(g);
+                (void)close(steal_fd(&g->fd));
+                return false;
         }
         switch (bytes[0]) {
         case GUARDIAN_MOUNTED:
-                take_file(g, &message);
+                take_file(g, attached);
+                break;
+        case GUARDIAN_LISTENER:
+                g->keeper.offer.socket = attached;
+                break;
+        case GUARDIAN_TABLE:
+                g->keeper.offer.table = attached;
+                break;
+        case GUARDIAN_CONNECTION:
+                g->keeper.offer.connection = attached;
+                g->keeper.offer.crashes = bytes[1];
+                keeper_arm(&g->keeper);
                 break;
         case GUARDIAN_BEAT:
                 take_beat(g, bytes[1]);
@@ -273,6 +314,8 @@ static void become(struct guard *g) {
         (void)setsid(); /* a terminal's signals go to the daemon's group */
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
+        (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for its children */
+        (void)fcntl(g->fd, F_SETFL, O_NONBLOCK);
         keep_only(g);
         set_title(g->config.mountpoint);
         (void)!chdir("/"); /* else it holds a directory */
@@ -281,11 +324,15 @@ static void become(struct guard *g) {
 void guardian_process(const struct guardian_config *config, int fd, int life, pid_t daemon) {
         struct guard g = {.config = *config, .daemon = daemon, .fd = fd, .life = life, .abort_fd = -1};
 
+        g.keeper = keeper_new(&g.config, daemon);
         become(&g);
         (void)send(g.fd, "r", 1, MSG_NOSIGNAL); /* guardian_start waits for it */
         for (;;) {
-                struct pollfd fds[2] = {{.fd = g.fd, .events = POLLIN}, {.fd = g.life, .events = POLLIN}};
-                (void)poll(fds, ARRAY_LEN(fds), watch_loops(&g, watch_end(&g)));
+                struct pollfd fds[2 + KEEPER_FDS] = {{.fd = g.fd, .events = POLLIN}, {.fd = g.life, .events = POLLIN}};
+                if (is_keeping(&g))
+                        (void)poll(fds, ARRAY_LEN(fds), keeper_poll(&g.keeper, daemon_state(&g), fds + 2));
+                else
+                        (void)poll(fds, 2, watch_loops(&g, watch_end(&g)));
                 while (hear_message(&g)) /* all of them first: it may have been mounted just now, or say of what it dies */
                         ;
                 if (fds[1].revents) {
@@ -293,5 +340,9 @@ void guardian_process(const struct guardian_config *config, int fd, int life, pi
                         cleanup_fdp_(&g.life); /* heard */
                         g.life = -1;
                 }
+                if (is_keeping(&g))
+                        keep_mount(&g);
+                if (g.fd < 0 && !is_keeping(&g))
+                        finish(&g);
         }
 }

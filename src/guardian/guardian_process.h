@@ -8,7 +8,10 @@
 
 /* A message is two bytes: the type and a detail. */
 enum guardian_message {
-        GUARDIAN_MOUNTED = 'M', /* carries the abort file of the FUSE connection */
+        GUARDIAN_MOUNTED = 'M',  /* carries the abort file of the FUSE connection */
+        GUARDIAN_LISTENER = 'L', /* these three carry what a struct keeper_offer has */
+        GUARDIAN_TABLE = 'T',
+        GUARDIAN_CONNECTION = 'F', /* detail: quick crashes in a row */
         GUARDIAN_BEAT = 'B',
         GUARDIAN_REST = 'R',
         GUARDIAN_CRASH = 'C',

@@ -4,6 +4,7 @@
  * It has one thread, for the daemon knows it by its number. Between bursts of work it holds nothing of the mount but the files that are
  * still open for writing on other nodes. During one it holds a copy of the mount that is mounted nowhere (open_tree(2)): unmounting is
  * not held up, and nothing is mounted over the names in it. */
+#include "fuse/replay.h"
 #include "herald_caller.h"
 #include "herald_queue.h"
 #include "inotify/process.h"
@@ -26,7 +27,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define COMM     "mount-herald" /* no part of it is the daemon's, as the guardian's */
 #define STAY_MS  20             /* in the mount, after a call */
 #define CHECK_MS 1000           /* between checks that the mount is still there, while files are kept open */
 #define NO_XATTR "trusted.coterie.herald"
@@ -306,7 +306,7 @@ static errint_t call(struct caller *c, const struct herald_command *m) {
 static void become_caller(bool guest) {
         sigset_t all;
 
-        (void)prctl(PR_SET_NAME, COMM, 0, 0, 0);
+        (void)prctl(PR_SET_NAME, REPLAY_CALLER_NAME, 0, 0, 0);
         (void)sigfillset(&all);
         if (guest)
                 (void)sigdelset(&all, SIGTERM);

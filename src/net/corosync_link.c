@@ -6,7 +6,12 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <unistd.h>
+
+#define VACANCY_POLL_MS 2
+#define EXITING_MS      200u  /* for a process that has just released the run directory */
+#define LEAVING_MS      3000u /* for one that has exited */
 
 #define RELOAD_MS 2000u /* in which all members have recounted */
 
@@ -223,17 +228,36 @@ static errint_t open_quorum(struct corosync_link *l) {
         return error_of(quorum_trackstart(l->quorum, CS_TRACK_CHANGES | CS_TRACK_CURRENT));
 }
 
-/* Another process of this node in the group: found out before joining, so that the others see nothing of it. */
-static bool is_taken(struct corosync_link *l, struct cpg_name *group) {
+/* Another process of this node in the group: found out before joining, so that the others see nothing of it. Its pid, or 0. */
+static pid_t taken_by(struct corosync_link *l, struct cpg_name *group) {
         struct cpg_address members[CPG_MEMBERS_MAX];
         int n = 0;
 
         if (cpg_membership_get(l->cpg, group, members, &n) != CS_OK) /* then joining will tell */
-                return false;
+                return 0;
         for (int i = 0; i < n; i++)
                 if (members[i].nodeid == l->node && members[i].pid != (uint32_t)getpid() && !placeholder_is_expected(members[i].pid))
-                        return true;
-        return false;
+                        return (pid_t)members[i].pid;
+        return 0;
+}
+
+static bool has_exited(pid_t pid) {
+        cleanup_fd int fd = pidfd_open(pid, 0);
+        struct pollfd end = {.fd = fd, .events = POLLIN};
+
+        return fd < 0 ? errno == ESRCH : poll(&end, 1, 0) > 0;
+}
+
+/* A daemon that has crashed stays in the group until corosync has told the ring. */
+static errint_t await_vacancy(struct corosync_link *l, struct cpg_name *group) {
+        const uint64_t began_ms = env_now_ms();
+
+        for (pid_t pid; (pid = taken_by(l, group)) != 0; (void)poll(NULL, 0, VACANCY_POLL_MS)) {
+                bool exited = has_exited(pid);
+                if (env_now_ms() - began_ms >= (exited ? LEAVING_MS : EXITING_MS))
+                        return exited ? -EINPROGRESS : -EEXIST;
+        }
+        return 0;
 }
 
 /* Nodes and the quorum device are changed, added and removed while corosync runs. */
@@ -274,9 +298,8 @@ static errint_t join_group(struct corosync_link *l, const char *group) {
 
         PRE(name.length > 0 && name.length < CPG_MAX_NAME_LENGTH);
         memcpy(name.value, group, name.length);
-        if (is_taken(l, &name))
-                return -EEXIST;
-        return error_of(cpg_join(l->cpg, &name));
+        errint_t e = await_vacancy(l, &name);
+        return e < 0 ? e : error_of(cpg_join(l->cpg, &name));
 }
 
 static const char *reason_of(errint_t e) {
@@ -287,6 +310,8 @@ static const char *reason_of(errint_t e) {
                 return "corosync has no quorum provider: set `provider: corosync_votequorum` in corosync.conf";
         case -EEXIST:
                 return LINK_TWICE;
+        case -EINPROGRESS:
+                return "corosync has not yet removed the previous daemon from the group";
         case -EAGAIN:
                 return "corosync is busy starting or forming a ring";
         case -ENOMEM:

@@ -87,18 +87,19 @@ def let_go(c, node, number, name):
     maker, other = get_stuck(c, node)
     victim = daemon_of(c, node)
     os.kill(victim, number)
-    took = c.wait(lambda: all(p[1] not in ('coteried', 'mount-guardian') or set(p[2]) <= set('ZX') for p in processes(c, node)), 20,
-                  lambda: 'daemon and guardian have ended: %s' % processes(c, node))
+    took = c.wait(lambda: all(p[1] != 'coteried' or set(p[2]) <= set('ZX') for p in processes(c, node)), 20,
+                  lambda: 'the daemon has ended: %s' % processes(c, node))
     eq(c.wait_ended(maker, 'who waited goes on') in (errno.ENOTCONN, errno.ECONNABORTED), True, 'errno of the process that waited: %d' % maker.returncode)
     nobody_is_stuck(c, node)
     log = (c.mnt(node).parent / 'run/coterie/coteried.log').read_text()
-    eq((log.count('is disconnected'), name in log), (1, True), log[-500:])
+    eq((log.count('for the next daemon'), name in log), (1, True), log[-500:])
     c.notes.append('all had gone %.2f s after the signal' % took)
     c.script('cont', 3, 'daemon')
     eq(c.wait_ended(other, 'who made the change ends'), 0)
     c.script('start', node, 'daemon')
     c.wait_primary(ALL, 30, synced=3)
     c.wait_equal()
+    eq('took over the mount' in (c.mnt(node).parent / 'run/coterie/coteried.log').read_text(), True)
     eq(sorted(os.listdir(c.mnt(node) / 'd')) in (['x'], []), True)
 
 

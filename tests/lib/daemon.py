@@ -1,4 +1,5 @@
 """One coteried under test: started, asked, stopped, killed."""
+import contextlib
 import json
 import os
 import platform
@@ -8,6 +9,7 @@ import struct
 import subprocess
 import time
 from pathlib import Path
+from signal import SIGKILL
 
 BIN = Path(os.environ.get('COTERIE_BIN', Path(__file__).resolve().parents[2] / 'build' / 'bin'))
 
@@ -78,6 +80,15 @@ def receive(s, n):
             raise ConnectionResetError('the daemon closed the control connection')
         data += piece
     return data
+
+
+def refuse_mount(run_dir):
+    """Has the guardian of a dead daemon disconnect the mount now, as a daemon does that cannot take it over."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s, contextlib.suppress(FileNotFoundError, ConnectionError):
+        s.connect(os.path.join(run_dir, 'keeper.sock'))
+        s.send(b'X\0')
+        while s.recv(2):
+            pass
 
 
 class Daemon:
@@ -165,9 +176,14 @@ class Daemon:
         return took
 
     def kill(self):
-        """kill -9; the dead mount stays for the next start to clear away."""
+        """kill -9, and no daemon takes over: the dead mount stays for the next start to clear away."""
+        self.crash()
+        refuse_mount(self.run_dir)
+
+    def crash(self, number=SIGKILL):
+        """The guardian keeps the mount for the next start."""
         self.expect_alive = False
-        self.signal(signal.SIGKILL)
+        self.signal(number)
         self.wait_gone()
 
     def detach(self):

@@ -93,6 +93,7 @@ class Context:
                     d.wait_gone(30)
                 except AssertionError:
                     pass
+                daemon_module.refuse_mount(d.run_dir)
             while os.path.ismount(d.mnt) or is_dead_mount(d.mnt):
                 d.detach()
         for image in reversed(self.images):

@@ -242,12 +242,12 @@ class Journal:
         os.write(self.fd, (json.dumps(words) + '\n').encode())
 
 
-def work(root, seed, journal_path, first=0, limit=None, pause=0, **kw):
+def work(root, seed, journal_path, first=0, limit=None, pause=0, until=lambda: False, **kw):
     """Carries out operations until the filesystem goes away; for a process of its own."""
     generator, journal = Generator(seed, **kw), Journal(journal_path)
     number = first
     try:
-        while limit is None or number < first + limit:
+        while (limit is None or number < first + limit) and not until():
             op = generator.next()
             journal.put('begin', number, op)
             result = carry_out(root, op, on_step=lambda i: journal.put('step', number, i))

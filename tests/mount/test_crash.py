@@ -7,89 +7,16 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import time
 from pathlib import Path
 
 from daemon import wait_until
 from harness import at_most, eq, fails, test
 from machine import need_program, run
-from workload import carry_out, content_of, difference, outcomes, read_journal, snapshot, work
+from model_worker import Worker
+from workload import difference, snapshot
 
 KILLS = int(os.environ.get('COTERIE_KILLS', '200'))
-
-
-def start_worker(*arguments, **kw):
-    pid = os.fork()
-    if pid == 0:
-        try:
-            work(*arguments, **kw)
-        except BaseException as e:
-            print('worker: %r' % e, file=sys.stderr)
-            os._exit(1)
-        os._exit(0)
-    return pid
-
-
-def write_first_page(root, op):
-    """The kernel sends a write(2) that begins within an uncached page as two requests. A sync can come between them."""
-    path = root / op[1]
-    if path.is_file():
-        data, offset = (content_of(op[2], op[3]), op[4]) if op[0] == 'edit' else (content_of(op[2], op[3] // 8), path.stat().st_size)
-        with open(path, 'r+b') as f:
-            os.pwrite(f.fileno(), data[:-offset % os.sysconf('SC_PAGESIZE')], offset)
-
-
-class Worker:
-    """A process that works in a directory of its own, and the model of that directory on a local filesystem."""
-
-    def __init__(self, t, tree, index):
-        self.root = tree / ('w%d' % index)
-        self.model = t.dir / ('model%d' % index)
-        self.journal = t.dir / ('journal%d' % index)
-        self.root.mkdir()
-        self.model.mkdir()
-        self.index = index
-        self.operations = 0
-
-    def start(self, seed):
-        self.journal.unlink(missing_ok=True)
-        self.pid = start_worker(self.root, seed * 100 + self.index, self.journal, piece=None)
-
-    def wait(self):
-        eq(os.waitpid(self.pid, 0)[1], 0, 'status of the worker')
-
-    def check(self):
-        """What was acknowledged is there; of the last request, all or nothing. The model then continues from what is there."""
-        done = read_journal(self.journal)
-        self.operations += len(done)
-        for op, _, result in done[:-1]:
-            eq(carry_out(self.model, op), result, 'the model disagrees about %r' % op)
-        if not done:
-            return
-        op, finished, result = done[-1]
-        got = snapshot(self.root)
-        if result is not None:
-            carry_out(self.model, op)
-            lost = difference(got, snapshot(self.model))
-            if lost:
-                raise AssertionError('lost, of %d acknowledged operations, the last %r:\n%s' % (len(done), op, lost))
-            return
-        reasons = []
-        for upto in outcomes(self.model, op, finished) + ['page'] * (op[0] in ('edit', 'append')):
-            spare = self.model.with_name('spare%d' % self.index)
-            run('cp', '-a', self.model, spare)
-            if upto == 'page':
-                write_first_page(spare, op)
-            else:
-                carry_out(spare, op, upto=upto)
-            reasons.append(difference(got, snapshot(spare)))
-            if not reasons[-1]:
-                shutil.rmtree(self.model)
-                spare.rename(self.model)
-                return
-            shutil.rmtree(spare)
-        raise AssertionError('after %d steps of %r no state that may be:\n%s' % (finished, op, '\n--- or\n'.join(reasons)))
 
 
 @test(timeout=900)
@@ -270,7 +197,7 @@ def guardian_comes_and_goes_with_its_daemon(t):
     t.note('the guardian has %d KiB of its own' % resident)
     at_most(resident, 2048, 'KiB')
     held = sorted(os.readlink('/proc/%d/fd/%s' % (guardian, fd)).split(':')[0] for fd in os.listdir('/proc/%d/fd' % guardian))
-    eq([x for x in held if x not in ('/dev/null', 'pipe', 'socket', str(d.log)) and not x.endswith('/abort')], [], 'descriptors')
+    eq([x for x in held if x not in ('/dev/null', 'pipe', 'socket', '/dev/fuse', '/memfd', str(d.log)) and not x.endswith('/abort')], [], 'descriptors')
     os.killpg(os.getpgid(d.pid), signal.SIGHUP)
     os.kill(guardian, signal.SIGTERM)
     (d.mnt / 'f').write_text('content')
@@ -281,15 +208,14 @@ def guardian_comes_and_goes_with_its_daemon(t):
     d.start()
     d.kill()
     guardian_ends(d)
-    eq(d.log_tail().count('was killed: its mount at %s is disconnected' % d.mnt), 1, d.log_tail())
+    eq(d.log_tail().count('was killed: calls on %s wait up to' % d.mnt), 1, d.log_tail())
     d.start()
     for number in (signal.SIGSEGV, signal.SIGABRT):
-        d.expect_alive = False
-        d.signal(number)
-        d.wait_gone()
-        guardian_ends(d)
-        eq('crashed (signal %d' % number in d.log_tail(), True, d.log_tail())
+        guardian, = guardians(d)
+        d.crash(number)
         d.start()
+        wait_until(lambda: guardian not in guardians(d), 100, 'end of the guardian')
+        eq('crashed (signal %d' % number in d.log_tail(), True, d.log_tail())
     eq((d.mnt / 'f').read_text(), 'content')
 
 

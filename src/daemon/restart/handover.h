@@ -30,6 +30,7 @@ enum handover_tag {
         SECTION_SCRUB = 12,
         SECTION_EXTENSION = 15,
         SECTION_WRITERS = 16, /* since version 0.3.0 */
+        SECTION_CRASH = 17,   /* likewise */
         SECTION_TAGS
 };
 

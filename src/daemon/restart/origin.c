@@ -131,6 +131,21 @@ static bool is_fixed(const char *name) {
         return false;
 }
 
+/* Without the paths, which can be spelled in several ways. */
+GString *origin_fixed_options(const struct options *options) {
+        static const char *const paths[] = {"db", "mountpoint", "run_dir", NULL};
+        GString *text = g_string_new(NULL);
+        char value[OPTION_TEXT_MAX + 1];
+
+        for (size_t i = 0; i < ARRAY_LEN(fixed_options); i++) {
+                if (g_strv_contains(paths, fixed_options[i]))
+                        continue;
+                options_text(options, options_find(fixed_options[i]), value, sizeof(value));
+                g_string_append_printf(text, "%s=%s\n", fixed_options[i], value);
+        }
+        return text;
+}
+
 errint_t origin_new_options(const struct origin *o, struct options *ret, struct fault *f) {
         char reason[OPTIONS_REASON] = "";
         char value[OPTION_TEXT_MAX + 1];

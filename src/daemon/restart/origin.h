@@ -7,6 +7,8 @@
 #include "base/codec.h"
 #include "daemon/fault.h"
 
+#include <glib.h>
+
 struct origin {
         char *program;   /* absolute; an upgrade replaces the file there */
         char *directory; /* relative paths in the options begin here */
@@ -27,5 +29,7 @@ void origin_decode(struct origin *o, struct dec *d);
 /* The options for a successor, with the configuration file read again. Fails if one has changed
  * that is tied to the mount. Call options_done on *ret in any case. */
 errint_t origin_new_options(const struct origin *o, struct options *ret, struct fault *f);
-/* The same with the values that the predecessor had in effect. */
+/* Those options as lines of name=value. */
+GString *origin_fixed_options(const struct options *options);
+/* Like origin_new_options, with the values that the predecessor had in effect. */
 errint_t origin_old_options(const struct origin *o, struct options *ret, struct fault *f);

@@ -38,6 +38,7 @@
 #include "ctl/client.h"
 #include "daemon/daemon.h"
 #include "engine/scrub.h"
+#include "fs/crash.h"
 #include "fs/handover.h"
 #include "fuse/handover.h"
 #include "handover.h"
@@ -273,6 +274,10 @@ static errint_t save(struct restart *r) {
         handover_put(w, SECTION_SCRUB);
         fs_save_writers(d->fs, &w->body);
         handover_put(w, SECTION_WRITERS);
+        enc_u8(&w->body, d->crash.names_unrecorded);
+        enc_u8(&w->body, d->crash.recovered);
+        fs_save_lost(d->fs, &w->body);
+        handover_put(w, SECTION_CRASH);
         extension_save(&d->extension, w);
         machine_record_encode(&machine, &w->body);
         handover_put(w, SECTION_MACHINE);

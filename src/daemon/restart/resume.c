@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "fs/crash.h"
 #include "fs/handover.h"
 #include "fuse/handover.h"
 #include "handover.h"
@@ -113,6 +114,17 @@ static errint_t load_feed(struct daemon *d, struct resume *r, struct fault *f) {
         return handover_check(&r->state, SECTION_FEED, f);
 }
 
+/* The start of the section; load_mount reads the rest. */
+static void load_crash_flags(struct daemon *d, struct resume *r) {
+        struct dec *section = &r->state.sections[SECTION_CRASH];
+
+        d->crash.names_unrecorded = d->options->standalone.number != 0; /* in version 0.2.0 */
+        if (!handover_has(&r->state, SECTION_CRASH))
+                return;
+        d->crash.names_unrecorded = dec_u8(section) != 0;
+        d->crash.recovered = dec_u8(section) != 0;
+}
+
 static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) {
         struct fuse_edge_config config = daemon_edge_config(d);
         struct dec *sections = r->state.sections;
@@ -130,6 +142,10 @@ static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) 
         if (error == 0 && handover_has(&r->state, SECTION_WRITERS)) {
                 fs_load_writers(d->fs, &sections[SECTION_WRITERS]);
                 error = handover_check(&r->state, SECTION_WRITERS, f);
+        }
+        if (error == 0 && handover_has(&r->state, SECTION_CRASH)) {
+                fs_load_lost(d->fs, &sections[SECTION_CRASH]);
+                error = handover_check(&r->state, SECTION_CRASH, f);
         }
         return error < 0 ? error : handover_check(&r->state, SECTION_FILES, f);
 }
@@ -185,6 +201,7 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
                 return error;
         d->incarnation = r->machine.incarnation;
         placeholder_expect(r->call.link.peer);
+        load_crash_flags(d, r);
         error = daemon_make_parts(d, continuation(d, r), f);
         if (error == 0)
                 error = load_mount(d, r, f);

@@ -218,6 +218,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
         if (error == 0) {
                 grants_locked(q->fs, shared_state_read(q->fs->config.state), &q->op, q->grantees);
                 shared_state_done_read(q->fs->config.state);
+                handle_record_locked(q->handle);
         }
         reply_err(q->w.reply, error);
         request_unref(q);
@@ -410,8 +411,10 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         struct lock_reservation reservation = {0};
         bool flock = flags & LOCK_WHOLE, held = held_here(fs, h->node->ino, owner, flock);
         errint_t error = held ? admit(fs, &op, &reservation) : 0; /* it may split a range in two */
-        if (error == 0)
+        if (error == 0) {
                 grants_unlocked(fs, (struct lock_id){h->node->ino, owner, flock}, start, end);
+                handle_record_unlocked(h, (struct lock_id){h->node->ino, owner, flock});
+        }
         if (error < 0 || !held) {
                 r->ops->err(r, error);
                 return;
@@ -489,6 +492,8 @@ bool locks_closing(struct handle *h, uint64_t owner) {
         bool locked_through = owner_remove(h, owner, false), held = held_here(fs, h->node->ino, owner, false);
         if (locked_through || held)
                 grants_unlocked(fs, (struct lock_id){h->node->ino, owner, false}, 0, UINT64_MAX);
+        if (locked_through)
+                handle_record_unlocked(h, (struct lock_id){h->node->ino, owner, false});
         return held;
 }
 

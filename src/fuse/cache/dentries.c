@@ -13,6 +13,7 @@
 #define TRIM_MAX         64u /* names per call */
 
 enum { SAVED_DIR = 1, SAVED_UNSURE = 2 };
+enum { WORD_DIR, WORD_INO, WORD_FLAGS, WORDS }; /* of CRASH_NAME */
 
 struct key {
         struct dentry_name name;
@@ -21,6 +22,7 @@ struct key {
 struct entry {
         struct key key;
         struct dentry_value value;
+        struct crash_record *record;
         GList link; /* in `directories` or `oldest` */
         char text[];
 };
@@ -48,6 +50,7 @@ struct dentry_op {
 struct dentries {
         bool shared;
         size_t bytes_max;
+        struct crash_table *crash_table;
         uint64_t seed;
         _Atomic uint64_t clock;   /* written under the lock, as is */
         _Atomic uint64_t assumed; /* the clock at the last dentries_assume */
@@ -78,10 +81,11 @@ static struct key key_of(const struct dentries *d, struct dentry_name name) {
         return (struct key){.name = name, .hash = (guint)h.lo};
 }
 
-struct dentries *dentries_new(bool shared, size_t bytes_max) {
+struct dentries *dentries_new(bool shared, size_t bytes_max, struct crash_table *crash_table) {
         struct dentries *d = NEW(struct dentries);
         d->shared = shared;
         d->bytes_max = bytes_max;
+        d->crash_table = crash_table;
         d->seed = (uint64_t)g_random_int() << 32 | g_random_int();
         (void)pthread_mutex_init(&d->lock, NULL);
         d->entries = g_hash_table_new_full(key_hash, key_equal, free, NULL);
@@ -124,6 +128,22 @@ static void unlist(struct dentries *d, struct entry *e) {
                 d->bytes -= size_of(e);
 }
 
+static uint8_t flags_of(struct dentry_value value) {
+        return (uint8_t)((value.is_dir ? SAVED_DIR : 0) | (value.unsure ? SAVED_UNSURE : 0));
+}
+
+static void set_value(struct entry *e, struct dentry_value value) {
+        e->value = value;
+        crash_set(e->record, WORD_FLAGS, SAVED_UNSURE); /* while the two do not agree */
+        crash_set(e->record, WORD_INO, value.ino);
+        crash_set(e->record, WORD_FLAGS, flags_of(value));
+}
+
+static void set_unsure(struct entry *e, bool unsure) {
+        e->value.unsure = unsure;
+        crash_set(e->record, WORD_FLAGS, flags_of(e->value));
+}
+
 static void put(struct dentries *d, const struct key *key, struct dentry_value value) {
         struct entry *e = find(d, key);
         if (e) {
@@ -133,8 +153,13 @@ static void put(struct dentries *d, const struct key *key, struct dentry_value v
                 *e = (struct entry){.key = *key, .link.data = e};
                 e->key.name.text = memcpy(e->text, key->name.text, key->name.len);
                 (void)g_hash_table_add(d->entries, e);
+                const struct crash_item item = {
+                        .words = {[WORD_DIR] = key->name.dir, [WORD_FLAGS] = SAVED_UNSURE},
+                        .text = e->text,
+                        .len = key->name.len};
+                e->record = crash_add(d->crash_table, CRASH_NAME, WORDS, &item);
         }
-        e->value = value;
+        set_value(e, value);
         e->value.stamp = ++d->stamps;
         g_queue_push_tail_link(value.is_dir ? &d->directories : &d->oldest, &e->link);
         if (!value.is_dir)
@@ -153,6 +178,7 @@ static void erase(struct dentries *d, struct entry *e) {
         if (!e)
                 return;
         unlist(d, e);
+        crash_remove(d->crash_table, e->record);
         (void)g_hash_table_remove(d->entries, e);
 }
 
@@ -310,7 +336,7 @@ void dentries_mark_unsure(struct dentries *d, struct dentry_name name, uint64_t 
         struct entry *e = find(d, &key);
         record_change(d, &key);
         if (e && e->value.ino == ino)
-                e->value.unsure = true;
+                set_unsure(e, true);
 }
 
 void dentries_confirm(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp) {
@@ -321,7 +347,7 @@ void dentries_confirm(struct dentries *d, struct dentry_name name, uint64_t ino,
                 if (e->value.ino != ino)
                         continue;
                 if (dentry_name_equal(e->key.name, name))
-                        e->value.unsure = false;
+                        set_unsure(e, false);
                 else if (e->value.stamp <= stamp)
                         put(d, &e->key, (struct dentry_value){.unsure = true});
         }
@@ -414,7 +440,7 @@ static void unmark(struct dentries *d, const struct key *key, const struct mark 
         if (!e || e->value.stamp != m->stamp || e->value.ino != m->before.ino)
                 return;
         if (m->existed)
-                e->value.unsure = m->before.unsure;
+                set_unsure(e, m->before.unsure);
         else
                 erase(d, e);
 }
@@ -608,13 +634,33 @@ static void save_one(void *e, struct dentry_name name, struct dentry_value value
         enc_varint(e, name.dir);
         enc_bytes(e, name.text, name.len);
         enc_varint(e, value.ino);
-        enc_u8(e, (uint8_t)((value.is_dir ? SAVED_DIR : 0) | (value.unsure ? SAVED_UNSURE : 0)));
+        enc_u8(e, flags_of(value));
 }
 
 void dentries_save(struct dentries *d, struct enc *e) {
         LOCK_SCOPE(d);
         enc_varint(e, g_hash_table_size(d->entries));
         report_all(d, save_one, e);
+}
+
+/* The names of unanswered requests come last, and so replace what the table had for them. */
+void dentries_save_crashed(const struct crash_view *v, struct enc *e) {
+        static const enum crash_kind kinds[] = {CRASH_NAME, CRASH_PENDING_NAME};
+        struct crash_item item;
+        uint64_t n = 0;
+        for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+                for (size_t at = 0; crash_next(v, kinds[i], &at, &item);)
+                        n++;
+        enc_varint(e, n);
+        for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+                for (size_t at = 0; crash_next(v, kinds[i], &at, &item);) {
+                        uint64_t flags =
+                                kinds[i] == CRASH_NAME ? item.words[WORD_FLAGS] : SAVED_UNSURE;
+                        save_one(e, (struct dentry_name){item.words[WORD_DIR], item.text, item.len},
+                                 (struct dentry_value){.ino = item.words[WORD_INO],
+                                                       .is_dir = (flags & SAVED_DIR) != 0,
+                                                       .unsure = (flags & SAVED_UNSURE) != 0});
+                }
 }
 
 errint_t dentries_load(struct dentries *d, struct dec *in) {

@@ -25,11 +25,12 @@
  *   If the herald does not do so in time, the name is invalidated anyway.
  * - When the table is full, the oldest names other than directories are invalidated and evicted.
  *
- * docs/decisions/0015-name-cache.md has the argument. Private to src/fuse. Any thread; the lock is
- * a leaf. */
+ * docs/decisions/0015-name-cache.md has the argument. Private to src/fuse. Any thread; under the
+ * lock, only the crash table's is taken. */
 #pragma once
 
 #include "base/codec.h"
+#include "base/crash_table.h"
 #include "core/limits.h"
 
 #include <string.h>
@@ -64,9 +65,9 @@ struct dentry_value {
 };
 
 struct dentries;
-/* `shared`: other nodes change the tree. Without it, only failed requests and transactions
- * are recorded. */
-struct dentries *dentries_new(bool shared, size_t bytes_max);
+/* `shared`: other nodes change the tree, or the next daemon after a crash needs the names. Without
+ * it, only failed requests and transactions are recorded. `crash_table` may be NULL. */
+struct dentries *dentries_new(bool shared, size_t bytes_max, struct crash_table *crash_table);
 void dentries_free(struct dentries *d);
 
 /* Read this before the tree, and pass it to dentries_grant as `since`. */
@@ -155,4 +156,6 @@ void dentries_inode_created(struct dentries *d, uint64_t ino);
 /* For the next daemon on the same connection: a varint count, then per name a varint directory,
  * the name as bytes, a varint inode and a byte of flags (1: directory, 2: unsure). */
 void dentries_save(struct dentries *d, struct enc *e);
+/* The same for a daemon that has crashed. */
+void dentries_save_crashed(const struct crash_view *v, struct enc *e);
 errint_t dentries_load(struct dentries *d, struct dec *in);

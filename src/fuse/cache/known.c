@@ -10,6 +10,7 @@
 
 struct slot {
         uint64_t ino, count; /* count 0: empty */
+        struct crash_record *record;
 };
 struct part {
         pthread_mutex_t lock; /* guards the rest */
@@ -17,11 +18,13 @@ struct part {
         size_t n_slots, used; /* n_slots: a power of two */
 };
 struct known {
+        struct crash_table *table;
         struct part parts[PARTS];
 };
 
-struct known *known_new(void) {
+struct known *known_new(struct crash_table *table) {
         struct known *k = NEW(struct known);
+        k->table = table;
         for (unsigned i = 0; i < PARTS; i++) {
                 struct part *p = &k->parts[i];
                 (void)pthread_mutex_init(&p->lock, NULL);
@@ -79,9 +82,11 @@ static void add(struct known *k, uint64_t ino, uint64_t count) {
                         s = find(p, ino);
                 }
                 s->ino = ino;
+                s->record = crash_add(k->table, CRASH_INODE, 2, &(struct crash_item){.words = {ino, count}});
                 p->used++;
         }
         s->count += count;
+        crash_set(s->record, 1, s->count);
         (void)pthread_mutex_unlock(&p->lock);
 }
 
@@ -107,7 +112,9 @@ void known_forget(struct known *k, uint64_t ino, uint64_t n) {
         struct slot *s = find(p, ino);
         if (s->count > n) {
                 s->count -= n;
+                crash_set(s->record, 1, s->count);
         } else if (s->count != 0) { /* the root is forgotten at the end without ever having been answered */
+                crash_remove(k->table, s->record);
                 slot_remove(p, (size_t)(s - p->slots));
                 if (p->n_slots > SLOTS_MIN && 8 * p->used < p->n_slots)
                         resize(p, p->n_slots / 2);
@@ -115,12 +122,16 @@ void known_forget(struct known *k, uint64_t ino, uint64_t n) {
         (void)pthread_mutex_unlock(&p->lock);
 }
 
-bool known_has(struct known *k, uint64_t ino) {
+uint64_t known_count(struct known *k, uint64_t ino) {
         struct part *p = part_of(k, ino);
         (void)pthread_mutex_lock(&p->lock);
-        bool has = find(p, ino)->count != 0;
+        uint64_t count = find(p, ino)->count;
         (void)pthread_mutex_unlock(&p->lock);
-        return has;
+        return count;
+}
+
+bool known_has(struct known *k, uint64_t ino) {
+        return known_count(k, ino) != 0;
 }
 
 static uint64_t *copy_part(struct part *p, size_t *ret_n) {
@@ -151,6 +162,15 @@ void known_save(const struct known *k, struct enc *e) {
                                 enc_varint(e, s->count);
                                 enc_varint(e, s->ino);
                         }
+        enc_varint(e, 0);
+}
+
+void known_save_crashed(const struct crash_view *v, struct enc *e) {
+        struct crash_item item;
+        for (size_t at = 0; crash_next(v, CRASH_INODE, &at, &item);) {
+                enc_varint(e, item.words[1]);
+                enc_varint(e, item.words[0]);
+        }
         enc_varint(e, 0);
 }
 

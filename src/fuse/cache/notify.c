@@ -304,7 +304,7 @@ uint64_t notify_seq(const struct notify *n) {
 struct notify *notify_start(struct fuse_edge *e) {
         struct notify *n = NEW(struct notify);
         n->edge = e;
-        n->known = known_new();
+        n->known = known_new(e->config.crash_table);
         atomic_init(&n->generation, 1);
         atomic_init(&n->patience_ns, NOTIFY_PATIENCE_NS);
         (void)pthread_mutex_init(&n->lock, NULL);

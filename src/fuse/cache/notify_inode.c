@@ -11,6 +11,7 @@
 #define PAUSE_MAX_NS  UINT64_C(50000000) /* what a pause counts at the most */
 #define CONTENT_TRIES 3
 #define DOUBT_WAIT_NS UINT64_C(20000000) /* how long a change set waits for an inode in doubt where patience has been in vain */
+#define FORGOTTEN_NS  UINT64_C(2000000000) /* see is_written_off */
 
 static void pause_ns(long ns) {
         (void)nanosleep(&(struct timespec){.tv_nsec = ns}, NULL); /* too short a pause is looked at again */
@@ -26,6 +27,8 @@ static void doubt(struct notify *n, uint64_t ino, int64_t offset, int64_t length
         struct task *t = task_new(ino, NULL, NULL, 0);
         t->offset = offset;
         t->length = length;
+        t->queued_ns = notify_watched_ns(n);
+        t->lookups = known_count(n->known, ino);
         (void)pthread_mutex_lock(&n->lock);
         queue_add(&n->doubts, t);
         monitor_wake(n, false);
@@ -33,12 +36,16 @@ static void doubt(struct notify *n, uint64_t ino, int64_t offset, int64_t length
 }
 
 void notify_inode_once(struct notify *n, uint64_t ino, int64_t offset, int64_t length) {
+        if (atomic_load(&n->recovering))
+                return;
         if (in_doubt(n, ino, notify_send_inode(n->edge, ino, offset, length))) /* any other error: the session is ending */
                 doubt(n, ino, offset, length);
 }
 
 void notify_inode_surely(struct notify *n, struct batch *b, uint64_t ino, int64_t offset, int64_t length) {
         uint64_t waited = 0, last = notify_now_ns();
+        if (atomic_load(&n->recovering))
+                return;
         for (;;) {
                 if (!in_doubt(n, ino, notify_send_inode(n->edge, ino, offset, length)))
                         return;
@@ -55,12 +62,26 @@ void notify_inode_surely(struct notify *n, struct batch *b, uint64_t ino, int64_
         doubt(n, ino, offset, length);
 }
 
+/* A daemon that crashed may have counted an answer that it never wrote, or lost a FORGET. No FORGET ever comes for those lookups. */
+static bool is_written_off(struct notify *n, struct task *t) {
+        uint64_t now = notify_watched_ns(n), lookups = known_count(n->known, t->ino);
+        if (lookups != t->lookups) {
+                t->lookups = lookups;
+                t->queued_ns = now;
+        }
+        if (!n->edge->config.recovered || now < t->queued_ns + FORGOTTEN_NS)
+                return false;
+        known_forget(n->known, t->ino, lookups);
+        fs_forget(n->edge->config.fs, t->ino, lookups);
+        return true;
+}
+
 void notify_doubts(struct notify *n) {
         struct queue again;
         queue_init(&again);
         for (struct task *t; !n->stopping && (t = queue_take(&n->doubts, &n->doubts.head));) {
                 (void)pthread_mutex_unlock(&n->lock);
-                bool still = in_doubt(n, t->ino, notify_send_inode(n->edge, t->ino, t->offset, t->length));
+                bool still = in_doubt(n, t->ino, notify_send_inode(n->edge, t->ino, t->offset, t->length)) && !is_written_off(n, t);
                 (void)pthread_mutex_lock(&n->lock);
                 if (still)
                         queue_add(&again, t);

@@ -43,7 +43,8 @@ struct batch { /* a change set on its way */
 struct task {
         uint64_t ino; /* of a name: its directory; 0: all of the batch's inodes */
         int64_t offset, length;
-        uint64_t queued_ns; /* a name: by notify_watched_ns */
+        uint64_t queued_ns; /* a name, or an inode in doubt: by notify_watched_ns */
+        uint64_t lookups;   /* an inode in doubt: its known_count at that time */
         struct batch *batch; /* NULL: nobody waits; or the name's directory is paused instead */
         void (*done)(void *ctx); /* an inode without a batch: called afterwards, if not NULL */
         void *ctx;
@@ -81,6 +82,7 @@ struct notify {
         struct known *known;
         _Atomic uint64_t generation, seq;
         _Atomic uint64_t patience_ns;
+        _Atomic bool recovering;   /* from a crash: no request is answered yet, and all inodes are invalidated afterwards */
         _Atomic uint64_t vexed_ns; /* when somebody was waited for in vain; 0: never */
         _Atomic uint64_t lost_ns;  /* for so long the monitor did not get to look */
         uint64_t request_seen_ns;  /* the monitor's: when it last saw a request that holds a lock */

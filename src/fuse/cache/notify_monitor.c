@@ -276,7 +276,7 @@ void *notify_monitor_main(void *arg) {
                 last = sample_clock(n, last);
                 n->monitor_hurries = false;
                 bool blocked = check_lanes(n);
-                if (before != 0 && before < last)
+                if (before != 0 && before < last && !atomic_load(&n->recovering))
                         advance_replay_clock(n, MIN_OF(last - before, MONITOR_MAX_NS), blocked);
                 notify_doubts(n);
                 struct timespec until = env_until(notify_now_ns() + MONITOR_NS);

@@ -37,7 +37,7 @@ void name_queue(struct notify *n, struct task *t) {
         queue_add(&lane->tasks, t);
         if (t->batch) {
                 lane->awaited++;
-                lane->wants_pause |= t->pauses || lane->paused > 0;
+                lane->wants_pause |= t->pauses || lane->paused > 0 || atomic_load(&n->recovering);
         }
         (void)pthread_cond_signal(&n->name_work);
         monitor_wake(n, lane->wants_pause);

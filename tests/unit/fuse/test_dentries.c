@@ -9,7 +9,7 @@
 static struct dentries *table;
 
 static void setup(void) {
-        table = dentries_new(true, DENTRIES_BYTES_MAX);
+        table = dentries_new(true, DENTRIES_BYTES_MAX, NULL);
 }
 static void teardown(void) {
         dentries_free(table);
@@ -100,7 +100,7 @@ END_TEST
 
 START_TEST(a_standalone_node_records_only_unknown_outcomes) {
         dentries_free(table);
-        table = dentries_new(false, DENTRIES_BYTES_MAX);
+        table = dentries_new(false, DENTRIES_BYTES_MAX, NULL);
         ck_assert(grant("a", 1));
         ck_assert(!has("a"));
         dentries_op_end(begin(DENTRY_RENAME, "a", "b"), -EIO);
@@ -112,7 +112,7 @@ START_TEST(the_table_is_bounded) {
         char name[16];
         unsigned granted = 0, offered = 0;
         dentries_free(table);
-        table = dentries_new(true, 4096);
+        table = dentries_new(true, 4096, NULL);
         for (unsigned i = 0; i < 1000; i++) {
                 (void)snprintf(name, sizeof(name), "%u", i);
                 granted += grant(name, 0);
@@ -150,7 +150,7 @@ START_TEST(a_saved_table_loads_whole_or_fails) {
         }
         enc_init(&saved, MIB);
         dentries_save(table, &saved);
-        struct dentries *copy = dentries_new(true, DENTRIES_BYTES_MAX);
+        struct dentries *copy = dentries_new(true, DENTRIES_BYTES_MAX, NULL);
         ck_assert_int_eq(load(copy, saved.data, saved.len), 0);
         dentries_each(table, is_in, copy);
         dentries_each(copy, is_in, table);

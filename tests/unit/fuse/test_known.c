@@ -33,7 +33,7 @@ static void check_all(struct known *k) {
 }
 
 START_TEST(counts_as_the_kernel_does) {
-        struct known *k = known_new();
+        struct known *k = known_new(NULL);
         srand(7);
         for (unsigned round = 0; round < 20; round++) {
                 for (unsigned j = 0; j < 4 * N; j++) {

@@ -58,7 +58,8 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(scrub_interval, OPTION_DURATION, "scrub_interval", "7d", 1000, DURATION_NEVER, NULL, "how often to verify the database on disk and repair it from memory; or never") \
         X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "log an error if the daemon makes no progress for this long; or never") \
         X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "kill the daemon if it makes no progress for this long; or never")                  \
-        X(dead_mount, OPTION_CHOICE, "dead_mount", "keep", 0, 1, "keep detach", "what happens to the mount if the daemon dies: keep it, with every call failing until the next start, or detach it") \
+        X(dead_mount, OPTION_CHOICE, "dead_mount", "keep", 0, 1, "keep detach", "what happens to the mount if the daemon dies and no other takes over: keep it, with every call failing, or detach it") \
+        X(dead_mount_delay, OPTION_DURATION, "dead_mount_delay", "10s", 0, 3600000, NULL, "if the daemon dies, calls wait this long for the next one to take over the mount; 0: they fail at once") \
         X(corosync_conf, OPTION_TEXT, "corosync_conf", COROSYNC_CONF, 0, OPTION_TEXT_MAX, NULL, "the file that `coterie cluster conf apply` on any member replaces; empty: refuse that") \
         X(log_level, OPTION_CHOICE, "log_level", "info", 0, 4, "error warning notice info debug", "log verbosity")                    \
         X(log_file, OPTION_TEXT, "log_file", "", 0, OPTION_TEXT_MAX, NULL, "log to this file; empty: standard error in the foreground, otherwise syslog or RUN-DIR/coteried.log")

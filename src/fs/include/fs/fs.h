@@ -15,6 +15,7 @@
  * and fs_replaced, under the write lock, when another history was taken over. */
 #pragma once
 
+#include "base/crash_table.h"
 #include "base/metrics.h"
 #include "core/close_notice.h"
 #include "core/fence.h"
@@ -173,6 +174,7 @@ struct fs_config {
         const uint64_t *damaged;
         size_t n_damaged;
         struct feed *feed; /* what FS_VIRTUAL_DIR/events shows; stays the caller's until fs_free. NULL: there is none */
+        struct crash_table *crash_table; /* see fs/crash.h; stays the caller's until fs_free. NULL: there is none */
         struct fs_root_files root_files; /* stay the caller's until fs_free */
 };
 struct fs;

@@ -16,7 +16,9 @@ struct fuse_edge_config {
         bool posix_locks_local;   /* FLUSH is not wanted where nothing was written */
         bool quick_wakeup;        /* processors may be kept from sleeping while requests come densely */
         bool cache;               /* false: all timeouts 0 (for tests) */
-        bool standalone;          /* no other node changes the tree */
+        bool names_unrecorded;    /* the names that the kernel caches are not listed; only if no other node changes the tree */
+        bool recovered;           /* a daemon of this mount has crashed */
+        struct crash_table *crash_table; /* see fuse/crash.h; stays the caller's until fuse_edge_free. NULL: there is none */
         bool no_prune, no_expire; /* behave as on a kernel without FUSE_NOTIFY_PRUNE; without FUSE_EXPIRE_ONLY */
         unsigned max_write;       /* 0: what the kernel gives, at most 1 MiB */
         /* The epoch in whose order operations are being acknowledged: the answer to one needs that the kernel was told of those before it, and

@@ -26,6 +26,7 @@
 #include <sys/types.h>
 
 #define REPLAY_NAMES 2u
+#define REPLAY_CALLER_NAME "mount-herald" /* of its process; no part of it is the daemon's, as the guardian's */
 
 enum replay_face { REPLAY_MISSING, REPLAY_FILE, REPLAY_DIR, REPLAY_INODE, REPLAY_PARKED, REPLAY_REMOVED_FILE, REPLAY_REMOVED_DIR };
 struct replay_name {

@@ -1,4 +1,4 @@
-/* attachment.h: send(2) and recv(2) with an optional descriptor (SCM_RIGHTS). Private to ctl. */
+/* attachment.h: send(2) and recv(2) with an optional descriptor (SCM_RIGHTS). Any thread. */
 #pragma once
 
 #include "base/base.h"

@@ -1,5 +1,5 @@
-/* attachment.c: see attachment.h. */
-#include "attachment.h"
+/* attachment.c: see base/attachment.h. */
+#include "base/attachment.h"
 
 #include <string.h>
 #include <sys/socket.h>

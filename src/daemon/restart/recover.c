@@ -1,0 +1,247 @@
+/* recover.c: taking over the mount of a daemon that has crashed.
+ *
+ * A crashed daemon saves nothing, so it keeps the crash table (base/crash_table.h) up to date while
+ * it runs. Its guardian holds that table and the FUSE connection (guardian/keeper.h).
+ *
+ * The ordinary path:
+ * 1. The guardian fails the calls under way and expires the kernel's caches. New calls wait.
+ * 2. The next daemon gets both descriptors, and opens its database as at any start.
+ * 3. It adopts the connection as in a restart, from a state that it builds from the table, but as a
+ *    new incarnation: locks and unanswered operations have ended with the old one.
+ * 4. It commits. From here on its own guardian keeps the mount, with a new table.
+ * 5. It joins the cluster and catches up. The kernel still gets no answer.
+ * 6. It invalidates the names that differ from the tree and drops all pages. Then it serves.
+ *
+ * What can fail:
+ * - If the daemon fails or dies before the commit, the guardian waits for another.
+ * - If the mount does not fit (other options, another database), or the guardian has given up, the
+ *   mount is disconnected, and the daemon mounts anew.
+ * - Without a quorum, or after CATCH_UP_MS, step 5 ends and the node serves the tree that it has.
+ */
+#include "wiring.h"
+
+#include "base/env.h"
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "fs/crash.h"
+#include "fuse/crash.h"
+#include "fuse/handover.h"
+#include "guardian/keeper.h"
+#include "inotify/handover.h"
+#include "rundir.h"
+
+#include <limits.h>
+#include <signal.h>
+
+#define CATCH_UP_MS 10000u
+#define POLL_MS     5u
+
+/* The words of CRASH_DAEMON. Its text lists the options that are tied to the mount. */
+enum { WORD_CLUSTER_LOW, WORD_CLUSTER_HIGH, WORD_LOST_INO, WORDS };
+
+struct recovery {
+        struct keeper_offer offer;
+        struct crash_view table, queue;
+        struct crash_item daemon;
+};
+
+static struct crash_item describe(const struct daemon *d, const GString *options) {
+        struct crash_item item = {.words[WORD_LOST_INO] = UINT64_MAX};
+        struct dec id;
+
+        dec_init(&id, d->loaded.cluster_id, CLUSTER_ID_SIZE);
+        item.words[WORD_CLUSTER_LOW] = dec_u64(&id);
+        item.words[WORD_CLUSTER_HIGH] = dec_u64(&id);
+        item.text = options->str;
+        item.len = options->len;
+        return item;
+}
+
+/* --- preparing for this daemon's own crash */
+
+static void warn_not_kept(errint_t error) {
+        log_warning("the mount will not survive a crash of this daemon: %s", strerror(-error));
+}
+
+void daemon_make_crash_table(struct daemon *d) {
+        g_autoptr(GString) options = origin_fixed_options(d->options);
+        const struct crash_item item = describe(d, options);
+
+        if (d->options->dead_mount_delay.number == 0)
+                return;
+        if (d->crash.names_unrecorded) {
+                log_notice("the mount will survive a crash only after the next stop and start");
+                return;
+        }
+        errint_t error = crash_table_new(&d->crash.table);
+        if (error < 0)
+                warn_not_kept(error);
+        d->crash.record = crash_add(d->crash.table, CRASH_DAEMON, WORDS, &item);
+}
+
+void daemon_keep_mount(struct daemon *d) {
+        if (!d->crash.table)
+                return;
+        errint_t error = guardian_keep(
+                d->guardian, rundir_path(d->rundir), fuse_edge_fd(atomic_load(&d->edge)),
+                crash_table_fd(d->crash.table), d->recovery ? d->recovery->offer.crashes : 0);
+        if (error < 0)
+                warn_not_kept(error);
+}
+
+void daemon_record_lost_ino(struct daemon *d, uint64_t lost_ino) {
+        crash_set(d->crash.record, WORD_LOST_INO, lost_ino);
+}
+
+/* --- whether there is a mount to take over */
+
+void daemon_recovery_end(struct daemon *d) {
+        if (!d->recovery)
+                return;
+        crash_view_done(&d->recovery->table);
+        crash_view_done(&d->recovery->queue);
+        keeper_offer_done(&d->recovery->offer);
+        free(steal_pointer(&d->recovery));
+}
+
+static void refuse(struct daemon *d, const char *reason) {
+        log_notice("not taking over the mount of the crashed daemon: %s", reason);
+        keeper_refuse(&d->recovery->offer);
+        daemon_recovery_end(d);
+}
+
+static const char *mount_mismatch(const struct daemon *d, struct recovery *r) {
+        g_autoptr(GString) options = origin_fixed_options(d->options);
+        size_t at = 0;
+        errint_t error = crash_view_open(r->offer.table, &r->table);
+
+        if (error == 0)
+                error = crash_view_open(r->offer.queue, &r->queue);
+        if (error == -EPROTONOSUPPORT)
+                return "it was of a newer version";
+        if (error < 0 || r->table.incomplete ||
+            !crash_next(&r->table, CRASH_DAEMON, &at, &r->daemon))
+                return "its state is incomplete";
+        if (r->daemon.len != options->len ||
+            memcmp(r->daemon.text, options->str, options->len) != 0)
+                return "an option has changed that cannot change while the tree is mounted";
+        if (!fuse_crash_is_mounted(&r->table, d->options->mountpoint))
+                return "it is not at the mount point";
+        return NULL;
+}
+
+void daemon_recovery_find(struct daemon *d) {
+        struct keeper_offer offer;
+
+        if (keeper_ask(rundir_path(d->rundir), &offer) < 0)
+                return;
+        d->recovery = NEW(struct recovery);
+        d->recovery->offer = offer;
+        const char *reason = mount_mismatch(d, d->recovery);
+        if (reason)
+                refuse(d, reason);
+}
+
+/* The kernel knows files by their numbers, which only the same database gives the same meaning. */
+static const char *database_mismatch(const struct daemon *d, const struct recovery *r) {
+        g_autoptr(GString) none = g_string_new(NULL);
+        const struct crash_item now = describe(d, none);
+        const uint64_t *was = r->daemon.words;
+        bool had_cluster = was[WORD_CLUSTER_LOW] != 0 || was[WORD_CLUSTER_HIGH] != 0;
+
+        if (d->loaded.read_only && !d->looks)
+                return "the database is damaged";
+        if ((!d->loaded.unclean && !d->looks) ||
+            (had_cluster && (was[WORD_CLUSTER_LOW] != now.words[WORD_CLUSTER_LOW] ||
+                             was[WORD_CLUSTER_HIGH] != now.words[WORD_CLUSTER_HIGH])))
+                return "the database has been replaced or used meanwhile";
+        return keeper_is_waiting(&r->offer) ? NULL : "it has been disconnected";
+}
+
+void daemon_recovery_check(struct daemon *d) {
+        const char *reason = d->recovery ? database_mismatch(d, d->recovery) : NULL;
+
+        if (reason)
+                refuse(d, reason);
+}
+
+/* --- taking it over */
+
+static errint_t adopt(struct daemon *d, const struct recovery *r, struct fuse_edge **ret) {
+        const struct fuse_edge_config config = daemon_edge_config(d);
+        CLEANUP(enc_done) struct enc saved;
+        struct dec state;
+
+        enc_init(&saved, SSIZE_MAX);
+        fuse_crash_save(&r->table, &r->queue, &saved);
+        dec_init(&state, saved.data, saved.len);
+        errint_t error = saved.err;
+        if (error == 0)
+                error = fs_recover(d->fs, &r->table, r->daemon.words[WORD_LOST_INO]);
+        return error < 0 ? error : fuse_edge_adopt(&config, r->offer.connection, &state, ret);
+}
+
+errint_t daemon_recover_begin(struct daemon *d, struct fault *f) {
+        struct recovery *r = d->recovery;
+        struct fuse_edge *edge = NULL;
+
+        d->crash.recovered = true;
+        errint_t error = adopt(d, r, &edge);
+        if (error < 0) {
+                keeper_refuse(&r->offer);
+                return fault_set(f, 1, error,
+                                 "cannot take over the mount of the crashed daemon: %s; start "
+                                 "coteried again",
+                                 strerror(-error));
+        }
+        fuse_edge_recover_begin(edge, &r->table);
+        if (failpoint("recover.kill") < 0)
+                (void)raise(SIGKILL);
+        if (!keeper_commit(&r->offer)) {
+                fuse_edge_abandon(edge);
+                return fault_set(f, 1, -ENOTCONN,
+                                 "the mount of the crashed daemon was disconnected while this one "
+                                 "took it over; start coteried again");
+        }
+        atomic_store(&d->edge, edge);
+        daemon_guard_mount(d);
+        keeper_offer_done(&r->offer);
+        error = daemon_start_herald(d, f);
+        herald_pause(atomic_load(&d->herald), true); /* its calls would get no answer yet */
+        herald_lost(atomic_load(&d->herald));        /* with the events that were still queued */
+        return error;
+}
+
+static bool is_catching_up(struct daemon *d) {
+        struct net_cluster_info cluster;
+        struct engine_status status;
+
+        if (d->options->standalone.number || atomic_load(&d->stop))
+                return false;
+        engine_status(d->engine, &status);
+        net_corosync_info(d->net, &cluster);
+        if (status.repl.primary || status.repl.holding || status.store_failed)
+                return false;
+        if (!cluster.connected)
+                return cluster.problem[0] == '\0'; /* the first attempt is under way */
+        return (cluster.quorate || cluster.total_votes == 0 /* not counted yet */) &&
+               status.repl.founded;
+}
+
+errint_t daemon_recover_end(struct daemon *d, struct fault *f) {
+        const uint64_t deadline_ms = env_now_ms() + CATCH_UP_MS;
+
+        while (is_catching_up(d) && env_now_ms() < deadline_ms) {
+                struct timespec until = env_until((env_now_ms() + POLL_MS) * 1000000u);
+                (void)pthread_mutex_lock(&d->lock);
+                (void)pthread_cond_timedwait(&d->changed, &d->lock, &until); /* look either way */
+                (void)pthread_mutex_unlock(&d->lock);
+        }
+        errint_t error = fuse_edge_recover_end(atomic_load(&d->edge));
+        if (error < 0)
+                return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
+        herald_pause(atomic_load(&d->herald), false);
+        log_notice("took over the mount of the crashed daemon");
+        daemon_recovery_end(d);
+        return 0;
+}

@@ -1,0 +1,137 @@
+/* keeper.c: see keeper.h. */
+#include "keeper.h"
+
+#include "base/env.h"
+#include "base/io.h"
+#include "keeper_socket.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <string.h>
+
+#define QUICK_CRASH_MS 2000u /* a daemon that dies so soon after it began to serve */
+#define TICK_MS        5
+
+/* After the caches were expired. */
+static const uint64_t retry_at_ms[] = {50, 400, 2000};
+
+struct keeper keeper_new(const struct guardian_config *config, pid_t daemon) {
+        return (struct keeper){
+                .config = config, .daemon = daemon, .offer = KEEPER_OFFER_NONE, .client = -1};
+}
+
+void keeper_arm(struct keeper *k) {
+        if (k->offer.socket >= 0 && k->offer.connection >= 0 && k->offer.table >= 0)
+                k->armed_ms = env_now_ms();
+}
+
+static bool connection_has_ended(const struct keeper *k) {
+        struct pollfd end = {.fd = k->offer.connection};
+
+        return poll(&end, 1, 0) > 0;
+}
+
+bool keeper_begin(struct keeper *k) {
+        uint64_t now_ms = env_now_ms();
+
+        if (k->armed_ms == 0 || connection_has_ended(k))
+                return false;
+        k->offer.crashes = now_ms - k->armed_ms < QUICK_CRASH_MS ? k->offer.crashes + 1 : 1;
+        if (k->offer.crashes >= KEEPER_CRASHES_MAX)
+                return false;
+        k->died_ms = now_ms;
+        return true;
+}
+
+void keeper_end(struct keeper *k) {
+        keeper_offer_done(&k->offer);
+        k->armed_ms = k->died_ms = 0;
+}
+
+/* --- the dying daemon */
+
+/* Its other threads are stopped then, but do not exit. */
+static bool is_dumping_core(pid_t pid) {
+        char path[48], text[4096];
+
+        (void)snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
+        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
+        return strstr(text, "\nCoreDumping:\t1") != NULL;
+}
+
+static bool has_blocked_thread(pid_t pid) {
+        char path[NAME_MAX + 16], text[512];
+        bool blocked = false;
+
+        (void)snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
+        DIR *tasks = opendir(path);
+        if (!tasks)
+                return false;
+        for (const struct dirent *e; !blocked && (e = readdir(tasks));) {
+                (void)snprintf(path, sizeof(path), "%s/stat", e->d_name);
+                (void)io_read_text(dirfd(tasks), path, text, sizeof(text)); /* or it has exited */
+                const char *name_end = strrchr(text, ')');
+                blocked = name_end && strncmp(name_end, ") D", 3) == 0;
+        }
+        (void)closedir(tasks); /* was read only */
+        return blocked;
+}
+
+static bool begin_serving(struct keeper *k) {
+        k->interim = k->config->calls.begin(k->offer.connection, k->offer.table);
+        if (!k->interim)
+                return false;
+        k->offer.queue = k->config->calls.queue_fd(k->interim);
+        k->expired_ms = env_now_ms();
+        return true;
+}
+
+static void serve(struct keeper *k, enum keeper_daemon daemon) {
+        k->due_ms = k->config->calls.serve(k->interim, daemon == DAEMON_EXITED);
+        if (daemon == DAEMON_EXITED || k->retries == ARRAY_LEN(retry_at_ms) ||
+            env_now_ms() - k->expired_ms < retry_at_ms[k->retries])
+                return;
+        k->retries++;
+        if (has_blocked_thread(k->daemon))
+                k->config->calls.retry(k->interim);
+}
+
+/* --- waiting */
+
+static uint64_t time_left_ms(const struct keeper *k) {
+        uint64_t passed_ms = env_now_ms() - k->died_ms;
+
+        return k->config->keep_ms - MIN_OF(passed_ms, k->config->keep_ms);
+}
+
+int keeper_poll(const struct keeper *k, enum keeper_daemon daemon, struct pollfd fds[KEEPER_FDS]) {
+        bool serves = k->interim && k->client < 0;
+        int due_ms = !serves ? -1 : k->due_ms;
+
+        fds[0] = (struct pollfd){.fd = serves ? k->offer.socket : k->client, .events = POLLIN};
+        fds[1] = (struct pollfd){.fd = k->offer.connection, .events = serves ? POLLIN : 0};
+        if (daemon != DAEMON_EXITED)
+                return TICK_MS;
+        return due_ms >= 0 ? due_ms : (int)time_left_ms(k);
+}
+
+enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
+        if (!k->interim && (daemon != DAEMON_CRASHING || is_dumping_core(k->daemon)) &&
+            !begin_serving(k))
+                return KEEPER_ABANDONED;
+        /* The queue must not change while a client has it. */
+        if (k->interim && k->client < 0) {
+                serve(k, daemon);
+                k->client = keeper_accept(&k->offer);
+        }
+        enum keeper_answer answer = k->client >= 0 ? keeper_hear(k->client) : KEEPER_UNDECIDED;
+        if (answer == KEEPER_COMMITTED)
+                return KEEPER_TAKEN_OVER;
+        if (answer == KEEPER_REFUSED || connection_has_ended(k))
+                return KEEPER_ABANDONED;
+        if (answer == KEEPER_LEFT) {
+                cleanup_fdp_(&k->client);
+                k->client = -1;
+        }
+        return time_left_ms(k) == 0 ? KEEPER_TIMED_OUT : KEEPER_WAITING;
+}
