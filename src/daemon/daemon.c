@@ -597,6 +597,7 @@ static errint_t start_guardian(struct daemon *d, struct fault *f) {
                                                    .retry = fuse_interim_retry,
                                                    .queue_fd = fuse_interim_queue_fd},
                                          .keep_ms = o->dead_mount_delay.number,
+                                         .manager = service_manager(),
                                          .mountpoint = o->mountpoint,
                                          .log_fd = logging_file(),
                                          .keep_stderr = o->foreground,
@@ -677,13 +678,14 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
         d->crash.names_unrecorded = d->options->standalone.number && d->options->dead_mount_delay.number == 0;
         d->network = service_take_network();
         d->incarnation = env_random64(env_system());
-        if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0 || (d->recovery && (error = daemon_recover_begin(d, f)) < 0) ||
-            (error = daemon_start_engine(d, f)) < 0 || (error = extension_start(&d->extension, f)) < 0 ||
-            (error = daemon_start_ctl(d, -1, f)) < 0)
+        if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0)
                 return error;
         if (d->recovery)
-                return daemon_recover_end(d, f);
-        return (error = start_edge(d, f)) < 0 ? error : daemon_start_herald(d, f);
+                return daemon_recover(d, f);
+        if ((error = daemon_start_engine(d, f)) < 0 || (error = extension_start(&d->extension, f)) < 0 ||
+            (error = daemon_start_ctl(d, -1, f)) < 0 || (error = start_edge(d, f)) < 0)
+                return error;
+        return daemon_start_herald(d, f);
 }
 
 /* --- stopping */

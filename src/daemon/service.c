@@ -86,6 +86,10 @@ int service_take_network(void) {
         return found;
 }
 
+pid_t service_manager(void) {
+        return getenv("NOTIFY_SOCKET") ? getppid() : 0;
+}
+
 uint64_t service_watchdog_ms(void) {
         uint64_t usec = 0;
 

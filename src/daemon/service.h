@@ -14,6 +14,7 @@ void service_allow_loading(const char *db);
 void service_pass_main(pid_t pid);
 /* In a process that was made the main one: the watchdog is now its to feed. */
 void service_become_main(void);
+pid_t service_manager(void); /* its process, or 0 */
 /* How often to send WATCHDOG=1, or 0 if there is no watchdog. */
 uint64_t service_watchdog_ms(void);
 /* PrivateNetwork= cuts the daemon off from corosync's sockets, so `coteried --keep-network` puts

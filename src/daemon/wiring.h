@@ -127,11 +127,10 @@ void daemon_keep_mount(struct daemon *d);
  */
 void daemon_record_lost_ino(struct daemon *d, uint64_t lost_ino);
 /* For that of its predecessor. The first two leave d->recovery set if there is a mount to take
- * over; the others need that. */
-void daemon_recovery_find(struct daemon *d);  /* once the run directory is locked */
-void daemon_recovery_check(struct daemon *d); /* once the store is open */
-errint_t daemon_recover_begin(struct daemon *d, struct fault *f); /* before the engine starts */
-errint_t daemon_recover_end(struct daemon *d, struct fault *f);
+ * over; daemon_recover needs that. */
+void daemon_recovery_find(struct daemon *d);                /* once the run directory is locked */
+void daemon_recovery_check(struct daemon *d);               /* once the store is open */
+errint_t daemon_recover(struct daemon *d, struct fault *f); /* the rest of the start */
 void daemon_recovery_end(struct daemon *d); /* before the commit, the guardian goes on waiting */
 
 /* Installs the engine's hooks. Call before the engine starts. */

@@ -26,6 +26,7 @@ struct queued {
 
 struct fuse_interim {
         int connection, table;
+        pid_t manager;
         bool exited;
         GHashTable *lost_handles;
         struct crash_table *queue;
@@ -69,7 +70,7 @@ static void read_handles(struct fuse_interim *i, const struct crash_view *v) {
         drop_pages(i->connection, inos);
 }
 
-struct fuse_interim *fuse_interim_begin(int connection, int table) {
+struct fuse_interim *fuse_interim_begin(int connection, int table, pid_t manager) {
         CLEANUP(crash_view_done) struct crash_view v = {0};
         struct crash_table *queue = NULL;
 
@@ -78,6 +79,7 @@ struct fuse_interim *fuse_interim_begin(int connection, int table) {
         struct fuse_interim *i = NEW(struct fuse_interim);
         *i = (struct fuse_interim){.connection = connection,
                                    .table = table,
+                                   .manager = manager,
                                    .lost_handles = g_hash_table_new(g_direct_hash, g_direct_equal),
                                    .queue = queue,
                                    .queued = g_array_new(FALSE, FALSE, sizeof(struct queued)),
@@ -106,6 +108,27 @@ static void fail_queued(struct fuse_interim *i, guint index, errint_t error) {
         (void)g_array_remove_index_fast(i->queued, index);
 }
 
+static bool has_caller(const struct fuse_in_header *in) {
+        return in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET &&
+               in->opcode != FUSE_RELEASE && in->opcode != FUSE_RELEASEDIR;
+}
+
+/* The next daemon would wait for these, or they for it. One that asks the mount is not taking it
+ * over: it has another run directory, or is older. */
+static bool must_not_wait(const struct fuse_interim *i, pid_t thread) {
+        static const char *const programs[] = {"coteried*", "mount", "mount.*", "umount",
+                                               "fusermount*"};
+        char path[48], name[32];
+        bool found = thread != 0 && thread == i->manager;
+
+        (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)thread);
+        (void)io_read_text(AT_FDCWD, path, name, sizeof(name)); /* else it is empty */
+        name[strcspn(name, "\n")] = '\0';
+        for (size_t k = 0; k < ARRAY_LEN(programs) && !found; k++)
+                found = g_pattern_match_simple(programs[k], name);
+        return found;
+}
+
 static void enqueue(struct fuse_interim *i, const struct fuse_in_header *in) {
         struct queued q = {.header = *in};
 
@@ -114,8 +137,7 @@ static void enqueue(struct fuse_interim *i, const struct fuse_in_header *in) {
                                      &(struct crash_item){.text = in, .len = in->len});
         if (!q.record)
                 crash_fail(i->connection, in->unique, in->opcode, -ECONNABORTED);
-        else if (in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET &&
-                 in->opcode != FUSE_RELEASE && in->opcode != FUSE_RELEASEDIR) /* nobody waits */
+        else if (has_caller(in))
                 (void)g_array_append_vals(i->queued, &q, 1);
 }
 
@@ -142,6 +164,8 @@ static void take(struct fuse_interim *i, const struct fuse_in_header *in) {
                 crash_fail(i->connection, in->unique, in->opcode, -EIO);
         } else if (in->opcode == FUSE_INTERRUPT) {
                 interrupt(i, first);
+        } else if (has_caller(in) && must_not_wait(i, (pid_t)in->pid)) {
+                crash_fail(i->connection, in->unique, in->opcode, -ENOTCONN);
         } else {
                 enqueue(i, in);
         }

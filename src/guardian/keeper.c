@@ -78,7 +78,8 @@ static bool has_blocked_thread(pid_t pid) {
 }
 
 static bool begin_serving(struct keeper *k) {
-        k->interim = k->config->calls.begin(k->offer.connection, k->offer.table);
+        k->interim =
+                k->config->calls.begin(k->offer.connection, k->offer.table, k->config->manager);
         if (!k->interim)
                 return false;
         k->offer.queue = k->config->calls.queue_fd(k->interim);
@@ -120,10 +121,10 @@ enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
             !begin_serving(k))
                 return KEEPER_ABANDONED;
         /* The queue must not change while a client has it. */
-        if (k->interim && k->client < 0) {
-                serve(k, daemon);
+        if (k->interim && k->client < 0)
                 k->client = keeper_accept(&k->offer);
-        }
+        if (k->interim && k->client < 0)
+                serve(k, daemon);
         enum keeper_answer answer = k->client >= 0 ? keeper_hear(k->client) : KEEPER_UNDECIDED;
         if (answer == KEEPER_COMMITTED)
                 return KEEPER_TAKEN_OVER;

@@ -18,7 +18,7 @@ set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 
 foreach(group stale_nodes upgrade conflicts both_sides rules
         net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
-        history away
+        history away takeover
         mounts rounds recover heal cut votes full scrub stall open_files temp_names txn fencing)
   add_test(NAME cluster.${group}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
@@ -51,6 +51,10 @@ foreach(entry restart restart_long)
 endforeach()
 set_tests_properties(cluster.restart PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 set_tests_properties(cluster.restart_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_LONG=1)
+
+add_test(NAME cluster.takeover_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} takeover)
+set_tests_properties(cluster.takeover_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 7200 ENVIRONMENT COTERIE_KILLS=200)
 
 # A node catches up while the others write at full speed; nightly also a node of version 0.1.0.
 foreach(entry busy busy_long)

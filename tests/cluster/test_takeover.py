@@ -18,7 +18,7 @@ SEED = int(os.environ.get('COTERIE_SEED', '1'))
 QUICK_S = 2  # the third crash in a row within this time after a start ends the mount
 TOOK_OVER = 'took over the mount of the crashed daemon'
 # How a call fails that was under way, or that uses a lost descriptor.
-INTERRUPTIONS = (errno.EINTR, errno.EIO, errno.ESTALE)
+INTERRUPTIONS = (errno.EINTR, errno.ECONNABORTED, errno.EIO, errno.ESTALE)
 WATCHER = '''import time
 from inotify_watch import IN_CREATE, IN_DELETE, Watch
 watch = Watch(b'/mnt/w', IN_CREATE | IN_DELETE)
@@ -155,7 +155,7 @@ def read_count(path, acknowledged, dead, done):
             seen = int(path.read_text())
             assert seen >= at_least, 'read %d after %d was acknowledged' % (seen, at_least)
         except OSError as e:
-            assert e.errno in (*INTERRUPTIONS, errno.ECONNABORTED), e
+            assert e.errno in INTERRUPTIONS, e
         time.sleep(0.002)
 
 

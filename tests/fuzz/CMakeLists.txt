@@ -21,6 +21,7 @@ target_include_directories(coterie_handover_rig PUBLIC . ${CMAKE_SOURCE_DIR}/src
 target_link_libraries(coterie_handover_rig PUBLIC coterie_daemon)
 coterie_fuzz(handover fuzz_handover.c handover_rig)
 coterie_fuzz(lock_holders fuzz_lock_holders.c handover_rig) # for the private headers of the daemon
+coterie_fuzz(crash_table fuzz_crash_table.c handover_rig)
 add_library(coterie_profile_rig STATIC profile_rig.c) # also for unit.profile
 target_include_directories(coterie_profile_rig PUBLIC . ${CMAKE_SOURCE_DIR}/src/profile)
 target_link_libraries(coterie_profile_rig PUBLIC coterie_profile)

@@ -1,7 +1,9 @@
 /* handover_rig.c: see handover_rig.h. */
 #include "handover_rig.h"
 
+#include "fs/crash.h"
 #include "fs/handover.h"
+#include "fuse/crash.h"
 #include "fuse/handover.h"
 #include "herald_internal.h"
 #include "inotify/handover.h"
@@ -71,7 +73,7 @@ static errint_t load_records(struct handover_rig *r) {
         return origin_old_options(&r->origin, &r->options, &r->fault);
 }
 
-static errint_t load_mount(struct handover_rig *r) {
+static errint_t adopt(struct handover_rig *r, struct dec *mount) {
         struct fs_config config = {.state = r->shared,
                                    .backend = {.realtime = realtime,
                                                .monotonic_ms = monotonic_ms,
@@ -85,12 +87,20 @@ static errint_t load_mount(struct handover_rig *r) {
         r->fs = fs_new(&config);
         struct fuse_edge_config edge = {
                 .fs = r->fs, .metrics = &r->metrics, .mountpoint = "/", .threads = 1};
-        errint_t error =
-                fuse_edge_adopt(&edge, connection, &r->state.sections[SECTION_MOUNT], &r->edge);
+        return fuse_edge_adopt(&edge, connection, mount, &r->edge);
+}
+
+static errint_t load_mount(struct handover_rig *r) {
+        errint_t error = adopt(r, &r->state.sections[SECTION_MOUNT]);
+
         if (error == 0)
                 error = fs_load(r->fs, &r->state.sections[SECTION_FILES]);
         if (error == 0 && handover_has(&r->state, SECTION_WRITERS))
                 fs_load_writers(r->fs, &r->state.sections[SECTION_WRITERS]);
+        if (error == 0 && handover_has(&r->state, SECTION_CRASH)) {
+                (void)dec_raw(&r->state.sections[SECTION_CRASH], 2); /* the daemon's flags */
+                fs_load_lost(r->fs, &r->state.sections[SECTION_CRASH]);
+        }
         return error;
 }
 
@@ -120,7 +130,7 @@ static errint_t load_clients(struct handover_rig *r) {
         return error;
 }
 
-struct handover_rig *handover_rig_load(const void *p, size_t n) {
+static struct handover_rig *rig_new(void) {
         struct handover_rig *r = aligned_alloc(_Alignof(struct handover_rig), sizeof(*r));
 
         PRE(r != NULL);
@@ -132,6 +142,29 @@ struct handover_rig *handover_rig_load(const void *p, size_t n) {
         state->tree = small_tree();
         shared_state_done_write(r->shared);
         r->feed = feed_new(FEED_BYTES_MIN, &r->metrics);
+        return r;
+}
+
+struct handover_rig *handover_rig_recover(const void *p, size_t n) {
+        struct handover_rig *r = rig_new();
+        CLEANUP(enc_done) struct enc saved;
+        struct crash_view v;
+        struct dec mount;
+
+        enc_init(&saved, GIB);
+        r->error = crash_view_parse(p, n, &v);
+        if (r->error < 0)
+                return r;
+        fuse_crash_save(&v, &v, &saved);
+        dec_init(&mount, saved.data, saved.len);
+        r->error = adopt(r, &mount);
+        if (r->error == 0)
+                r->error = fs_recover(r->fs, &v, UINT64_MAX);
+        return r;
+}
+
+struct handover_rig *handover_rig_load(const void *p, size_t n) {
+        struct handover_rig *r = rig_new();
 
         r->error = handover_parse(p, n, &r->state, &r->fault);
         for (size_t i = 0; i < r->state.fds.n; i++)

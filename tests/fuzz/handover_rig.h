@@ -29,4 +29,6 @@ struct handover_rig {
 
 /* Loads all sections as a successor does. Every descriptor becomes -1. */
 struct handover_rig *handover_rig_load(const void *p, size_t n);
+/* Loads a crash table, as the successor of a daemon that has crashed does. */
+struct handover_rig *handover_rig_recover(const void *p, size_t n);
 void handover_rig_free(struct handover_rig *r);

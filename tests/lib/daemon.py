@@ -82,13 +82,17 @@ def receive(s, n):
     return data
 
 
-def refuse_mount(run_dir):
-    """Has the guardian of a dead daemon disconnect the mount now, as a daemon does that cannot take it over."""
-    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s, contextlib.suppress(FileNotFoundError, ConnectionError):
-        s.connect(os.path.join(run_dir, 'keeper.sock'))
-        s.send(b'X\0')
-        while s.recv(2):
-            pass
+@contextlib.contextmanager
+def mount_refused(run_dir):
+    """If the daemon is dead at the end, its guardian has disconnected the mount, as for a daemon that cannot take it over."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as s:
+        kept = s.connect_ex(os.path.join(run_dir, 'keeper.sock')[:107]) == 0
+        with contextlib.suppress(OSError):
+            s.send(b'X\0')
+        yield
+        with contextlib.suppress(ConnectionError):
+            while kept and s.recv(2):
+                pass
 
 
 class Daemon:
@@ -177,8 +181,8 @@ class Daemon:
 
     def kill(self):
         """kill -9, and no daemon takes over: the dead mount stays for the next start to clear away."""
-        self.crash()
-        refuse_mount(self.run_dir)
+        with mount_refused(self.run_dir):
+            self.crash()
 
     def crash(self, number=SIGKILL):
         """The guardian keeps the mount for the next start."""

@@ -93,7 +93,7 @@ class Context:
                     d.wait_gone(30)
                 except AssertionError:
                     pass
-                daemon_module.refuse_mount(d.run_dir)
+                d.detach()  # first: other calls would wait while the guardian keeps the mount
             while os.path.ismount(d.mnt) or is_dead_mount(d.mnt):
                 d.detach()
         for image in reversed(self.images):

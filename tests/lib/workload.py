@@ -150,7 +150,7 @@ def steps(root, op):
     }[kind]]
 
 
-GONE = (errno.ENOTCONN, errno.ECONNABORTED)  # the daemon is not there
+GONE = (errno.ENOTCONN, errno.ECONNABORTED, errno.EINTR)  # the daemon is not there
 
 
 def skip_fifo(root, op):

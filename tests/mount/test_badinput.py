@@ -355,7 +355,7 @@ def a_log_that_is_renamed(t):
 def control_socket_is_for_root(t):
     d = t.daemon()
     sockets = [p for p in d.run_dir.iterdir() if p.is_socket()]
-    eq({p.name: oct(p.stat().st_mode & 0o777) for p in sockets}, {'control.sock': oct(0o600), 'herald.sock': oct(0o600)})
+    eq({p.name: oct(p.stat().st_mode & 0o777) for p in sockets}, {'control.sock': oct(0o600), 'herald.sock': oct(0o600), 'keeper.sock': oct(0o600)})
 
 
 @test

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 
-from daemon import process_state, wait_until
+from daemon import BIN, process_state, wait_until
 from harness import eq, fails, test
 from inotify_watch import IN_CREATE, Watch
 from machine import run
@@ -129,6 +129,20 @@ def new_calls_wait(t):
     d.start()
     eq((logged(d, TOOK_OVER), (d.mnt / 'never').exists()), (1, False))
     eq([(c.communicate()[0], c.returncode) for c in callers], [('content', 0), ('7\n', 0), ('', 0)])
+
+
+@test
+def the_service_manager_does_not_wait(t):
+    """It could not start the next daemon. This process plays its part."""
+    d = t.daemon(start=False)
+    daemon = subprocess.Popen(d.command('--foreground'), env={'NOTIFY_SOCKET': '/nowhere'})
+    wait_until(lambda: logged(d, 'mounted'), 100, 'the mount')
+    (d.mnt / 'f').write_text('content')
+    daemon.kill()
+    daemon.wait()
+    fails(errno.ENOTCONN, os.statvfs, d.mnt)
+    d.start()
+    eq((logged(d, TOOK_OVER), (d.mnt / 'f').read_text()), (1, 'content'))
 
 
 @test
@@ -309,10 +323,32 @@ def a_mount_that_does_not_fit_is_replaced(t):
         fails(errno.ENOTCONN, os.fstatvfs, held)
     held = os.open(d.mnt, os.O_PATH)
     d.crash()
-    run('umount', '--lazy', '--no-canonicalize', d.mnt)
+    run('umount', '--lazy', d.mnt)
     d.start('--exec=no', '--db', t.dir / 'other.db')
     eq((logged(d, 'it is not at the mount point'), logged(d, TOOK_OVER)), (1, 0), d.log_tail())
     fails(errno.ENOTCONN, os.fstatvfs, held)
+
+
+@test
+def a_daemon_with_another_run_directory_mounts_anew(t):
+    d = t.daemon(options=['--dead-mount-delay', '1h'])
+    other = t.daemon('other', start=False, db=d.db, mnt=d.mnt)
+    (d.mnt / 'f').write_text('content')
+    d.crash()
+    other.start()
+    eq(((d.mnt / 'f').read_text(), logged(other, 'detached the dead mount')), ('content', 1))
+
+
+@test
+def the_mount_helper_takes_over_too(t):
+    d = t.daemon(options=['--dead-mount-delay', '1h'])
+    (d.mnt / 'f').write_text('content')
+    reader = os.open(d.mnt / 'f', os.O_RDONLY)
+    d.crash()
+    run(BIN / 'mount.coterie', d.db, d.mnt, '-o',
+        'standalone,run_dir=%s,log_file=%s' % (d.run_dir, d.log))
+    d.pid = d.read_pid()
+    eq((os.read(reader, 9), logged(d, TOOK_OVER)), (b'content', 1))
 
 
 @test
@@ -322,5 +358,5 @@ def unmounting_ends_the_wait(t):
             map(int, os.listdir('/proc/%d/task' % d.pid)))[1])) as f:
         guardian = int(f.read())
     d.crash()
-    run('umount', '--no-canonicalize', d.mnt)
+    run('umount', d.mnt)
     wait_until(lambda: process_state(guardian) is None, 100, 'end of the guardian')

@@ -303,8 +303,8 @@ def herald_is_a_service(m):
 def killed_is_back(m):
     m.sh('echo kept >%s/kept' % CLUSTER)
     before = m.show('coterie.service', 'MainPID')
-    took = m.sh('a=$(date +%%s%%N); kill -9 %s; until [ "$(cat %s/kept 2>/dev/null)" = kept ] && echo x >%s/after 2>/dev/null; do sleep 0.005; done; '
-                'b=$(date +%%s%%N); echo $(((b - a) / 1000000))' % (before, CLUSTER, CLUSTER), timeout=60)
+    took = m.sh('cd %s; exec 3<kept; a=$(date +%%s%%N); kill -9 %s; until [ "$(cat kept 2>/dev/null)" = kept ] && echo x >after 2>/dev/null; do '
+                'sleep 0.005; done; b=$(date +%%s%%N); [ "$(cat <&3)" = kept ] && echo $(((b - a) / 1000000))' % (CLUSTER, before), timeout=60)
     assert m.show('coterie.service', 'MainPID') != before
     assert m.show('coterie.service', 'NRestarts') == '1'
     assert m.show('coterie.service', 'RestartUSec') == '100ms'
@@ -330,6 +330,7 @@ def watchdog_ends_one_that_hangs(m):
     m.sh('echo x >/srv/solo/after-watchdog')
     said = [line['MESSAGE'] for line in m.journal('UNIT=coterie@solo.service')]
     assert any('Watchdog timeout' in line for line in said), said[-10:]
+    assert m.sh('journalctl -u coterie@solo | grep -c "took over the mount"') == '2\n'
     # One that is well is left alone.
     now = m.show('coterie@solo.service', 'MainPID')
     time.sleep(3)

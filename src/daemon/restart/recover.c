@@ -14,6 +14,7 @@
  *
  * What can fail:
  * - If the daemon fails or dies before the commit, the guardian waits for another.
+ * - A failure after the commit ends the daemon like a crash, so that the mount is kept again.
  * - If the mount does not fit (other options, another database), or the guardian has given up, the
  *   mount is disconnected, and the daemon mounts anew.
  * - Without a quorum, or after CATCH_UP_MS, step 5 ends and the node serves the tree that it has.
@@ -32,6 +33,7 @@
 
 #include <limits.h>
 #include <signal.h>
+#include <unistd.h>
 
 #define CATCH_UP_MS 10000u
 #define POLL_MS     5u
@@ -181,7 +183,7 @@ static errint_t adopt(struct daemon *d, const struct recovery *r, struct fuse_ed
         return error < 0 ? error : fuse_edge_adopt(&config, r->offer.connection, &state, ret);
 }
 
-errint_t daemon_recover_begin(struct daemon *d, struct fault *f) {
+static errint_t take_mount(struct daemon *d, struct fault *f) {
         struct recovery *r = d->recovery;
         struct fuse_edge *edge = NULL;
 
@@ -206,10 +208,7 @@ errint_t daemon_recover_begin(struct daemon *d, struct fault *f) {
         atomic_store(&d->edge, edge);
         daemon_guard_mount(d);
         keeper_offer_done(&r->offer);
-        error = daemon_start_herald(d, f);
-        herald_pause(atomic_load(&d->herald), true); /* its calls would get no answer yet */
-        herald_lost(atomic_load(&d->herald));        /* with the events that were still queued */
-        return error;
+        return 0;
 }
 
 static bool is_catching_up(struct daemon *d) {
@@ -228,7 +227,7 @@ static bool is_catching_up(struct daemon *d) {
                status.repl.founded;
 }
 
-errint_t daemon_recover_end(struct daemon *d, struct fault *f) {
+static void await_catching_up(struct daemon *d) {
         const uint64_t deadline_ms = env_now_ms() + CATCH_UP_MS;
 
         while (is_catching_up(d) && env_now_ms() < deadline_ms) {
@@ -237,10 +236,33 @@ errint_t daemon_recover_end(struct daemon *d, struct fault *f) {
                 (void)pthread_cond_timedwait(&d->changed, &d->lock, &until); /* look either way */
                 (void)pthread_mutex_unlock(&d->lock);
         }
-        errint_t error = fuse_edge_recover_end(atomic_load(&d->edge));
+}
+
+static errint_t serve(struct daemon *d, struct fault *f) {
+        errint_t error = daemon_start_herald(d, f);
+        struct herald *herald = atomic_load(&d->herald);
+
+        herald_pause(herald, true); /* its calls would get no answer yet */
+        herald_lost(herald);        /* with the events that were still queued */
+        if (error < 0 || (error = daemon_start_engine(d, f)) < 0 ||
+            (error = extension_start(&d->extension, f)) < 0 ||
+            (error = daemon_start_ctl(d, -1, f)) < 0)
+                return error;
+        await_catching_up(d);
+        error = fuse_edge_recover_end(atomic_load(&d->edge));
+        herald_pause(herald, false);
+        return error < 0 ? fault_set(f, 1, error, "cannot start: %s", strerror(-error)) : 0;
+}
+
+errint_t daemon_recover(struct daemon *d, struct fault *f) {
+        errint_t error = take_mount(d, f);
+
         if (error < 0)
-                return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
-        herald_pause(atomic_load(&d->herald), false);
+                return error;
+        if (serve(d, f) < 0) {
+                log_error("cannot take over the mount: %s", f->text);
+                _exit(1); /* a stop would unmount */
+        }
         log_notice("took over the mount of the crashed daemon");
         daemon_recovery_end(d);
         return 0;

@@ -13,11 +13,15 @@
 
 #include "base/base.h"
 
+#include <sys/types.h>
+
 struct fuse_interim;
 
 /* Fails the calls under way. Expires all attributes, so that path walks and stat(2) have to ask,
- * and drops the pages of open files. Borrows the descriptors. NULL: the table is unusable. */
-struct fuse_interim *fuse_interim_begin(int connection, int table);
+ * and drops the pages of open files. Borrows the descriptors. The calls of `manager`, the process
+ * that is to start the next daemon, fail instead of waiting; 0: it is not known.
+ * NULL: the table is unusable. */
+struct fuse_interim *fuse_interim_begin(int connection, int table, pid_t manager);
 /* Takes new requests. `exited`: no thread of the daemon is left that could take one. Returns the
  * milliseconds until the next call is due, or -1 if only the connection has to be polled. */
 int fuse_interim_serve(struct fuse_interim *i, bool exited);

@@ -16,13 +16,14 @@
 #pragma once
 
 #include "base/base.h"
+#include <sys/types.h>
 
 enum guardian_loop { LOOP_MAIN, LOOP_ENGINE, LOOP_CONTROL, LOOP_COUNT };
 
 /* The guardian knows nothing of FUSE; see fuse/interim.h. */
 struct fuse_interim;
 struct guardian_calls {
-        struct fuse_interim *(*begin)(int connection, int table);
+        struct fuse_interim *(*begin)(int connection, int table, pid_t manager);
         int (*serve)(struct fuse_interim *i, bool exited);
         void (*retry)(struct fuse_interim *i);
         int (*queue_fd)(const struct fuse_interim *i);
@@ -30,6 +31,7 @@ struct guardian_calls {
 
 struct guardian_config {
         struct guardian_calls calls;
+        pid_t manager;           /* the service manager; 0: there is none */
         uint64_t keep_ms;        /* how long the mount is kept for the next daemon */
         const char *mountpoint;  /* absolute */
         int log_fd;              /* kept open for it; -1: none */
