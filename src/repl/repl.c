@@ -520,6 +520,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .withholds = healing_withholds(r),
                 .weak = r->choice.weak,
                 .feature_level = state_feature_level(r->state),
+                .apart = repl_phase(r) == PHASE_MINORITY || repl_phase(r) == PHASE_LEFT,
                 .holding = repl_phase(r) == PHASE_HOLD,
                 .stale = repl_phase(r) == PHASE_HOLD && r->choice.stale,
                 .n_awaited = r->choice.awaited.n,

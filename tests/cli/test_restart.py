@@ -348,10 +348,10 @@ def the_old_program_returns_if_the_new_one_fails_midway(t):
 
 @test
 def a_crash_after_a_restart_cuts_the_mount_off(t):
-    d = t.daemon()
+    d = t.daemon(options=['--dead-mount-delay', '100ms'])
     d.coterie('restart')
     (d.mnt / 'kept').write_text('x')
-    d.kill()
+    d.crash()
     wait_until(lambda: 'is disconnected' in d.log_tail(), 100, 'the guardian has noticed')
     d.start()
     eq((d.mnt / 'kept').read_text(), 'x')

@@ -122,6 +122,17 @@ def without_a_quorum_the_old_tree_is_served(c):
     c.script('start', 3, 'corosync')
 
 
+def all_at_once(c):
+    """The first to start has no quorum, and must not wait for one while the others' time runs."""
+    anew(c)
+    for node in ALL:
+        c.script('kill', node, 'daemon')
+    start(c, 1)
+    eq(logged(c, 1, 'serving before'), 0)
+    for node in (2, 3):
+        start(c, node)
+
+
 # --- under load
 
 def collide(directory, seed, done):
@@ -223,5 +234,5 @@ def kills_under_load_lose_nothing(c):
 
 
 TESTS = [(waiting_calls_see_what_was_written_meanwhile, 60), (locks_end_with_the_daemon, 60),
-         (without_a_quorum_the_old_tree_is_served, 60),
+         (without_a_quorum_the_old_tree_is_served, 60), (all_at_once, 60),
          (kills_under_load_lose_nothing, 60 + 10 * KILLS)]

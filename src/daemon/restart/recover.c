@@ -219,18 +219,19 @@ static bool is_catching_up(struct daemon *d) {
                 return false;
         engine_status(d->engine, &status);
         net_corosync_info(d->net, &cluster);
-        if (status.repl.primary || status.repl.holding || status.store_failed)
+        if (status.repl.primary || status.repl.apart || status.repl.holding || status.store_failed)
                 return false;
-        if (!cluster.connected)
-                return cluster.problem[0] == '\0'; /* the first attempt is under way */
-        return (cluster.quorate || cluster.total_votes == 0 /* not counted yet */) &&
-               status.repl.founded;
+        return cluster.connected || cluster.problem[0] == '\0'; /* or the first try is under way */
 }
 
 static void await_catching_up(struct daemon *d) {
         const uint64_t deadline_ms = env_now_ms() + CATCH_UP_MS;
 
-        while (is_catching_up(d) && env_now_ms() < deadline_ms) {
+        while (is_catching_up(d)) {
+                if (env_now_ms() >= deadline_ms) {
+                        log_warning("serving before this node has caught up: reads may be stale");
+                        return;
+                }
                 struct timespec until = env_until((env_now_ms() + POLL_MS) * 1000000u);
                 (void)pthread_mutex_lock(&d->lock);
                 (void)pthread_cond_timedwait(&d->changed, &d->lock, &until); /* look either way */

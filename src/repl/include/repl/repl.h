@@ -249,6 +249,7 @@ struct repl_status {
         bool withholds; /* its vote, from members that lack what it has acknowledged; REPL_FORGIVE ends that */
         bool weak;      /* quorums of the running epoch need not intersect */
         unsigned feature_level;
+        bool apart;     /* from the cluster: it has no quorum, or cannot join */
         bool holding;   /* waits for absent members; REPL_FORGIVE ends that */
         bool stale;     /* because one of these nodes may have newer changes; if there are none, any absent node may: */
         size_t n_awaited;
