@@ -41,7 +41,7 @@ def processes(c, node):
 
 
 def daemon_of(c, node):
-    return next(pid for pid, name, _ in processes(c, node) if name == 'coteried')
+    return next(pid for pid, name, states in processes(c, node) if name == 'coteried' and set(states) - set('ZX'))
 
 
 def waits_in(pid, *functions):

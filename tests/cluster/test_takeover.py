@@ -4,12 +4,16 @@ import fcntl
 import multiprocessing
 import os
 import random
+import signal
+import socket
 import subprocess
 import sys
 import time
 
+from daemon import Control
 from harness import eq, fails
 from model_worker import Worker
+from test_guardian import daemon_of
 from workload import difference, snapshot
 
 ALL = (1, 2, 3)
@@ -34,22 +38,40 @@ def logged(c, node, text):
     return (c.mnt(node).parent / 'run/coterie/coteried.log').read_text().count(text)
 
 
+# These start as few processes as possible, for the sake of emulated machines.
+
+def wait_synced(c, nodes):
+    def is_synced(node):
+        status = Control(c.mnt(node).parent / 'run/coterie').status()
+        return status['primary'] and sum(m['synced'] for m in status['members']) == len(nodes)
+    c.wait(lambda: all(map(is_synced, nodes)), 30, 'nodes %s are synced' % (nodes,))
+
+
 def anew(c):
     c.wait_primary(ALL, 30, synced=3)
     for node in ALL:
         c.coterie(node, 'restart')  # earlier crashes no longer count
-    c.wait_primary(ALL, 30, synced=3)
+    wait_synced(c, ALL)
 
 
-def kill(c, node):
-    """Returns when the others go on without it, and its guardian has expired the caches."""
-    c.script('kill', node, 'daemon')
-    c.wait_primary([n for n in ALL if n != node], 30, synced=2)
+def kill(c, node, wait=True):
+    """With `wait`, returns when the others go on without it, and its caches are expired."""
+    os.kill(daemon_of(c, node), signal.SIGKILL)
+    if wait:
+        wait_synced(c, [n for n in ALL if n != node])
+        eq(has_expired_caches(c, node), True)
+
+
+def has_expired_caches(c, node):
+    """The guardian offers the mount only then."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as guardian:
+        guardian.connect(str(c.mnt(node).parent / 'run/coterie/keeper.sock'))
+        return guardian.recv(2) != b''
 
 
 def start(c, node):
     before = logged(c, node, TOOK_OVER)
-    c.script('start', node, 'daemon')
+    c.inside(node, c.bin / 'coteried', '--db', '/var/lib/coterie/tree.db', *OPTIONS, '/mnt')
     eq((logged(c, node, TOOK_OVER) - before, logged(c, node, 'another coteried')), (1, 0))
 
 
@@ -126,7 +148,7 @@ def all_at_once(c):
     """The first to start has no quorum, and must not wait for one while the others' time runs."""
     anew(c)
     for node in ALL:
-        c.script('kill', node, 'daemon')
+        kill(c, node, wait=False)
     start(c, 1)
     eq(logged(c, 1, 'serving before'), 0)
     for node in (2, 3):
@@ -189,11 +211,9 @@ def kill_under_load(c, rng, number, workers, acknowledged):
             worker.start(SEED * 1000 + number, until=lambda: done.value,
                          interruptions=INTERRUPTIONS if node == victim else ())
         time.sleep(rng.uniform(0.05, 0.3))
-        if rng.random() < 0.5:
-            kill(c, victim)
-            dead.value = 1
-        else:
-            c.script('kill', victim, 'daemon')
+        wait = rng.random() < 0.5
+        kill(c, victim, wait)
+        dead.value = wait
         start(c, victim)
         dead.value = 1
         time.sleep(rng.uniform(0, 0.2))
@@ -204,7 +224,7 @@ def kill_under_load(c, rng, number, workers, acknowledged):
     eq([p.exitcode for p in processes], [0] * len(processes))
     for worker in workers.values():
         worker.wait()
-    c.wait_primary(ALL, 30, synced=3)
+    wait_synced(c, ALL)
     eq(by_name(c.mnt(victim) / 'shared'), by_name(c.mnt(other) / 'shared'))
     for worker in workers.values():
         worker.check()
@@ -228,6 +248,8 @@ def kills_under_load_lose_nothing(c):
         except AssertionError as e:
             raise AssertionError('seed %d, kill %d, node %d: %s' % (SEED, number, victim, e)) from e
         started[victim] = time.monotonic()
+        if number % 20 == 19:
+            print('%d kills so far' % (number + 1), flush=True)
     c.wait_equal()
     anew(c)  # a restart waits for every notification, so none is left over
     c.notes.append('%d kills, %d operations' % (KILLS, sum(w.operations for w in workers.values())))

@@ -95,14 +95,41 @@ def mount_refused(run_dir):
                 pass
 
 
-class Daemon:
+class Control:
+    """A daemon's control socket."""
+
+    def __init__(self, run_dir):
+        self.run_dir = run_dir
+
+    def ask(self, *words, timeout=100):
+        """A request over the control socket, as src/ctl/protocol.h has it; returns the body. No process is started for it: a copy of an open
+        file that is closed there would end the gathering of writes."""
+        with socket.socket(socket.AF_UNIX) as s:
+            s.settimeout(timeout)
+            s.connect(str(self.run_dir / 'control.sock'))
+            body = b'\x01\x01' + varint(len(words)) + b''.join(varint(len(w)) + w for w in map(str.encode, words))
+            s.sendall(struct.pack('<I', len(body)) + body)
+            while True:
+                answer = receive(s, struct.unpack('<I', receive(s, 4))[0])
+                if answer[1] == 3:
+                    break
+        length, at = read_varint(answer, 3)
+        if answer[2] != 0:
+            raise AssertionError('%s: status %d: %s' % (' '.join(words), answer[2], answer[at:at + length].decode(errors='replace')))
+        return answer[at + length:].decode()
+
+    def status(self):
+        return json.loads(self.ask('status'))
+
+
+class Daemon(Control):
     """Database, run directory and mount point are made below `base`, unless told otherwise."""
 
     def __init__(self, base, db=None, mnt=None, level=None, options=()):
         self.base = Path(base)
         self.mnt = Path(mnt) if mnt else self.base / 'mnt'
         self.db = Path(db) if db else self.base / 'db' / 'tree.db'
-        self.run_dir = self.base / 'run'
+        super().__init__(self.base / 'run')
         self.log = self.base / 'coteried.log'
         self.level, self.options = level, list(options)
         self.expect_alive = False
@@ -199,26 +226,6 @@ class Daemon:
         if check and done.returncode != 0:
             raise AssertionError('coterie %s: exit %d: %s' % (' '.join(map(str, argv)), done.returncode, (done.stderr + done.stdout).strip()))
         return done
-
-    def ask(self, *words, timeout=100):
-        """A request over the control socket, as src/ctl/protocol.h has it; returns the body. No process is started for it: a copy of an open
-        file that is closed there would end the gathering of writes."""
-        with socket.socket(socket.AF_UNIX) as s:
-            s.settimeout(timeout)
-            s.connect(str(self.run_dir / 'control.sock'))
-            body = b'\x01\x01' + varint(len(words)) + b''.join(varint(len(w)) + w for w in map(str.encode, words))
-            s.sendall(struct.pack('<I', len(body)) + body)
-            while True:
-                answer = receive(s, struct.unpack('<I', receive(s, 4))[0])
-                if answer[1] == 3:
-                    break
-        length, at = read_varint(answer, 3)
-        if answer[2] != 0:
-            raise AssertionError('%s: status %d: %s' % (' '.join(words), answer[2], answer[at:at + length].decode(errors='replace')))
-        return answer[at + length:].decode()
-
-    def status(self):
-        return json.loads(self.ask('status'))
 
     def counters(self):
         return self.status()['counters']

@@ -259,9 +259,9 @@ def no_byte_to_disk(t):
             (d.mnt / name).rmdir()
         after = d.counters()
         return {k: after[k] - before[k] for k in ('log_bytes', 'content_bytes', 'home_bytes', 'log_records', 'log_flushes')}
+    plain = work(t.daemon('plain', level='none'), 'a')  # the log counts whole pages, so both begin at the same offset
     d = t.daemon(level='none')
     files = sorted(p.name for p in d.db.parent.iterdir())
-    plain = work(d, 'a')
     fds = [open_now(d) for _ in range(10)]
     watched = work(d, 'b')
     eq(watched, plain)
