@@ -194,15 +194,20 @@ bool timeline_compare(struct timeline *t, struct position end, uint32_t node, in
 
 /* --- late operations */
 
-/* Since the last operation, the measured eras saw nothing only because this node was away. */
-static struct era *late_era(struct timeline *t, enum era_kind kind, struct position end,
-                            int64_t begin) {
-        struct era *e = NULL;
+/* Since the last operation, the measured eras saw nothing only because this node was away. The
+ * first one stays if the timeline begins with it before `time`. */
+static void drop_idle_eras(struct timeline *t, struct position end, int64_t time) {
+        const struct era *e = NULL;
 
         while ((e = last_era(t)) && e->kind == ERA_MEASURED && position_cmp(e->after, end) == 0 &&
-               (t->eras->len > 1 || e->begin > begin))
+               (t->eras->len > 1 || e->begin > time))
                 g_array_set_size(t->eras, t->eras->len - 1);
-        e = last_era(t);
+}
+
+static struct era *late_era(struct timeline *t, enum era_kind kind, struct position end,
+                            int64_t begin) {
+        struct era *e = last_era(t);
+
         if (e && e->kind == kind && e->boot == t->boots && e->correction == 0 && begin <= e->end)
                 return e;
         if (e && e->kind == ERA_MEASURED) {
@@ -219,12 +224,14 @@ static int64_t stamp_late(struct timeline *t, struct position end, uint32_t node
                              : t->latest != 0 ? t->latest
                                               : now;
         const int64_t most = now >= t->latest ? now : INT64_MAX; /* else one clock was wrong */
-        const bool fits = t->latest - time <= SLACK_NS && time - most <= SLACK_NS;
-        const int64_t stamp = fits ? CLAMP(time, t->latest, most) : t->latest ?: now;
-        const struct era *last = last_era(t);
+
+        drop_idle_eras(t, end, time);
         /* An era without times lasts until the next operation that has one. */
-        const bool ends_untimed = fits && last && last->kind == ERA_UNTIMED;
-        const bool apart = ends_untimed || t->latest == 0 || stamp - t->latest > PAUSE_NS;
+        const bool untimed = t->eras->len > 0 && last_era(t)->kind == ERA_UNTIMED;
+        const bool fits = t->latest - time <= SLACK_NS && time - most <= SLACK_NS &&
+                          (!untimed || (written != 0 && time > t->latest));
+        const int64_t stamp = fits ? CLAMP(time, t->latest, most) : t->latest ?: now;
+        const bool apart = (fits && untimed) || t->latest == 0 || stamp - t->latest > PAUSE_NS;
         struct era *e =
                 late_era(t, fits ? ERA_BORROWED : ERA_UNTIMED, end, apart ? stamp : t->latest);
 

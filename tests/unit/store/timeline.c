@@ -153,6 +153,22 @@ START_TEST(a_skew_that_began_during_an_absence_voids_its_times) {
 }
 END_TEST
 
+START_TEST(times_stay_unknown_until_an_operation_has_one) {
+        struct node n;
+
+        start(&n);
+        change(&n, 0);
+        pass(&n, 10 * MINUTE);
+        fetch(&n, n.time - YEAR);
+        fetch(&n, 0);
+        fetch(&n, n.time - 2 * MINUTE);
+        pass(&n, 0);
+        means(&n, n.time - 5 * MINUTE, true, 1, 3);
+        means(&n, n.time - MINUTE, true, 4, 4);
+        timeline_free(n.timeline);
+}
+END_TEST
+
 START_TEST(endless_steps_cost_times_but_no_versions) {
         struct node n;
 
@@ -205,6 +221,7 @@ static Suite *timeline_suite(void) {
         const TTest *const tests[] = {within_a_boot_durations_and_ages_are_exact,
                                       the_time_between_boots_counts_for_when_but_not_for_age,
                                       a_skew_that_began_during_an_absence_voids_its_times,
+                                      times_stay_unknown_until_an_operation_has_one,
                                       endless_steps_cost_times_but_no_versions,
                                       the_bytes_are_those_of_the_golden_file};
 
