@@ -2,7 +2,6 @@
 #include "wiring.h"
 
 #include "base/env.h"
-#include "base/io.h"
 #include "base/log.h"
 #include "base/resolve.h"
 #include "base/waker.h"
@@ -26,7 +25,6 @@
 #define PRIMARY_WAIT_MS 5000u  /* standalone: the mount is announced when it can be written */
 #define DYING_WAIT_US   50000u /* for one that was killed and has not ended */
 #define DYING_TRIES     100u
-#define LOG_SIZE_UNIT   8192u /* whole pages in both halves */
 #define STOP_FLUSH_MS   5000u
 #define STOP_QUIESCE_MS 2000u
 #define STOP_BUSY_MS    300u /* while the mount is there, busy processes go on beginning operations: that never gets quiet */
@@ -39,171 +37,6 @@ void daemon_request_stop(struct daemon *d, int exit_status) {
 }
 
 /* --- opening */
-
-static void read_boot_id(char *buf, size_t size) {
-        (void)io_read_text(AT_FDCWD, "/proc/sys/kernel/random/boot_id", buf, size); /* else it is empty */
-        buf[strcspn(buf, "\n")] = '\0';
-}
-
-static const char *database_remedy(errint_t error, bool looks) {
-        switch (error) {
-        case -ENOENT:
-                return looks ? "; --read-only does not create one" : "; create its directory first";
-        case -EACCES:
-        case -EPERM:
-                return "; run as root, or choose another path with --db";
-        case -EROFS:
-        case -ENOTDIR:
-                return "; choose another path with --db";
-        default:
-                return ""; /* the reason says it */
-        }
-}
-
-static void replayed(void *ctx, struct position before, const struct store_record *r, const struct op_result *result) {
-        struct daemon *d = ctx;
-
-        if (!d->feed_begun)
-                feed_begin(d->feed, before);
-        d->feed_begun = true;
-        feed_applied(d->feed, r->pos, r->op, result, r->changes, r->state->tree);
-}
-
-static bool vouches(void *ctx, const struct state *state, const struct store_loaded *loaded) {
-        const struct daemon *d = ctx;
-        const char *db = d->options->db.text;
-        uint8_t note[REPL_NOTE_SIZE];
-        struct watermark mark;
-        const struct vouch_evidence evidence = {.state = state,
-                                                .cluster_id = loaded->cluster_id,
-                                                .promised = loaded->promised,
-                                                .log_cut = loaded->cut,
-                                                .log_unflushed = loaded->unflushed,
-                                                .note = note,
-                                                .note_copied = note_was_copied(db),
-                                                .watermark = watermark_get(d->watermark, loaded->cluster_id, &mark) ? &mark : NULL};
-
-        note_read(db, note);
-        const char *doubt = vouch_doubt(&evidence);
-        if (doubt)
-                log_warning("this node may have lost acknowledged writes: %s; it does not vouch for them until it has caught up", doubt);
-        return !doubt;
-}
-
-/* Not before the store has recorded a doubt that the old watermark gave rise to. */
-static void reset_watermark(struct daemon *d, uint64_t seq) {
-        if (d->loaded.read_only || d->loaded.waits_for_room)
-                return;
-        watermark_set_promised(d->watermark, d->loaded.promised);
-        watermark_set_seq(d->watermark, seq);
-        watermark_set_cluster(d->watermark, d->loaded.cluster_id);
-}
-
-static struct store_config store_config_of(const struct daemon *d) {
-        const struct options *o = d->options;
-        struct store_config config = {.path = o->db.text,
-                                      .level = (enum sync_level)o->sync_level.number,
-                                      .method = (enum sync_method)o->sync_method.number,
-                                      .direct = o->direct.number != 0,
-                                      .padding = o->padding.number == 0   ? 0
-                                                 : o->padding.number == 1 ? 512u
-                                                                          : 4096u,
-                                      .log_size = o->log_size.number / LOG_SIZE_UNIT * LOG_SIZE_UNIT,
-                                      .barrier_bytes = o->commit_bytes.number,
-                                      .feature_level = FEATURE_LEVEL_NEWEST,
-                                      .boot_id = d->boot_id,
-                                      .history = true,
-                                      .disk = disk_system(),
-                                      .read_only =
-                                              o->standalone.number != 0 && o->read_only.number != 0, /* a look, which leaves no trace */
-                                      .metrics = d->metrics};
-
-        return config;
-}
-
-static bool heals(const struct daemon *d) {
-        return d->loaded.read_only && !d->options->standalone.number && d->options->heal.number;
-}
-
-static errint_t open_store(struct daemon *d, struct fault *f) {
-        const struct options *o = d->options;
-        struct store_config config = store_config_of(d);
-        int exchanged = config.read_only ? 0 : set_aside_finish(o->db.text);
-
-        if (exchanged < 0)
-                return fault_set(f, 1, exchanged, "database %s: cannot move the healed files into place: %s", o->db.text, strerror(-exchanged));
-        d->exchanged = exchanged && !o->standalone.number;
-        config.may_wait = true;
-        config.salvage = !o->standalone.number;
-        config.replayed = replayed;
-        config.vouches = o->standalone.number ? NULL : vouches;
-        config.replayed_ctx = d;
-        read_boot_id(d->boot_id, sizeof(d->boot_id));
-        struct state *state = shared_state_write(d->state);
-        if (!o->standalone.number)
-                d->watermark = watermark_open(rundir_path(d->rundir));
-        d->new_files = store_files_absent(o->db.text);
-        errint_t error = store_open_sqlite(&config, state, &d->loaded, &d->store);
-        if (error == 0)
-                reset_watermark(d, state->pos.seq);
-        if (!d->feed_begun)
-                feed_begin(d->feed, state->pos);
-        shared_state_done_write(d->state);
-        if (error == -EBUSY || d->loaded.read_only)
-                d->new_files = 0; /* another daemon's, which was quicker, or the healer's */
-        if (error < 0)
-                return d->loaded.reason[0]
-                               ? fault_set(f, 1, error, "database %s%s", d->loaded.reason, database_remedy(error, config.read_only))
-                               : fault_set(f, 1, error, "database %s: %s", o->db.text, strerror(-error));
-        d->looks = d->loaded.read_only && !d->loaded.reason[0];
-        if (d->looks)
-                (void)snprintf(d->loaded.reason, sizeof(d->loaded.reason), "mounted with --standalone --read-only");
-        else if (d->loaded.read_only)
-                log_error("mounted read-only for rescue: database %s", d->loaded.reason);
-        else if (d->loaded.unclean)
-                log_notice("database was not closed properly; operations replayed from the log: %llu",
-                           (unsigned long long)d->loaded.replayed);
-        return 0;
-}
-
-/* Where two clusters have equal votes, the lower id is the cluster (repl/member/choose.c): so the one that a database leaves goes before its new
- * one, and who stayed in it is not set aside by one who did not. Each start counts the first half up by one. */
-static void next_cluster_id(uint8_t id[CLUSTER_ID_SIZE], const uint8_t before[CLUSTER_ID_SIZE]) {
-        const size_t counted = CLUSTER_ID_SIZE / 2;
-
-        env_random_bytes(id, CLUSTER_ID_SIZE);
-        memcpy(id, before, counted);
-        for (size_t i = counted; i-- > 0 && ++id[i] == 0;)
-                ;
-}
-
-/* A standalone node founds its own cluster, at each start: was its database a member's, what happens here and what happens there meanwhile
- * are two histories, whose epochs may have the same numbers. As another cluster's it is set aside when it comes back, whole, where as a
- * member's the longer history would win and end the other, or the higher epoch, which each start adopts. Not one that is merely looked at,
- * where not a byte is written. Any other node without a cluster joins, or waits for `coterie cluster init`. */
-static errint_t found_cluster(struct daemon *d, struct fault *f) {
-        const bool has_one = !cluster_id_is_none(d->loaded.cluster_id);
-        uint8_t id[CLUSTER_ID_SIZE];
-
-        if (!d->options->standalone.number || d->loaded.read_only || d->recovery /* it goes on as after a restart */)
-                return 0;
-        if (has_one)
-                next_cluster_id(id, d->loaded.cluster_id);
-        else
-                env_random_bytes(id, CLUSTER_ID_SIZE);
-        errint_t error = d->store->ops->set_cluster_id(d->store, id);
-        if (error == 0) {
-                memcpy(d->loaded.cluster_id, id, sizeof(id));
-                return 0;
-        }
-        if (has_one && disk_is_full(error)) { /* a full disk is no reason not to start */
-                log_warning("database %s: no space to record a new cluster id; if it comes from a cluster member, do not write to it and "
-                            "then return it to that cluster; free space and restart coteried",
-                            d->options->db.text);
-                return 0;
-        }
-        return fault_set(f, 1, error, "database %s cannot be written: %s", d->options->db.text, strerror(-error));
-}
 
 /* A new tree of one node alone has nothing behind it that somebody could miss. */
 static bool may_have_forgotten(const struct daemon *d) {
@@ -222,7 +55,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .promised = d->loaded.promised,
                          .adopted = d->loaded.adopted,
                          .forgetful = may_have_forgotten(d),
-                         .damage = heals(d) ? &damage : NULL,
+                         .damage = daemon_heals(d) ? &damage : NULL,
                          .ack_timeout_ms = o->ack_timeout.number,
                          .forgetful_wait_ms = o->forgetful_wait.number,
                          .read_only_grace_ms = o->read_only_grace.number,
@@ -400,7 +233,7 @@ errint_t daemon_start_herald(struct daemon *d, struct fault *f) {
                                        .edge = atomic_load(&d->edge)};
         struct herald *herald;
 
-        if (!o->notify.number || o->read_only.number || (d->loaded.read_only && !heals(d)))
+        if (!o->notify.number || o->read_only.number || (d->loaded.read_only && !daemon_heals(d)))
                 return 0;
         errint_t error = herald_start(&config, &herald);
         if (error < 0)
@@ -466,7 +299,7 @@ static void make_admin(struct daemon *d) {
                                            .db = d->options->db.text,
                                            .interval_ms = d->options->scrub_interval.number,
                                            .read_only = d->loaded.read_only,
-                                           .heals = heals(d)};
+                                           .heals = daemon_heals(d)};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
 
         if (!d->options->standalone.number)
@@ -500,35 +333,6 @@ static void make_admin(struct daemon *d) {
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,
                                             .looks = d->looks};
-}
-
-static void make_healer(struct daemon *d) {
-        const struct healer_config config = {.engine = d->engine,
-                                             .messages = d->admin.messages,
-                                             .scrubber = d->admin.scrubber,
-                                             .store = store_config_of(d),
-                                             .damage = heals(d) ? d->loaded.reason : NULL,
-                                             .pause_ms = d->options->heal_pause.number,
-                                             .wake = d->wake};
-
-        if (heals(d) || d->exchanged)
-                d->healer = healer_new(&config);
-}
-
-int daemon_heal(struct daemon *d) {
-        struct store *store = engine_store(d->engine);
-
-        if (d->loaded.read_only && store != d->store) {
-                d->loaded.read_only = false;
-                history_server_set(d->admin.history, store_history(store)); /* waits for a query of the old one */
-                store_close_files(d->store);
-                errint_t error = scrubber_start_healed(d->admin.scrubber);
-                if (error < 0) {
-                        log_error("cannot start: %s", strerror(-error));
-                        daemon_request_stop(d, 1);
-                }
-        }
-        return healer_tick(d->healer);
 }
 
 /* only_look: could it be opened? Asked before the database is touched: one that a standalone start takes out of its cluster
@@ -615,7 +419,7 @@ static errint_t start_guardian(struct daemon *d, struct fault *f) {
 errint_t daemon_open_store(struct daemon *d, struct fault *f) {
         errint_t error = start_guardian(d, f);
 
-        return error < 0 ? error : open_store(d, f);
+        return error < 0 ? error : daemon_load_store(d, f);
 }
 
 /* In a restart they keep their locks, and are handed over. */
@@ -643,7 +447,7 @@ errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuati
         make_fs(d);
         inherit_holders(d);
         make_admin(d);
-        make_healer(d);
+        daemon_make_healer(d);
         if ((error = feed_server_start(d->feed, d->fs, &d->admin.feed)) < 0 ||
             (error = lease_server_start(&d->cluster, d->state, d->fs, &d->admin.leases)) < 0)
                 return fault_set(f, 1, error, "cannot start: %s", strerror(-error));
@@ -673,7 +477,7 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
         if ((error = daemon_open_store(d, f)) < 0)
                 return error;
         daemon_recovery_check(d);
-        if ((error = found_cluster(d, f)) < 0)
+        if ((error = daemon_found_cluster(d, f)) < 0)
                 return error;
         d->crash.names_unrecorded = d->options->standalone.number && d->options->dead_mount_delay.number == 0;
         d->network = service_take_network();

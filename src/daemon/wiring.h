@@ -100,6 +100,11 @@ struct fuse_edge_config daemon_edge_config(struct daemon *d);
 void daemon_guard_mount(struct daemon *d);
 errint_t daemon_start_herald(struct daemon *d, struct fault *f);
 
+/* daemon_store.c */
+errint_t daemon_load_store(struct daemon *d, struct fault *f);
+errint_t daemon_found_cluster(struct daemon *d, struct fault *f); /* if it is standalone */
+bool daemon_heals(const struct daemon *d); /* its database is damaged, and peers may replace it */
+void daemon_make_healer(struct daemon *d);
 /* Runs the healer, and hands a new store to the other parts. Returns what healer_tick does. */
 int daemon_heal(struct daemon *d);
 

@@ -31,7 +31,7 @@ why() {
   elif [[ -f $src/$first/include/$header ]]; then # by file, not by prefix: <net/if.h> is a system header
     [[ $first == "$layer" || ${uses[$layer]:-} == *" $first "* ]] || reason="layer $layer may not use layer $first"
   elif [[ $layer == daemon && ${header##*/} == wiring.h ]]; then
-    [[ $file == "$src"/daemon/@(daemon|daemon_hooks|launch|restart/restart|restart/resume|restart/recover).c ]] || reason="only the wiring may see struct daemon"
+    [[ $file == "$src"/daemon/@(daemon|daemon_hooks|daemon_store|launch|restart/restart|restart/resume|restart/recover).c ]] || reason="only the wiring may see struct daemon"
   elif [[ -e ${file%/*}/$header || -e $src/$layer/$header ]]; then
     : # private to the layer
   else
