@@ -159,8 +159,9 @@ static void next_cluster_id(uint8_t id[CLUSTER_ID_SIZE], const uint8_t before[CL
 
         env_random_bytes(id, CLUSTER_ID_SIZE);
         memcpy(id, before, counted);
-        for (size_t i = counted; i-- > 0 && ++id[i] == 0;)
-                ;
+        for (size_t i = counted; i-- > 0;)
+                if (++id[i] != 0)
+                        break;
 }
 
 /* A standalone node founds its own cluster, at each start: was its database a member's, what
