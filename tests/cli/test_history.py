@@ -8,6 +8,7 @@ import shutil
 import subprocess
 
 from daemon import BIN
+from dying import interrupted
 from harness import eq, test
 from versions import changes, listing, position, refused, state
 from workload import Generator, carry_out, difference
@@ -315,6 +316,7 @@ def model_a_revert_equals_the_recorded_tree(t):
 
         def revert(what):
             at, wanted = r.choice(recorded)
+            interrupted(d, at, 1)  # the next run has to finish it
             d.coterie('revert', d.mnt, '--to', at)
             eq(difference(state(d.mnt), wanted), '', 'seed %d, %s, to %s' % (seed, what, at))
         for i in range(500):

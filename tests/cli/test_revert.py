@@ -8,6 +8,7 @@ import shutil
 import subprocess
 
 from daemon import BIN
+from dying import interrupted
 from harness import eq, test
 from versions import position, refused, state
 from workload import difference
@@ -26,17 +27,6 @@ def sh(d, script):
 def inodes(d):
     return {str(p.relative_to(d.mnt)): p.lstat().st_ino
             for top in d.mnt.glob('[!.]*') for p in (top, *top.rglob('*'))}
-
-
-def interrupted(d, at, steps):
-    """Runs a revert that is killed as it begins step `steps` + 1. False: it needed no more."""
-    done = subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'revert', d.mnt, '--to', at],
-                          env={**os.environ, 'LD_PRELOAD': str(BIN / 'libdieatstep.so'),
-                               'ASAN_OPTIONS': 'verify_asan_link_order=0',
-                               'DIE_AFTER_STEPS': str(steps)},
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    assert done.returncode in (0, -9), done
-    return done.returncode != 0
 
 
 # What was there, the accident, and what the revert prints.

@@ -2,8 +2,9 @@
 import random
 import shutil
 
+from dying import interrupted
 from harness import eq, test
-from test_revert import interrupted, now, sh
+from test_revert import now, sh
 from versions import state
 from workload import difference
 

@@ -1,0 +1,16 @@
+"""Interrupts a revert between two steps; see tests/cli/dieatstep.c."""
+import os
+import subprocess
+
+from daemon import BIN
+
+
+def interrupted(d, at, steps):
+    """Runs a revert that is killed as it begins step `steps` + 1. False: it needed no more."""
+    done = subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'revert', d.mnt, '--to', at],
+                          env={**os.environ, 'LD_PRELOAD': str(BIN / 'libdieatstep.so'),
+                               'ASAN_OPTIONS': 'verify_asan_link_order=0',
+                               'DIE_AFTER_STEPS': str(steps)},
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    assert done.returncode in (0, -9), done
+    return done.returncode != 0
