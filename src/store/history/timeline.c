@@ -210,8 +210,8 @@ static struct era *late_era(struct timeline *t, enum era_kind kind, struct posit
 
         if (e && e->kind == kind && e->boot == t->boots && e->correction == 0 && begin <= e->end)
                 return e;
-        if (e && e->kind == ERA_MEASURED) {
-                const int64_t seen = CLAMP(time_plus(t->latest, -e->correction), e->begin, e->end);
+        if (e && e->kind == ERA_MEASURED && e->correction == 0) {
+                const int64_t seen = CLAMP(t->latest, e->begin, e->end);
                 e->running = time_plus(e->running, seen - e->end);
                 e->end = seen;
         }
