@@ -67,6 +67,9 @@ static void put_state(struct query *q, const struct history_path *p, const struc
                 known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
         }
         known = known && !(first && first->what == VERSION_LOST);
+        /* The step before it was dropped from a long save. */
+        known = known && !(first && first->step_back > 0 &&
+                           m->at.pos.seq < first->at.pos.seq - first->step_back);
         if (first || !known) {
                 /* Not the moment itself: pruned versions may lie between that and a given time. */
                 struct position before = first ? first->at.pos : m->at.pos;
@@ -113,9 +116,7 @@ static void put_states(struct query *q, const struct history_path *p) {
                 bool at_to = history_temporary_at(v, q->to.at.pos, &to);
                 if ((!at_from && !at_to) || strcmp(p->path, q->top) == 0)
                         continue;
-                g_autofree char *path =
-                        g_strdup_printf("%.*s/%.*s", (int)(strrchr(p->path, '/') - p->path),
-                                        p->path, (int)v->other_len, v->other);
+                g_autofree char *path = history_temporary_path(v, p->path);
                 query_begin_item(q, HISTORY_TEMPORARY, path, strlen(path));
                 put_side(q, at_from, &from, q->from.at.pos);
                 put_side(q, at_to, &to, q->to.at.pos);
@@ -131,7 +132,8 @@ void history_answer_compare(const struct history_sources *s, struct ctl_call *c)
         q.to = (struct moment){.at.pos = history_view_span(q.view)->end.pos, .present = true};
         q.with_temporaries = from[0] != '\0';
         if ((to[0] && !query_resolve(&q, to, false, &q.to)) ||
-            !(from[0] ? query_resolve(&q, from, false, &q.from) : query_resolve_last_change(&q)))
+            !(from[0] ? query_resolve(&q, from, false, &q.from) : query_resolve_last_change(&q)) ||
+            !query_unfold_if_absent(&q))
                 return;
         if (position_cmp(q.from.at.pos, q.to.at.pos) > 0 && !q.to.present) {
                 ctl_call_fail(c, CTL_USAGE, "--from is later than --to; swap them");
@@ -152,7 +154,8 @@ void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
         struct history_path p;
 
         if (!query_open(&q) || !query_top_is_known(&q) ||
-            !query_resolve(&q, ctl_call_word(c, 2), false, &q.from) || !find_merged(&q))
+            !query_resolve(&q, ctl_call_word(c, 2), false, &q.from) || !find_merged(&q) ||
+            !query_unfold_if_absent(&q))
                 return;
         errint_t r = find_top(&q, &p);
         query_begin_page(&q);

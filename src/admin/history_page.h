@@ -37,6 +37,8 @@ bool query_top_is_known(struct query *q);
 /* `clamp`: a moment before the history stands for its beginning. */
 bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret);
 bool query_resolve_last_change(struct query *q);
+/* If the top did not exist at FROM or TO, it may have been a temporary name then. */
+bool query_unfold_if_absent(struct query *q);
 void query_begin_item(struct query *q, enum history_item kind, const char *path, size_t len);
 void query_put_mark(struct query *q, enum history_item kind, const char *path,
                     struct history_mark mark);

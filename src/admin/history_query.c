@@ -10,8 +10,6 @@
 #include <glib.h>
 #include <sys/stat.h>
 
-#define ONE_WRITE_SECONDS 10 /* between emptying a file and filling it */
-
 void query_done(struct query *q) {
         history_view_close(q->view);
         free(q->live_xattrs);
@@ -71,7 +69,7 @@ bool query_top_is_known(struct query *q) {
 
         if (history_view_lost(q->view).pos.seq != 0)
                 return true; /* it may be one of the lost paths */
-        errint_t r = q->live.mode != 0 ? 0 : history_view_next(q->view, "", end, &any);
+        errint_t r = q->live.mode != 0 ? 0 : history_view_unfold(q->view) ?: history_view_next(q->view, "", end, &any);
         if (r != -ENOENT)
                 return r == 0 || query_fail(q->call, r);
         (void)log_quote(q->top, strlen(q->top), quoted, sizeof(quoted));
@@ -91,22 +89,13 @@ bool query_top_is_known(struct query *q) {
 
 /* --- moments */
 
-/* `echo x >f` empties or creates the file in one version, and fills it in the next. */
-static bool is_one_write(const struct history_version *first, const struct history_version *next) {
-        return first->what & (VERSION_CONTENT | VERSION_CREATED) && next->what == VERSION_CONTENT &&
-               S_ISREG(next->was.mode) && next->was.size == 0 && first->node == next->node &&
-               first->caller.pid != 0 && first->caller.pid == next->caller.pid &&
-               next->at.time.sec - first->at.time.sec <= ONE_WRITE_SECONDS;
-}
-
-/* Moves *last back to where its write began. It is a version of the path that follows `cursor`. */
-static errint_t find_write_begin(struct query *q, const char *cursor, struct position *last) {
+/* Moves *last back to where its save began. It is a step of the path that follows `cursor`. */
+static errint_t find_save_begin(struct query *q, const char *cursor, struct position *last) {
         struct history_path p;
         errint_t r = history_view_next(q->view, cursor, (struct position){0}, &p);
 
-        for (size_t i = 1; r == 0 && i < p.n; i++)
-                if (position_cmp(p.versions[i].at.pos, *last) == 0 &&
-                    is_one_write(&p.versions[i - 1], &p.versions[i]))
+        for (size_t i = r == 0 ? p.n : 0; i-- > 1;)
+                if (position_cmp(p.versions[i].at.pos, *last) == 0 && p.versions[i].step_back > 0)
                         *last = p.versions[i - 1].at.pos;
         return r == -ENOENT ? 0 : r;
 }
@@ -135,9 +124,23 @@ bool query_resolve_last_change(struct query *q) {
                                       : "");
                 return false;
         }
-        r = find_write_begin(q, before_last->str, &last);
+        r = find_save_begin(q, before_last->str, &last);
         q->from = (struct moment){.at.pos = {last.epoch, last.seq - 1}};
         return r == 0 || query_fail(q->call, r);
+}
+
+bool query_unfold_if_absent(struct query *q) {
+        struct history_path p;
+
+        if (q->live.mode == 0 || S_ISDIR(q->live.mode))
+                return true; /* query_top_is_known has done it; temporary files are no directories
+                              */
+        errint_t r = history_view_next(q->view, "", q->from.at.pos, &p);
+        bool absent = r == 0 && p.n > 0 && p.versions[0].was.mode == 0;
+        for (size_t i = 1; r == 0 && !q->to.present && i < p.n; i++)
+                absent = absent || p.versions[i].was.mode == 0;
+        r = absent ? history_view_unfold(q->view) : r;
+        return r == 0 || r == -ENOENT || query_fail(q->call, r);
 }
 
 /* --- pages */
@@ -214,22 +217,58 @@ static void put_writer_time(struct query *q, const char *path, const struct hist
                                (struct history_mark){v->at.pos, timeline_timestamp(written)});
 }
 
+/* What the steps of a save add up to. If that is nothing, it has written the same bytes. */
+static unsigned net_change(struct query *q, const struct history_path *p, size_t first,
+                           size_t last) {
+        const struct state *state = shared_state_read(q->sources->state);
+        struct path_state after;
+
+        if (last + 1 < p->n)
+                after = p->versions[last + 1].was;
+        else
+                tree_path_state(state->tree, p->path, &after);
+        const unsigned what = version_what(&p->versions[first].was, &after);
+        shared_state_done_read(q->sources->state);
+        if (p->versions[first].was.mode == 0)
+                return VERSION_CREATED;
+        /* The state after it is lost, or the view is older than the tree. */
+        if (after.mode == 0 || (last + 1 < p->n && p->versions[last + 1].what == VERSION_LOST))
+                return VERSION_CONTENT;
+        return what != 0 ? what : VERSION_CONTENT;
+}
+
+/* A save has the position and the author of its last step. */
+static void put_save(struct query *q, const struct history_path *p, size_t first, size_t last) {
+        struct history_version v = p->versions[last];
+
+        v.was = p->versions[first].was;
+        v.was.xattrs_len = v.temp_states_len = 0;
+        v.step_back = v.at.pos.seq - p->versions[first].at.pos.seq;
+        if (first < last) {
+                v.what = net_change(q, p, first, last);
+                v.other_len = 0;
+        }
+        put_writer_time(q, p->path, &v);
+        query_begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
+        history_version_encode(&v, &q->page);
+        enc_u8(&q->page, p->versions[last].temp_states_len > 0);
+}
+
 static void put_versions(struct query *q, const struct history_path *p) {
         if (query_is_pruned(p, &q->from) && !query_floor_is_damage(q, p))
                 query_put_mark(q, HISTORY_PRUNED, p->path, p->floor);
-        for (size_t i = 0; i < p->n; i++) {
-                struct history_version v = p->versions[i];
-                if (v.what == VERSION_LOST) {
-                        query_put_mark(q, HISTORY_DAMAGED, p->path, v.at);
+        for (size_t i = 0, first = 0; i < p->n; i++) {
+                const struct history_version *v = &p->versions[i];
+                if (v->what == VERSION_LOST || v->content_damaged)
+                        query_put_mark(q,
+                                       v->what == VERSION_LOST ? HISTORY_DAMAGED
+                                                               : HISTORY_DAMAGED_CONTENT,
+                                       p->path, v->at);
+                if (v->what != VERSION_LOST && i + 1 < p->n && v[1].step_back > 0)
                         continue;
-                }
-                if (v.content_damaged)
-                        query_put_mark(q, HISTORY_DAMAGED_CONTENT, p->path, v.at);
-                put_writer_time(q, p->path, &v);
-                v.was.xattrs_len = v.temp_states_len = 0;
-                query_begin_item(q, HISTORY_VERSION, p->path, strlen(p->path));
-                history_version_encode(&v, &q->page);
-                enc_u8(&q->page, p->versions[i].temp_states_len > 0);
+                if (v->what != VERSION_LOST)
+                        put_save(q, p, first, i);
+                first = i + 1;
         }
 }
 

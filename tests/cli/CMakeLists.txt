@@ -28,6 +28,7 @@ coterie_cli_group(revert 900 full asan-nightly)
 coterie_cli_group(revert_large 1800 nightly)
 coterie_cli_group(history_clocks 900 full)
 coterie_cli_group(history_space 900 full)
+coterie_cli_group(saves 900 full asan-nightly)
 coterie_cli_group(watch 900 full asan-nightly)
 coterie_cli_group(txn 900 full asan-nightly)
 coterie_cli_group(trust 900 full asan)
@@ -59,6 +60,10 @@ add_test(NAME cli.history_clocks_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history_clocks history_space)
 set_tests_properties(cli.history_clocks_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600
   ENVIRONMENT "COTERIE_LONG=1;COTERIE_ROUNDS=20")
+
+add_test(NAME cli.saves_long
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} saves)
+set_tests_properties(cli.saves_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=40)
 
 add_test(NAME cli.history_damage_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} history_damage)

@@ -10,6 +10,7 @@ import subprocess
 from daemon import BIN
 from dying import interrupted
 from harness import eq, test
+from saving import WAYS, changed_lines, save
 from versions import changes, listing, position, refused, state
 from workload import Generator, carry_out, difference
 
@@ -53,17 +54,17 @@ def every_kind_of_change_is_a_version(t):
     for where in ('memory', 'the log', 'the database', 'a restarted daemon'):
         versions = listing(history(d, conf))['versions']
         eq([(v['change'], v['changed']) for v in versions],
-           [('created', []), ('changed', ['content']), ('replaced', ['content']),
+           [('created', []), ('replaced', ['content']),
             ('changed', ['mode']), ('changed', ['owner']), ('changed', ['xattrs']),
             ('renamed to', [])], where)
         eq(versions[-1]['other'], '/moved/conf')
         eq({p for p, _ in changes(history(d, top))}, {'/app', '/app/conf', '/app/link'}, where)
         eq(changes(history(d, d.mnt / 'moved/link')),
            [('/moved/link', 'renamed from'), ('/moved/link', 'deleted')], where)
-        eq([shown(d, conf, v['position']) for v in versions[:3]], [b'', b'one\n', b'two\n'], where)
-        eq(shown(d, conf, versions[2]['time']), b'two\n')
+        eq([shown(d, conf, v['position']) for v in versions[:2]], [b'one\n', b'two\n'], where)
+        eq(shown(d, conf, versions[1]['time']), b'two\n')
         eq(shown(d, top / 'link', versions[-1]['before']), b'conf\n')
-        eq(len(changes(history(d, conf, '--since', versions[4]['position']))), 2)
+        eq(len(changes(history(d, conf, '--since', versions[3]['position']))), 2)
         if where == 'memory':
             d.kill()
             d.start()
@@ -307,8 +308,8 @@ def revert_above_the_size_limit_says_so(t):
 
 @test(timeout=3000)
 def model_a_revert_equals_the_recorded_tree(t):
-    """Random operations, checkpoints, kills and reverts. Then the tree goes back to positions in
-    random order, so later reverts also cross earlier ones."""
+    """Random operations, saves by real programs, checkpoints, kills and reverts. Then the tree goes
+    back to positions in random order, so later reverts also cross earlier ones."""
     for seed in range(SEEDS):
         d = t.daemon('d%d' % seed, options=['--log-size', '1M'])
         d.coterie('set', 'history_versions_max=1024', *['temp_names=tmp'] * (seed % 2))
@@ -319,7 +320,19 @@ def model_a_revert_equals_the_recorded_tree(t):
             interrupted(d, at, 1)  # the next run has to finish it
             d.coterie('revert', d.mnt, '--to', at)
             eq(difference(state(d.mnt), wanted), '', 'seed %d, %s, to %s' % (seed, what, at))
+
+        def save_and_diff(way, line):
+            conf = r.choice([d.mnt, *filter(os.path.isdir, (d.mnt / 'd0', d.mnt / 'd1'))]) / 'conf'
+            if not conf.exists():
+                conf.write_text('first\n')
+            old, before = conf.read_text().strip(), now(d)
+            save(way, conf, line + '\n', t.dir)
+            what = 'seed %d, %s' % (seed, way)
+            eq(len(changes(history(d, conf, '--since', before))), 1, what)
+            eq(changed_lines(d, conf), ['-' + old, '+' + line], what)
         for i in range(500):
+            if i % 60 == 30:
+                save_and_diff(list(WAYS)[(seed + i // 60) % len(WAYS)], 'line %d' % i)
             op = generator.next()
             if op[0] == 'replace' and seed % 2 == 0 and r.random() < 0.5:
                 carry_out(d.mnt, ['write', 'tmp', *op[2:]])
@@ -461,9 +474,9 @@ def a_printed_time_includes_its_change(t):
     d = t.daemon()
     conf = d.mnt / 'conf'
     conf.write_text('one')
-    printed = ' '.join(d.coterie('history', conf).stdout.splitlines()[2].split()[1:3])
+    printed = ' '.join(d.coterie('history', conf).stdout.splitlines()[1].split()[1:3])
     eq(shown(d, conf, printed), b'one')
-    eq(changes(history(d, conf, '--since', printed))[-1], ('/conf', 'changed'))
+    eq(changes(history(d, conf, '--since', printed))[-1], ('/conf', 'created'))
 
 
 @test

@@ -215,11 +215,11 @@ def released(version):
 
 
 @nightly
-def a_history_passes_between_this_version_and_0_2_0(t):
+def a_history_of_0_2_0_goes_on_and_is_dropped_for_a_downgrade(t):
     c = Clocked(t)
     d, conf, saved = c.d, c.d.mnt / 'conf', []
     ours, old = d.command, released('0.2.0')
-    for i, version in enumerate(('old', 'new', 'old', 'new')):
+    for i, version in enumerate(('old', 'old', 'new', 'new')):
         d.command = ours if version == 'new' else lambda: [str(old / 'coteried'), *ours()[1:]]
         c.start()
         if i == 0:  # 0.2.0 moves the beginning of the history into the future
@@ -236,4 +236,10 @@ def a_history_passes_between_this_version_and_0_2_0(t):
                 eq(shown(d, conf, read), content, i)
         d.stop()
         eq(d.check().returncode, 0)
+    c.start()
+    d.coterie('set', 'history=off')
+    d.stop()
+    d.command = lambda: [str(old / 'coteried'), *ours()[1:]]
+    c.start()
+    eq(conf.read_text(), 'bad')
     eq('damaged' in d.log.read_text(), False)

@@ -53,7 +53,7 @@ def versions_per_path(t):
         if i == 40:
             d.sync(checkpoint=True)
     for _ in ('partly in memory', 'on disk'):
-        eq((count(d, hot), count(d, calm), count(d, d.mnt)), (64, 3, 67))
+        eq((count(d, hot), count(d, calm), count(d, d.mnt)), (64, 2, 66))
         eq([(p['path'], p['position']) for p in listing(history(d))['pruned']],
            [('/hot', positions[85])])
         eq('were pruned' in d.coterie('history', hot).stdout, True)
@@ -90,7 +90,7 @@ def bytes_go_from_the_largest_path_and_deleted_files_last(t):
         replace(d.mnt / 'hot', r.randbytes(200 * KIB))
         if i % 10 == 9:
             d.sync(checkpoint=True)
-    eq(count(d, calm), 31)
+    eq(count(d, calm), 30)
     at_most(count(d, d.mnt / 'hot'), 7, 'versions of the busy file')
     at_most(on_disk(d), 12 * MIB, 'bytes on disk after 40 MB of versions')
     eq(shown(d, gone, before) == lost, True)

@@ -1,7 +1,11 @@
 """The history in a cluster: every node has its own, and says where it has gaps."""
 import shutil
+import subprocess
+import tempfile
+from pathlib import Path
 
 from harness import eq
+from saving import save
 from versions import changes, listing, position, refused, state
 from workload import difference
 
@@ -37,10 +41,24 @@ def any_node_reverts_what_another_deleted(c):
     for version in sum(lists, []):
         del version['time']  # each node stamps its own
     eq(lists[1:], lists[:1] * 2)
-    eq([v['node'] for v in lists[0]], [1, 1, 1, 1, 2, 2, 2])
+    eq([v['node'] for v in lists[0]], [1, 1, 1, 2, 2, 2])
     c.coterie(3, 'revert', '/mnt/app', '--to', good)
     for n in ALL:
         eq(difference(state(c.mnt(n) / 'app'), wanted), '', 'node %d' % n)
+
+
+def every_node_sees_one_version_per_save(c):
+    ways = ('redirect', 'loop')  # the others need a pid, and the nodes cannot see this test's
+    with tempfile.TemporaryDirectory() as scratch:
+        for way in ways:
+            path = c.mnt(1) / way
+            subprocess.run(['sh', '-c', 'env echo old >"$0"; :', path], check=True)
+            save(way, path, 'new\nlines\n', Path(scratch))
+    for n in (1, 2):
+        for way in ways:
+            eq(len(changes(c.coterie(n, 'history', '--json', '/mnt/' + way))), 2, way)
+            eq(c.coterie(n, 'diff', '/mnt/' + way).stdout.splitlines()[-3:],
+               ['-old', '+new', '+lines'], way)
 
 
 def a_node_that_was_away_says_so(c):
@@ -138,6 +156,7 @@ def without_a_quorum_it_can_only_be_read(c):
 
 
 TESTS = [(any_node_reverts_what_another_deleted, 240),
+         (every_node_sees_one_version_per_save, 240),
          (a_node_that_was_away_says_so, 240),
          (forget_reaches_all_nodes_and_one_that_was_away, 240),
          (a_node_that_missed_a_file_can_forget_it, 240),

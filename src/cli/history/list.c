@@ -5,6 +5,7 @@
 #include "base/text.h"
 
 #include <pwd.h>
+#include <unistd.h>
 
 #define PRUNED_SHOWN 5u
 
@@ -248,7 +249,8 @@ static json_t *version_json(const struct row *row) {
         json_t *o = pruned_json(row), *changed = json_array();
         char user[64], time[WHEN_TEXT];
 
-        set(o, "before", position_json((struct position){v->at.pos.epoch, v->at.pos.seq - 1}));
+        set(o, "before",
+            position_json((struct position){v->at.pos.epoch, v->at.pos.seq - v->step_back - 1}));
         set(o, "change", json_string(kind_text(row)));
         for (size_t i = 0; i < ARRAY_LEN(aspects); i++)
                 if (v->what & aspects[i].bit)
@@ -325,6 +327,12 @@ static int forget(struct listing *l) {
         struct session *s = l->session;
         cleanup_free char *shown = session_shown(s, s->path);
 
+        if (!s->path[1] && !arg_given(&s->cli->args, "--all") &&
+            (isatty(STDIN_FILENO) || isatty(STDOUT_FILENO)))
+                return cli_fail(s->cli, CTL_USAGE,
+                                "%s is the whole tree; give --all to forget all history on all "
+                                "nodes, or name a path in it",
+                                shown);
         s->quiet = true;
         (void)session_ask(s, (const char *const[]){"list", s->path, ""}, 3, false, take_item, l);
         int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
@@ -338,7 +346,7 @@ static int forget(struct listing *l) {
                      l->versions->len);
         if (l->versions->len == 0)
                 (void)puts("This node had no version of it; check the path if you expected some.");
-        (void)puts("Other names that it had (renames, hard links, copies) need their own forget.\n"
+        (void)puts("Its content is also gone under other names, but copies need their own forget.\n"
                    "Its bytes can remain on every node: in free space of the database, in the\n"
                    "files beside it (-journal, -content, the log), in conflict records and in\n"
                    "backups. If it was a secret, change the secret.");
@@ -383,4 +391,6 @@ const struct cli_command command_history = COMMAND(
                            OPTION_NO_FOLLOW, OPTION_JSON),
         .subcommands = SUBCOMMANDS(COMMAND(
                 "forget", "PATH", cli_history,
-                "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first")));
+                "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
+                .options = OPTIONS(OPTION(
+                        "--all", "confirm that PATH is the whole tree; required on a terminal")))));

@@ -2,9 +2,12 @@
 #include "commands.h"
 #include "session.h"
 
+#include "base/text.h"
 #include "common/unified.h"
 
 #include <sys/stat.h>
+
+#define EMPTY_BLOB "e69de29" /* git's name for it, by which patch(1) knows an empty file */
 
 static int refuse_away(const struct session *s, struct history_mark m) {
         const struct history_gap *gap = session_away_at(s, m);
@@ -99,9 +102,49 @@ struct differ {
         struct session *session;
         int exit;
         bool incomplete;
+        GPtrArray *empty; /* struct path_change: empty files that were created or deleted */
 };
 
-static int print_change(struct differ *d, const struct path_change *c) {
+/* As git quotes a name, which patch(1) reads too. `spaces` need quotes too. */
+static char *label(char side, const char *path, bool spaces) {
+        if (text_is_printable(path, strlen(path)) && !strpbrk(path, spaces ? "\"\\ " : "\"\\") &&
+            !g_str_has_suffix(path, " "))
+                return g_strdup_printf("%c%s", side, path);
+        g_autofree char *escaped = g_strescape(path, NULL);
+        return g_strdup_printf("\"%c%s\"", side, escaped);
+}
+
+static bool has_content(const struct path_state *state) {
+        return S_ISREG(state->mode) || S_ISLNK(state->mode);
+}
+
+/* In a header, only a tab ends a name with spaces. */
+static char *header_label(char side, const char *path, const struct path_state *state) {
+        g_autofree char *name = label(side, path, false);
+
+        return !has_content(state) ? g_strdup("/dev/null")
+                                   : g_strconcat(name, strchr(name, ' ') ? "\t" : "", NULL);
+}
+
+static bool is_empty_file(const struct path_state *state) {
+        return S_ISREG(state->mode) && state->size == 0;
+}
+
+/* A unified diff cannot express these, but git's headers can. They come last, because patch(1)
+ * would take the next plain header for a part of them. */
+static void print_empty_file(gpointer change, gpointer unused) {
+        const struct path_change *c = change;
+        g_autofree char *a = label('a', c->path, true), *b = label('b', c->path, true);
+        const bool created = is_empty_file(&c->to.state);
+
+        (void)unused;
+        (void)printf("diff --git %s %s\n%s file mode %s\nindex %s\n", a, b,
+                     created ? "new" : "deleted",
+                     (created ? c->to : c->from).state.mode & S_IXUSR ? "100755" : "100644",
+                     created ? "0000000.." EMPTY_BLOB : EMPTY_BLOB "..0000000");
+}
+
+static int print_change(struct differ *d, struct path_change *c) {
         const struct path_state *a = &c->from.state, *b = &c->to.state;
         CLEANUP(blob_unrefp) struct blob *old = NULL, *new = NULL;
         bool same_content = a->size == b->size && a->check == b->check;
@@ -118,9 +161,10 @@ static int print_change(struct differ *d, const struct path_change *c) {
         }
         if (path_state_equal(a, b))
                 return 0;
-        g_autofree char *a_path = g_strconcat("a", c->path, NULL);
-        g_autofree char *b_path = g_strconcat("b", c->path, NULL);
-        cleanup_free char *a_label = cli_shown(a_path), *b_label = cli_shown(b_path);
+        g_autofree char *a_label = label('a', c->path, false),
+                        *b_label = label('b', c->path, false);
+        g_autofree char *a_header = header_label('a', c->path, a);
+        g_autofree char *b_header = header_label('b', c->path, b);
         bool same_xattrs = a->xattrs_len == b->xattrs_len &&
                            (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
         (void)printf("diff %s %s\n", a_label, b_label);
@@ -128,9 +172,9 @@ static int print_change(struct differ *d, const struct path_change *c) {
                 print_attributes(b->mode != 0 ? "old" : "deleted", a, !same_xattrs);
                 print_attributes("new", b, !same_xattrs);
         }
-        return same_content ? 0
-                            : cli_unified_diff(d->session->cli, a->mode ? a_label : "/dev/null",
-                                               old, b->mode ? b_label : "/dev/null", new);
+        if ((is_empty_file(a) && !has_content(b)) || (is_empty_file(b) && !has_content(a)))
+                g_ptr_array_add(d->empty, c);
+        return same_content ? 0 : cli_unified_diff(d->session->cli, a_header, old, b_header, new);
 }
 
 static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
@@ -145,7 +189,8 @@ static int cli_diff(struct cli *cli) {
         SESSION(s, cli);
         g_autoptr(GTree) changes = NULL;
         char from[WHEN_TEXT] = "", to[WHEN_TEXT] = "", mark[MARK_TEXT];
-        struct differ d = {.session = &s};
+        g_autoptr(GPtrArray) empty = g_ptr_array_new();
+        struct differ d = {.session = &s, .empty = empty};
 
         int exit = session_when(cli, "--from", from) ?: session_when(cli, "--to", to);
         if (exit == 0)
@@ -160,6 +205,7 @@ static int cli_diff(struct cli *cli) {
         if (away)
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
         g_tree_foreach(changes, visit, &d);
+        g_ptr_array_foreach(empty, print_empty_file, NULL);
         if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) && fflush(stdout) == 0)
                 (void)cli_fail(cli, 0, "this is only the last change; --from WHEN shows more");
         if (d.exit == 0)

@@ -75,7 +75,7 @@ bool path_state_equal(const struct path_state *a, const struct path_state *b) {
         return differences(a, b) == 0;
 }
 
-static unsigned what_happened(const struct path_state *was, const struct path_state *now) {
+unsigned version_what(const struct path_state *was, const struct path_state *now) {
         if (was->mode == 0 || now->mode == 0)
                 return was->mode != 0 ? VERSION_DELETED : now->mode != 0 ? VERSION_CREATED : 0;
         return differences(was, now) | (was->ino == now->ino ? 0u : VERSION_REPLACED);
@@ -344,7 +344,7 @@ static void pair_moves(struct version_list *l) {
         qsort(left, n, sizeof(*left), by_old_ino);
         for (size_t i = 0; i < l->n; i++) {
                 struct version_item *to = &l->items[i];
-                const struct version_item wanted = {.was.ino = to->ino_now_}, *key = &wanted;
+                const struct version_item wanted = {.was.ino = to->ino_now}, *key = &wanted;
                 if (!(to->what & (VERSION_CREATED | VERSION_REPLACED)))
                         continue;
                 struct version_item **from = bsearch(&key, left, n, sizeof(*left), by_old_ino);
@@ -366,8 +366,8 @@ static void compare_with_tree(struct version_item *n, const struct tree *t) {
                 n->what |= VERSION_TOO_DEEP;
                 return;
         }
-        n->what |= what_happened(&n->was, &now);
-        n->ino_now_ = now.ino;
+        n->what |= version_what(&n->was, &now);
+        n->ino_now = now.ino;
         n->after = n->content ? blob_ref(content_of(inode_find(t, n->was.ino))) : NULL;
 }
 
@@ -415,7 +415,7 @@ static void record_differences(struct walk *w, const struct trees *t, const stru
         size_t len = w->len;
         uint32_t at = 0;
 
-        if (what_happened(&a, &b) != 0)
+        if (version_what(&a, &b) != 0)
                 (void)record(w, old);
         for (const struct entry *e; (e = next_entry(old, &at)); w->len = len)
                 if (descend(w, e->name, e->len))

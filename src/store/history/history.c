@@ -10,6 +10,7 @@
  * 2. history_record.c appends them to the current batch, in memory. An old content that is one
  *    piece of the content file stays there, and the history takes over its extents. Any other is
  *    kept whole or as a patch against the inode's next content; an append needs neither.
+ *    history_saves.h tells which of these steps make one version for the user.
  * 3. A checkpoint closes the batch. history_commit.c writes its contents, then its rows within the
  *    checkpoint's transaction, so the tables always end at the database's position.
  * 4. In that transaction, history_prune.c removes the versions beyond the limits. For the size,
@@ -225,6 +226,8 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->batches = g_ptr_array_new_with_free_func(batch_free);
         h->captured = g_ptr_array_new();
         h->timeline = timeline_new();
+        h->saves = saves_new();
+        h->unneeded = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         struct batch *first = batch_add(h, 0);
         errint_t r = load(h, state->pos, &meta);
@@ -260,6 +263,8 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->captured);
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
+        saves_free(h->saves);
+        g_hash_table_destroy(h->unneeded);
         history_scan_free(h->salvage);
         timeline_free(h->timeline);
         timeline_free(h->captured_timeline);

@@ -1,5 +1,5 @@
 /* history_commit.c: the history's part of a checkpoint. */
-#include "history_private.h"
+#include "history_contents.h"
 
 #include "base/env.h"
 
@@ -52,12 +52,28 @@ static guint end_of_path(const GPtrArray *sorted, guint from) {
         return to;
 }
 
-/* Versions beyond the limit of their path are never written. */
+/* Versions beyond the limit of their path, and the steps in the middle of a long save, are never
+ * written. They get the id 0. */
+static void choose_of_path(const GPtrArray *sorted, guint from, guint to, uint64_t versions_max) {
+        uint64_t saves = 0, steps = 0, in_save = 0;
+
+        for (guint i = to; i-- > from;) {
+                struct pending *v = sorted->pdata[i];
+                const bool within =
+                        v->path_len > 0 && saves < versions_max && steps < HISTORY_STEPS_MAX;
+                in_save = v->continues ? in_save + 1 : 0;
+                v->ref = (struct history_ref){.id = within && in_save <= SAVE_STEPS_MAX,
+                                              .continues = v->continues};
+                v->too_old = !within;
+                saves += !v->continues;
+                steps += v->ref.id;
+        }
+}
+
 static void choose(const GPtrArray *sorted, uint64_t versions_max) {
         for (guint from = 0, to = 0; from < sorted->len; from = to) {
                 to = end_of_path(sorted, from);
-                for (guint i = from; i < to; i++)
-                        ((struct pending *)sorted->pdata[i])->ref.id = to - i <= versions_max;
+                choose_of_path(sorted, from, to, versions_max);
         }
 }
 
@@ -124,12 +140,18 @@ static errint_t write_content(struct history *h, struct pending_content *c) {
 errint_t history_write_contents(struct history *h) {
         errint_t r = 0;
 
-        for (guint i = h ? first_valid(h) : 0; h && r == 0 && i < h->captured->len; i++) {
-                struct batch *b = h->captured->pdata[i];
-                choose(sorted_by_path(b), h->captured_settings.history_versions_max);
+        if (!h)
+                return 0;
+        const guint first = first_valid(h);
+        for (guint i = first; i < h->captured->len; i++)
+                choose(sorted_by_path(h->captured->pdata[i]),
+                       h->captured_settings.history_versions_max);
+        contents_choose(h, first);
+        for (guint i = first; r == 0 && i < h->captured->len; i++) {
+                const struct batch *b = h->captured->pdata[i];
                 for (guint k = 0; r == 0 && k < b->versions->len; k++) {
                         const struct pending *v = b->versions->pdata[k];
-                        if (v->ref.id != 0 && v->content && !v->content->written)
+                        if ((v->ref.id != 0 || v->held) && v->content && !v->content->written)
                                 r = write_content(h, v->content);
                 }
         }
@@ -145,14 +167,19 @@ static void discard(struct pruning *p, const struct pending *v) {
 }
 
 static errint_t put_version(struct pruning *p, struct pending *v) {
-        struct history_new_row row = {
-                .id = p->meta.next_id++, .ino = v->ino, .version = pending_encoded(v)};
+        struct history_new_row row = {.id = p->meta.next_id++,
+                                      .ino = v->ino,
+                                      .version = pending_encoded(v),
+                                      .place.borrows = v->borrows};
 
         if (v->content && v->content->place.kind != CONTENT_NONE) {
                 row.place = v->content->place;
                 row.inlined = v->content->data;
         }
-        v->ref.id = row.id;
+        if (v->ref.id != 0 || !v->held)
+                v->ref.id = row.id;
+        else
+                history_rows_delete(&p->rows, row.id); /* it is in no entry */
         return history_rows_add(&p->rows, &row, &v->ref.bytes);
 }
 
@@ -167,15 +194,15 @@ static errint_t put_moved(void *ctx, struct pending *v) {
         errint_t r = put_version(p, v);
 
         if (r == 0)
-                r = prune_add(p, v->path, &v, 1, NULL, w->versions_max);
-        return r == 0 && ++w->count % FLUSH_EVERY == 0 ? history_rows_flush(&p->rows, p->freed) : r;
+                r = prune_add(p, v->path, &v, 1, w->versions_max);
+        return r == 0 && ++w->count % FLUSH_EVERY == 0 ? contents_flush(p) : r;
 }
 
 /* The batch's other versions must be flushed, as these may push them out. */
 static errint_t put_move(struct pruning *p, const struct pending_move *m, uint64_t versions_max) {
         errint_t r = pending_move_each(m, put_moved, &(struct move_writer){p, versions_max, 0});
 
-        return r < 0 ? r : history_rows_flush(&p->rows, p->freed);
+        return r < 0 ? r : contents_flush(p);
 }
 
 static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_max) {
@@ -185,23 +212,22 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
 
         for (guint i = 0; r == 0 && i < b->versions->len; i++) {
                 struct pending *v = b->versions->pdata[i];
-                if (v->ref.id != 0)
+                if (v->ref.id != 0 || v->held)
                         r = put_version(p, v);
                 else
                         discard(p, v);
         }
         for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
                 to = end_of_path(sorted, from);
-                guint first = to - (guint)MIN_OF(to - from, versions_max);
-                p->early->by_count += first - from;
-                r = prune_add(p, all[from]->path, all + first, to - first,
-                              first > from ? &all[first - 1]->at : NULL, versions_max);
+                if (all[from]->path_len > 0)
+                        r = prune_add(p, all[from]->path, all + from, to - from, versions_max);
         }
-        r = r < 0 ? r : history_rows_flush(&p->rows, p->freed);
+        r = r < 0 ? r : contents_flush(p);
         if (r == 0 && b->move)
                 r = put_move(p, b->move, versions_max);
         history_span_add(&p->meta.span, b);
-        return r == 0 && b->forget[0] ? prune_forget(p, b->forget) : r;
+        return r == 0 && b->forget[0] ? contents_forget(p, b->forget) ?: prune_forget(p, b->forget)
+                                      : r;
 }
 
 errint_t history_drop_tables(struct history *h) {

@@ -20,6 +20,7 @@ enum statement {
         PUT_VERSIONS,
         DELETE_VERSIONS,
         NEXT_CONTENT,
+        PREVIOUS_CONTENT,
         PUT_CONTENT,
         DELETE_CONTENT,
         NEXT_PLACES,
@@ -48,6 +49,8 @@ static const char *const sql[STATEMENTS] = {
         [DELETE_VERSIONS] = "DELETE FROM history_versions WHERE id = ?1",
         [NEXT_CONTENT] =
                 "SELECT id FROM history_contents WHERE ino = ?1 AND id > ?2 ORDER BY id LIMIT 1",
+        [PREVIOUS_CONTENT] =
+                "SELECT id FROM history_contents WHERE ino = ?1 AND id < ?2 ORDER BY id DESC LIMIT 1",
         [PUT_CONTENT] = "INSERT INTO history_contents VALUES(?1, ?2)",
         [DELETE_CONTENT] = "DELETE FROM history_contents WHERE ino = ?1 AND id = ?2",
         [NEXT_PLACES] = "SELECT id, data FROM history_extents WHERE id >= ?1 ORDER BY id LIMIT 1",
@@ -379,8 +382,9 @@ errint_t history_db_extents(struct home *h, GArray *extents) {
 
 /* --- contents */
 
-errint_t history_db_next_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id) {
-        QUERY(q, h, NEXT_CONTENT);
+static errint_t fetch_content(struct home *h, enum statement which, uint64_t ino, uint64_t id,
+                              uint64_t *ret_id) {
+        QUERY(q, h, which);
 
         bind_number(&q, ino);
         bind_number(&q, id);
@@ -388,6 +392,14 @@ errint_t history_db_next_content(struct home *h, uint64_t ino, uint64_t id, uint
         if (r == 0)
                 *ret_id = (uint64_t)sqlite3_column_int64(q.st, 0);
         return r;
+}
+
+errint_t history_db_next_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id) {
+        return fetch_content(h, NEXT_CONTENT, ino, id, ret_id);
+}
+
+errint_t history_db_previous_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id) {
+        return fetch_content(h, PREVIOUS_CONTENT, ino, id, ret_id);
 }
 
 static errint_t run_on_content(struct home *h, enum statement which, uint64_t ino, uint64_t id) {

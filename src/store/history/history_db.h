@@ -54,7 +54,8 @@ errint_t history_db_delete_block(struct home *h, enum history_table table, uint6
 /* Appends all extents that the places name, as struct oplog_extent. */
 errint_t history_db_extents(struct home *h, GArray *extents);
 
-/* The next version above `id` with a content of that inode. */
+/* The next version above `id`, or the last below it, in the index of that inode. */
+errint_t history_db_previous_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id);
 errint_t history_db_next_content(struct home *h, uint64_t ino, uint64_t id, uint64_t *ret_id);
 errint_t history_db_put_content(struct home *h, uint64_t ino, uint64_t id);
 errint_t history_db_delete_content(struct home *h, uint64_t ino, uint64_t id);

@@ -6,10 +6,11 @@
 #include "base/array.h"
 #include "core/temp_names.h"
 
-#define FORMAT_VERSION 1u
+#define FORMAT_VERSION 2u /* the rows of version 1 are valid in it */
 #define CHECKS_VERSION 1u
-#define CHECKS_TAIL    7u          /* u16 count, u8 version, u32 CRC */
-#define TAIL_LOST      4u          /* of a record: kind 0 with a raw length */
+#define CHECKS_TAIL    7u /* u16 count, u8 version, u32 CRC */
+#define TAIL_LOST      4u /* of a record: kind 0 with a raw length */
+#define TAIL_BORROWS   8u
 #define CRC32C_POLY    0x82f63b78u /* reflected */
 #define CORRECT_MAX    (64 * KIB)  /* other damage passes for one bit once in 2^32 / bits times */
 
@@ -63,12 +64,13 @@ struct history_mark history_mark_decode(struct dec *d) {
 enum {
         HAS_TEMP_STATES = VERSION_ALL + 1,
         HAS_USER = HAS_TEMP_STATES << 1,
-        HAS_OTHER = HAS_TEMP_STATES << 2
+        HAS_OTHER = HAS_TEMP_STATES << 2,
+        HAS_STEP = HAS_TEMP_STATES << 3
 };
 
 void history_version_encode(const struct history_version *v, struct enc *e) {
         unsigned has = (v->temp_states_len > 0 ? HAS_TEMP_STATES : 0u) |
-                       (v->other_len > 0 ? HAS_OTHER : 0u) |
+                       (v->other_len > 0 ? HAS_OTHER : 0u) | (v->step_back > 0 ? HAS_STEP : 0u) |
                        (v->caller.uid != 0 || v->caller.gid != 0 ? HAS_USER : 0u);
 
         enc_varint(e, v->what | has);
@@ -85,10 +87,12 @@ void history_version_encode(const struct history_version *v, struct enc *e) {
                 enc_bytes(e, v->other, v->other_len);
         if (has & HAS_TEMP_STATES)
                 enc_bytes(e, v->temp_states, v->temp_states_len);
+        if (has & HAS_STEP)
+                enc_varint(e, v->step_back);
 }
 
 struct history_version history_version_decode(struct dec *d) {
-        const uint64_t has = dec_at_most(d, 2 * HAS_OTHER - 1);
+        const uint64_t has = dec_at_most(d, 2 * HAS_STEP - 1);
         struct history_version v = {.what = has & VERSION_ALL};
 
         v.at = history_mark_decode(d);
@@ -101,6 +105,7 @@ struct history_version history_version_decode(struct dec *d) {
         v.other = has & HAS_OTHER ? (const char *)dec_bytes(d, LIMIT_PATH, &v.other_len) : NULL;
         v.temp_states =
                 has & HAS_TEMP_STATES ? dec_bytes(d, HISTORY_VALUE_MAX, &v.temp_states_len) : NULL;
+        v.step_back = has & HAS_STEP ? dec_at_most(d, v.at.pos.seq) : 0;
         return v;
 }
 
@@ -113,6 +118,12 @@ void history_temp_states_add(const struct history_version *replace, uint64_t seq
         history_state_encode(&state, replace->at.time.sec, temp_states);
 }
 
+struct path_state history_temp_states_next(const struct history_version *v, struct dec *d,
+                                           struct position *ret_pos) {
+        *ret_pos = (struct position){v->at.pos.epoch, v->at.pos.seq - dec_varint(d)};
+        return history_state_decode(d, v->at.time.sec);
+}
+
 bool history_temporary_at(const struct history_version *v, struct position at,
                           struct path_state *ret) {
         struct dec d;
@@ -121,8 +132,8 @@ bool history_temporary_at(const struct history_version *v, struct position at,
                 return false;
         dec_init(&d, v->temp_states, v->temp_states_len);
         while (d.err == 0 && dec_left(&d) > 0) {
-                const struct position step = {v->at.pos.epoch, v->at.pos.seq - dec_varint(&d)};
-                const struct path_state was = history_state_decode(&d, v->at.time.sec);
+                struct position step;
+                const struct path_state was = history_temp_states_next(v, &d, &step);
                 if (d.err < 0 || position_cmp(step, at) <= 0)
                         continue;
                 *ret = was;
@@ -223,7 +234,8 @@ void history_meta_encode(const struct history_meta *m, struct enc *e) {
 errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) {
         struct dec d = unseal(p, n, 0);
 
-        if (dec_u8(&d) != FORMAT_VERSION)
+        const uint8_t version = dec_u8(&d);
+        if (version < 1 || version > FORMAT_VERSION)
                 return d.err < 0 ? d.err : -ENOTSUP;
         ret->serial = dec_varint(&d);
         ret->next_id = dec_at_most(&d, INT64_MAX);
@@ -252,6 +264,20 @@ errint_t history_timeline_decode(const void *p, size_t n, struct position *ret_e
         return timeline_decode(&d, ret);
 }
 
+/* A bit for each version, up to the last byte that is not zero. */
+static void encode_continues(const struct history_entry *x, struct enc *e) {
+        size_t n = x->n;
+
+        while (n > 0 && !x->refs[n - 1].continues)
+                n--;
+        for (size_t i = 0; i < n; i += 8) {
+                unsigned bits = 0;
+                for (size_t k = i; k < MIN_OF(i + 8, n); k++)
+                        bits |= (unsigned)x->refs[k].continues << k % 8;
+                enc_u8(e, (uint8_t)bits);
+        }
+}
+
 void history_entry_encode(const char *path, const struct history_entry *x, struct enc *e) {
         enc_u32(e, 0);
         enc_varint(e, x->n << 2 | (x->floor.pos.seq > 0 ? 2u : 0u) | x->deleted);
@@ -261,6 +287,7 @@ void history_entry_encode(const char *path, const struct history_entry *x, struc
                 enc_varint(e, x->refs[i].id - (i > 0 ? x->refs[i - 1].id : 0));
                 enc_varint(e, x->refs[i].bytes);
         }
+        encode_continues(x, e);
         seal(e, crc32c(0, path, strlen(path)));
 }
 
@@ -269,13 +296,17 @@ errint_t history_entry_decode(const char *path, const void *p, size_t n,
         struct dec d = unseal(p, n, crc32c(0, path, strlen(path)));
         uint64_t id = 0;
 
-        const uint64_t head = dec_at_most(&d, HISTORY_VERSIONS_MAX << 2 | 3);
+        const uint64_t head = dec_at_most(&d, HISTORY_STEPS_MAX << 2 | 3);
         ret->n = (size_t)(head >> 2);
         ret->deleted = head & 1;
         ret->floor = head & 2 ? history_mark_decode(&d) : (struct history_mark){0};
         for (size_t i = 0; i < ret->n; i++) {
                 id += dec_at_most(&d, INT64_MAX - id);
                 ret->refs[i] = (struct history_ref){.id = id, .bytes = dec_varint32(&d)};
+        }
+        for (size_t i = 0, bits = 0; i < ret->n; i++) {
+                bits = i % 8 != 0 ? bits >> 1 : dec_left(&d) > 0 ? dec_u8(&d) : 0;
+                ret->refs[i].continues = bits & 1;
         }
         return dec_finish(&d);
 }
@@ -297,7 +328,9 @@ void history_record_encode(struct dec version, const struct history_place *place
         } else {
                 enc_raw(e, version.p, dec_left(&version));
         }
-        enc_varint(e, place->lost ? TAIL_LOST : (packed ? place->raw_len : 0) << 2 | place->kind);
+        enc_varint(e, place->lost      ? TAIL_LOST
+                      : place->borrows ? TAIL_BORROWS
+                                       : (packed ? place->raw_len : 0) << 2 | place->kind);
 }
 
 errint_t history_record_decode(const void *p, size_t n, const uint8_t *inlined, size_t inlined_len,
@@ -312,7 +345,8 @@ errint_t history_record_decode(const void *p, size_t n, const uint8_t *inlined, 
                                             .form = raw_len > 0 ? FORM_ZSTD : FORM_RAW,
                                             .raw_len = raw_len > 0 ? raw_len : inlined_len,
                                             .stored_len = inlined_len,
-                                            .lost = tail == TAIL_LOST};
+                                            .lost = tail == TAIL_LOST,
+                                            .borrows = tail == TAIL_BORROWS};
         if (dec_finish(&d) < 0 || !inlined || !is_verbatim(ret_place))
                 return dec_finish(&d);
         errint_t r = blob_from_bytes(inlined, inlined_len, &content);

@@ -9,6 +9,8 @@
 #include <glib.h>
 
 #define HISTORY_VALUE_MAX (16 * MIB)
+#define HISTORY_STEPS_MAX 8192u /* of all saves of a path */
+#define SAVE_STEPS_MAX    64u   /* a longer save keeps its first step and so many of its last */
 
 struct history_meta {
         uint64_t serial; /* of the last batch that the tables hold */
@@ -32,22 +34,24 @@ struct history_place {
         uint32_t crc;                 /* of what the extents hold */
         struct oplog_extent *extents; /* malloc'ed */
         size_t n_extents;
-        bool lost; /* with kind 0: there was a content, but it was found damaged */
+        bool lost;    /* with kind 0: there was a content, but it was found damaged */
+        bool borrows; /* with kind 0: see history_contents.h */
 };
 /* Whether its version has a row in history_contents. */
 static inline bool history_place_is_indexed(const struct history_place *place) {
-        return place->kind != CONTENT_NONE || place->lost;
+        return place->kind != CONTENT_NONE || place->lost || place->borrows;
 }
 
 struct history_ref {
         uint64_t id, bytes;
+        bool continues; /* the save of the previous one */
 };
 /* The row of a path. */
 struct history_entry {
         struct history_mark floor;
         bool deleted; /* by its last version */
         size_t n;
-        struct history_ref refs[2 * HISTORY_VERSIONS_MAX]; /* oldest first; half is for new ones */
+        struct history_ref refs[2 * HISTORY_STEPS_MAX]; /* oldest first; half is for new ones */
 };
 
 /* If one flipped bit in the key or the value explains a wrong CRC, flips it back: true. */
@@ -99,6 +103,10 @@ errint_t history_item_decode(const struct history_block *b, const struct history
 /* Appends what the temporary file was before operation `seq`, which is of the replace's epoch. */
 void history_temp_states_add(const struct history_version *replace, uint64_t seq,
                              const struct path_state *was, struct enc *temp_states);
+
+/* The next of those, from a decoder of v->temp_states. */
+struct path_state history_temp_states_next(const struct history_version *v, struct dec *d,
+                                           struct position *ret_pos);
 
 /* What turns `next` (NULL: nothing) back into `old`. False, with nothing encoded: cutting it off
  * is enough. */

@@ -4,6 +4,7 @@
 
 #include "history_holds.h"
 #include "history_rows.h"
+#include "history_saves.h"
 #include "history_scan.h"
 #include "history_store.h"
 #include "hold.h"
@@ -20,6 +21,7 @@ struct pending_content {
         uint8_t *data;           /* the stored form, while it is not in extents */
         struct blob *blob;       /* instead, until a checkpoint encodes it */
         bool written;            /* `place` is final; kind 0: there was no room */
+        bool finished;           /* its operation has chosen its form */
         struct pending *earlier; /* in its batch, with a content of the same inode */
 };
 
@@ -27,10 +29,13 @@ struct pending {
         struct history_mark at;
         uint64_t ino;
         struct pending_content *content; /* NULL: none */
-        struct history_ref ref; /* the checkpoint's own; id 0: beyond the limit of its path */
-        uint32_t len;           /* of the encoded version, which follows the path */
+        struct history_ref ref;          /* the checkpoint's own; id 0: in no entry */
+        uint32_t len;                    /* of the encoded version, which follows the path */
         uint16_t what, path_len;
-        char path[];
+        bool continues;     /* a save */
+        bool too_old;       /* for the limit of its path; the checkpoint's own */
+        bool borrows, held; /* see history_contents.h */
+        char path[];        /* empty: it is excluded, and the version only carries a content */
 };
 static inline struct dec pending_encoded(const struct pending *p) {
         struct dec d;
@@ -87,8 +92,10 @@ struct history {
         struct timeline *timeline;
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
-        bool urgent;                     /* a setting or a clock changed */
-        bool fresh;                      /* nothing was recorded or stored yet */
+        struct saves *saves;
+        GHashTable *unneeded; /* inodes with excluded names whose contents no version borrows */
+        bool urgent;          /* a setting or a clock changed */
+        bool fresh;           /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
@@ -132,7 +139,25 @@ typedef errint_t (*history_find_fn)(void *ctx, const struct history_moment *m,
 errint_t history_expire(const struct timeline *t, uint64_t age_s, history_find_fn find, void *ctx,
                         struct history_span *span);
 
-/* history_record.c. Calls `fn` for each version, and returns its first error. The version is freed
+/* history_read.c */
+errint_t history_wait_for(struct history *h, struct position live);
+guint history_first_pending(const struct history *h, uint64_t serial, bool *ret_tables_count);
+errint_t history_read_meta(struct history *h, struct history_meta *meta);
+errint_t noting_damage(struct history *h, errint_t r);
+
+/* history_temporary.c. If the version of `path` has folded those of `temporary`, appends them to
+ * `ret` as struct pending, and returns true. */
+bool temporary_unfold(const char *temporary, const char *path, const struct history_version *v,
+                      GPtrArray *ret);
+/* If a new file takes the place of its neighbor, moves its versions from the current batch into
+ * `v`, and returns the neighbor's item; else NULL. */
+const struct version_item *temporary_fold(struct history *h, const struct version_list *l,
+                                          struct history_version *v);
+
+/* history_record.c */
+struct pending *pending_new(const char *path, const struct history_version *v, struct enc *buffer);
+uint64_t pending_memory(const struct pending *p);
+/* Calls `fn` for each version, and returns its first error. The version is freed
  * after the call. No other version of the same operation has its path. */
 typedef errint_t (*pending_fn)(void *ctx, struct pending *p);
 errint_t pending_move_each(const struct pending_move *m, pending_fn fn, void *ctx);
@@ -152,6 +177,7 @@ struct pruning {
         struct history_meta meta;
         GArray *freed;
         struct early_pruning *early;
+        uint64_t removed, held;     /* so far: saves, and contents that were held in their place */
         struct history_entry entry; /* scratch */
 };
 struct pruning *pruning_new(struct history *h); /* history_commit.c, as the next two */
@@ -159,10 +185,12 @@ void pruning_free(struct pruning *p);
 DEFINE_FREEP(pruning_free, struct pruning)
 errint_t history_drop_tables(struct history *h);
 errint_t prune_restore(struct pruning *p, const char *path); /* adds p->entry as a new row */
-/* Adds versions, oldest first, to a path, and removes those beyond its limit. `floor` is that of
- * newer versions that were not stored; NULL if there are none. */
+errint_t prune_remove(struct pruning *p, const char *path);  /* the reverse */
+errint_t prune_oldest(struct pruning *p, const char *path, size_t count); /* of p->entry */
+/* Adds the stored ones of these versions, oldest first, to a path, and removes those beyond its
+ * limit. */
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
-                   const struct history_mark *floor, uint64_t versions_max);
+                   uint64_t versions_max);
 errint_t prune_forget(struct pruning *p, const char *request);
 errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t);
 /* Of each path that has versions, removes as many of the oldest as `count` says. */

@@ -2,7 +2,7 @@
  *
  * A path always loses its oldest version first, as that depends on the newer ones. Its row then
  * remembers the mark of what it lost. The row goes when the whole history begins after that. */
-#include "history_private.h"
+#include "history_contents.h"
 
 #include "base/env.h"
 #include "base/log.h"
@@ -19,6 +19,17 @@ struct criteria {
         void *ctx;
 };
 
+static void remove_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count) {
+        for (size_t i = at; i < at + count; i++) {
+                history_rows_delete(&p->rows, x->refs[i].id);
+                p->meta.bytes -= MIN_OF(p->meta.bytes, x->refs[i].bytes);
+                p->meta.count--;
+                p->removed += !x->refs[i].continues;
+        }
+        x->n -= count;
+        memmove(x->refs + at, x->refs + at + count, (x->n - at) * sizeof(x->refs[0]));
+}
+
 static errint_t remove_oldest(struct pruning *p, struct history_entry *x, size_t count) {
         CLEANUP(history_row_done) struct history_row newest = {0};
 
@@ -28,19 +39,40 @@ static errint_t remove_oldest(struct pruning *p, struct history_entry *x, size_t
         if (r < 0)
                 return r == -ENOENT ? -EBADMSG : r;
         x->floor = newest.version.at;
-        for (size_t i = 0; i < count; i++) {
-                history_rows_delete(&p->rows, x->refs[i].id);
-                p->meta.bytes -= MIN_OF(p->meta.bytes, x->refs[i].bytes);
-                p->meta.count--;
-        }
-        x->n -= count;
-        memmove(x->refs, x->refs + count, x->n * sizeof(x->refs[0]));
+        remove_refs(p, x, 0, count);
         return 0;
 }
 
+errint_t prune_oldest(struct pruning *p, const char *path, size_t count) {
+        return remove_oldest(p, &p->entry, count) ?: history_db_put_entry(p->home, path, &p->entry);
+}
+
+/* How many of the oldest steps are beyond the limits of a path. */
+static size_t count_excess(const struct history_entry *x, uint64_t versions_max) {
+        size_t count = x->n;
+
+        for (uint64_t saves = 0; count > 0 && saves < versions_max;)
+                saves += !x->refs[--count].continues;
+        return MAX_OF(count, x->n - MIN_OF(x->n, (size_t)HISTORY_STEPS_MAX));
+}
+
+/* Steps that continue a save have no contents, so nothing depends on them. */
+static void add_step(struct pruning *p, struct history_entry *x, struct history_ref ref) {
+        size_t run = 0;
+
+        x->refs[x->n++] = ref;
+        p->meta.bytes += ref.bytes;
+        p->meta.count++;
+        while (run + 1 < x->n && x->refs[x->n - 1 - run].continues)
+                run++;
+        if (run > SAVE_STEPS_MAX)
+                remove_refs(p, x, x->n - run, 1);
+}
+
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
-                   const struct history_mark *floor, uint64_t versions_max) {
+                   uint64_t versions_max) {
         struct history_entry *x = &p->entry;
+        const uint64_t removed = p->removed;
         errint_t r = history_db_get_entry(p->home, path, x);
 
         if (r == -ENOENT) {
@@ -51,17 +83,18 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
                 return r;
         }
         for (size_t i = 0; i < n; i++) {
-                x->refs[x->n++] = versions[i]->ref;
+                if (versions[i]->too_old) {
+                        remove_refs(p, x, 0, x->n);
+                        x->floor = versions[i]->at;
+                        p->removed += !versions[i]->continues;
+                } else if (versions[i]->ref.id != 0) {
+                        add_step(p, x, versions[i]->ref);
+                }
                 x->deleted = (versions[i]->what & VERSION_DELETED) != 0;
-                p->meta.bytes += versions[i]->ref.bytes;
-                p->meta.count++;
         }
-        const size_t beyond = x->n - MIN_OF(x->n, versions_max);
-        p->early->by_count += beyond;
-        r = remove_oldest(p, x, beyond);
-        if (floor)
-                x->floor = *floor;
-        return r < 0 ? r : history_db_put_entry(p->home, path, x);
+        r = prune_oldest(p, path, count_excess(x, versions_max));
+        p->early->by_count += p->removed - removed;
+        return r;
 }
 
 errint_t prune_restore(struct pruning *p, const char *path) {
@@ -71,14 +104,19 @@ errint_t prune_restore(struct pruning *p, const char *path) {
         p->meta.count += x->n;
         for (size_t i = 0; i < x->n; i++)
                 p->meta.bytes += x->refs[i].bytes;
-        errint_t r = remove_oldest(p, x, x->n - MIN_OF(x->n, (size_t)HISTORY_VERSIONS_MAX));
-        return r < 0 ? r : history_db_put_entry(p->home, path, x);
+        return prune_oldest(p, path, count_excess(x, HISTORY_VERSIONS_MAX));
+}
+
+errint_t prune_remove(struct pruning *p, const char *path) {
+        remove_refs(p, &p->entry, 0, p->entry.n);
+        p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
+        return history_db_delete_entry(p->home, path);
 }
 
 static size_t count_to_remove(const struct pruning *p, const char *path,
                               const struct criteria *criteria) {
         const struct history_entry *x = &p->entry;
-        size_t count = criteria->versions_max > 0 ? x->n - MIN_OF(x->n, criteria->versions_max) : 0;
+        size_t count = criteria->versions_max > 0 ? count_excess(x, criteria->versions_max) : 0;
 
         if (criteria->count && x->n > 0)
                 return criteria->count(criteria->ctx, path, x);
@@ -99,14 +137,15 @@ static errint_t sweep(struct pruning *p, const struct criteria *criteria) {
                 r = remove_oldest(p, x, count);
                 if (r < 0)
                         return r;
-                if (x->n == 0 && position_cmp(x->floor.pos, p->meta.span.begin.pos) <= 0) {
-                        p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
-                        r = history_db_delete_entry(p->home, path);
+                /* The floor of a held entry tells contents_flush not to hold its rows again. */
+                if (x->n == 0 && position_cmp(x->floor.pos, p->meta.span.begin.pos) <= 0 &&
+                    !(count > 0 && history_path_is_held(path))) {
+                        r = prune_remove(p, path);
                 } else if (count > 0) {
                         r = history_db_put_entry(p->home, path, x);
                 }
         }
-        return r == -ENOENT ? history_rows_flush(&p->rows, p->freed) : r;
+        return r == -ENOENT ? contents_flush(p) : r;
 }
 
 errint_t prune_forget(struct pruning *p, const char *request) {
@@ -155,11 +194,11 @@ static errint_t prune_by_age(struct pruning *p, uint64_t age, const struct timel
 
 errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t) {
         errint_t r = prune_by_age(p, s->history_age_max, t);
-        const uint64_t count = p->meta.count;
+        const uint64_t removed = p->removed;
 
         if (r == 0 && s->history_versions_max < p->meta.versions_max)
                 r = sweep(p, &(struct criteria){.versions_max = s->history_versions_max});
-        p->early->by_count += count - p->meta.count;
+        p->early->by_count += p->removed - removed;
         p->meta.versions_max = s->history_versions_max;
         if (r == 0 && p->meta.bytes > s->history_bytes_max)
                 r = prune_to_bytes(p, s->history_bytes_max - s->history_bytes_max / 8);

@@ -1,5 +1,5 @@
-/* history_read.c: views of the history. Holds home_lock for one path or content at a time. */
-#include "history_private.h"
+/* history_read.c: views of the history. Holds home_lock for one path at a time. */
+#include "history_contents.h"
 
 #include "base/env.h"
 
@@ -24,6 +24,8 @@ struct history_view {
         GPtrArray *pending; /* copies of struct pending, by path */
         GArray *marks;      /* of all that wait, in order, with one per position */
         GArray *forgets;
+        GPtrArray *unfolded; /* struct pending: the top's versions as a temporary file */
+        struct history_mark unfolded_floor; /* of the files that it replaced */
         /* The current path: */
         char path[LIMIT_PATH + 1];
         struct history_entry entry;
@@ -32,7 +34,7 @@ struct history_view {
 };
 
 /* An operation is recorded just after it was applied. */
-static errint_t wait_for(struct history *h, struct position live) {
+errint_t history_wait_for(struct history *h, struct position live) {
         for (unsigned waited = 0; waited < RECORD_WAIT_MS; waited++) {
                 {
                         HOLD(&h->lock);
@@ -45,7 +47,7 @@ static errint_t wait_for(struct history *h, struct position live) {
 }
 
 /* The index of the first batch that counts and that the tables lack. Under both locks. */
-static guint first_pending(const struct history *h, uint64_t serial, bool *ret_tables_count) {
+guint history_first_pending(const struct history *h, uint64_t serial, bool *ret_tables_count) {
         guint first = 0;
 
         *ret_tables_count = true;
@@ -63,7 +65,7 @@ static guint first_pending(const struct history *h, uint64_t serial, bool *ret_t
 
 /* A lookup cannot tell a row that damage hides from one that never was, so readers scan the tables
  * as often as that costs little. */
-static errint_t read_meta(struct history *h, struct history_meta *meta) {
+errint_t history_read_meta(struct history *h, struct history_meta *meta) {
         errint_t r = 0;
 
         if (h->salvage || env_now_ms() >= h->check_due_ms)
@@ -76,7 +78,7 @@ static errint_t read_meta(struct history *h, struct history_meta *meta) {
 }
 
 /* After a read has met damage, the next view begins with a scan. Under home_lock. */
-static errint_t noting_damage(struct history *h, errint_t r) {
+errint_t noting_damage(struct history *h, errint_t r) {
         if (r == -EBADMSG || r == -EIO)
                 h->check_due_ms = 0;
         return r;
@@ -87,7 +89,11 @@ static errint_t noting_damage(struct history *h, errint_t r) {
 static errint_t copy_version(void *view, struct pending *p) {
         struct history_view *v = view;
 
-        if (!history_path_within(p->path, v->top))
+        if (p->what & VERSION_MOVED_IN && !history_path_within(p->path, v->top)) {
+                const struct history_version version = pending_version(p);
+                (void)temporary_unfold(v->top, p->path, &version, v->unfolded);
+        }
+        if (p->path_len == 0 || !history_path_within(p->path, v->top))
                 return 0;
         struct pending *copy = xmalloc(sizeof(*p) + p->path_len + 1 + p->len);
         *copy = (struct pending){.at = p->at, .len = p->len, .path_len = p->path_len};
@@ -130,14 +136,15 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         bool tables_count = false;
 
         HOLD_AS(home, h->config.home_lock);
-        errint_t r = read_meta(h, &meta);
+        errint_t r = history_read_meta(h, &meta);
         if (r < 0)
                 return noting_damage(h, r);
         HOLD(&h->lock);
         history_observe_clock(h);
         v->timeline = timeline_copy(h->timeline);
         v->span = meta.span;
-        for (guint i = first_pending(h, meta.serial, &tables_count); i < h->batches->len; i++)
+        for (guint i = history_first_pending(h, meta.serial, &tables_count); i < h->batches->len;
+             i++)
                 copy_batch(v, h->batches->pdata[i]);
         v->span.end = h->end;
         v->end_id = tables_count ? meta.next_id : 0;
@@ -158,7 +165,7 @@ static errint_t find_expired(void *view, const struct history_moment *m, struct 
 
 errint_t history_view_open(struct history *h, const char *top, struct position live,
                            struct history_view **ret) {
-        errint_t r = h ? wait_for(h, live) : -ESTALE;
+        errint_t r = h ? history_wait_for(h, live) : -ESTALE;
         uint64_t age = 0;
 
         if (r < 0)
@@ -168,6 +175,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         v->stored.home = h->config.home;
         v->top = xstrdup(top);
         v->pending = g_ptr_array_new_with_free_func(free);
+        v->unfolded = g_ptr_array_new_with_free_func(free);
         v->marks = g_array_new(FALSE, FALSE, sizeof(struct history_mark));
         v->forgets = g_array_new(FALSE, FALSE, sizeof(struct forget));
         v->rows = g_array_new(FALSE, FALSE, sizeof(struct history_row));
@@ -187,6 +195,7 @@ void history_view_close(struct history_view *v) {
         if (!v)
                 return;
         g_ptr_array_unref(v->pending);
+        g_ptr_array_unref(v->unfolded);
         g_array_unref(v->marks);
         g_array_unref(v->forgets);
         g_array_unref(v->rows);
@@ -208,6 +217,31 @@ struct history_mark history_view_lost(const struct history_view *v) {
 
 void history_view_verify_contents(struct history_view *v) {
         v->verifies = true;
+}
+
+static void unfold_row(void *view, const char *path, const struct history_row *row) {
+        struct history_view *v = view;
+
+        if (temporary_unfold(v->top, path, &row->version, v->unfolded) &&
+            history_db_get_entry(v->stored.home, path, &v->entry) == 0 &&
+            position_cmp(v->entry.floor.pos, v->unfolded_floor.pos) > 0)
+                v->unfolded_floor = v->entry.floor;
+}
+
+static gint pending_by_position(gconstpointer a, gconstpointer b) {
+        return position_cmp((*(struct pending *const *)a)->at.pos,
+                            (*(struct pending *const *)b)->at.pos);
+}
+
+errint_t history_view_unfold(struct history_view *v) {
+        g_autofree char *directory = g_strndup(v->top, (size_t)(strrchr(v->top, '/') - v->top));
+
+        if (v->end_id == 0 || !v->top[1])
+                return 0;
+        HOLD(v->history->config.home_lock);
+        errint_t r = history_rows_each(&v->stored, directory, v->end_id, unfold_row, v);
+        g_ptr_array_sort(v->unfolded, pending_by_position);
+        return noting_damage(v->history, r);
 }
 
 const struct timeline *history_view_timeline(const struct history_view *v) {
@@ -308,6 +342,8 @@ static errint_t next_stored(struct history_view *v, const char *cursor) {
         }
         errint_t r = history_db_next_entry(home, strcmp(cursor, below) < 0 ? below : cursor,
                                            v->path, &v->entry);
+        if (r == 0 && history_path_is_held(v->path))
+                r = history_db_next_entry(home, HELD_END, v->path, &v->entry);
         return r == 0 && !history_path_within(v->path, v->top) ? -ENOENT : r;
 }
 
@@ -329,20 +365,38 @@ struct collection {
         struct history_view *view;
         struct position after, forgotten;
         struct history_mark floor;
+        uint64_t saves; /* that are complete */
+        guint unfolded; /* that are left */
 };
 
 /* False: no older one is wanted. */
-static bool collect(struct collection *c, const struct history_version *version) {
-        GArray *versions = c->view->versions;
-
-        if (position_cmp(version->at.pos, c->forgotten) <= 0 ||
-            versions->len == c->view->versions_max) {
+static bool take(struct collection *c, const struct history_version *version) {
+        if (position_cmp(version->at.pos, c->forgotten) <= 0 || c->saves == c->view->versions_max) {
                 c->floor = version->at;
                 return false;
         }
         if (position_cmp(version->at.pos, c->after) <= 0)
                 return false;
-        g_array_prepend_vals(versions, version, 1);
+        g_array_append_vals(c->view->versions, version, 1);
+        return true;
+}
+
+static bool take_unfolded(struct collection *c, struct position after) {
+        for (; c->unfolded > 0; c->unfolded--) {
+                const struct history_version version =
+                        pending_version(c->view->unfolded->pdata[c->unfolded - 1]);
+                if (position_cmp(version.at.pos, after) <= 0)
+                        break;
+                if (!take(c, &version))
+                        return false;
+        }
+        return true;
+}
+
+static bool collect(struct collection *c, const struct history_version *version) {
+        if (!take_unfolded(c, version->at.pos) || !take(c, version))
+                return false;
+        c->saves += version->step_back == 0;
         return true;
 }
 
@@ -363,21 +417,33 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
                         return r == -ENOENT ? -EBADMSG : r;
                 g_array_append_val(v->rows, row);
                 if (!collect(c, &row.version))
-                        break;
-                g_array_index(v->versions, struct history_version, 0).content_damaged =
+                        return 0;
+                g_array_index(v->versions, struct history_version, v->versions->len - 1)
+                        .content_damaged =
                         row.place.lost ||
                         (v->verifies && row.place.n_extents > 0 &&
                          history_verify_place(v->history->config.content, &row.place) == -EBADMSG);
         }
+        (void)take_unfolded(c, c->floor.pos); /* there are no others */
         return 0;
+}
+
+static void reverse(struct history_version *versions, size_t n) {
+        for (size_t i = 0; i < n / 2; i++) {
+                const struct history_version first = versions[i];
+                versions[i] = versions[n - 1 - i];
+                versions[n - 1 - i] = first;
+        }
 }
 
 errint_t history_view_next(struct history_view *v, const char *cursor, struct position after,
                            struct history_path *ret) {
         const guint from = pending_above(v, cursor);
         const struct pending *pending = from < v->pending->len ? v->pending->pdata[from] : NULL;
+        const bool unfolds = v->unfolded->len > 0 && strcmp(cursor, v->top) < 0;
         g_autofree char *copy = g_strdup(cursor);
 
+        pending = unfolds ? v->unfolded->pdata[0] : pending;
         g_array_set_size(v->rows, 0);
         g_array_set_size(v->versions, 0);
         HOLD(v->history->config.home_lock);
@@ -390,6 +456,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                 v->entry.n = 0;
         }
         struct collection c = {.view = v, .after = after, .floor = v->entry.floor};
+        c.unfolded = unfolds ? v->unfolded->len : 0;
         if (position_cmp(after, v->span.begin.pos) < 0)
                 c.after = v->span.begin.pos;
         for (guint i = 0; i < v->forgets->len; i++) {
@@ -398,6 +465,12 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                         c.forgotten = f->pos;
         }
         r = collect_all(&c, from, pending_above(v, v->path));
+        reverse((void *)v->versions->data, v->versions->len);
+        /* Where the name seems to have been free, a pruned neighbor may have had it folded. */
+        const struct history_version *first = v->versions->len ? (void *)v->versions->data : NULL;
+        if (unfolds && (!first || first->was.mode == 0) &&
+            position_cmp(v->unfolded_floor.pos, c.floor.pos) > 0)
+                c.floor = v->unfolded_floor;
         if (position_cmp(c.floor.pos, v->span.begin.pos) <= 0)
                 c.floor = (struct history_mark){0};
         *ret = (struct history_path){.path = v->path,
@@ -405,159 +478,4 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                                      .versions = (void *)v->versions->data,
                                      .n = v->versions->len};
         return noting_damage(v->history, r);
-}
-
-/* --- contents */
-
-/* One step back in an inode's contents: a stored version or one that waits. */
-struct step {
-        uint64_t id;
-        const struct pending_content *pending;
-};
-
-struct chain {
-        struct history *history;
-        struct history_rows *stored;
-        uint64_t ino;
-        struct position at, live_pos;
-        GArray *steps; /* oldest first */
-        bool complete; /* the last step depends on nothing */
-        bool damaged;  /* some step is */
-};
-
-static void chain_add(struct chain *c, struct position pos, struct step step, bool depends) {
-        if (c->complete || position_cmp(pos, c->at) <= 0 || position_cmp(pos, c->live_pos) > 0)
-                return;
-        g_array_append_val(c->steps, step);
-        c->complete = !depends;
-}
-
-static errint_t chain_add_stored(struct chain *c) {
-        for (uint64_t id = 0; !c->complete;) {
-                CLEANUP(history_row_done) struct history_row row = {0};
-                errint_t r = history_db_next_content(c->stored->home, c->ino, id, &id);
-                if (r == 0)
-                        r = history_rows_get(c->stored, id, &row);
-                if (r < 0)
-                        return r == -ENOENT ? 0 : r;
-                chain_add(c, row.version.at.pos, (struct step){.id = id},
-                          row.place.kind == CONTENT_PATCH || row.place.lost);
-        }
-        return 0;
-}
-
-static errint_t chain_find(struct chain *c) {
-        struct history *h = c->history;
-        g_autoptr(GPtrArray) pending = g_ptr_array_new(); /* newest first */
-        struct history_meta meta;
-        bool tables_count = false;
-        errint_t r = read_meta(h, &meta);
-
-        if (r < 0)
-                return r;
-        {
-                HOLD(&h->lock);
-                guint first = first_pending(h, meta.serial, &tables_count);
-                for (guint i = h->batches->len; i-- > first;) {
-                        const struct batch *b = h->batches->pdata[i];
-                        struct pending *p = g_hash_table_lookup(b->contents, &c->ino);
-                        for (; p; p = p->content->earlier)
-                                if (position_cmp(p->at.pos, h->end.pos) <= 0)
-                                        g_ptr_array_add(pending, p);
-                }
-        }
-        r = tables_count && meta.next_id > 0 ? chain_add_stored(c) : 0;
-        for (guint i = pending->len; i-- > 0;) {
-                const struct pending *p = pending->pdata[i];
-                chain_add(c, p->at.pos, (struct step){.pending = p->content},
-                          p->content->place.kind == CONTENT_PATCH);
-        }
-        return r;
-}
-
-/* Damaged bytes are used as they are: the wanted content may not depend on them, and its digest
- * tells. -EBADMSG: they give no content at all. */
-static errint_t restore(struct chain *c, const struct history_place *place, const uint8_t *data,
-                        struct blob *next, struct blob **ret) {
-        cleanup_free uint8_t *stored = NULL, *raw = NULL;
-
-        if (place->kind == CONTENT_NONE)
-                return place->lost ? -EBADMSG : -ENODATA;
-        if (place->n_extents > 0) {
-                if (!(stored = try_malloc(place->stored_len)))
-                        return -ENOMEM;
-                data = memset(stored, 0, place->stored_len);
-                c->damaged |=
-                        content_read(c->history->config.content, place->extents, place->n_extents,
-                                     stored, place->stored_len, place->crc) < 0;
-        }
-        if (place->form == FORM_ZSTD) {
-                if (!(raw = try_malloc(place->raw_len)))
-                        return -ENOMEM;
-                memset(raw, 0, place->raw_len);
-                errint_t r = decompress_zstd(data, place->stored_len, raw, place->raw_len);
-                if (r == -ENOMEM)
-                        return r;
-                c->damaged |= r < 0;
-                data = raw;
-        }
-        return place->kind == CONTENT_PLAIN ? blob_from_bytes(data, place->raw_len, ret)
-                                            : history_patch_apply(data, place->raw_len, next, ret);
-}
-
-static errint_t step_back(struct chain *c, struct step step, struct blob *next, struct blob **ret) {
-        CLEANUP(history_row_done) struct history_row row = {0};
-
-        if (step.pending && step.pending->blob) {
-                *ret = blob_ref(step.pending->blob);
-                return 0;
-        }
-        errint_t r = step.pending ? 0 : history_rows_get(c->stored, step.id, &row);
-        if (r == 0)
-                r = step.pending ? restore(c, &step.pending->place, step.pending->data, next, ret)
-                                 : restore(c, &row.place, row.inlined, next, ret);
-        if (r != -EBADMSG)
-                return r;
-        c->damaged = true;
-        *ret = blob_ref(next); /* an older step may replace all that this one would have */
-        return 0;
-}
-
-/* An append leaves no content behind, so the result may have to be cut off. The digest tells
- * whether a step was missing. */
-static errint_t cut_to(const struct path_state *state, struct blob *content, struct blob **ret) {
-        CLEANUP(blob_unrefp) struct blob *cut = NULL;
-
-        if (blob_size(content) < state->size)
-                return -ENODATA;
-        errint_t r = blob_edit(content, state->size, NULL, 0, NULL, 0, state->size, &cut);
-        if (r < 0 || version_check(cut) != state->check)
-                return r < 0 ? r : -ENODATA;
-        *ret = steal_pointer(&cut);
-        return 0;
-}
-
-errint_t history_content(struct history *h, const struct path_state *state, struct position at,
-                         struct blob *live, struct position live_pos, struct blob **ret) {
-        errint_t r = cut_to(state, live, ret);
-
-        if (r != -ENODATA)
-                return r;
-        r = h ? wait_for(h, live_pos) : -ESTALE;
-        if (r < 0)
-                return r;
-        g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct step));
-        CLEANUP(blob_unrefp) struct blob *content = blob_ref(live);
-        CLEANUP(history_rows_done) struct history_rows stored = {.home = h->config.home};
-        struct chain c = {h, &stored, state->ino, at, live_pos, steps, false, false};
-        HOLD(h->config.home_lock);
-        r = noting_damage(h, chain_find(&c));
-        for (guint i = steps->len; r == 0 && i-- > 0;) {
-                struct blob *older = NULL;
-                r = step_back(&c, g_array_index(steps, struct step, i), content, &older);
-                blob_unref(content);
-                content = older;
-        }
-        r = r < 0 ? r : cut_to(state, content, ret);
-        return r == -ENODATA && c.damaged ? -EBADMSG : r;
 }

@@ -1,21 +1,21 @@
 /* history_record.c: turns operations and takeovers into pending versions. See history.c. */
 #include "history_private.h"
 
-#include <sys/stat.h>
-
-#define ALLOCATION    24u  /* malloc's overhead, and a pointer in an array */
-#define TEMP_LOOKBACK 256u /* versions of other paths that may lie within a replace */
-#define TEMP_SECONDS  60
-#define TEMP_BYTES    (16 * KIB) /* of a temporary file's versions */
+#define ALLOCATION   24u /* malloc's overhead, and a pointer in an array */
+#define UNNEEDED_MAX 4096u
 
 /* --- versions */
 
-static uint64_t pending_memory(const struct pending *p) {
+uint64_t pending_memory(const struct pending *p) {
         return sizeof(*p) + p->path_len + p->len + ALLOCATION;
 }
 
-static struct pending *pending_new(const char *path, const struct history_version *v,
-                                   struct enc *e) {
+/* The file no longer has the path. */
+static bool leaves(unsigned what) {
+        return (what & (VERSION_DELETED | VERSION_REPLACED)) != 0;
+}
+
+struct pending *pending_new(const char *path, const struct history_version *v, struct enc *e) {
         size_t path_len = strlen(path);
 
         enc_reset(e);
@@ -26,6 +26,8 @@ static struct pending *pending_new(const char *path, const struct history_versio
                               .ino = v->was.ino,
                               .len = (uint32_t)e->len,
                               .what = (uint16_t)v->what,
+                              .continues = v->step_back > 0,
+                              .borrows = v->was.size > 0 && leaves(v->what),
                               .path_len = (uint16_t)path_len};
         memcpy(p->path, path, path_len + 1);
         memcpy(p->path + path_len + 1, e->data, e->len);
@@ -37,91 +39,75 @@ static struct pending *content_of_now(const struct batch *b, uint64_t ino, struc
         return p && position_cmp(p->at.pos, now) == 0 ? p : NULL;
 }
 
-static void add(struct history *h, const struct version_item *n, struct history_version v) {
-        struct batch *b = batch_current(h);
+static bool loses_content(const struct version_item *n) {
+        return n->was.size > 0 &&
+               (blob_size(n->after) != n->was.size || version_check(n->after) != n->was.check);
+}
 
+/* Of several hard links, the last one gets the content, so that borrowers always precede it. */
+static void append(struct batch *b, struct pending *p, const struct version_item *n) {
+        struct pending *link = content_of_now(b, p->ino, p->at.pos);
+
+        g_ptr_array_add(b->versions, p);
+        b->memory += pending_memory(p);
+        if (!loses_content(n))
+                return;
+        if (link) {
+                p->content = steal_pointer(&link->content);
+                link->borrows = true;
+        } else {
+                p->content = NEW(struct pending_content);
+                p->content->blob = blob_ref(n->content);
+                p->content->earlier = g_hash_table_lookup(b->contents, &p->ino);
+        }
+        p->borrows = false;
+        g_hash_table_replace(b->contents, &p->ino, p);
+}
+
+static void add(struct history *h, const struct version_item *n, struct history_version v) {
         v.what |= n->what;
         v.was = n->was;
         v.other = n->other && v.temp_states_len > 0 ? strrchr(n->other, '/') + 1 : n->other;
         v.other_len = v.other ? strlen(v.other) : 0;
-        struct pending *p = pending_new(n->path, &v, &h->version);
-        g_ptr_array_add(b->versions, p);
-        b->memory += pending_memory(p);
-
-        bool same = blob_size(n->after) == n->was.size && version_check(n->after) == n->was.check;
-        if (n->was.size == 0 || same || content_of_now(b, p->ino, p->at.pos))
-                return;
-        p->content = NEW(struct pending_content);
-        p->content->blob = blob_ref(n->content);
-        p->content->earlier = g_hash_table_lookup(b->contents, &p->ino);
-        g_hash_table_replace(b->contents, &p->ino, p);
+        (void)g_hash_table_remove(h->unneeded, &n->was.ino);
+        append(batch_current(h), pending_new(n->path, &v, &h->version), n);
 }
 
-static bool same_directory(const char *a, const char *b) {
-        size_t n = (size_t)(strrchr(a, '/') - a);
-        return strncmp(a, b, n + 1) == 0 && !strchr(b + n + 1, '/');
+static void mark_unneeded(struct history *h, uint64_t ino) {
+        if (g_hash_table_size(h->unneeded) == UNNEEDED_MAX)
+                g_hash_table_remove_all(h->unneeded);
+        (void)g_hash_table_add(h->unneeded, g_memdup2(&ino, sizeof(ino)));
 }
 
-/* The index of the version that created the temporary file, if all its versions can be folded. */
-static bool find_creation(const struct batch *b, const char *path, struct history_mark now,
-                          guint *ret) {
-        size_t bytes = 0;
-
-        for (guint back = 1; back <= MIN_OF(b->versions->len, TEMP_LOOKBACK); back++) {
-                const guint i = b->versions->len - back;
-                const struct pending *p = b->versions->pdata[i];
-                if (strcmp(p->path, path) != 0)
-                        continue;
-                bytes += p->len;
-                if (p->content || bytes > TEMP_BYTES || p->what & VERSION_REPLACED ||
-                    p->at.pos.epoch != now.pos.epoch)
-                        return false;
-                *ret = i;
-                if (p->what & VERSION_CREATED)
-                        return p->what == VERSION_CREATED &&
-                               p->at.time.sec >= now.time.sec - TEMP_SECONDS;
-        }
-        return false;
-}
-
-/* A new file is renamed over its neighbor: its versions become part of the target's. */
-static bool add_replace(struct history *h, const struct version_list *l, struct history_version v) {
+/* A file with an excluded name may have had another, whose versions borrow its content. Only the
+ * checkpoint can tell, so the content waits for it in a version without a path. It is whole, so
+ * the file's later contents are not needed. */
+static void add_excluded(struct history *h, const struct version_item *n,
+                         struct history_version v) {
         struct batch *b = batch_current(h);
-        guint at = 0;
 
-        if (l->n != 2)
-                return false;
-        bool first_moves = (l->items[0].what & VERSION_MOVED_OUT) != 0;
-        const struct version_item *temp = &l->items[!first_moves], *target = &l->items[first_moves];
-        if (!(temp->what & VERSION_MOVED_OUT) || !(target->what & VERSION_REPLACED) ||
-            S_ISDIR(temp->was.mode) || !same_directory(temp->path, target->path) ||
-            history_excludes(h->settings.history_exclude, target->path) ||
-            !find_creation(b, temp->path, v.at, &at))
-                return false;
-        enc_reset(&h->temp_states);
-        while (at < b->versions->len) {
-                const struct pending *p = b->versions->pdata[at];
-                if (strcmp(p->path, temp->path) != 0) {
-                        at++;
-                        continue;
-                }
-                const struct history_version step = pending_version(p);
-                history_temp_states_add(&v, step.at.pos.seq, &step.was, &h->temp_states);
-                b->memory -= pending_memory(p);
-                g_ptr_array_remove_index(b->versions, at);
-        }
-        history_temp_states_add(&v, v.at.pos.seq, &temp->was, &h->temp_states);
-        POST(h->temp_states.err == 0);
-        v.temp_states = h->temp_states.data;
-        v.temp_states_len = h->temp_states.len;
-        add(h, target, v);
-        return true;
+        if (!loses_content(n) || g_hash_table_contains(h->unneeded, &n->was.ino) ||
+            content_of_now(b, n->was.ino, v.at.pos))
+                return;
+        v.what = VERSION_DELETED;
+        v.was = n->was;
+        v.step_back = 0;
+        append(b, pending_new("", &v, &h->version), n);
+        mark_unneeded(h, n->was.ino);
 }
 
-static void add_all(struct history *h, const struct version_list *l, struct history_version v) {
-        for (size_t i = 0; i < l->n; i++)
-                if (!history_excludes(h->settings.history_exclude, l->items[i].path))
-                        add(h, &l->items[i], v);
+/* v.step_back is that of `continued`, or with NULL of all paths. */
+static void add_all(struct history *h, const struct version_list *l, struct history_version v,
+                    const char *continued) {
+        const uint64_t step_back = v.step_back;
+
+        for (const struct version_item *n = l->items; n < l->items + l->n; n++) {
+                v.step_back = !continued || n->path == continued ? step_back : 0;
+                if (history_excludes(h->settings.history_exclude, n->path))
+                        add_excluded(h, n, v);
+                else
+                        add(h, n, v);
+        }
 }
 
 struct expansion {
@@ -165,6 +151,8 @@ static void add_move(struct history *h, struct moved_paths *paths, struct histor
 
         PRE(!b->move);
         b->move = NEW(struct pending_move);
+        saves_end_all(h->saves);
+        g_hash_table_remove_all(h->unneeded);
         b->move->paths = paths;
         b->move->common = v;
         memcpy(b->move->exclude, h->settings.history_exclude, SETTING_TEXT_MAX);
@@ -192,10 +180,11 @@ static void finish_contents(struct batch *b, const struct version_list *l, struc
         for (size_t i = 0; i < l->n; i++) {
                 const struct version_item *n = &l->items[i];
                 struct pending *p = content_of_now(b, n->was.ino, now);
-                if (!p || strcmp(p->path, n->path) != 0)
+                if (!p || p->content->finished)
                         continue;
                 struct pending_content *c = p->content;
-                if (!c->blob || !n->after || make_patch(c, n->after)) {
+                c->finished = true;
+                if (!c->blob || !n->after || leaves(p->what) || make_patch(c, n->after)) {
                         b->memory += sizeof(*c) + 3 * ALLOCATION + blob_allocated(c->blob) +
                                      (c->data ? c->place.stored_len : 0);
                         continue;
@@ -231,6 +220,7 @@ static void take_settings(struct history *h, const struct settings *next) {
         const struct settings *was = &h->settings;
         bool on = versions_enabled(was);
 
+        saves_end_all(h->saves);
         if (on != versions_enabled(next)) {
                 history_reset(h);
                 h->urgent |= on;
@@ -258,9 +248,11 @@ void history_record_begin(struct history *h, const struct store_record *r,
                 return;
         HOLD(&h->lock);
         h->stamp = history_stamp(h, r);
-        const struct history_version v = {
+        struct history_version v = {
                 .at = {r->pos, h->stamp}, .node = r->op->origin.node, .caller = r->op->caller};
         struct batch *b = batch_current(h);
+        const char *continued = NULL;
+        v.step_back = saves_step(h->saves, r->op, r->pos, &r->changes->versions, &continued);
         if (r->changes->versions.n == 0)
                 return;
         if (checkpoints_fail && history_backlog_locked(h).full) {
@@ -271,8 +263,14 @@ void history_record_begin(struct history *h, const struct store_record *r,
         if (h->fresh && timestamp_cmp(v.at.time, b->begin.time) < 0)
                 b->begin.time = v.at.time; /* replayed: the history began in an earlier run */
         h->fresh = false;
-        if (!add_replace(h, &r->changes->versions, v))
-                add_all(h, &r->changes->versions, v);
+        const struct version_item *target = temporary_fold(h, &r->changes->versions, &v);
+        if (target)
+                add(h, target, v);
+        else
+                add_all(h, &r->changes->versions, v, continued);
+        if (r->op->kind == OP_CREATE && h->settings.history_exclude[0] &&
+            history_excludes(h->settings.history_exclude, r->changes->versions.items[0].path))
+                mark_unneeded(h, r->changes->versions.items[0].ino_now);
         if (*moved)
                 add_move(h, steal_pointer(moved), v);
 }
@@ -311,13 +309,15 @@ void history_replaced(struct history *h, const struct state *old, const struct s
                        strcmp(h->settings.history_forget, next->history_forget) == 0;
         h->end = to;
         h->fresh = false;
+        saves_end_all(h->saves);
+        g_hash_table_remove_all(h->unneeded);
         if (!goes_on) {
                 history_reset(h);
                 h->settings = *next;
                 return;
         }
         versions_between(old->tree, now->tree, &l);
-        add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP});
+        add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP}, NULL);
         finish_contents(batch_current(h), &l, to.pos);
         struct batch *b = batch_close(h);
         b->has_gap = true;

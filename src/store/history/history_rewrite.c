@@ -3,7 +3,7 @@
  * What is lost is written down, so that readers and pruning only ever meet sound rows: a version
  * that a path names becomes a placeholder (VERSION_LOST), a content is marked as lost in its
  * record, and meta.lost covers the paths whose rows are gone. */
-#include "history_private.h"
+#include "history_contents.h"
 
 #include "base/env.h"
 #include "base/log.h"
@@ -103,10 +103,10 @@ static errint_t put_all(struct pruning *p, const struct history_scan *scan) {
         history_block_done(&w.block);
         enc_done(&w.version);
         if (w.error == 0)
-                w.error = history_rows_flush(&p->rows, p->freed);
+                w.error = history_rows_flush(&p->rows);
         if (w.error == 0)
                 g_tree_foreach(scan->paths, put_path, &w);
-        return w.error < 0 ? w.error : history_rows_flush(&p->rows, p->freed);
+        return w.error < 0 ? w.error : contents_flush(p);
 }
 
 errint_t history_put_scan(struct history *h, const struct history_scan *scan, struct home *home) {

@@ -11,6 +11,21 @@ void history_row_done(struct history_row *row) {
         *row = (struct history_row){0};
 }
 
+static uint64_t version_bytes(const struct history_place *place, size_t record_len) {
+        return INDEX_BYTES * (1 + 2 * place->n_extents) + record_len + place->stored_len;
+}
+
+struct history_ref history_row_ref(const struct history_row *row) {
+        return (struct history_ref){.id = row->id,
+                                    .bytes = version_bytes(&row->place, row->record_len)};
+}
+
+/* Of ids, and of structs that begin with one. */
+static gint by_id(gconstpointer a, gconstpointer b) {
+        uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+        return x < y ? -1 : x > y;
+}
+
 void history_rows_done(struct history_rows *r) {
         for (size_t i = 0; i < ARRAY_LEN(r->tables); i++) {
                 history_block_done(&r->tables[i].read);
@@ -19,6 +34,8 @@ void history_rows_done(struct history_rows *r) {
                         history_block_done(&r->tables[i].recent[k]);
                 g_clear_pointer(&r->tables[i].deleted, g_array_unref);
         }
+        g_clear_pointer(&r->released, g_array_unref);
+        g_clear_pointer(&r->stripped, g_array_unref);
         enc_done(&r->scratch);
 }
 
@@ -90,6 +107,7 @@ errint_t history_rows_next(struct history_rows *r, uint64_t after, struct histor
                 row.inlined = memcpy(memory + item->record_len, b->contents.data + item->inlined_at,
                                      item->inlined_len);
         row.id = item->id;
+        row.record_len = item->record_len;
         row.memory = memory;
         error = history_record_decode(memory, item->record_len, row.inlined, item->inlined_len,
                                       &row.version, &row.place);
@@ -132,6 +150,56 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
         return 0;
 }
 
+struct named_id {
+        uint64_t id;
+        const char *path;
+};
+
+static errint_t list_ids(struct home *home, const char *directory, GStringChunk *paths,
+                         GArray *ids) {
+        cleanup_free struct history_entry *x = xmalloc(sizeof(*x));
+        g_autofree char *prefix = g_strconcat(directory ?: "", directory ? "/" : "", NULL);
+        const size_t len = strlen(prefix);
+        char path[LIMIT_PATH + 1];
+        errint_t r = 0;
+
+        (void)g_strlcpy(path, prefix, sizeof(path));
+        while ((r = history_db_next_entry(home, path, path, x)) == 0 &&
+               strncmp(path, prefix, len) == 0) {
+                char *slash = directory ? strchr(path + len, '/') : NULL;
+                if (slash && slash[1] != '\0' && slash[1] != '\xff')
+                        memcpy(slash, "/\xff", 3); /* skips most of the subdirectory */
+                if (slash)
+                        continue;
+                struct named_id named = {.path = g_string_chunk_insert(paths, path)};
+                for (size_t i = 0; i < x->n; i++) {
+                        named.id = x->refs[i].id;
+                        g_array_append_val(ids, named);
+                }
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
+/* In the order of ids, each block is decoded once. */
+errint_t history_rows_each(struct history_rows *r, const char *directory, uint64_t end_id,
+                           history_row_fn fn, void *ctx) {
+        g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
+        g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(struct named_id));
+        errint_t error = list_ids(r->home, directory, paths, ids);
+
+        g_array_sort(ids, by_id);
+        for (guint i = 0; error == 0 && i < ids->len; i++) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                const struct named_id *named = &g_array_index(ids, struct named_id, i);
+                if (named->id >= end_id)
+                        break;
+                error = history_rows_get(r, named->id, &row);
+                if (error == 0)
+                        fn(ctx, named->path, &row);
+        }
+        return error == -ENOENT ? -EBADMSG : error;
+}
+
 /* --- writing */
 
 /* Empties the block. */
@@ -165,7 +233,7 @@ errint_t history_rows_add(struct history_rows *r, const struct history_new_row *
         const struct history_place *place = &row->place;
 
         history_record_encode(row->version, place, begin_record(r));
-        *ret_bytes = INDEX_BYTES * (1 + 2 * place->n_extents) + r->scratch.len + place->stored_len;
+        *ret_bytes = version_bytes(place, r->scratch.len);
         errint_t error = add_record(r, HISTORY_VERSIONS, row->id, row->inlined,
                                     row->inlined ? place->stored_len : 0);
         if (error == 0 && place->n_extents > 0) {
@@ -177,36 +245,60 @@ errint_t history_rows_add(struct history_rows *r, const struct history_new_row *
         return history_db_put_content(r->home, row->ino, row->id);
 }
 
-static void delete_later(struct history_rows *r, enum history_table table, uint64_t id) {
-        if (!r->tables[table].deleted)
-                r->tables[table].deleted = g_array_new(FALSE, FALSE, sizeof(id));
-        g_array_append_val(r->tables[table].deleted, id);
+static void add_id(GArray **ids, uint64_t id) {
+        if (!*ids)
+                *ids = g_array_new(FALSE, FALSE, sizeof(id));
+        g_array_append_val(*ids, id);
 }
 
 void history_rows_delete(struct history_rows *r, uint64_t id) {
-        delete_later(r, HISTORY_VERSIONS, id);
+        add_id(&r->released, id);
 }
 
-static errint_t delete_content(struct history_rows *r, uint64_t id, GArray *freed) {
-        CLEANUP(history_row_done) struct history_row row = {0};
-        errint_t error = history_rows_get(r, id, &row);
+static errint_t delete_content(struct history_rows *r, const struct history_row *row,
+                               GArray *freed) {
+        if (!history_place_is_indexed(&row->place))
+                return 0;
+        if (row->place.n_extents > 0)
+                add_id(&r->tables[HISTORY_PLACES].deleted, row->id);
+        g_array_append_vals(freed, row->place.extents, (guint)row->place.n_extents);
+        return history_db_delete_content(r->home, row->version.was.ino, row->id);
+}
 
-        if (error < 0 || !history_place_is_indexed(&row.place))
+errint_t history_rows_remove(struct history_rows *r, const struct history_row *row, GArray *freed) {
+        add_id(&r->tables[HISTORY_VERSIONS].deleted, row->id);
+        return delete_content(r, row, freed);
+}
+
+errint_t history_rows_strip(struct history_rows *r, const struct history_row *row, GArray *freed) {
+        add_id(&r->stripped, row->id);
+        return delete_content(r, row, freed);
+}
+
+/* The digest of a short secret would give it away, so the id takes its place. */
+static errint_t add_stripped(struct history_rows *r, const struct history_block *from,
+                             const struct history_item *x, struct history_block *to) {
+        CLEANUP(enc_done) struct enc e;
+        struct history_version version;
+        struct history_place place;
+        struct dec d;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        errint_t error = history_item_decode(from, x, &version, &place);
+        if (error < 0)
                 return error;
-        if (row.place.n_extents > 0)
-                delete_later(r, HISTORY_PLACES, id);
-        g_array_append_vals(freed, row.place.extents, (guint)row.place.n_extents);
-        return history_db_delete_content(r->home, row.version.was.ino, id);
+        version.was.check = x->id;
+        history_version_encode(&version, &e);
+        dec_init(&d, e.data, e.len);
+        history_record_encode(d, &(struct history_place){0}, begin_record(r));
+        history_block_add(to, x->id, r->scratch.data, r->scratch.len, NULL, 0);
+        return e.err ?: r->scratch.err;
 }
 
-static gint by_id(gconstpointer a, gconstpointer b) {
-        uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-        return x < y ? -1 : x > y;
-}
-
-/* Rewrites the block of ids[*at] without the ids that it has, and advances *at past them. */
+/* Rewrites the block of ids[*at] without the ids that it has, or with `strip` without their
+ * contents, and advances *at past them. */
 static errint_t delete_from_block(struct history_rows *r, enum history_table table,
-                                  const GArray *ids, guint *at, GArray *freed) {
+                                  const GArray *ids, guint *at, bool strip) {
         CLEANUP(history_block_done) struct history_block rest = {0};
         struct history_block *b = &r->tables[table].read;
         const struct history_item *x = NULL;
@@ -224,8 +316,8 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
                         continue;
                 }
                 ++*at;
-                if (table == HISTORY_VERSIONS)
-                        error = delete_content(r, x->id, freed);
+                if (strip)
+                        error = add_stripped(r, b, x, &rest);
         }
         if (error == 0)
                 error = history_db_delete_block(r->home, table, history_block_key(b));
@@ -233,23 +325,26 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
         return error < 0 ? error : write_block(r, table, &rest);
 }
 
-static errint_t delete_all(struct history_rows *r, enum history_table table, GArray *freed) {
-        g_autoptr(GArray) ids = g_steal_pointer(&r->tables[table].deleted);
+static errint_t delete_all(struct history_rows *r, enum history_table table, bool strip) {
+        GArray **list = strip ? &r->stripped : &r->tables[table].deleted;
+        g_autoptr(GArray) ids = g_steal_pointer(list);
         errint_t error = 0;
 
         if (ids)
                 g_array_sort(ids, by_id);
         for (guint at = 0; error == 0 && ids && at < ids->len;)
-                error = delete_from_block(r, table, ids, &at, freed);
+                error = delete_from_block(r, table, ids, &at, strip);
         return error;
 }
 
-errint_t history_rows_flush(struct history_rows *r, GArray *freed) {
+errint_t history_rows_flush(struct history_rows *r) {
         errint_t error = write_block(r, HISTORY_VERSIONS, &r->tables[HISTORY_VERSIONS].added);
 
         if (error == 0)
                 error = write_block(r, HISTORY_PLACES, &r->tables[HISTORY_PLACES].added);
         if (error == 0)
-                error = delete_all(r, HISTORY_VERSIONS, freed);
-        return error < 0 ? error : delete_all(r, HISTORY_PLACES, freed);
+                error = delete_all(r, HISTORY_VERSIONS, true);
+        if (error == 0)
+                error = delete_all(r, HISTORY_VERSIONS, false);
+        return error < 0 ? error : delete_all(r, HISTORY_PLACES, false);
 }

@@ -10,9 +10,11 @@ struct history_row {
         struct history_version version;
         struct history_place place; /* kind 0: the version has no content of its own */
         const uint8_t *inlined;     /* the content, if it is not in extents */
+        size_t record_len;
         void *memory;
 };
 void history_row_done(struct history_row *row);
+struct history_ref history_row_ref(const struct history_row *row);
 
 /* The versions of one path lie in as many blocks as it has versions, and those of the next path
  * often in the same ones, as after the renames of their directory. */
@@ -28,6 +30,7 @@ struct history_rows {
                 size_t replaced;                                    /* how many of those */
                 GArray *deleted;                                    /* ids */
         } tables[HISTORY_PLACES + 1];
+        GArray *released, *stripped; /* ids; see history_rows_delete and history_rows_strip */
         struct enc scratch;
 };
 void history_rows_done(struct history_rows *r);
@@ -41,6 +44,12 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
                                 const struct history_moment *m, uint64_t *ret_id,
                                 struct history_mark *ret);
 
+/* Calls `fn` for the versions below `end_id`, oldest first: those of the entries of `directory`, or
+ * with NULL all. */
+typedef void (*history_row_fn)(void *ctx, const char *path, const struct history_row *row);
+errint_t history_rows_each(struct history_rows *r, const char *directory, uint64_t end_id,
+                           history_row_fn fn, void *ctx);
+
 struct history_new_row {
         uint64_t id, ino;
         struct dec version; /* encoded */
@@ -50,6 +59,9 @@ struct history_new_row {
 /* Ids ascend. *ret_bytes is what the version takes, before the compression of its block. */
 errint_t history_rows_add(struct history_rows *r, const struct history_new_row *row,
                           uint64_t *ret_bytes);
+/* The version has left its entry. contents_flush removes it, unless its content is needed. */
 void history_rows_delete(struct history_rows *r, uint64_t id);
-/* Appends the extents of the deleted versions to `freed`. */
-errint_t history_rows_flush(struct history_rows *r, GArray *freed);
+/* These remove a version, or only its content, and append the extents to `freed`. */
+errint_t history_rows_remove(struct history_rows *r, const struct history_row *row, GArray *freed);
+errint_t history_rows_strip(struct history_rows *r, const struct history_row *row, GArray *freed);
+errint_t history_rows_flush(struct history_rows *r);

@@ -44,7 +44,7 @@ struct survey {
         GHashTable *buckets; /* key -> struct bucket */
         GHashTable *users;   /* uid -> struct user */
         /* Of the versions of the current path: */
-        uint32_t ranks[2 * HISTORY_VERSIONS_MAX];
+        uint32_t ranks[2 * HISTORY_STEPS_MAX];
 };
 
 static void survey_free(struct survey *s) {
@@ -212,11 +212,15 @@ static errint_t remove_versions(struct pruning *p, uint64_t target) {
 /* The rows of paths without versions get a sixteenth more. If even their merged rows need more than
  * that, the versions make room for them. */
 errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
-        const uint64_t bound = target + target / 16, count = p->meta.count;
+        const uint64_t bound = target + target / 16, removed = p->removed;
         errint_t r = 0;
 
         for (uint64_t room = target; r == 0; room /= 2) {
-                r = remove_versions(p, room);
+                /* A content that is held now still takes its space. */
+                for (uint64_t held = UINT64_MAX; r == 0 && held != p->held;) {
+                        held = p->held;
+                        r = remove_versions(p, room);
+                }
                 if (r == 0 && p->meta.bytes > bound)
                         r = prune_merge_rows(p, false);
                 if (r == 0 && p->meta.bytes > bound)
@@ -226,6 +230,6 @@ errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
         }
         if (r == 0 && p->meta.bytes > bound)
                 r = prune_all(p);
-        p->early->by_size += count - MIN_OF(count, p->meta.count);
+        p->early->by_size += p->removed - removed;
         return r;
 }

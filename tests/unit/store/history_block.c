@@ -23,17 +23,53 @@ static void encode_sample(struct enc *e) {
         ck_assert_int_eq(e->err, 0);
 }
 
-START_TEST(the_bytes_are_those_of_the_golden_file) {
+static void assert_golden(const struct enc *e, const char *file) {
         g_autoptr(GString) hex = g_string_new("");
         g_autofree char *golden = NULL;
+
+        for (size_t i = 0; i < e->len; i++)
+                g_string_append_printf(hex, "%02x", e->data[i]);
+        ck_assert(g_file_get_contents(file, &golden, NULL, NULL));
+        ck_assert_str_eq(hex->str, g_strstrip(golden));
+}
+
+START_TEST(the_bytes_are_those_of_the_golden_file) {
         CLEANUP(enc_done) struct enc e;
 
         encode_sample(&e);
-        for (size_t i = 0; i < e.len; i++)
-                g_string_append_printf(hex, "%02x", e.data[i]);
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/history/block-checks-1.hex", &golden, NULL,
-                                      NULL));
-        ck_assert_str_eq(hex->str, g_strstrip(golden));
+        assert_golden(&e, TEST_DATA_DIR "/history/block-checks-1.hex");
+}
+END_TEST
+
+/* The row of a path with two saves, and the record of a step that borrows its content. */
+START_TEST(saves_have_the_bytes_of_the_golden_file) {
+        static struct history_entry entry = {.n = 10}, decoded;
+        struct history_version v = {.at = {{3, 1042}, {1800000000, 5}},
+                                    .what = VERSION_DELETED,
+                                    .was = {.mode = 0100644, .ino = 7, .size = 9, .check = 11},
+                                    .step_back = 300};
+        struct history_place place = {.borrows = true};
+        CLEANUP(enc_done) struct enc e, version;
+        struct dec d;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        enc_init(&version, HISTORY_VALUE_MAX);
+        for (size_t i = 0; i < entry.n; i++)
+                entry.refs[i] = (struct history_ref){i + 1, 50, i % 7 != 0};
+        history_entry_encode("/conf", &entry, &e);
+        const size_t entry_len = e.len;
+        history_version_encode(&v, &version);
+        dec_init(&d, version.data, version.len);
+        history_record_encode(d, &place, &e);
+        assert_golden(&e, TEST_DATA_DIR "/history/saves-2.hex");
+
+        ck_assert_int_eq(history_entry_decode("/conf", e.data, entry_len, &decoded), 0);
+        for (size_t i = 0; i < entry.n; i++)
+                ck_assert_int_eq(decoded.refs[i].continues, entry.refs[i].continues);
+        ck_assert_int_eq(
+                history_record_decode(e.data + entry_len, e.len - entry_len, NULL, 0, &v, &place),
+                0);
+        ck_assert(place.borrows && v.step_back == 300);
 }
 END_TEST
 
@@ -61,6 +97,7 @@ END_TEST
 
 static Suite *history_block_suite(void) {
         const TTest *const tests[] = {the_bytes_are_those_of_the_golden_file,
+                                      saves_have_the_bytes_of_the_golden_file,
                                       a_damaged_byte_costs_one_content_or_is_refused};
 
         return suite_of("history_block", tests, ARRAY_LEN(tests));

@@ -45,8 +45,8 @@ struct version_item {
         struct path_state was;
         struct blob *content; /* that it had */
         struct blob *after;   /* of the inode was.ino now, under any name; NULL: empty or gone */
+        uint64_t ino_now;     /* that has the path; 0: none */
         /* private */
-        uint64_t ino_now_;
         size_t order_;
         bool placeholder_;
 };
@@ -63,6 +63,7 @@ bool versions_enabled(const struct settings *s);
 uint64_t version_check(const struct blob *content); /* half of its digest; 0 if it is empty */
 bool path_state_equal(const struct path_state *a,
                       const struct path_state *b); /* ignores ino, nlink and mtime */
+unsigned version_what(const struct path_state *was, const struct path_state *now); /* no moves */
 /* An mtime close to near_sec takes little room. The result points into the input. */
 void history_state_encode(const struct path_state *s, int64_t near_sec, struct enc *e);
 struct path_state history_state_decode(struct dec *d, int64_t near_sec);

@@ -38,6 +38,9 @@ struct history_version {
         const char *other; /* of a move; not terminated */
         size_t other_len;
         struct path_state was;
+        /* What users call a version is a save, and this is one step of it: so many operations
+         * after the previous step, or with 0 the first. A long save loses steps in its middle. */
+        uint64_t step_back;
         /* If the path was replaced through a temporary file beside it: the states of that file.
          * `other` is then its name alone. */
         const uint8_t *temp_states;
@@ -75,6 +78,7 @@ void history_span_decode(struct dec *d, struct history_span *ret);
 /* False: the temporary file of this version did not exist at that position. */
 bool history_temporary_at(const struct history_version *v, struct position at,
                           struct path_state *ret);
+char *history_temporary_path(const struct history_version *v, const char *path); /* g_free it */
 bool history_excludes(const char *patterns, const char *path); /* as in history_exclude */
 bool history_path_within(const char *path, const char *top);   /* it is top, or below it */
 
@@ -116,6 +120,9 @@ const struct timeline *history_view_timeline(const struct history_view *v);
 /* Of the last version of any path that the moment includes; at least the span's beginning. */
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret);
+/* If `top` was a temporary name that was folded into the versions of its neighbors, the view shows
+ * them as its own from now on. Reads all versions of the neighbors. */
+errint_t history_view_unfold(struct history_view *v);
 /* -ENOENT: the versions around this position show that its epoch never had this sequence. */
 errint_t history_view_check(struct history_view *v, struct position pos);
 /* The first path above `cursor` ("" to begin) in byte order, with its versions after `after`.

@@ -1,0 +1,301 @@
+/* history_contents.c: see history_contents.h. */
+#include "history_contents.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define HELD_PATH 24u
+
+static gint by_number(gconstpointer a, gconstpointer b) {
+        const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+        return x < y ? -1 : x > y;
+}
+
+static bool has_number(const GArray *sorted, uint64_t n) {
+        return sorted->len > 0 && bsearch(&n, sorted->data, sorted->len, sizeof(n), by_number);
+}
+
+/* A table of numbers by inode. */
+struct by_inode {
+        uint64_t ino, value;
+};
+
+static GHashTable *by_inode_new(void) {
+        return g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
+}
+
+static void by_inode_set(GHashTable *table, uint64_t ino, uint64_t value) {
+        struct by_inode *x = NEW(struct by_inode);
+
+        *x = (struct by_inode){ino, value};
+        (void)g_hash_table_add(table, x);
+}
+
+static bool is_whole(enum content_kind kind) {
+        return kind == CONTENT_PLAIN || kind == CONTENT_SPARSE;
+}
+
+/* The row before `id` in the inode's index, if it depends on what follows. -ENOENT: none does. */
+static errint_t get_dependent(struct history_rows *rows, uint64_t ino, uint64_t id,
+                              struct history_row *ret) {
+        errint_t r = history_db_previous_content(rows->home, ino, id, &id);
+
+        if (r == 0)
+                r = history_rows_get(rows, id, ret);
+        return r == 0 && is_whole(ret->place.kind) ? -ENOENT : r;
+}
+
+/* --- versions that wait */
+
+/* Patches alone do not count: they are of the path whose newer versions are about to prune them. */
+static bool has_stored_borrower(struct history *h, struct history_rows *rows, uint64_t ino) {
+        if (h->salvage || h->unowned || h->pages_damaged)
+                return !h->unowned;
+        for (uint64_t id = INT64_MAX;;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                if (get_dependent(rows, ino, id, &row) < 0)
+                        return false; /* the transaction will meet any damage itself */
+                if (row.place.borrows)
+                        return true;
+                id = row.id;
+        }
+}
+
+void contents_choose(struct history *h, guint first) {
+        CLEANUP(history_rows_done) struct history_rows rows = {.home = h->config.home};
+        g_autoptr(GHashTable) borrowed = by_inode_new();
+        bool moved = false; /* any inode may have a borrower then */
+
+        for (guint i = first; i < h->captured->len; i++) {
+                const struct batch *b = h->captured->pdata[i];
+                for (guint k = 0; k < b->versions->len; k++) {
+                        struct pending *v = b->versions->pdata[k];
+                        if (v->ref.id != 0 && v->borrows)
+                                by_inode_set(borrowed, v->ino, true);
+                        if (v->ref.id != 0 || !v->content)
+                                continue;
+                        const struct by_inode *known = g_hash_table_lookup(borrowed, &v->ino);
+                        v->held = known ? known->value
+                                        : moved || has_stored_borrower(h, &rows, v->ino);
+                        by_inode_set(borrowed, v->ino,
+                                     v->held && v->content->place.kind == CONTENT_PATCH);
+                }
+                moved = moved || b->move;
+                if (b->move)
+                        g_hash_table_remove_all(borrowed);
+        }
+}
+
+/* --- deleting */
+
+struct held {
+        uint64_t ino;
+        struct history_ref ref;
+};
+
+struct settling {
+        struct pruning *pruning;
+        GArray *ids;        /* of the rows that leave their entries */
+        GHashTable *floors; /* by inode: the sequence up to which a limit took held contents */
+        GArray *held;       /* struct held */
+        GArray *stranded;   /* ids of the rows that needed such a content */
+};
+
+static const char *held_path(uint64_t ino, char buf[HELD_PATH]) {
+        (void)snprintf(buf, HELD_PATH, HELD_PREFIX "%" PRIu64, ino);
+        return buf;
+}
+
+/* Dissolves the held entry of the row's inode. What is still needed gets a new one. */
+static errint_t release(struct settling *s, uint64_t id) {
+        CLEANUP(history_row_done) struct history_row row = {0};
+        struct pruning *p = s->pruning;
+        char path[HELD_PATH];
+        errint_t r = history_rows_get(&p->rows, id, &row);
+        const uint64_t ino = row.version.was.ino;
+
+        if (r < 0 || !history_place_is_indexed(&row.place) ||
+            g_hash_table_contains(s->floors, &ino))
+                return r;
+        r = history_db_get_entry(p->home, held_path(ino, path), &p->entry);
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        by_inode_set(s->floors, ino, p->entry.floor.pos.seq);
+        return prune_remove(p, path);
+}
+
+static errint_t release_all(struct settling *s) {
+        char path[LIMIT_PATH + 1];
+        errint_t r = history_db_next_entry(s->pruning->home, HELD_PREFIX, path, &s->pruning->entry);
+
+        if (r < 0 || !history_path_is_held(path))
+                return r == -ENOENT ? 0 : r;
+        for (guint i = 0, n = s->ids->len; r == 0 && i < n; i++)
+                r = release(s, g_array_index(s->ids, uint64_t, i));
+        g_autoptr(GArray) more = g_steal_pointer(&s->pruning->rows.released);
+        if (more)
+                g_array_sort(g_array_append_vals(s->ids, more->data, more->len), by_number);
+        return r;
+}
+
+static errint_t strand_dependents(struct settling *s, uint64_t ino, uint64_t id) {
+        for (;;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                errint_t r = get_dependent(&s->pruning->rows, ino, id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? 0 : r;
+                id = row.id;
+                g_array_append_val(s->stranded, id);
+        }
+}
+
+/* The rows with lower ids are settled already. */
+static errint_t settle(struct settling *s, uint64_t id) {
+        CLEANUP(history_row_done) struct history_row row = {0}, dependent = {0};
+        struct pruning *p = s->pruning;
+        errint_t r = history_rows_get(&p->rows, id, &row);
+        const uint64_t ino = row.version.was.ino;
+
+        if (r < 0)
+                return r;
+        r = row.place.kind == CONTENT_NONE ? -ENOENT : get_dependent(&p->rows, ino, id, &dependent);
+        const struct by_inode *floor = g_hash_table_lookup(s->floors, &ino);
+        if (r == 0 && (!floor || row.version.at.pos.seq > floor->value)) {
+                const struct held held = {ino, history_row_ref(&row)};
+                g_array_append_val(s->held, held);
+                p->held++;
+                return 0;
+        }
+        if (r == 0)
+                r = strand_dependents(s, ino, id);
+        return r < 0 && r != -ENOENT ? r : history_rows_remove(&p->rows, &row, p->freed);
+}
+
+/* The contents of an inode count as one version, that of a deleted file. */
+static errint_t put_held(struct pruning *p, GArray *held) {
+        char path[HELD_PATH];
+        errint_t r = 0;
+
+        g_array_sort(held, by_number); /* stable */
+        for (guint i = 0, end = 0; r == 0 && i < held->len;) {
+                const struct held *all = (const void *)held->data;
+                const uint64_t ino = all[i].ino;
+                while (end < held->len && all[end].ino == ino)
+                        end++;
+                for (; end - i > ARRAY_LEN(p->entry.refs); i++)
+                        history_rows_delete(&p->rows, all[i].ref.id); /* below the new floor */
+                p->entry.floor = (struct history_mark){0};
+                p->entry.deleted = true;
+                for (p->entry.n = 0; i < end; i++) {
+                        p->entry.refs[p->entry.n] = all[i].ref;
+                        p->entry.refs[p->entry.n++].continues = true;
+                }
+                r = prune_restore(p, held_path(ino, path));
+        }
+        return r;
+}
+
+/* Each path loses its versions up to the last stranded one. */
+static errint_t prune_stranded(struct pruning *p, GArray *stranded) {
+        char path[LIMIT_PATH + 1] = "";
+        errint_t r = 0;
+
+        g_array_sort(stranded, by_number);
+        while (r == 0 && (r = history_db_next_entry(p->home, path, path, &p->entry)) == 0) {
+                size_t count = p->entry.n;
+                while (count > 0 && !has_number(stranded, p->entry.refs[count - 1].id))
+                        count--;
+                if (count > 0)
+                        r = prune_oldest(p, path, count);
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
+static errint_t settle_all(struct pruning *p, GArray *ids) {
+        g_autoptr(GHashTable) floors = by_inode_new();
+        g_autoptr(GArray) held = g_array_new(FALSE, FALSE, sizeof(struct held));
+        g_autoptr(GArray) stranded = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        struct settling s = {p, ids, floors, held, stranded};
+
+        g_array_sort(ids, by_number);
+        errint_t r = release_all(&s);
+        for (guint i = 0; r == 0 && i < ids->len; i++)
+                r = settle(&s, g_array_index(ids, uint64_t, i));
+        if (r == 0)
+                r = put_held(p, held);
+        if (r == 0 && stranded->len > 0)
+                r = prune_stranded(p, stranded);
+        return r == -ENOENT ? -EBADMSG : r;
+}
+
+errint_t contents_flush(struct pruning *p) {
+        errint_t r = history_rows_flush(&p->rows);
+
+        while (r == 0 && p->rows.released) {
+                g_autoptr(GArray) ids = g_steal_pointer(&p->rows.released);
+                r = settle_all(p, ids) ?: history_rows_flush(&p->rows);
+        }
+        return r;
+}
+
+/* --- forgetting */
+
+/* Whether the version shows that a file had a forgotten name, and that file's state then. */
+static bool had_name(const char *request, const char *path, const struct history_version *v,
+                     bool temporary, struct path_state *ret) {
+        const struct position before = {v->at.pos.epoch, v->at.pos.seq - 1};
+        g_autofree char *other = NULL;
+
+        if (temporary) {
+                if (!history_temporary_at(v, before, ret))
+                        return false;
+                other = history_temporary_path(v, path);
+                return history_forget_covers(request, other);
+        }
+        *ret = v->was;
+        if (v->what & VERSION_MOVED_OUT && v->other_len > 0)
+                other = g_strndup(v->other, v->other_len);
+        return history_forget_covers(request, path) ||
+               (other && history_forget_covers(request, other));
+}
+
+struct forgetting {
+        const char *request;
+        GHashTable *last; /* by inode: 2 * the id of its last version there, + 1 if not empty */
+};
+
+static void find_forgotten(void *ctx, const char *path, const struct history_row *row) {
+        const struct forgetting *f = ctx;
+        struct path_state state;
+
+        for (int temporary = 0; temporary <= 1; temporary++)
+                if (had_name(f->request, path, &row->version, temporary, &state) && state.ino != 0)
+                        by_inode_set(f->last, state.ino, 2 * row->id + (state.size > 0));
+}
+
+/* All that the file contained until it lost the name, and what it takes to restore that. */
+static errint_t strip_inode(struct pruning *p, const struct by_inode *last) {
+        for (uint64_t id = 0;;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                errint_t r = history_db_next_content(p->home, last->ino, id, &id);
+                if (r < 0 || (id > last->value / 2 && last->value % 2 == 0))
+                        return r == -ENOENT ? 0 : r;
+                r = history_rows_get(&p->rows, id, &row);
+                if (r == 0 && !row.place.borrows)
+                        r = history_rows_strip(&p->rows, &row, p->freed);
+                if (r < 0 || (id >= last->value / 2 && is_whole(row.place.kind)))
+                        return r == -ENOENT ? -EBADMSG : r;
+        }
+}
+
+errint_t contents_forget(struct pruning *p, const char *request) {
+        g_autoptr(GHashTable) last = by_inode_new();
+        errint_t r = history_rows_each(&p->rows, NULL, UINT64_MAX, find_forgotten,
+                                       &(struct forgetting){request, last});
+        GList *inodes = g_list_sort(g_hash_table_get_keys(last), by_number);
+
+        for (const GList *x = inodes; r == 0 && x; x = x->next)
+                r = strip_inode(p, x->data);
+        g_list_free(inodes);
+        return r < 0 ? r : history_rows_flush(&p->rows);
+}

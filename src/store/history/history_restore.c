@@ -1,0 +1,172 @@
+/* history_restore.c: puts an old content together from the steps that the history has of its inode.
+ * Holds home_lock for one content at a time. */
+#include "history_private.h"
+
+#include <unistd.h>
+
+#define FORGET_WAIT_MS 5000u
+
+/* One step back in an inode's contents: a stored version or one that waits. */
+struct step {
+        uint64_t id;
+        const struct pending_content *pending;
+};
+
+struct chain {
+        struct history *history;
+        struct history_rows *stored;
+        uint64_t ino;
+        struct position at, live_pos;
+        GArray *steps; /* oldest first */
+        bool complete; /* the last step depends on nothing */
+        bool damaged;  /* some step is */
+};
+
+static void chain_add(struct chain *c, struct position pos, struct step step, bool depends) {
+        if (c->complete || position_cmp(pos, c->at) <= 0 || position_cmp(pos, c->live_pos) > 0)
+                return;
+        g_array_append_val(c->steps, step);
+        c->complete = !depends;
+}
+
+static errint_t chain_add_stored(struct chain *c) {
+        for (uint64_t id = 0; !c->complete;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                errint_t r = history_db_next_content(c->stored->home, c->ino, id, &id);
+                if (r == 0)
+                        r = history_rows_get(c->stored, id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? 0 : r;
+                if (!row.place.borrows)
+                        chain_add(c, row.version.at.pos, (struct step){.id = id},
+                                  row.place.kind == CONTENT_PATCH || row.place.lost);
+        }
+        return 0;
+}
+
+static errint_t chain_find(struct chain *c) {
+        struct history *h = c->history;
+        g_autoptr(GPtrArray) pending = g_ptr_array_new(); /* newest first */
+        struct history_meta meta;
+        bool tables_count = false;
+        errint_t r = history_read_meta(h, &meta);
+
+        if (r < 0)
+                return r;
+        {
+                HOLD(&h->lock);
+                guint first = history_first_pending(h, meta.serial, &tables_count);
+                for (guint i = h->batches->len; i-- > first;) {
+                        const struct batch *b = h->batches->pdata[i];
+                        struct pending *p = g_hash_table_lookup(b->contents, &c->ino);
+                        for (; p; p = p->content->earlier)
+                                if (position_cmp(p->at.pos, h->end.pos) <= 0)
+                                        g_ptr_array_add(pending, p);
+                }
+        }
+        r = tables_count && meta.next_id > 0 ? chain_add_stored(c) : 0;
+        for (guint i = pending->len; i-- > 0;) {
+                const struct pending *p = pending->pdata[i];
+                chain_add(c, p->at.pos, (struct step){.pending = p->content},
+                          p->content->place.kind == CONTENT_PATCH);
+        }
+        return r;
+}
+
+/* Damaged bytes are used as they are: the wanted content may not depend on them, and its digest
+ * tells. -EBADMSG: they give no content at all. */
+static errint_t restore(struct chain *c, const struct history_place *place, const uint8_t *data,
+                        struct blob *next, struct blob **ret) {
+        cleanup_free uint8_t *stored = NULL, *raw = NULL;
+
+        if (place->kind == CONTENT_NONE)
+                return place->lost ? -EBADMSG : -ENODATA;
+        if (place->n_extents > 0) {
+                if (!(stored = try_malloc(place->stored_len)))
+                        return -ENOMEM;
+                data = memset(stored, 0, place->stored_len);
+                c->damaged |=
+                        content_read(c->history->config.content, place->extents, place->n_extents,
+                                     stored, place->stored_len, place->crc) < 0;
+        }
+        if (place->form == FORM_ZSTD) {
+                if (!(raw = try_malloc(place->raw_len)))
+                        return -ENOMEM;
+                memset(raw, 0, place->raw_len);
+                errint_t r = decompress_zstd(data, place->stored_len, raw, place->raw_len);
+                if (r == -ENOMEM)
+                        return r;
+                c->damaged |= r < 0;
+                data = raw;
+        }
+        return place->kind == CONTENT_PLAIN ? blob_from_bytes(data, place->raw_len, ret)
+                                            : history_patch_apply(data, place->raw_len, next, ret);
+}
+
+static errint_t step_back(struct chain *c, struct step step, struct blob *next, struct blob **ret) {
+        CLEANUP(history_row_done) struct history_row row = {0};
+
+        if (step.pending && step.pending->blob) {
+                *ret = blob_ref(step.pending->blob);
+                return 0;
+        }
+        errint_t r = step.pending ? 0 : history_rows_get(c->stored, step.id, &row);
+        if (r == 0)
+                r = step.pending ? restore(c, &step.pending->place, step.pending->data, next, ret)
+                                 : restore(c, &row.place, row.inlined, next, ret);
+        if (r != -EBADMSG)
+                return r;
+        c->damaged = true;
+        *ret = blob_ref(next); /* an older step may replace all that this one would have */
+        return 0;
+}
+
+/* An append leaves no content behind, so the result may have to be cut off. The digest tells
+ * whether a step was missing. */
+static errint_t cut_to(const struct path_state *state, struct blob *content, struct blob **ret) {
+        CLEANUP(blob_unrefp) struct blob *cut = NULL;
+
+        if (blob_size(content) < state->size)
+                return -ENODATA;
+        errint_t r = blob_edit(content, state->size, NULL, 0, NULL, 0, state->size, &cut);
+        if (r < 0 || version_check(cut) != state->check)
+                return r < 0 ? r : -ENODATA;
+        *ret = steal_pointer(&cut);
+        return 0;
+}
+
+static bool is_forgetting(struct history *h) {
+        HOLD(&h->lock);
+        for (guint i = 0; i < h->batches->len; i++)
+                if (((const struct batch *)h->batches->pdata[i])->forget[0])
+                        return true;
+        return false;
+}
+
+errint_t history_content(struct history *h, const struct path_state *state, struct position at,
+                         struct blob *live, struct position live_pos, struct blob **ret) {
+        errint_t r = cut_to(state, live, ret);
+
+        if (r != -ENODATA)
+                return r;
+        r = h ? history_wait_for(h, live_pos) : -ESTALE;
+        if (r < 0)
+                return r;
+        /* The checkpoint that follows a request to forget finds the content's other names. */
+        for (unsigned waited = 0; waited < FORGET_WAIT_MS && is_forgetting(h); waited++)
+                (void)usleep(1000);
+        g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct step));
+        CLEANUP(blob_unrefp) struct blob *content = blob_ref(live);
+        CLEANUP(history_rows_done) struct history_rows stored = {.home = h->config.home};
+        struct chain c = {h, &stored, state->ino, at, live_pos, steps, false, false};
+        HOLD(h->config.home_lock);
+        r = noting_damage(h, chain_find(&c));
+        for (guint i = steps->len; r == 0 && i-- > 0;) {
+                struct blob *older = NULL;
+                r = step_back(&c, g_array_index(steps, struct step, i), content, &older);
+                blob_unref(content);
+                content = older;
+        }
+        r = r < 0 ? r : cut_to(state, content, ret);
+        return r == -ENODATA && c.damaged ? -EBADMSG : r;
+}
