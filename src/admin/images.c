@@ -1,6 +1,7 @@
 /* images.c: the whole state at one position, given to `coterie backup` and `coterie dump` bit by bit: frozen by `image begin`, fetched by
  * `image next` until an answer is empty. One at a time: a frozen image keeps old contents in memory. It is dropped when the client says
- * `image end`, or has not asked for a while; another one may have its turn earlier. The client fetches, so a slow one fills no queue here.
+ * `image end`, or has not asked for a while; another one may have its turn earlier, and at once if the client has died.
+ * The client fetches, so a slow one fills no queue here.
  *
  * A rescue mount refuses `image begin`, but takes `image salvage` from a client that has asked with `image damage` what the state lacks:
  * the answer is empty for a sound database, else text reason, varint count and numbers of the files without content, and texts of faults.
@@ -13,9 +14,12 @@
 #include "base/waker.h"
 #include "repl/image.h"
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #define IMAGE_IDLE_MS  UINT64_C(60000)
 #define IMAGE_TURN_MS  UINT64_C(10000) /* who has not asked for so long gives way: it was interrupted, most likely */
@@ -30,6 +34,8 @@ struct images {
         struct image *image; /* protected by lock, and what follows */
         uint64_t token, used_ms;
         struct ctl_call *beginning; /* the call that waits for the image */
+        struct ctl_call *successor; /* waits until the image of a dead client is finished */
+        int32_t client;             /* pid of the latest to ask; 0: in another namespace */
         bool flushed;               /* the main loop may freeze it */
 
         /* The image that is being frozen. The main loop changes `copying` under the state's read lock, the engine under its write lock. */
@@ -117,6 +123,8 @@ static void copy_portion(struct images *i) {
                 image_free(steal_pointer(&i->preparing));
 }
 
+static void flushed(void *ctx);
+
 static void finish(struct images *i) {
         CLEANUP(image_freep) struct image *image = steal_pointer(&i->preparing);
         struct image_info info;
@@ -125,6 +133,10 @@ static void finish(struct images *i) {
         (void)pthread_mutex_lock(&i->lock);
         struct ctl_call *c = steal_pointer(&i->beginning);
         i->flushed = false;
+        i->beginning = steal_pointer(&i->successor);
+        bool again = i->beginning != NULL; /* this image may be older than that call */
+        if (again)
+                error = -ECANCELED;
         if (error == 0) {
                 image_info(image, &info);
                 i->image = steal_pointer(&image);
@@ -139,6 +151,8 @@ static void finish(struct images *i) {
                 ctl_call_fail(c, CTL_FAILED, "cannot take a snapshot: %s", strerror(-error));
         else
                 begun(c, &info, token);
+        if (again)
+                fs_flush_all(i->config.fs, flushed, i);
 }
 
 int images_tick(struct images *i) {
@@ -165,10 +179,11 @@ void images_stop(struct images *i) {
         if (!i)
                 return;
         (void)pthread_mutex_lock(&i->lock);
-        struct ctl_call *c = steal_pointer(&i->beginning);
+        struct ctl_call *calls[] = {steal_pointer(&i->beginning), steal_pointer(&i->successor)};
         (void)pthread_mutex_unlock(&i->lock);
-        if (c)
-                ctl_call_fail(c, CTL_FAILED, "the daemon is stopping; try again after it has restarted");
+        for (size_t k = 0; k < ARRAY_LEN(calls); k++)
+                if (calls[k])
+                        ctl_call_fail(calls[k], CTL_FAILED, "the daemon is stopping; try again after it has restarted");
 }
 
 static void flushed(void *ctx) {
@@ -199,6 +214,12 @@ static void tell_damage(struct ctl_call *c, const struct images_config *config) 
                 ctl_call_reply(c, CTL_OK, "", e.data, e.len);
 }
 
+/* Also true before its parent has reaped it. False if that cannot be told. */
+static bool has_died(int32_t pid) {
+        cleanup_fd int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+        return fd < 0 ? errno == ESRCH : poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) > 0;
+}
+
 static void begin(struct ctl_call *c, struct images *i, bool salvage) {
         const char *damage = i->config.damage;
         if (damage && !salvage) {
@@ -206,15 +227,21 @@ static void begin(struct ctl_call *c, struct images *i, bool salvage) {
                 return;
         }
         (void)pthread_mutex_lock(&i->lock);
-        bool busy = i->beginning || (i->image && env_monotonic_ms(env_system()) < i->used_ms + IMAGE_TURN_MS);
+        bool in_use = i->beginning || (i->image && env_monotonic_ms(env_system()) < i->used_ms + IMAGE_TURN_MS);
+        bool busy = in_use && !has_died(i->client), waits = i->beginning != NULL;
+        struct ctl_call *dead = NULL;
         if (!busy) {
                 drop(i);
-                i->beginning = c;
+                dead = steal_pointer(&i->successor);
+                *(waits ? &i->successor : &i->beginning) = c;
+                i->client = ctl_call_peer(c).pid;
         }
         (void)pthread_mutex_unlock(&i->lock);
+        if (dead)
+                ctl_call_fail(dead, CTL_FAILED, "another backup or dump has taken over");
         if (busy)
                 ctl_call_fail(c, CTL_FAILED, "another backup or dump is running; try again later");
-        else
+        else if (!waits)
                 fs_flush_all(i->config.fs, flushed, i); /* what was written and not closed yet belongs to it */
 }
 

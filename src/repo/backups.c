@@ -2,6 +2,7 @@
 #include "repo/backups.h"
 
 #include "base/log.h"
+#include "sweep.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -181,6 +182,10 @@ errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struc
         return 0;
 }
 
+static errint_t protect_chunks(struct repo *r, const void *index) {
+        return index ? sweep_protect(r, index) : 0;
+}
+
 errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whole,
                         struct repo_id *ret) {
         static const unsigned sync_flags[] = {[REPO_SYNC_NONE] = 0,
@@ -191,14 +196,18 @@ errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whol
         struct backup b = {.id = repo_id_of(index, n), .confirmed = whole && flags != 0};
         char path[BACKUP_PATH];
 
+        CLEANUP(index_freep) struct index *x = NULL;
+        if (whole && index_decode(index, n, &x) < 0)
+                return repo_fail_at(r, -EBADMSG, "assemble", "the index");
         (void)repo_id_text(&b.id, b.name);
         errint_t error = chunks_sync_directories(c);
         if (error == 0)
                 error = repo_check_interrupt(r);
         if (error == 0)
-                error = repo_put(r, backup_path(&b, path), index, n, flags);
+                error = repo_put_checked(r, backup_path(&b, path), index, n, flags, protect_chunks,
+                                         x);
         if (error == -EEXIST) /* imported again: the old file may be damaged */
-                error = repo_put(r, path, index, n, REPO_PUT_REPLACE);
+                error = repo_put_checked(r, path, index, n, REPO_PUT_REPLACE, protect_chunks, x);
         if (error == 0 && flags != 0)
                 error = repo_fsync(r, "backups");
         if (error < 0)

@@ -3,11 +3,9 @@
 #include "repo/prune.h"
 
 #include "repo/chunk_set.h"
+#include "sweep.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
 #include <time.h>
-#include <unistd.h>
 
 #define PERIOD_TEXT 32
 
@@ -67,59 +65,21 @@ void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_R
 
 /* --- removing --- */
 
-struct sweep {
-        struct repo *repo;
-        const struct chunk_set *used;
-        bool dry_run;
-        struct prune_result *result;
-};
-
-static errint_t remove_file(struct sweep *s, const char *path) {
-        struct stat st;
-        const char *name = NULL;
-        cleanup_fd int dir = repo_parent(s->repo, path, &name);
-        if (dir < 0)
-                return dir == -ENOENT ? 0 : repo_fail_at(s->repo, dir, "remove", path);
-        if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
-            (!s->dry_run && unlinkat(dir, name, 0) < 0))
-                return errno == ENOENT ? 0 : repo_fail_at(s->repo, -errno, "remove", path);
-        s->result->bytes += (uint64_t)st.st_size;
-        return 0;
-}
-
-static errint_t sweep_chunk(void *ctx, const struct repo_id *id, uint64_t ino) {
-        struct sweep *s = ctx;
-        char path[CHUNK_PATH];
-        (void)ino;
-        if (chunk_set_find(s->used, id) != SIZE_MAX)
-                return 0;
-        s->result->chunks++;
-        return remove_file(s, chunk_path(id, path));
-}
-
-static errint_t sweep_temporary(void *ctx, const char *dir, const char *name, uint64_t ino) {
-        g_autofree char *path = g_build_filename(dir, name, NULL);
-        (void)ino;
-        return strlen(name) == 16 && strspn(name, "0123456789abcdef") == 16 ? remove_file(ctx, path)
-                                                                            : 0;
-}
-
-static errint_t remove_indexes(struct sweep *s) {
-        const struct prune_result *p = s->result;
-        errint_t r = s->dry_run ? 0 : repo_syncfs(s->repo);
+static errint_t remove_indexes(struct repo *repo, bool dry_run, struct prune_result *p) {
+        errint_t r = dry_run ? 0 : repo_syncfs(repo);
         for (guint i = 0; i < p->backups->len && r == 0; i++) {
                 struct backup b = *backup_at(p->backups, i);
                 char path[BACKUP_PATH];
                 if (p->reasons[i] == 0)
-                        r = remove_file(s, backup_path(&b, path));
+                        r = sweep_file(repo, backup_path(&b, path), dry_run, p);
                 if (r == 0 && b.confirmed) { /* its unconfirmed twin would hide among the listed */
                         b.confirmed = false;
-                        r = remove_file(s, backup_path(&b, path));
-                } else if (r == 0 && p->reasons[i] != 0 && p->whole[i] && !s->dry_run) {
-                        (void)backup_confirm(s->repo, &b); /* a full disk must not stop pruning */
+                        r = sweep_file(repo, backup_path(&b, path), dry_run, p);
+                } else if (r == 0 && p->reasons[i] != 0 && p->whole[i] && !dry_run) {
+                        (void)backup_confirm(repo, &b); /* a full disk must not stop pruning */
                 }
         }
-        return r < 0 || s->dry_run ? r : repo_fsync(s->repo, "backups");
+        return r < 0 || dry_run ? r : repo_fsync(repo, "backups");
 }
 
 static errint_t note_present(void *ctx, const struct repo_id *id, uint64_t ino) {
@@ -185,17 +145,8 @@ errint_t prune(struct chunks *c, const uint64_t keep[KEEP_RULES], bool dry_run,
                 return r;
         prune_decide(backups, result->whole, keep, result->reasons);
 
-        CLEANUP(chunk_set_freep) struct chunk_set *used = chunk_set_new();
-        struct sweep s = {.repo = repo, .used = used, .dry_run = dry_run, .result = result};
-        for (guint i = 0; i < backups->len && r == 0; i++)
-                r = result->reasons[i] != 0
-                            ? chunk_set_add_backup(used, repo, backup_at(backups, i))
-                            : 0;
+        r = repo_check_interrupt(repo);
         if (r == 0)
-                r = repo_check_interrupt(repo);
-        if (r == 0)
-                r = remove_indexes(&s);
-        if (r == 0)
-                r = chunks_each(c, sweep_chunk, &s);
-        return r < 0 ? r : repo_each_entry(repo, "tmp", sweep_temporary, &s);
+                r = remove_indexes(repo, dry_run, result);
+        return r < 0 ? r : sweep(c, dry_run, result);
 }

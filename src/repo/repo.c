@@ -21,6 +21,8 @@
 #define MARKER       "coterie-repository"
 #define LOCK         "lock"
 #define LOCK_POLL_US 50000u
+/* Not `repo init`: below an empty mount point, that would put the backups on the local disk. */
+#define CHECK_MOUNT "check the path, and that its filesystem is mounted"
 
 static const char *const directories[] = {"backups", "chunks", "tmp"};
 
@@ -166,12 +168,17 @@ errint_t repo_read(struct repo *r, const char *name, size_t max, uint8_t **ret, 
         return error;
 }
 
+errint_t repo_check_exists(const struct repo *r, const char *name) {
+        cleanup_fd int fd = open_file(r, name, O_RDONLY);
+        return fd < 0 ? fd : 0;
+}
+
 /* What root adds to another user's repository stays readable for that user. */
 static bool hands_over(const struct repo *r) {
         return geteuid() == 0 && r->owner != 0;
 }
 
-static errint_t make_directory(const struct repo *r, const char *name) {
+errint_t repo_make_directory(const struct repo *r, const char *name) {
         const struct inode_spec spec = {.attr = {.mode = S_IFDIR, .uid = r->owner},
                                         .inherit_acls = true};
         cleanup_fd int dir = repo_parent(r, name, &name);
@@ -187,11 +194,16 @@ static errint_t make_directory(const struct repo *r, const char *name) {
 static int make_parent(const struct repo *r, const char *name, const char **ret_base) {
         g_autofree char *parent = g_path_get_dirname(name);
         int fd = repo_parent(r, name, ret_base);
-        errint_t error = fd == -ENOENT ? make_directory(r, parent) : 0;
+        errint_t error = fd == -ENOENT ? repo_make_directory(r, parent) : 0;
         return error < 0 ? error : fd == -ENOENT ? repo_parent(r, name, ret_base) : fd;
 }
 
 errint_t repo_put(struct repo *r, const char *name, const void *p, size_t n, unsigned flags) {
+        return repo_put_checked(r, name, p, n, flags, NULL, NULL);
+}
+
+errint_t repo_put_checked(struct repo *r, const char *name, const void *p, size_t n, unsigned flags,
+                          errint_t (*check)(struct repo *r, const void *ctx), const void *ctx) {
         const struct stat owners = {.st_uid = r->owner, .st_gid = (gid_t)-1, .st_mode = 0600};
         const struct io_options options = {.exclusive = !(flags & REPO_PUT_REPLACE),
                                            .no_flush = true,
@@ -209,8 +221,15 @@ errint_t repo_put(struct repo *r, const char *name, const void *p, size_t n, uns
         if (error == 0 && (((flags & (REPO_PUT_FSYNC | REPO_PUT_REPLACE)) && fsync(f.fd) < 0) ||
                            ((flags & REPO_PUT_SYNCFS) && syncfs(f.fd) < 0)))
                 error = -errno;
+        errint_t refusal = error == 0 && check ? check(r, ctx) : 0;
+        if (refusal < 0)
+                return refusal;
         if (error == 0)
                 error = io_file_commit(&f);
+        if (error == -ENOENT || error == -ESTALE)
+                return repo_fail(r, error,
+                                 "cannot write %s in %s: its temporary file has disappeared; %s",
+                                 name, r->shown, REPO_PRUNED_MEANWHILE);
         return error == 0 || error == -EEXIST ? error : repo_fail_at(r, error, "write", name);
 }
 
@@ -266,7 +285,7 @@ static errint_t open_directory(struct repo *r, bool create) {
                 return repo_fail(r, error, "cannot create %s: %s", r->shown, why);
         if (error < 0)
                 return repo_fail(r, error, "cannot open the repository %s: %s%s", r->shown, why,
-                                 error == -ENOENT ? "; `coterie repo init` makes one"
+                                 error == -ENOENT ? "; " CHECK_MOUNT
                                  : strcmp(why, strerror(EACCES)) == 0
                                          ? "; only its owner can read it"
                                          : "");
@@ -324,7 +343,7 @@ errint_t repo_init(struct repo *r) {
         if (fchmod(r->fd, 0700) < 0 && (fstat(r->fd, &st) < 0 || st.st_mode & (S_IRWXG | S_IRWXO)))
                 repo_warn(r, "cannot make the directory private; check who can read the backups");
         for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
-                error = make_directory(r, directories[i]);
+                error = repo_make_directory(r, directories[i]);
                 if (error < 0)
                         return repo_fail_at(r, error, "create", directories[i]);
         }
@@ -349,8 +368,7 @@ static errint_t check_version(struct repo *r) {
                                  "; if it is a Coterie repository, write 1 into that file",
                                  r->shown);
         if (error == -ENOENT)
-                return repo_fail(r, error,
-                                 "%s is not a Coterie repository; `coterie repo init` makes one",
+                return repo_fail(r, error, "%s is not a Coterie repository; " CHECK_MOUNT,
                                  r->shown);
         if (error < 0)
                 return repo_fail_at(r, error, "read", MARKER);

@@ -13,6 +13,7 @@ coterie_cli_group(inode_writer 900 full)
 coterie_cli_group(writing 900 full)
 coterie_cli_group(repo 900 full asan-nightly)
 coterie_cli_group(repo_disk 900 full)
+coterie_cli_group(repo_shared 900 full)
 coterie_cli_group(released 900 quick asan)
 coterie_cli_group(documents 900 full)
 coterie_cli_group(conflicts 900 quick asan)
@@ -82,7 +83,7 @@ add_test(NAME cli.scrub_long
 set_tests_properties(cli.scrub_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600 ENVIRONMENT COTERIE_ROUNDS=300)
 
 add_test(NAME cli.repo_long
-  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} repo repo_disk)
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} repo repo_disk repo_shared)
 set_tests_properties(cli.repo_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 3600
   ENVIRONMENT "COTERIE_LONG=1;COTERIE_FILES=100000")
 

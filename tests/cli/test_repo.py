@@ -416,7 +416,7 @@ def bad_input_gets_one_line_and_changes_nothing(t):
     missing = Repository(t.dir / 'missing', d, init=False)
     cases = [
         (r, ['init'], 1, 'is already a repository'), (other, ['init'], 1, 'is not empty'),
-        (other, ['backup'], 1, 'is not a Coterie repository'), (missing, ['list'], 1, 'repo init'),
+        (other, ['backup'], 1, 'is not a Coterie repository'), (missing, ['list'], 1, 'is mounted'),
         (newer, ['backup'], 1, 'newer format 2'), (newer, ['prune'], 1, 'newer format 2'),
         (Repository(r.path, init=False), ['backup'], 3, '/nonexistent'),
         (r, ['restore', 'zz', '--to', t.dir / 'x'], 1, 'no backup "zz"'),

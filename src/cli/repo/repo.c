@@ -47,6 +47,21 @@ static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
 
 enum verb { INIT, BACKUP, LIST, DIFF, RESTORE, VERIFY, PRUNE, EXPORT, IMPORT };
 
+/* As for scp, a colon before the first slash ends a host or a scheme. Not so in a time of day. */
+static bool looks_remote(const char *name) {
+        return name && g_regex_match_simple("^[^/]*:", name, G_REGEX_RAW, 0) &&
+               !g_regex_match_simple("^[^/:@.]*[0-9]:[0-5][0-9]", name, G_REGEX_RAW, 0);
+}
+
+static int refuse_remote(const struct cli *cli, const char *name) {
+        cleanup_free char *shown = cli_shown(name);
+        return cli_fail(cli, CTL_FAILED,
+                        "%s looks like a remote location, which is not supported; mount it and "
+                        "give that path, or pipe `coterie repo export DIR -` to ssh; for a local "
+                        "path, put ./ before it",
+                        shown);
+}
+
 static int cli_repo(struct cli *cli) {
         static int (*const commands[])(struct repo_session *s) = {
                 repo_command_init,  repo_command_backup,  repo_command_list,
@@ -59,6 +74,11 @@ static int cli_repo(struct cli *cli) {
                 return cli_usage(cli, "give either --to or --db");
         if (database && (a->n > 2 || arg_given(a, "--overwrite")))
                 return cli_usage(cli, "--db restores the whole tree into a new database");
+        const char *const paths[] = {a->words[0], arg_text(a, "--to"),
+                                     a->command->id == EXPORT ? a->words[1] : NULL};
+        for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+                if (looks_remote(paths[i]))
+                        return refuse_remote(cli, paths[i]);
         return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);
 }
 

@@ -35,7 +35,8 @@ void backup_warn_skipped(struct repo *r, const struct backup *b);
 /* Leaves the line for b->error. */
 errint_t backup_fail(struct repo *r, const struct backup *b);
 
-/* Syncs the chunks as their level demands, then adds the index. whole: all its chunks were put. */
+/* Syncs the chunks as their level demands, then adds the index. whole: all its chunks were put;
+ * then it fails if one of them is gone. */
 errint_t backup_publish(struct chunks *c, const void *index, size_t n, bool whole,
                         struct repo_id *ret);
 /* For a whole backup, after repo_syncfs. */

@@ -9,6 +9,8 @@
 
 #define REPO_VERSION 1u
 
+#define REPO_PRUNED_MEANWHILE "if another machine was pruning, run this command again"
+
 enum repo_sync { REPO_SYNC_NONE, REPO_SYNC_FILESYSTEM, REPO_SYNC_FILE };
 
 /* The SHA-256 that names a chunk or a backup. */
@@ -67,7 +69,13 @@ enum {
 };
 /* Makes the parent directory if it is missing. */
 errint_t repo_put(struct repo *r, const char *name, const void *p, size_t n, unsigned flags);
-errint_t repo_fsync(struct repo *r, const char *name); /* a file or a directory */
+/* The same, but `check` runs when the file is complete in tmp/. Its error ends the call. */
+errint_t repo_put_checked(struct repo *r, const char *name, const void *p, size_t n, unsigned flags,
+                          errint_t (*check)(struct repo *r, const void *ctx), const void *ctx);
+/* These two leave no line. The check opens the file, since stat(2) may be answered from a cache. */
+errint_t repo_check_exists(const struct repo *r, const char *name);
+errint_t repo_make_directory(const struct repo *r, const char *name); /* unless it exists */
+errint_t repo_fsync(struct repo *r, const char *name);                /* a file or a directory */
 errint_t repo_syncfs(struct repo *r);
 
 /* Each name but "." and "..". A missing directory is empty. An error of fn ends the listing. */
