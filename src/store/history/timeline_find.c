@@ -92,14 +92,15 @@ static void try_era(const struct timeline *t, guint i, int64_t time, struct rang
 }
 
 /* The node was not running then. The eras that are nearest in time should be neighbors. */
-static enum timeline_answer try_between(const struct timeline *t, int64_t time, struct range *r) {
+static enum timeline_answer try_between(const struct timeline *t, int64_t time, bool corrected,
+                                        struct range *r) {
         int64_t since = INT64_MAX, until = INT64_MAX;
         guint earlier = G_MAXUINT, later = G_MAXUINT;
 
         for (guint i = 0; i < t->eras->len; i++) {
                 const struct era *e = era_at(t, i);
-                const int64_t end = time_plus(e->end, e->correction);
-                const int64_t begin = time_plus(e->begin, e->correction);
+                const int64_t end = time_plus(e->end, corrected ? e->correction : 0);
+                const int64_t begin = time_plus(e->begin, corrected ? e->correction : 0);
                 if (end <= time && time - end <= since) {
                         since = time - end;
                         earlier = i;
@@ -108,11 +109,19 @@ static enum timeline_answer try_between(const struct timeline *t, int64_t time, 
                         later = i;
                 }
         }
-        if (time > t->last.wall || earlier == G_MAXUINT || later == G_MAXUINT)
+        if ((corrected && time > t->last.wall) || earlier == G_MAXUINT || later == G_MAXUINT)
                 return time > t->last.wall ? TIMELINE_FUTURE : TIMELINE_BEFORE;
         widen(r, (struct point){earlier, INT64_MAX});
         widen(r, (struct point){later, -1});
         return TIMELINE_FOUND;
+}
+
+/* Likewise by the clock as it was set then. A time that a step has skipped does not count. */
+static bool was_shown_between(const struct timeline *t, int64_t time, struct range *r) {
+        return try_between(t, time, false, r) == TIMELINE_FOUND &&
+               r->first.era + 1 == r->last.era && r->first.time == INT64_MAX &&
+               (era_at(t, r->first.era)->kind != ERA_MEASURED ||
+                era_at(t, r->first.era)->boot != era_at(t, r->last.era)->boot);
 }
 
 /* If a boot began with an earlier time than an era before it ended with, nothing says how long ago
@@ -145,8 +154,8 @@ enum timeline_answer timeline_find(const struct timeline *t, struct timestamp ti
                     e[1].boot == t->boots && ns >= time_plus(e[1].begin, e[1].correction))
                         r.any = false;
         }
-        const enum timeline_answer answer = r.any ? TIMELINE_FOUND : try_between(t, ns, &r);
-        if (answer != TIMELINE_FOUND)
+        const enum timeline_answer answer = r.any ? TIMELINE_FOUND : try_between(t, ns, true, &r);
+        if (answer != TIMELINE_FOUND && (counted || !was_shown_between(t, ns, &r)))
                 return answer;
         if (counted)
                 doubt_earlier_boot(t, &r);
