@@ -61,7 +61,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .read_only_grace_ms = o->read_only_grace.number,
                          .stall_timeout_ms = options_stall_timeout_ms(o),
                          .window_bytes = o->send_window.number},
-                .watermark = d->watermark,
+                .watermark = d->watermark ? d->watermark : d->crash.watermark,
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
                 .only_looks = d->looks,
                 .waits_for_room = d->loaded.waits_for_room,

@@ -16,6 +16,8 @@ struct watermark_file {
         _Atomic uint64_t owner, promised, seq;
 };
 
+static_assert(sizeof(struct watermark_file) == WATERMARK_SIZE, "the layout is fixed");
+
 static uint64_t owner_of(const uint8_t cluster_id[16]) {
         return htole64((uint64_t)crc32c(0, cluster_id, 16) << 32 | WATERMARK_VERSION);
 }

@@ -81,6 +81,18 @@ bool handle_record_take_opening(struct fs *fs, uint64_t ino, int32_t pid) {
         return h != NULL;
 }
 
+bool handle_record_has_lost_mapper(struct fs *fs, uint64_t ino) {
+        if (atomic_load_explicit(&fs->n_lost_handles, memory_order_relaxed) == 0)
+                return false;
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        const struct handle *h = fs->handles;
+        while (h &&
+               !(h->crash.error == -EIO && h->node->ino == ino && (h->flags & O_ACCMODE) == O_RDWR))
+                h = h->next;
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        return h != NULL;
+}
+
 void fs_save_lost(struct fs *fs, struct enc *e) {
         for (const struct handle *h = fs->handles; h; h = h->next) {
                 if (h->crash.error == 0)

@@ -19,5 +19,7 @@ void handle_record_locked(struct handle *h);
 /* Whether a truncation by this thread may be the second half of an open(O_TRUNC) that the crashed
  * daemon had answered. It must fail, since no write can follow. True once per handle. */
 bool handle_record_take_opening(struct fs *fs, uint64_t ino, int32_t pid);
+/* Whether the file may be mapped shared and writable through a lost handle. */
+bool handle_record_has_lost_mapper(struct fs *fs, uint64_t ino);
 /* After grants_unlocked. */
 void handle_record_unlocked(struct handle *h, struct lock_id id);

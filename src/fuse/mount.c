@@ -4,6 +4,7 @@
 #include "base/fusermount.h"
 #include "base/log.h"
 #include "base/mounts.h"
+#include "base/resolve.h"
 
 #include <fcntl.h>
 #include <glib.h>
@@ -59,7 +60,9 @@ static bool is_fuse(const struct found_mount *m) {
 
 /* Of a mount's root, opened as a path only, nothing is asked, so that neither a dead nor a stopped daemon is in the way. */
 static errint_t resolve(const char *mountpoint, char **ret, bool *ret_is_dir) {
-        cleanup_fd int fd = open(mountpoint, O_PATH | O_CLOEXEC);
+        cleanup_free char *plain = NULL; /* "." and ".." on the mount would ask its daemon */
+        char why[RESOLVE_WHY];
+        cleanup_fd int fd = open(resolve_path(mountpoint, (struct resolve_options){0}, &plain, why) < 0 ? mountpoint : plain, O_PATH | O_CLOEXEC);
         char name[64], path[PATH_MAX];
         struct statx st;
 

@@ -6,6 +6,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "base/usdt.h"
+#include "cache/notify.h"
 #include "fs/crash.h"
 #include "hold.h"
 #include "replay.h"
@@ -128,6 +129,8 @@ static bool refuse_gone(const struct fuse_edge *e, const struct fuse_in_header *
                 return false;
         metric_error(e->config.metrics, error);
         refuse(e, in, error);
+        if (in->opcode == FUSE_WRITE) /* the kernel would take a page that it could not write back for clean */
+                notify_inode(e->notify, in->nodeid, 0);
         return true;
 }
 

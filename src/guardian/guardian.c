@@ -3,6 +3,7 @@
 
 #include "base/attachment.h"
 #include "base/log.h"
+#include "base/resolve.h"
 #include "keeper_socket.h"
 #include <fcntl.h>
 #include <limits.h>
@@ -24,6 +25,7 @@ struct guardian {
         pid_t pid;      /* protected by lock; 0: not forked yet, or ended */
         errint_t error; /* protected by lock: why not */
         _Atomic bool told_end;
+        char *mountpoint;
         char *run_dir; /* has its socket; NULL: there is none */
 };
 
@@ -107,18 +109,21 @@ static void release(struct guardian *g) {
         cleanup_fdp_(&g->theirs);
         (void)pthread_mutex_destroy(&g->lock);
         (void)pthread_cond_destroy(&g->changed);
+        free(g->mountpoint);
         free(g);
 }
 
 errint_t guardian_start(const struct guardian_config *config, struct guardian **ret) {
         struct guardian *g;
-        char ready;
+        char ready, why[RESOLVE_WHY];
         int fds[2];
 
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) < 0)
                 return -errno;
         g = NEW(struct guardian);
         g->config = *config;
+        if (resolve_path(config->mountpoint, (struct resolve_options){0}, &g->mountpoint, why) == 0)
+                g->config.mountpoint = g->mountpoint; /* "." and ".." on the mount would ask its daemon */
         g->fd = fds[0];
         g->theirs = fds[1];
         (void)pthread_mutex_init(&g->lock, NULL);

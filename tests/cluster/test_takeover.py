@@ -144,6 +144,22 @@ def without_a_quorum_the_old_tree_is_served(c):
     c.script('start', 3, 'corosync')
 
 
+def a_daemon_that_is_stopped_while_it_catches_up_is_reported(c):
+    anew(c)
+    kill(c, 3)
+    c.script('stop', 3, 'corosync')
+    starter = subprocess.Popen(['nsenter', '-t', str(c.init_pid(3)), '-m', '-n', '-u', '-p',
+                                c.bin / 'coteried', '--db', '/var/lib/coterie/tree.db',
+                                '--hang-report=500ms', *OPTIONS, '/mnt'])
+    c.wait(lambda: c.status(3), 30, 'the daemon has the mount')
+    signal_daemon = 'kill -%s $(cat /run/coterie/coteried.pid)'
+    c.inside(3, 'sh', '-c', signal_daemon % 'STOP')
+    c.wait(lambda: logged(c, 3, 'it received SIGSTOP'), 30, 'the guardian reports it')
+    c.inside(3, 'sh', '-c', signal_daemon % 'CONT')
+    c.script('cont', 3, 'corosync')
+    eq(c.wait_ended(starter, 'the start'), 0)
+
+
 def all_at_once(c):
     """The first to start has no quorum, and must not wait for one while the others' time runs."""
     anew(c)
@@ -257,4 +273,5 @@ def kills_under_load_lose_nothing(c):
 
 TESTS = [(waiting_calls_see_what_was_written_meanwhile, 60), (locks_end_with_the_daemon, 60),
          (without_a_quorum_the_old_tree_is_served, 60), (all_at_once, 60),
+         (a_daemon_that_is_stopped_while_it_catches_up_is_reported, 60),
          (kills_under_load_lose_nothing, 60 + 10 * KILLS)]

@@ -1,11 +1,14 @@
 """The mount survives its daemon: the next one takes it over."""
+import contextlib
 import errno
 import fcntl
+import mmap
 import os
 import resource
 import select
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import time
@@ -17,6 +20,7 @@ from machine import run
 
 QUICK_S = 2  # a daemon that dies sooner after its start has crashed quickly
 TOOK_OVER = 'took over the mount of the crashed daemon'
+WATERMARK_RECORD = struct.pack('<BBHI', 14, 0, 24, 32)
 # Dirty data of a test must stay in the daemon's memory.
 GATHERING = ['--gather-time', '60s']
 
@@ -46,6 +50,11 @@ def crash_and_start(d, number=signal.SIGKILL, *options):
     d.crash(number)
     d.start(*options)
     eq(logged(d, TOOK_OVER), before + 1, d.log_tail())
+
+
+def crash_table_of(d):
+    files = ['/proc/%d/fd/%s' % (d.pid, fd) for fd in os.listdir('/proc/%d/fd' % d.pid)]
+    return next(f for f in files if os.path.exists(f) and 'crash-table' in os.readlink(f))
 
 
 def is_disconnected(d):
@@ -229,7 +238,8 @@ def lost_locks_are_reported(t):
 
 @test
 def what_the_log_lacks_is_forgotten(t):
-    """The database is put back to an earlier moment, as if the last operations had been lost."""
+    """The database is put back to an earlier moment, as if the last operations had been applied
+    but not yet written."""
     d = t.daemon()
     for name in ('renamed', 'removed', 'changed'):
         (d.mnt / name).write_text('old')
@@ -242,7 +252,10 @@ def what_the_log_lacks_is_forgotten(t):
     made, number = os.open(d.mnt / 'made', os.O_RDONLY), os.stat(d.mnt / 'made').st_ino
     eq([(d.mnt / name).exists() for name in ('renamed', 'removed')], [False, False])
     eq(sorted(os.listdir(d.mnt)), ['changed', 'made', 'new name'])
+    table = open(crash_table_of(d), 'r+b', buffering=0)
     d.crash()
+    with table:
+        os.pwrite(table.fileno(), b'\0', table.read().index(WATERMARK_RECORD))  # a free record
     shutil.copytree(t.dir / 'earlier', d.db.parent, dirs_exist_ok=True)
     d.start()
     eq(logged(d, TOOK_OVER), 1, d.log_tail())
@@ -254,6 +267,58 @@ def what_the_log_lacks_is_forgotten(t):
     fails(errno.EIO, os.read, made, 99)  # the kernel has given up the old inode
     crash_and_start(d)
     eq((d.mnt / 'other').read_text(), 'another file')
+
+
+@test
+def an_older_database_is_not_shown_to_open_files(t):
+    d = t.daemon()
+    (d.mnt / 'f').write_text('old')
+    d.sync()
+    shutil.copytree(d.db.parent, t.dir / 'earlier')
+    (d.mnt / 'f').write_text('new')
+    reader = os.open(d.mnt / 'f', os.O_RDONLY)
+    d.crash()
+    shutil.copytree(t.dir / 'earlier', d.db.parent, dirs_exist_ok=True)
+    d.start()
+    eq(logged(d, 'the database lacks changes that it had written'), 1, d.log_tail())
+    fails(errno.ENOTCONN, os.read, reader, 9)
+
+
+@test
+def an_old_mapping_stores_nothing(t):
+    d = t.daemon()
+    (d.mnt / 'f').write_text('content')
+    old = python('import mmap, os, sys\n'
+                 'm = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)\n'
+                 'print(flush=True)\n'
+                 'input()\n'
+                 'm[:5] = b"stale"\n'
+                 'try: m.flush()\n'
+                 'except OSError as e: sys.exit(e.errno)', d.mnt / 'f')
+    old.stdout.readline()
+    crash_and_start(d)
+    with open(d.mnt / 'f', 'r+b') as new:
+        fails(errno.ENODEV, mmap.mmap, new.fileno(), 0)
+    eq((d.mnt / 'f').read_text(), 'content')  # so the store finds the page
+    old.communicate('\n')
+    eq(old.returncode in (errno.EIO, -signal.SIGBUS), True, 'status %d' % old.returncode)
+    wait_until(lambda: (d.mnt / 'f').read_text() == 'content', 100, 'the page is dropped')
+
+    def maps():
+        with open(d.mnt / 'f', 'r+b') as f, contextlib.suppress(OSError):
+            return mmap.mmap(f.fileno(), 0)[:] == b'content'
+    wait_until(maps, 100, 'the file can be mapped again')
+
+
+@test
+def the_mount_point_may_have_dots(t):
+    d = t.daemon(start=False)
+    command = [*d.command()[:-1], '%s/../mnt/.' % d.mnt]
+    for took_over in (0, 1):
+        run(*command)
+        d.pid = d.read_pid()
+        eq(logged(d, TOOK_OVER), took_over, d.log_tail())
+        d.crash()
 
 
 @test
@@ -313,7 +378,7 @@ def a_successor_that_dies_leaves_the_mount_to_the_next(t):
 def a_mount_that_does_not_fit_is_replaced(t):
     d = t.daemon()
     (d.mnt / 'f').write_text('content')
-    for options, reason, names in ((['--exec=no'], 'an option has changed', ['f']),
+    for options, reason, names in ((['--exec=no'], 'the option exec has changed', ['f']),
                                    (['--exec=no', '--db', t.dir / 'other.db'],
                                     'the database has been replaced', [])):
         held = os.open(d.mnt, os.O_PATH)

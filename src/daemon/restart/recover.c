@@ -33,6 +33,7 @@
 
 #include <limits.h>
 #include <signal.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #define CATCH_UP_MS 10000u
@@ -45,6 +46,7 @@ struct recovery {
         struct keeper_offer offer;
         struct crash_view table, queue;
         struct crash_item daemon;
+        char reason[80];
 };
 
 static struct crash_item describe(const struct daemon *d, const GString *options) {
@@ -65,6 +67,24 @@ static void warn_not_kept(errint_t error) {
         log_warning("the mount will not survive a crash of this daemon: %s", strerror(-error));
 }
 
+static uint64_t loaded_seq(const struct daemon *d) {
+        uint64_t seq = shared_state_read(d->state)->pos.seq;
+
+        shared_state_done_read(d->state);
+        return seq;
+}
+
+/* A member has one in its run directory, and gets what its log lacks from its peers. */
+static void add_watermark(struct daemon *d) {
+        static const uint8_t empty[WATERMARK_SIZE];
+        const struct crash_item item = {.text = empty, .len = sizeof(empty)};
+        struct crash_record *record = crash_add(d->crash.table, CRASH_WATERMARK, 0, &item);
+
+        d->crash.watermark = record ? crash_text(record) : NULL;
+        watermark_set_seq(d->crash.watermark, loaded_seq(d));
+        watermark_set_cluster(d->crash.watermark, d->loaded.cluster_id);
+}
+
 void daemon_make_crash_table(struct daemon *d) {
         g_autoptr(GString) options = origin_fixed_options(d->options);
         const struct crash_item item = describe(d, options);
@@ -79,6 +99,8 @@ void daemon_make_crash_table(struct daemon *d) {
         if (error < 0)
                 warn_not_kept(error);
         d->crash.record = crash_add(d->crash.table, CRASH_DAEMON, WORDS, &item);
+        if (d->options->standalone.number)
+                add_watermark(d);
 }
 
 void daemon_keep_mount(struct daemon *d) {
@@ -107,13 +129,29 @@ void daemon_recovery_end(struct daemon *d) {
 }
 
 static void refuse(struct daemon *d, const char *reason) {
-        log_notice("not taking over the mount of the crashed daemon: %s", reason);
+        log_warning("not taking over the mount of the crashed daemon: %s", reason);
         keeper_refuse(&d->recovery->offer);
         daemon_recovery_end(d);
 }
 
-static const char *mount_mismatch(const struct daemon *d, struct recovery *r) {
+/* Names the first one that the crashed daemon had otherwise; NULL: there is none. */
+static const char *changed_option(const struct daemon *d, struct recovery *r) {
         g_autoptr(GString) options = origin_fixed_options(d->options);
+        g_autofree char *text = g_strndup(r->daemon.text, r->daemon.len);
+        g_auto(GStrv) was = g_strsplit(text, "\n", 0);
+        g_auto(GStrv) now = g_strsplit(options->str, "\n", 0);
+
+        for (char **line = now; *line; line++) {
+                if (g_strv_contains((const char *const *)was, *line))
+                        continue;
+                (void)snprintf(r->reason, sizeof(r->reason), "the option %.*s has changed",
+                               (int)strcspn(*line, "="), *line);
+                return r->reason;
+        }
+        return NULL;
+}
+
+static const char *mount_mismatch(const struct daemon *d, struct recovery *r) {
         size_t at = 0;
         errint_t error = crash_view_open(r->offer.table, &r->table);
 
@@ -124,12 +162,9 @@ static const char *mount_mismatch(const struct daemon *d, struct recovery *r) {
         if (error < 0 || r->table.incomplete ||
             !crash_next(&r->table, CRASH_DAEMON, &at, &r->daemon))
                 return "its state is incomplete";
-        if (r->daemon.len != options->len ||
-            memcmp(r->daemon.text, options->str, options->len) != 0)
-                return "an option has changed that cannot change while the tree is mounted";
         if (!fuse_crash_is_mounted(&r->table, d->options->mountpoint))
                 return "it is not at the mount point";
-        return NULL;
+        return changed_option(d, r);
 }
 
 void daemon_recovery_find(struct daemon *d) {
@@ -142,6 +177,15 @@ void daemon_recovery_find(struct daemon *d) {
         const char *reason = mount_mismatch(d, d->recovery);
         if (reason)
                 refuse(d, reason);
+}
+
+static bool lacks_written_operations(const struct daemon *d, const struct recovery *r) {
+        struct crash_item item;
+        struct watermark mark;
+        size_t at = 0;
+
+        return crash_next(&r->table, CRASH_WATERMARK, &at, &item) && item.len == WATERMARK_SIZE &&
+               watermark_get(item.text, d->loaded.cluster_id, &mark) && loaded_seq(d) < mark.seq;
 }
 
 /* The kernel knows files by their numbers, which only the same database gives the same meaning. */
@@ -157,6 +201,8 @@ static const char *database_mismatch(const struct daemon *d, const struct recove
             (had_cluster && (was[WORD_CLUSTER_LOW] != now.words[WORD_CLUSTER_LOW] ||
                              was[WORD_CLUSTER_HIGH] != now.words[WORD_CLUSTER_HIGH])))
                 return "the database has been replaced or used meanwhile";
+        if (lacks_written_operations(d, r))
+                return "the database lacks changes that it had written";
         return keeper_is_waiting(&r->offer) ? NULL : "it has been disconnected";
 }
 
@@ -232,6 +278,7 @@ static void await_catching_up(struct daemon *d) {
                         log_warning("serving before this node has caught up: reads may be stale");
                         return;
                 }
+                guardian_beat(d->guardian, 0); /* callers depend on this daemon by now */
                 struct timespec until = env_until((env_now_ms() + POLL_MS) * 1000000u);
                 (void)pthread_mutex_lock(&d->lock);
                 (void)pthread_cond_timedwait(&d->changed, &d->lock, &until); /* look either way */

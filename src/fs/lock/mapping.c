@@ -387,7 +387,13 @@ void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r) {
         struct claim c = handle_writes(h) ? claim_of(n->fs, n->ino) : (struct claim){0};
         bool decided = !c.enabled;
 
-        if (c.enabled && (h->flags & O_ACCMODE) != O_RDWR) {
+        /* The kernel would write the stores of an old mapping back through a new one's handle. */
+        bool may_map = (h->flags & O_ACCMODE) == O_RDWR;
+        if (may_map && handle_record_has_lost_mapper(n->fs, n->ino)) {
+                set_mode(h, MAPPING_MODE_DIRECT);
+                may_map = false;
+        }
+        if (c.enabled && !may_map) {
                 decided = !is_foreign(c) || !c.stored;
         } else if (c.enabled) {
                 set_mode(h, MAPPING_MODE_CLAIMED);

@@ -35,6 +35,7 @@ enum crash_kind {
         CRASH_GONE_RANGE = 11,  /* inode numbers that may have been used twice */
         CRASH_GONE_INODE = 12,  /* the kernel knows another inode by this number */
         CRASH_QUEUED = 13,      /* in the guardian's own table: a request for the next daemon */
+        CRASH_WATERMARK = 14,   /* how far a standalone daemon has written its log */
 };
 
 struct crash_item {

@@ -14,6 +14,8 @@ struct watermark_file;
 /* Creates the file if it is missing, and keeps what it says. Logs a failure and returns NULL. */
 struct watermark_file *watermark_open(const char *run_dir);
 void watermark_close(struct watermark_file *w);
+/* So many zero bytes, aligned to 8, are an empty one too. */
+#define WATERMARK_SIZE 24u
 
 /* False if the file says nothing about this cluster. */
 bool watermark_get(const struct watermark_file *w, const uint8_t cluster_id[16],
