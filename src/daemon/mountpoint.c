@@ -62,9 +62,11 @@ errint_t mountpoint_check(const char *path, struct fault *f) {
 
 /* Unlike stat(2), this does not wait for the daemon of a mount. */
 static bool identify(const char *path, struct stat *ret) {
+        cleanup_free char *plain = NULL;
+        char why[RESOLVE_WHY];
         struct statx st;
 
-        if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
+        if (resolve_path(path, (struct resolve_options){0}, &plain, why) < 0 || statx(AT_FDCWD, plain, AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
                 return false;
         *ret = (struct stat){.st_dev = makedev(st.stx_dev_major, st.stx_dev_minor), .st_ino = st.stx_ino};
         return true;
