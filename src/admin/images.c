@@ -41,6 +41,7 @@ struct images {
         /* The image that is being frozen. The main loop changes `copying` under the state's read lock, the engine under its write lock. */
         struct image *copying;
         struct image *preparing; /* then; the main loop's alone */
+        struct repl_status node; /* likewise: when the copy was complete */
 };
 
 struct images *images_new(const struct images_config *config) {
@@ -83,15 +84,18 @@ static int expire(struct images *i) {
 
 /* --- image begin */
 
-static void begun(struct ctl_call *c, const struct image_info *info, uint64_t token) {
-        char digest[HASH128_TEXT], text[512];
+static void begun(struct ctl_call *c, const struct image_info *info, const struct repl_status *node, uint64_t token) {
+        char digest[HASH128_TEXT], cluster[2 * sizeof(node->cluster_id) + 1], text[512];
 
+        for (size_t k = 0; k < sizeof(node->cluster_id); k++)
+                (void)snprintf(cluster + 2 * k, 3, "%02x", node->cluster_id[k]);
         hash128_text(info->digest, digest);
         int n = snprintf(text, sizeof(text),
                          "{\"token\": \"%016" PRIx64 "\", \"epoch\": %" PRIu64 ", \"sequence\": %" PRIu64
                          ", \"digest\": \"%s\", \"inodes\": %" PRIu64 ", \"bytes\": %" PRIu64 ", \"holes\": %" PRIu64
-                         ", \"feature_level\": %u}",
-                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes, info->holes, info->feature_level);
+                         ", \"feature_level\": %u, \"cluster_id\": \"%s\", \"adopted\": %" PRIu64 ", \"synced\": %s}",
+                         token, info->pos.epoch, info->pos.seq, digest, info->inodes, info->bytes, info->holes, info->feature_level,
+                         cluster, node->adopted, node->primary ? "true" : "false");
         POST(n > 0 && (size_t)n < sizeof(text));
         ctl_call_reply(c, CTL_OK, "", text, (size_t)n);
 }
@@ -119,6 +123,7 @@ static void copy_portion(struct images *i) {
                 i->preparing = steal_pointer(&i->copying);
         shared_state_done_read(i->config.state);
         engine_status(i->config.engine, &after);
+        i->node = after.repl;
         if (after.repl.adopted != before.repl.adopted) /* the state may belong to either epoch */
                 image_free(steal_pointer(&i->preparing));
 }
@@ -150,7 +155,7 @@ static void finish(struct images *i) {
         if (error < 0)
                 ctl_call_fail(c, CTL_FAILED, "cannot take a snapshot: %s", strerror(-error));
         else
-                begun(c, &info, token);
+                begun(c, &info, &i->node, token);
         if (again)
                 fs_flush_all(i->config.fs, flushed, i);
 }

@@ -525,6 +525,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .stale = repl_phase(r) == PHASE_HOLD && r->choice.stale,
                 .n_awaited = r->choice.awaited.n,
         };
+        memcpy(ret->cluster_id, r->config.cluster_id, sizeof(ret->cluster_id));
         memcpy(ret->awaited, r->choice.awaited.nodes, sizeof(ret->awaited));
         catchup_progress(r, &ret->progress);
         if (repl_phase(r) == PHASE_OFFLINE) /* the last view says nothing about the others any more */

@@ -2,6 +2,7 @@
 #include "repo/backups.h"
 
 #include "base/log.h"
+#include "repo/ranking.h"
 #include "sweep.h"
 
 #include <stdio.h>
@@ -52,6 +53,17 @@ void backup_warn_skipped(struct repo *r, const struct backup *b) {
                 b->error < 0 ? "`coterie repo prune` removes it"
                              : "`coterie repo restore` with that id saves what is left of it");
         repo_warn(r, text);
+}
+
+void backup_warn_marks(struct repo *r, const struct backup *b) {
+        for (enum backup_mark mark = 0; mark < BACKUP_MARKS; mark++) {
+                if (!(b->marks & 1u << mark))
+                        continue;
+                g_autofree char *text =
+                        g_strdup_printf("backup %.8s is marked %s: %s", b->name,
+                                        backup_mark_name(mark), backup_mark_meaning(mark));
+                repo_warn(r, text);
+        }
 }
 
 errint_t backup_fail(struct repo *r, const struct backup *b) {
@@ -115,6 +127,7 @@ errint_t backups_list(struct repo *r, GArray **ret) {
         for (guint i = all->len; i > 1; i--) /* an import can leave both forms for a moment */
                 if (repo_id_equal(&backup_at(all, i - 1)->id, &backup_at(all, i - 2)->id))
                         (void)g_array_remove_index(all, i - 1);
+        backups_mark(all, g_get_real_time() / G_USEC_PER_SEC);
         *ret = steal_pointer(&all);
         return 0;
 }
@@ -132,18 +145,15 @@ bool backup_is_whole(struct chunks *c, const struct backup *b) {
         return true;
 }
 
-static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **ret) {
-        struct repo *r = chunks_repo(c);
-        for (guint i = backups->len; i > 0; i--) {
-                struct backup *b = backup_at(backups, i - 1);
-                if (backup_is_whole(c, b)) {
-                        *ret = b;
-                        return 0;
-                }
-                if (repo_check_interrupt(r) < 0)
-                        return -EINTR;
-                if (b->confirmed ||
-                    b->error == -ENOTSUP) { /* an older one is not what was asked for */
+/* An index that cannot be read has only its file's time. best: NULL if no backup is whole. */
+static errint_t check_unreadable(struct repo *r, GArray *backups, const struct backup *best) {
+        for (guint i = backups->len; i-- > 0;) {
+                const struct backup *b = backup_at(backups, i);
+                if (b == best && best->marks == 0)
+                        break;
+                if (b->error == 0)
+                        continue;
+                if (b->confirmed || b->error == -ENOTSUP) {
                         (void)backup_fail(r, b);
                         return repo_fail(
                                 r, b->error,
@@ -152,9 +162,52 @@ static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **r
                 }
                 backup_warn_skipped(r, b);
         }
-        return repo_fail(r, -ENOENT,
-                         "the repository has no %sbackup; `coterie repo backup` makes one",
-                         backups->len > 0 ? "whole " : "");
+        return 0;
+}
+
+static void explain_latest(struct repo *r, GArray *backups, const struct backup *best) {
+        const struct backup *newer = NULL;
+        bool other_trees = false;
+        for (guint i = 0; i < backups->len; i++) {
+                const struct backup *b = backup_at(backups, i);
+                if (b > best && b->marks != 0)
+                        newer = b;
+                other_trees |= b->info.tree != 0 && !backup_same_tree(b, best);
+        }
+        backup_warn_marks(r, best);
+        if (newer)
+                backup_warn_marks(r, newer);
+        if (!newer && !other_trees)
+                return;
+        g_autofree char *text = g_strdup_printf(
+                "%staking %.8s as the latest backup; `coterie repo list` shows the others",
+                other_trees ? "the repository holds several trees; " : "", best->name);
+        repo_warn(r, text);
+}
+
+static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **ret) {
+        struct repo *r = chunks_repo(c);
+        cleanup_free size_t *places = backups_rank(backups);
+        struct backup *best = NULL;
+        for (guint i = 0; i < backups->len && !best; i++) {
+                struct backup *b = backup_at(backups, places[i]);
+                if (backup_is_whole(c, b))
+                        best = b;
+                else if (repo_check_interrupt(r) < 0)
+                        return -EINTR;
+                else if (b->error == 0)
+                        backup_warn_skipped(r, b);
+        }
+        errint_t error = check_unreadable(r, backups, best);
+        if (error < 0)
+                return error;
+        if (!best)
+                return repo_fail(r, -ENOENT,
+                                 "the repository has no %sbackup; `coterie repo backup` makes one",
+                                 backups->len > 0 ? "whole " : "");
+        explain_latest(r, backups, best);
+        *ret = best;
+        return 0;
 }
 
 errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struct backup **ret) {

@@ -4,7 +4,7 @@
 #include "repo/chunks.h"
 
 #define MAGIC   "CoterIdx"
-#define VERSION 1u
+#define VERSION 2u
 
 struct index *index_new(void) {
         struct index *x = NEW(struct index);
@@ -42,15 +42,24 @@ size_t index_find(const struct index *x, enum index_section s, uint64_t key) {
         return low;
 }
 
+static uint32_t version_for(const struct index_info *info) {
+        return info->tree != 0 || info->adopted != 0 || info->stale ? 2 : 1;
+}
+
 errint_t index_encode(const struct index *x, struct enc *e) {
         enc_raw(e, MAGIC, strlen(MAGIC));
-        enc_u32(e, VERSION);
+        enc_u32(e, version_for(&x->info));
         enc_timestamp(e, x->info.time);
         enc_text(e, x->info.host);
         enc_u64(e, x->info.pos.epoch);
         enc_u64(e, x->info.pos.seq);
         enc_hash128(e, x->info.digest);
         enc_varint(e, x->info.inodes);
+        if (version_for(&x->info) >= 2) {
+                enc_u64(e, x->info.tree);
+                enc_u64(e, x->info.adopted);
+                enc_u8(e, x->info.stale);
+        }
         for (enum index_section s = 0; s < SECTION_COUNT; s++) {
                 enc_varint(e, x->sections[s]->len);
                 for (size_t i = 0; i < x->sections[s]->len; i++) {
@@ -111,6 +120,14 @@ errint_t index_decode(const void *p, size_t n, struct index **ret) {
         x->info.pos.seq = dec_u64(&d);
         x->info.digest = dec_hash128(&d);
         x->info.inodes = dec_varint(&d);
+        if (version >= 2) {
+                x->info.tree = dec_u64(&d);
+                x->info.adopted = dec_u64(&d);
+                uint8_t stale = dec_u8(&d);
+                x->info.stale = stale == 1;
+                if (stale > 1 || version != version_for(&x->info))
+                        return -EBADMSG;
+        }
         for (enum index_section s = 0; s < SECTION_COUNT; s++)
                 decode_section(&d, x, s);
         if (dec_finish(&d) < 0)

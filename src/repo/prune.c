@@ -3,6 +3,7 @@
 #include "repo/prune.h"
 
 #include "repo/chunk_set.h"
+#include "repo/ranking.h"
 #include "sweep.h"
 
 #include <time.h>
@@ -11,10 +12,32 @@
 
 /* --- the policy --- */
 
-struct host {
+/* The backups that compete for the same places: one series, with the same marks. */
+struct pool {
         uint64_t kept[KEEP_RULES];
-        char period[KEEP_RULES][PERIOD_TEXT];
+        GHashTable *periods; /* that have a backup: the rule's number and the period, as text */
 };
+
+static void pool_free(void *p) {
+        g_hash_table_unref(((struct pool *)p)->periods);
+        g_free(p);
+}
+
+static char *pool_name(const struct backup *b) {
+        g_autofree char *series = backup_series(b);
+        return g_strdup_printf("%u %s", b->marks, series);
+}
+
+static struct pool *pool_of(GHashTable *pools, const struct backup *b) {
+        g_autofree char *name = pool_name(b);
+        struct pool *p = g_hash_table_lookup(pools, name);
+        if (!p) {
+                p = g_new0(struct pool, 1);
+                p->periods = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+                (void)g_hash_table_insert(pools, steal_pointer(&name), p);
+        }
+        return p;
+}
 
 static void period_of(enum keep_rule rule, time_t time, char buf[PERIOD_TEXT]) {
         struct tm tm = {0};
@@ -26,39 +49,41 @@ static void period_of(enum keep_rule rule, time_t time, char buf[PERIOD_TEXT]) {
         buf[n] = '\0';
 }
 
-static unsigned rules_keeping(struct host *h, const struct backup *b, const uint64_t *keep) {
+static unsigned rules_keeping(struct pool *p, const struct backup *b, bool whole,
+                              const uint64_t *keep) {
         unsigned reasons = 0;
         for (enum keep_rule rule = 0; rule < KEEP_RULES; rule++) {
                 char period[PERIOD_TEXT];
-                period_of(rule, b->info.time.sec, period);
-                if (h->kept[rule] == keep[rule] ||
-                    (rule != KEEP_LAST && strcmp(period, h->period[rule]) == 0))
+                if (p->kept[rule] == keep[rule])
                         continue;
-                memcpy(h->period[rule], period, PERIOD_TEXT);
-                h->kept[rule]++;
+                period_of(rule, b->info.time.sec, period);
+                g_autofree char *key = g_strdup_printf("%u %s", (unsigned)rule, period);
+                if (rule != KEEP_LAST && g_hash_table_contains(p->periods, key))
+                        continue;
                 reasons |= 1u << rule;
+                if (whole) {
+                        (void)g_hash_table_add(p->periods, steal_pointer(&key));
+                        p->kept[rule]++;
+                }
         }
         return reasons;
 }
 
 void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_RULES],
                   unsigned *ret) {
-        g_autoptr(GHashTable) hosts = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, g_free);
+        g_autoptr(GHashTable) pools =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, pool_free);
+        cleanup_free size_t *places = backups_rank(backups);
         bool has_rule = false;
         for (size_t rule = 0; rule < KEEP_RULES; rule++)
                 has_rule = has_rule || keep[rule] > 0;
 
         tzset();
-        for (size_t i = backups->len; i-- > 0;) {
-                struct backup *b = backup_at(backups, i);
-                struct host *h = g_hash_table_lookup(hosts, b->info.host);
-                if (!h) {
-                        h = g_new0(struct host, 1);
-                        (void)g_hash_table_insert(hosts, b->info.host, h);
-                }
-                struct host unchanged = *h;
+        for (guint rank = 0; rank < backups->len; rank++) {
+                size_t i = places[rank];
+                const struct backup *b = backup_at(backups, i);
                 ret[i] = b->error < 0 ? 0
-                         : has_rule   ? rules_keeping(whole[i] ? h : &unchanged, b, keep)
+                         : has_rule   ? rules_keeping(pool_of(pools, b), b, whole[i], keep)
                                       : KEEP_ANYWAY;
         }
 }
@@ -100,13 +125,16 @@ static bool has_chunks(struct chunks *c, const struct index *x, const struct chu
         return true;
 }
 
-/* Each host keeps a backup whose chunks were read. Those of its older confirmed backups need only
+/* Each pool keeps a backup whose chunks were read. Those of its older confirmed backups need only
  * exist; reading them is left to verification. */
 static errint_t find_whole(struct chunks *c, GArray *backups, bool *whole) {
         CLEANUP(chunk_set_freep) struct chunk_set *present = chunk_set_new();
-        g_autoptr(GHashTable) safe_hosts = g_hash_table_new(g_str_hash, g_str_equal);
+        g_autoptr(GHashTable) safe_pools =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        cleanup_free size_t *places = backups_rank(backups);
         errint_t r = chunks_each(c, note_present, present);
-        for (guint i = backups->len; r == 0 && i-- > 0;) {
+        for (guint rank = 0; r == 0 && rank < backups->len; rank++) {
+                size_t i = places[rank];
                 CLEANUP(index_freep) struct index *x = NULL;
                 struct backup *b = backup_at(backups, i);
                 /* An index that was torn before it was confirmed is garbage. Any other may need
@@ -116,10 +144,11 @@ static errint_t find_whole(struct chunks *c, GArray *backups, bool *whole) {
                 r = backup_load(chunks_repo(c), b, &x);
                 if (r == 0 && b->error < 0) /* it could be read only now */
                         r = backup_fail(chunks_repo(c), b);
-                bool safe = g_hash_table_contains(safe_hosts, b->info.host);
+                g_autofree char *pool = pool_name(b);
+                bool safe = g_hash_table_contains(safe_pools, pool);
                 whole[i] = r == 0 && has_chunks(c, x, present, !b->confirmed || !safe);
                 if (whole[i])
-                        (void)g_hash_table_add(safe_hosts, b->info.host);
+                        (void)g_hash_table_add(safe_pools, steal_pointer(&pool));
         }
         return r;
 }

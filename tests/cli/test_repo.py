@@ -393,7 +393,7 @@ def the_golden_repository_and_stream_are_read(t):
     imported.run('import', t.dir / 'stream')
     listed = json.loads((DATA / 'list-1.json').read_text())
     for n, r in enumerate([Repository(t.dir / 'repository', init=False), imported]):
-        eq(r.json('list'), listed)
+        eq([{key: b[key] for key in listed[0]} for b in r.json('list')], listed)
         eq(r.json('verify')['damaged'], [])
         for backup in listed:
             database = t.dir / f'{n}-{backup["id"]}.db'

@@ -55,7 +55,7 @@ def a_prune_elsewhere_fails_the_backup_or_spares_it(t):
     source.run('export', t.dir / 'stream')
     failures = 0
     for words in ['backup'], ['import', t.dir / 'stream']:
-        for call, number, ended in moments(['openat', 'renameat2', 'getdents64'],
+        for call, number, ended in moments(['write', 'renameat2', 'getdents64'],
                                            [('renameat2', 2), ('syncfs', 1)]):
             r = Repository(t.dir / f'{words[0]}-{call}-{number}', d)
             with paused(t, r, call, number, *words) as writer:
@@ -76,7 +76,7 @@ def a_paused_prune_spares_a_backup_that_reuses_its_chunks(t):
     d = t.daemon()
     fill(d.mnt, 2, 1000)
     warnings = 0
-    for call, number, ended in moments(['openat', 'renameat', 'unlinkat'],
+    for call, number, ended in moments(['getdents64', 'mkdirat', 'renameat', 'unlinkat'],
                                        [('syncfs', 1), ('renameat', 1)]):
         r = Repository(t.dir / f'{call}-{number}', d)
         (r.path / f'backups/{r.backup()}.index').unlink()

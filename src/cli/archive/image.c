@@ -22,6 +22,9 @@ static int begin_image(const struct cli *cli, const char *how, struct image_told
         bool good = name && parse_digest(json_string_value(json_object_get(o, "digest")), &told->digest);
         (void)snprintf(token, 32, "%s", name ? name : "");
         told->pos = (struct position){.epoch = cli_number(o, "epoch"), .seq = cli_number(o, "sequence")};
+        (void)snprintf(told->cluster_id, sizeof(told->cluster_id), "%s", cli_text(o, "cluster_id"));
+        told->adopted = cli_number(o, "adopted");
+        told->stale = json_is_false(json_object_get(o, "synced"));
         told->inodes = cli_number(o, "inodes");
         told->bytes = cli_number(o, "bytes");
         told->sparse = cli_number(o, "holes") >= SPARSE_FROM || cli_number(o, "feature_level") > FEATURE_LEVEL_FIRST;

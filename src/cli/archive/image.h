@@ -10,6 +10,10 @@ struct image_told { /* by whoever gives the image */
         struct hash128 digest;
         uint64_t inodes, bytes;
         bool sparse; /* the image skips holes */
+        /* Of the node, from a daemon after 0.2.0; else empty and zero. */
+        char cluster_id[2 * CLUSTER_ID_SIZE + 1]; /* in hexadecimal */
+        uint64_t adopted;
+        bool stale;
 };
 typedef errint_t (*image_sink_fn)(void *ctx, const void *p, size_t n); /* a negative errno ends it; -ECANCELED: the sink has said why */
 

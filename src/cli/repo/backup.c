@@ -29,21 +29,44 @@ static errint_t add_bytes(void *ctx, const void *p, size_t n) {
         return -ECANCELED;
 }
 
+/* A standalone daemon takes a new cluster id at each start, by counting up the first eight bytes
+ * and drawing the rest (daemon_found_cluster). So its tree is known by the first five, and by the
+ * database's path, which tells it from a copy. 0: the daemon has told no id. */
+static uint64_t tree_id(const char *cluster_id, const json_t *status) {
+        if (cluster_id[strspn(cluster_id, "0")] == '\0')
+                return 0;
+        g_autofree char *name =
+                strcmp(cli_text(status, "mode"), "standalone") == 0
+                        ? g_strdup_printf("%.10s %s", cluster_id, cli_text(status, "database"))
+                        : g_strdup(cluster_id);
+        struct repo_id hash = repo_id_of(name, strlen(name));
+        struct dec d;
+        dec_init(&d, hash.bytes, sizeof(hash.bytes));
+        return dec_u64(&d);
+}
+
 int repo_command_backup(struct repo_session *s) {
         CLEANUP(repo_writer_freep) struct repo_writer *writer = repo_writer_new(s->chunks);
         struct backup b = {.confirmed = (enum repo_sync)arg_number(s->args, "--sync-level") !=
                                         REPO_SYNC_NONE};
         struct image_told told;
+        json_auto_t *status = NULL;
         struct timespec now;
         size_t index_len = 0;
 
         (void)clock_gettime(CLOCK_REALTIME, &now);
-        int exit = image_fetch(s->cli, NULL, add_bytes, &(struct sink){s, writer}, &told);
+        int exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
+        if (exit == 0)
+                exit = image_fetch(s->cli, NULL, add_bytes, &(struct sink){s, writer}, &told);
         if (exit != 0)
                 return exit;
         b.info = (struct index_info){.time = {.sec = now.tv_sec, .nsec = (uint32_t)now.tv_nsec},
                                      .pos = told.pos,
-                                     .digest = told.digest};
+                                     .digest = told.digest,
+                                     .tree = tree_id(told.cluster_id, status),
+                                     .adopted = told.adopted,
+                                     .stale = told.stale};
+        b.marks = told.stale ? 1u << MARK_STALE : 0;
         (void)g_strlcpy(b.info.host, g_get_host_name(), sizeof(b.info.host));
         progress_step(s->cli, "syncing", 0, PROGRESS_SHARE);
         if (repo_writer_finish(writer, &b.info, &b.id, &index_len) < 0)
@@ -52,6 +75,7 @@ int repo_command_backup(struct repo_session *s) {
         const struct chunk_counts *c = chunks_counts(s->chunks);
         uint64_t added = c->added_bytes + index_len;
         (void)repo_id_text(&b.id, b.name);
+        backup_warn_marks(s->repo, &b);
         json_t *result = backup_json(&b);
         (void)json_object_update_new(
                 result, json_pack("{s:I, s:I, s:I, s:I}", "chunks_added", (json_int_t)c->added,

@@ -7,20 +7,27 @@
 
 #include <inttypes.h>
 
-static void add_row(struct table *t, const struct backup *b, const char *last) {
+static void add_row(struct table *t, const struct backup *b, const char *detail) {
         char id[BACKUP_SHORT_ID + 1];
         char time[UTC_TEXT];
         char inodes[24];
+        char tree[TREE_TEXT];
+        g_autoptr(GString) marked = g_string_new("");
         (void)g_strlcpy(id, b->name, sizeof(id));
         (void)snprintf(inodes, sizeof(inodes), "%" PRIu64, b->info.inodes);
-        table_row(t, (const char *const[]){
-                             id, b->error < 0 ? "-" : utc_text(b->info.time.sec, time),
-                             b->info.host, inodes, counted_bytes(b->info.bytes).text, last});
+        g_string_printf(marked, "%.8s", backup_tree_text(b, tree));
+        for (enum backup_mark mark = 0; mark < BACKUP_MARKS; mark++)
+                if (b->marks & 1u << mark)
+                        g_string_append_printf(marked, " (%s)", backup_mark_name(mark));
+        table_row(t,
+                  (const char *const[]){id, b->error < 0 ? "-" : utc_text(b->info.time.sec, time),
+                                        b->info.host, inodes, counted_bytes(b->info.bytes).text,
+                                        detail, marked->str});
 }
 
-static struct table *backup_table(const char *last) {
-        struct table *t = table_new(6);
-        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", last});
+static struct table *backup_table(const char *detail) {
+        struct table *t = table_new(7);
+        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", detail, "TREE"});
         return t;
 }
 
@@ -84,7 +91,8 @@ static void add_change(void *ctx, enum diff_change change, const char *path, boo
         (void)printf("%c %s%s\n", "+-TMU"[change], shown, is_directory && path[1] ? "/" : "");
 }
 
-/* Without a first id, the whole backup that the same host made before the second. */
+/* Without a first id, the whole backup that the same host made of the same tree before the second.
+ */
 static errint_t find_pair(struct repo_session *s, struct backup **ret_from,
                           struct backup **ret_to) {
         CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
@@ -98,7 +106,9 @@ static errint_t find_pair(struct repo_session *s, struct backup **ret_from,
         POST(*ret_to != NULL);
         for (size_t i = (size_t)(*ret_to - backup_at(s->backups, 0)); i-- > 0;) {
                 struct backup *b = backup_at(s->backups, i);
-                if (strcmp(b->info.host, (*ret_to)->info.host) == 0 && backup_is_whole(search, b)) {
+                bool same_tree = b->info.tree == 0 || backup_same_tree(b, *ret_to);
+                if (same_tree && strcmp(b->info.host, (*ret_to)->info.host) == 0 &&
+                    backup_is_whole(search, b)) {
                         *ret_from = b;
                         return 0;
                 }

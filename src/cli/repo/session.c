@@ -37,16 +37,31 @@ json_t *json_escaped(const char *text) {
         return json_stringn(escaped, n);
 }
 
+const char *backup_tree_text(const struct backup *b, char buf[TREE_TEXT]) {
+        (void)snprintf(buf, TREE_TEXT, "%016" PRIx64, b->info.tree);
+        return b->info.tree != 0 ? buf : "-";
+}
+
 json_t *backup_json(const struct backup *b) {
         char time[UTC_TEXT];
         char digest[HASH128_TEXT];
+        char tree[TREE_TEXT];
         hash128_text(b->info.digest, digest);
-        return json_pack("{s:s, s:s, s:o, s:I, s:I, s:s, s:I, s:I, s:b}", "id", b->name, "time",
-                         utc_text(b->info.time.sec, time), "host", json_escaped(b->info.host),
-                         "epoch", (json_int_t)b->info.pos.epoch, "sequence",
-                         (json_int_t)b->info.pos.seq, "digest", digest, "inodes",
-                         (json_int_t)b->info.inodes, "bytes", (json_int_t)b->info.bytes, "synced",
-                         b->confirmed);
+        json_t *o = json_pack("{s:s, s:s, s:o, s:I, s:I, s:s, s:I, s:I, s:b}", "id", b->name,
+                              "time", utc_text(b->info.time.sec, time), "host",
+                              json_escaped(b->info.host), "epoch", (json_int_t)b->info.pos.epoch,
+                              "sequence", (json_int_t)b->info.pos.seq, "digest", digest, "inodes",
+                              (json_int_t)b->info.inodes, "bytes", (json_int_t)b->info.bytes,
+                              "synced", b->confirmed);
+        if (b->info.tree != 0)
+                (void)json_object_set_new(o, "tree", json_string(backup_tree_text(b, tree)));
+        json_auto_t *marks = json_array();
+        for (enum backup_mark mark = 0; mark < BACKUP_MARKS; mark++)
+                if (b->marks & 1u << mark)
+                        (void)json_array_append_new(marks, json_string(backup_mark_name(mark)));
+        if (b->marks != 0)
+                (void)json_object_set(o, "marks", marks);
+        return o;
 }
 
 struct counted counted_bytes(uint64_t n) {

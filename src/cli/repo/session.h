@@ -4,6 +4,7 @@
 
 #include "cli.h"
 #include "repo/prune.h"
+#include "repo/ranking.h"
 #include "repo/stream.h"
 #include "repo/verify.h"
 
@@ -26,6 +27,8 @@ void session_print(const struct repo_session *s, FILE *f, json_t *result, const 
 
 /* A JSON string for any bytes: what is not printable UTF-8 becomes \xNN. */
 json_t *json_escaped(const char *text);
+#define TREE_TEXT 17
+const char *backup_tree_text(const struct backup *b, char buf[TREE_TEXT]); /* "-" for none */
 json_t *backup_json(const struct backup *b);
 struct counted counted_bytes(uint64_t n);
 

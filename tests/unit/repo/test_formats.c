@@ -17,6 +17,9 @@ START_TEST(an_index_is_read_back_and_no_part_of_it_is) {
                 CLEANUP(enc_done) struct enc e;
                 CLEANUP(enc_done) struct enc again;
                 x->info = (struct index_info){.host = "node", .pos = {next_random(&rng), seed}};
+                x->info.tree = seed % 2 ? next_random(&rng) : 0;
+                x->info.adopted = seed % 3;
+                x->info.stale = seed % 5 == 0;
                 for (uint64_t i = 0; i < seed; i++) {
                         struct index_chunk c = {repo_id_of(&rng, sizeof(rng)),
                                                 1 + next_random(&rng) % CHUNK_MAX, i << 20, i};
@@ -32,7 +35,7 @@ START_TEST(an_index_is_read_back_and_no_part_of_it_is) {
                 ck_assert_int_eq(index_encode(y, &again), 0);
                 ck_assert_uint_eq(again.len, e.len);
                 ck_assert_mem_eq(again.data, e.data, e.len);
-                e.data[8] = 2;
+                e.data[8] = 3;
                 ck_assert_int_eq(index_decode(e.data, e.len, &y), -ENOTSUP);
         }
 }

@@ -33,6 +33,10 @@ struct index_info {
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes; /* of content, without holes */
+        /* Since version 2. An index in which all three are zero is written as version 1. */
+        uint64_t tree;    /* the same for all backups of one tree; 0: not known */
+        uint64_t adopted; /* the last epoch in which the node was synced */
+        bool stale;       /* it was not synced at the time */
 };
 
 struct index {

@@ -6,9 +6,9 @@
 enum keep_rule { KEEP_LAST, KEEP_HOURLY, KEEP_DAILY, KEEP_WEEKLY, KEEP_MONTHLY, KEEP_RULES };
 #define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule was given */
 
-/* For each host by itself: the newest whole backup in each of the last keep[rule] periods that have
- * one, in local time. An incomplete backup is kept by the same rules, but takes no whole one's
- * place. ret: for each backup, a bit for each rule that keeps it; 0: remove it. */
+/* For each tree, host and set of marks by itself: the best whole backup (repo/ranking.h) in each of
+ * keep[rule] periods, in local time. An incomplete backup is kept by the same rules, but takes no
+ * whole one's place. ret: for each backup, a bit for each rule that keeps it; 0: remove it. */
 void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_RULES],
                   unsigned *ret);
 

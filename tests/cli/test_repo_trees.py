@@ -1,0 +1,106 @@
+"""`coterie repo`: `latest` and `prune` go by tree and position, not by the clock."""
+import json
+import os
+import shutil
+import struct
+import tarfile
+
+from daemon import BIN
+from harness import eq, test
+from repositories import Repository, says
+from test_repo import DATA
+
+YEAR = 365 * 86400
+PACKAGED = '--keep-hourly 24 --keep-daily 14 --keep-weekly 8 --keep-monthly 12'.split()
+
+
+def save(r, text, clock=0):
+    (r.daemon.mnt / 'conf').write_text(text)
+    if not clock:
+        return r.backup()
+    file = r.daemon.base / 'clock'
+    file.write_bytes(struct.pack('=q', clock))
+    return r.backup(env=dict(os.environ, LD_PRELOAD=str(BIN / 'libclockjump.so'),
+                             COTERIE_CLOCK_FILE=str(file)))
+
+
+def latest(t, r):
+    shutil.rmtree(t.dir / 'files', ignore_errors=True)
+    done = r.run('restore', 'latest', '--to', t.dir / 'files', '--json')
+    return json.loads(done.stdout)['id'], done
+
+
+def marks(r):
+    return {b['id']: b['marks'] for b in r.json('list') if 'marks' in b}
+
+
+@test
+def a_node_that_lost_its_database_displaces_nothing(t):
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    real = save(r, 'real')
+    d.stop()
+    shutil.rmtree(d.db.parent)
+    d.db.parent.mkdir()
+    d.start()
+    empty = r.backup()
+    r.run('prune', *PACKAGED)
+    chosen, done = latest(t, r)
+    eq((chosen, marks(r)), (real, {empty: ['empty']}))
+    says(done, f'{empty[:8]} is marked empty')
+    eq('(empty)' in r.run('list').stdout, True)
+
+    other = save(r, 'another tree')
+    r.run('prune', '--keep-last', '1')
+    chosen, done = latest(t, r)
+    eq((chosen, r.ids()), (other, [real, empty, other]))
+    says(done, 'several trees')
+
+
+@test
+def a_tree_outlasts_restarts_and_a_copy_is_another(t):
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    save(r, 'first')
+    d.stop()
+    copy = t.daemon('copy', start=False)
+    shutil.copytree(d.db.parent, copy.db.parent, dirs_exist_ok=True)
+    d.start()
+    second = save(r, 'second')
+    chosen, done = latest(t, r)
+    eq((chosen, done.stderr), (second, ''))
+    forked = save(Repository(r.path, copy.start(), init=False), 'forked')
+    r.run('prune', '--keep-last', '1')
+    eq(r.ids(), [second, forked])
+
+
+@test
+def a_wrong_clock_hides_nothing(t):
+    r = Repository(t.dir / 'repo', t.daemon())
+    future = save(r, 'old', clock=YEAR)
+    present = save(r, 'new')
+    r.run('prune', '--keep-last', '1')
+    eq((latest(t, r)[0], marks(r)), (present, {future: ['future']}))
+    past = save(r, 'newest', clock=-YEAR)
+    r.run('prune', '--keep-last', '1')
+    eq(latest(t, r)[0], past)
+
+
+@test
+def both_versions_of_the_index_share_a_repository(t):
+    for name in 'repository-1.tar', 'repository-2.tar':
+        with tarfile.open(DATA / name) as tar:
+            tar.extractall(t.dir)
+    r = Repository(t.dir / 'repository', t.daemon(), init=False)
+    old, new = (json.loads((DATA / f'list-{n}.json').read_text()) for n in (1, 2))
+    listed = {b['id']: b for b in r.json('list')}
+    for backup in old + new:
+        eq({key: listed[backup['id']][key] for key in backup}, backup)
+    index = (r.path / f'backups/{new[0]["id"]}.index').read_bytes()
+    eq(index[:12], b'CoterIdx' + struct.pack('<I', 2))
+    own = save(r, 'own')
+    r.run('prune', '--keep-last', '1')
+    eq(set(r.ids()), {old[-1]['id'], new[-1]['id'], own})
+    for backup, text in (old[-1], 'port = 8080\n'), (new[-1], 'port = 8081\n'):
+        r.run('restore', backup['id'], '--to', t.dir / backup['id'])
+        eq((t.dir / backup['id'] / 'app/app.conf').read_text(), text)
