@@ -101,12 +101,14 @@ static errint_t sweep_temporary(void *ctx, const char *dir, const char *name, ui
         return s->dry_run || strcmp(path, s->trash) == 0 ? 0 : stop_sweep(s->repo, dir, name, ino);
 }
 
-/* On a full disk it succeeds without one. */
+/* On a full disk it succeeds without one. -ECANCELED, without a line: it was removed at once. */
 static errint_t make_trash(struct sweep *s) {
         errint_t error = repo_make_directory(s->repo, "tmp");
         if (error == 0)
                 error = repo_make_directory(s->repo, s->trash);
         s->has_trash = error == 0;
+        if (is_gone(error))
+                return -ECANCELED;
         return error == 0 || is_full(error) ? 0 : repo_fail_at(s->repo, error, "create", s->trash);
 }
 
