@@ -152,6 +152,10 @@ foreach(nemesis partition_of_one partition_of_two partition_of_all asymmetric ki
 endforeach()
 
 # Also a renamed node, and watchers and mounts after catching up, with lsyncd and 12,000 files.
+add_test(NAME cluster.repo
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} repo)
+set_tests_properties(cluster.repo PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 600)
+
 add_test(NAME cluster.away_long
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} away)
 set_tests_properties(cluster.away_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1800 ENVIRONMENT COTERIE_LONG=1)
