@@ -109,8 +109,11 @@ static void died(struct guard *g, int signal) { /* 0: unknown */
         }
         bool again = g->keeper.offer.crashes >= KEEPER_CRASHES_MAX;
         cut(g);
-        log_error("coteried (pid %d) %s: its mount at %s is disconnected%s", (int)g->daemon, how, g->config.mountpoint,
-                  again ? " after three crashes in quick succession" : "");
+        if (again)
+                log_error("coteried (pid %d) %s: its mount at %s is disconnected after three crashes in quick succession", (int)g->daemon, how,
+                          g->config.mountpoint);
+        else
+                log_error("coteried (pid %d) %s: its mount at %s is disconnected", (int)g->daemon, how, g->config.mountpoint);
 }
 
 static enum keeper_daemon daemon_state(const struct guard *g) {

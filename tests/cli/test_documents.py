@@ -61,7 +61,7 @@ def pages_know_every_command_and_option(t):
 
     usage = output(str(BIN / 'coteried'), '--help')
     head, tail = usage.split('Options, as', 1)
-    eq(items(page('coterie.conf.5').read_text(), 'Ic'), set(re.findall(r'^  ([a-z_]+) ', tail, re.M)))
+    eq(items(page('coterie.conf.5').read_text(), 'Ic'), set(re.findall(r'^  ([a-z_]+) ', tail.split('\n\n')[0], re.M)))
     eq(items(page('coteried.8').read_text(), 'Fl'),
        set(re.findall(r'(?:(?<=  )|(?<=, ))-{1,2}([a-zA-Z-]+)', head.split('\n\n', 1)[1])))
     for name in re.findall(r'^\.It Ic (\S+)', page('coterie.conf.5').read_text(), re.M):
