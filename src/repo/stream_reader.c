@@ -7,6 +7,8 @@
 
 #define WAIT_MS    100
 #define SEARCH_MAX (64 * MIB) /* for the first block */
+/* Unreadable blocks in a row after which the device is taken to have failed. */
+#define UNREADABLE_MAX 256u
 
 struct stream_reader {
         int fd;
@@ -16,7 +18,8 @@ struct stream_reader {
         size_t at, end;    /* what is left of it */
         bool started;      /* a sound block has been seen, of the stream `id` */
         uint64_t id, next_number;
-        bool lost; /* the next record must be found through a block's header */
+        bool lost;           /* the next record must be found through a block's header */
+        unsigned unreadable; /* blocks since the last successful read */
         struct enc record;
         struct stream_counts counts;
 };
@@ -25,7 +28,7 @@ struct stream_reader *stream_reader_new(int fd, bool (*interrupted)(void)) {
         struct stream_reader *r = NEW(struct stream_reader);
         r->fd = fd;
         r->interrupted = interrupted;
-        r->block = xmalloc(2 * STREAM_BLOCK);
+        r->block = xmalloc(3 * STREAM_BLOCK + BLOCK_HEADER);
         enc_init(&r->record, RECORD_MAX);
         return r;
 }
@@ -42,23 +45,45 @@ struct stream_counts stream_reader_counts(const struct stream_reader *r) {
         return r->counts;
 }
 
-/* Moves the next block to the front. A tape refuses reads that are shorter than its blocks. */
-static errint_t fill(struct stream_reader *r) {
-        r->have -= r->next;
-        memmove(r->block, r->block + r->next, r->have);
-        r->next = 0;
-        while (r->have < STREAM_BLOCK) {
+/* Puts zeros in place of the rest of a block, which then counts as damaged like any other. A tape
+ * cannot seek, but has moved past the block. */
+static void skip_unreadable(struct stream_reader *r) {
+        off_t at = lseek(r->fd, 0, SEEK_CUR);
+        size_t n = STREAM_BLOCK - (at < 0 ? 0 : (size_t)at % STREAM_BLOCK);
+        (void)lseek(r->fd, (off_t)n, SEEK_CUR);
+        memset(r->block + r->have, 0, n);
+        r->have += n;
+        r->unreadable++;
+}
+
+/* Stops early at the end of the input. A tape refuses reads that are shorter than its blocks. */
+static errint_t read_up_to(struct stream_reader *r, size_t wanted) {
+        PRE(wanted <= 2 * STREAM_BLOCK + BLOCK_HEADER);
+        while (r->have < wanted) {
                 if (r->interrupted && r->interrupted())
                         return -EINTR;
                 if (poll(&(struct pollfd){.fd = r->fd, .events = POLLIN}, 1, WAIT_MS) <= 0)
                         continue;
                 ssize_t n = read(r->fd, r->block + r->have, STREAM_BLOCK);
+                if (n < 0 && errno == EIO && r->unreadable < UNREADABLE_MAX) {
+                        skip_unreadable(r);
+                        continue;
+                }
                 if (n <= 0)
                         return n < 0 ? -errno : 0;
+                r->unreadable = 0;
                 r->have += (size_t)n;
                 r->counts.bytes += (size_t)n;
         }
         return 0;
+}
+
+/* Moves the next block to the front. */
+static errint_t fill(struct stream_reader *r) {
+        r->have -= r->next;
+        memmove(r->block, r->block + r->next, r->have);
+        r->next = 0;
+        return read_up_to(r, STREAM_BLOCK);
 }
 
 static void lose(struct stream_reader *r) {
@@ -73,17 +98,39 @@ struct header {
         size_t used, first;
 };
 
-static bool decode_header(const struct stream_reader *r, struct header *ret) {
+static bool decode_header(const struct stream_reader *r, size_t at, struct header *ret) {
         struct dec d;
-        if (r->have < BLOCK_HEADER || memcmp(r->block, BLOCK_MAGIC, 8) != 0)
+        if (r->have < at + BLOCK_HEADER || memcmp(r->block + at, BLOCK_MAGIC, 8) != 0)
                 return false;
-        dec_init(&d, r->block + 8, BLOCK_HEADER - 8);
+        dec_init(&d, r->block + at + 8, BLOCK_HEADER - 8);
         ret->version = dec_u32(&d);
         ret->id = dec_u64(&d);
         ret->number = dec_u64(&d);
         ret->used = dec_u32(&d);
         ret->first = dec_u32(&d);
-        return dec_u32(&d) == crc32c(0, r->block, 36);
+        return dec_u32(&d) == crc32c(0, r->block + at, 36);
+}
+
+/* Whether a stream begins here. Its second block must follow at the right distance, which it does
+ * not in a stream that was merely a file in the tree. */
+static bool begins_stream(struct stream_reader *r, size_t at) {
+        struct header first;
+        struct header second;
+        return read_up_to(r, at + BLOCK_HEADER) == 0 && decode_header(r, at, &first) &&
+               first.number == 0 && read_up_to(r, at + STREAM_BLOCK + BLOCK_HEADER) == 0 &&
+               decode_header(r, at + STREAM_BLOCK, &second) && second.id == first.id &&
+               second.number == 1;
+}
+
+/* A block that was cut short ends where another stream begins. */
+static size_t block_length(struct stream_reader *r) {
+        const size_t len = MIN_OF(r->have, STREAM_BLOCK);
+        for (size_t at = BLOCK_HEADER; at < len; at++)
+                if (r->block[at] == BLOCK_MAGIC[0] &&
+                    memcmp(r->block + at, BLOCK_MAGIC, MIN_OF(len - at, (size_t)8)) == 0 &&
+                    begins_stream(r, at))
+                        return at;
+        return len;
 }
 
 /* Bytes may be missing, so the next block can begin anywhere. */
@@ -100,9 +147,13 @@ static errint_t next_block(struct stream_reader *r) {
         if (error < 0)
                 return error;
         if (r->have < BLOCK_HEADER)
-                return r->started ? -ENODATA : -EMEDIUMTYPE;
-        if (!decode_header(r, &h))
+                return r->started ? -ENODATA : r->unreadable > 0 ? -EIO : -EMEDIUMTYPE;
+        if (!decode_header(r, 0, &h))
                 return skip_to_magic(r);
+        if (r->started && h.id != r->id && begins_stream(r, 0)) {
+                lose(r);
+                r->started = false;
+        }
         if (!r->started && h.version > STREAM_VERSION)
                 return -ENOTSUP;
         bool foreign = r->started && h.id != r->id;
@@ -115,8 +166,8 @@ static errint_t next_block(struct stream_reader *r) {
         r->started = true;
         r->id = h.id;
         r->next_number = h.number + 1;
-        r->next = MIN_OF(r->have, STREAM_BLOCK);
-        r->end = MIN_OF(BLOCK_HEADER + h.used, r->have);
+        r->next = block_length(r);
+        r->end = MIN_OF(BLOCK_HEADER + h.used, r->next);
         r->at = r->lost ? MIN_OF(BLOCK_HEADER + h.first, r->end) : BLOCK_HEADER;
         return 0;
 }
@@ -126,7 +177,9 @@ bool stream_read_next(struct stream_reader *r) {
         r->at = r->end;
         r->started = false;
         r->next_number = 0;
-        return fill(r) == 0 && decode_header(r, &h) && h.number == 0;
+        bool follows = fill(r) == 0 && decode_header(r, 0, &h) && h.number == 0;
+        r->counts.damaged += !follows && r->unreadable > 0; /* one may have followed */
+        return follows;
 }
 
 /* Into r->record. -EAGAIN: part of it was lost. */

@@ -98,8 +98,9 @@ static errint_t append_record(struct stream_writer *w, const struct stream_recor
         return r < 0 ? r : append(w, record->data, record->len);
 }
 
-/* A tape drive empties its buffer when it is told to write no file mark. A pipe has no medium. */
-static errint_t flush(struct stream_writer *w) {
+/* A tape drive empties its buffer when it is told to write file marks, even none. After that,
+ * close(2) adds no mark of its own (st(4)). A pipe has no medium. */
+static errint_t flush(struct stream_writer *w, int file_marks) {
         struct stat st;
         errint_t r = write_block(w);
         if (r < 0 || fstat(w->fd, &st) < 0)
@@ -109,8 +110,9 @@ static errint_t flush(struct stream_writer *w) {
         struct mtget status;
         if (!S_ISCHR(st.st_mode) || ioctl(w->fd, MTIOCGET, &status) < 0)
                 return 0;
-        return ioctl(w->fd, MTIOCTOP, &(struct mtop){.mt_op = MTWEOF, .mt_count = 0}) < 0 ? -errno
-                                                                                          : 0;
+        return ioctl(w->fd, MTIOCTOP, &(struct mtop){.mt_op = MTWEOF, .mt_count = file_marks}) < 0
+                       ? -errno
+                       : 0;
 }
 
 static errint_t append_plain(struct stream_writer *w, enum stream_kind kind, const uint8_t *p,
@@ -119,7 +121,7 @@ static errint_t append_plain(struct stream_writer *w, enum stream_kind kind, con
 }
 
 static errint_t commit(struct stream_writer *w, bool last) {
-        errint_t r = w->catalog->len > 0 ? flush(w) : 0;
+        errint_t r = w->catalog->len > 0 ? flush(w, 0) : 0;
         for (guint i = 0; i < w->catalog->len && r == 0; i++) {
                 const GByteArray *part = g_ptr_array_index(w->catalog, i);
                 r = append_plain(w, STREAM_CATALOG, part->data, part->len);
@@ -127,7 +129,7 @@ static errint_t commit(struct stream_writer *w, bool last) {
         if (r == 0 && last)
                 r = append_plain(w, STREAM_END, (const uint8_t *)"", 0);
         if (r == 0)
-                r = flush(w);
+                r = flush(w, last ? 1 : 0);
         if (r < 0)
                 return r;
         g_ptr_array_set_size(w->catalog, 0);

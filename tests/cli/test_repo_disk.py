@@ -16,6 +16,10 @@ BLOCK = 256 << 10
 EVERY_MOMENT = bool(os.environ.get('COTERIE_LONG'))
 
 
+def nightly(function):
+    return test(function) if EVERY_MOMENT else function
+
+
 def traced(t, r, calls, *words):
     """The command's calls, in order, as (name, arguments with the paths of descriptors)."""
     need_program('strace')
@@ -221,3 +225,30 @@ def a_block_device_is_overwritten_only_on_request(t):
         eq(copy.ids(), [made])
     finally:
         run('losetup', '--detach', device)
+
+
+@nightly
+def import_gets_past_an_unreadable_block_and_a_cut_export(t):
+    need_program('strace')
+    d = t.daemon()
+    fill(d.mnt, 12, 200_000)
+    r = Repository(t.dir / 'repo', d)
+    made = r.backup()
+    for name in 'first', 'second':
+        r.run('export', t.dir / name)
+    copy = Repository(t.dir / 'copy')
+    strace = ['strace', '-qq', '-o', '/dev/null', '-P', t.dir / 'first', '-e']
+    says(copy.run('import', t.dir / 'first', status=1,
+                  prefix=[*strace, 'inject=read:error=EIO:when=1+']), 'Input/output error')
+    says(copy.run('import', t.dir / 'first', status=1,
+                  prefix=[*strace, 'inject=read:error=EIO:when=3']), 'is damaged')
+    wanted, got = contents(d.mnt), copy.restored(made, t.dir / 'files', status=1)
+    at_least(len(got), len(wanted) - 5, 'paths')
+    eq({path: wanted[path] for path in got}, got)
+
+    first, second = (t.dir / 'first').read_bytes(), (t.dir / 'second').read_bytes()
+    for cut in 20, BLOCK, BLOCK + 20, BLOCK + 1000, 2 * BLOCK - 3:
+        (t.dir / 'joined').write_bytes(first[:cut] + second)
+        copy = Repository(t.dir / f'copy{cut}')
+        says(copy.run('import', t.dir / 'joined', '--sync-level', 'none', status=1), 'is damaged')
+        eq(copy.ids(), [made], f'cut at {cut}')

@@ -108,7 +108,7 @@ static errint_t write_stream(struct repo_session *s, int fd, const char *name,
         errint_t r = repo_check_interrupt(s->repo);
         if (r == 0)
                 r = repo_export(s->chunks, s->backups, w, name, counts);
-        if (close(fd) < 0 && r == 0) /* a tape gets its file mark here */
+        if (close(fd) < 0 && r == 0)
                 r = repo_fail(s->repo, -errno, "cannot write to %s: %s", name, strerror(errno));
         return r;
 }
