@@ -240,6 +240,68 @@ def forget_removes_a_content_under_every_name(t):
 
 
 @test
+def forget_follows_a_rename_that_was_pruned(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=4')
+    shell(d, 'echo unrelated >onto.bak')
+    unrelated, places = now(d), []
+    for name, after in (('removed', 'rm $f.bak'), ('onto', 'echo clean >$f.bak'),
+                        ('moved', 'chmod 600 $f.bak; mv $f.bak far; rm far')):
+        shell(d, 'f=%s; echo SECRET >$f; sed -i.bak s/SECRET/x/ $f' % name)
+        places.append((name, now(d)))
+        shell(d, 'f=%s; %s; for i in 1 2 3 4 5; do echo $i >$f; done' % (name, after))
+    clean = now(d)
+    shell(d, 'echo later >onto.bak')
+    d.sync(checkpoint=True)
+    for name, at in places:
+        backup = d.mnt / (name + '.bak')
+        eq(shown(d, backup, at), b'SECRET\n')
+        for _ in range(2):  # the second finds nothing more
+            d.coterie('history', 'forget', d.mnt / name)
+            refused(d.coterie('show', backup, '--at', at, check=False), 1, 'forgotten')
+    eq([shown(d, d.mnt / 'onto.bak', at) for at in (unrelated, clean)],
+       [b'unrelated\n', b'clean\n'])
+    stored_versions(d)
+
+
+@test
+def forget_empties_a_backup_name_that_was_pruned_too(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=3')
+    for name, after in (('kept', ':'), ('removed', 'rm $f.bak')):
+        shell(d, 'f=%s; echo SECRET >$f; for i in 1 2 3 4 5 6; do sed -i.bak s/$/x/ $f; %s; done; '
+                 'rm -f $f.bak' % (name, after))
+        d.sync(checkpoint=True)
+        backup = d.mnt / (name + '.bak')
+        places = [v['before'] for v in versions(d, backup)]
+
+        def readable():
+            return sum('SECRET' in d.coterie('show', backup, '--at', at, check=False).stdout
+                       for at in places)
+        eq(readable() > 1, True)
+        d.coterie('history', 'forget', d.mnt / name)
+        eq(readable(), 0, name)
+
+
+@test
+def forget_says_what_it_leaves(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=3')
+    shell(d, 'echo SECRET >f; ln f hard; sed -i.bak s/SECRET/x/ f; mkdir dir; mv f.bak dir/far; '
+             'echo SECRET >real; ln -s real link; for i in 1 2 3 4 5; do echo $i >busy; done')
+
+    def notes(name):
+        lines = d.coterie('history', 'forget', d.mnt / name).stdout.splitlines()
+        eq(lines[-4].startswith('Existing files keep their content'), True, lines)
+        return sorted(line.replace(str(d.mnt), '').split(';')[0] for line in lines[1:-4])
+    eq(notes('f'), [name + ' still exists and may hold that content'
+                    for name in ('/dir/far', '/hard')])
+    eq(notes('link'), ['/link is a symlink'])
+    eq(notes('real'), [])
+    eq(['older versions were already gone' in line for line in notes('busy')], [True])
+
+
+@test
 def forgetting_everything_needs_all_on_a_terminal(t):
     d = t.daemon()
     (d.mnt / 'conf').write_text('x')

@@ -18,39 +18,9 @@ struct derivation {
 
 /* --- where a file is in the surviving tree */
 
-static void names_free(void *p) {
-        g_ptr_array_unref(p);
-}
-
-static GHashTable *index_mount(int root) {
-        GHashTable *index = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, names_free);
-        g_autoptr(GPtrArray) directories = g_ptr_array_new_with_free_func(g_free);
-
-        g_ptr_array_add(directories, g_strdup("/"));
-        for (size_t i = 0; i < directories->len; i++) {
-                g_autoptr(GPtrArray) entries = NULL;
-                if (mounted_list(root, directories->pdata[i], &entries) < 0)
-                        continue; /* its files count as not found */
-                for (size_t j = 0; j < entries->len; j++) {
-                        const struct mounted_entry *e = entries->pdata[j];
-                        char *path = g_build_filename(directories->pdata[i], e->name, NULL);
-                        GPtrArray *names = g_hash_table_lookup(index, &e->ino);
-                        if (!names) {
-                                names = g_ptr_array_new_with_free_func(g_free);
-                                g_hash_table_insert(index, g_memdup2(&e->ino, sizeof(e->ino)),
-                                                    names);
-                        }
-                        g_ptr_array_add(names, path);
-                        if (e->is_directory)
-                                g_ptr_array_add(directories, g_strdup(path));
-                }
-        }
-        return index;
-}
-
 static const GPtrArray *names_of(const struct derivation *d, uint64_t ino) {
         if (!d->legacy->names)
-                d->legacy->names = index_mount(d->root);
+                d->legacy->names = mounted_index(d->root);
         return g_hash_table_lookup(d->legacy->names, &ino);
 }
 

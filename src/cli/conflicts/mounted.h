@@ -29,6 +29,8 @@ struct mounted_entry {
 errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries);
 /* The same on another filesystem, where a high inode number does not mean a virtual file. */
 errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries);
+/* Walks the mount. Maps each inode number (uint64_t) to a GPtrArray of its paths. */
+GHashTable *mounted_index(int root);
 
 struct mounted_change {
         const struct discarded_item *item; /* an entry or a removal */

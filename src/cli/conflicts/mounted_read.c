@@ -203,3 +203,33 @@ errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
 errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries) {
         return list_entries(root, path, false, ret_entries);
 }
+
+static void names_free(void *p) {
+        g_ptr_array_unref(p);
+}
+
+GHashTable *mounted_index(int root) {
+        GHashTable *index = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, names_free);
+        g_autoptr(GPtrArray) directories = g_ptr_array_new_with_free_func(g_free);
+
+        g_ptr_array_add(directories, g_strdup("/"));
+        for (size_t i = 0; i < directories->len; i++) {
+                g_autoptr(GPtrArray) entries = NULL;
+                if (mounted_list(root, directories->pdata[i], &entries) < 0)
+                        continue; /* its files count as not found */
+                for (size_t j = 0; j < entries->len; j++) {
+                        const struct mounted_entry *e = entries->pdata[j];
+                        char *path = g_build_filename(directories->pdata[i], e->name, NULL);
+                        GPtrArray *names = g_hash_table_lookup(index, &e->ino);
+                        if (!names) {
+                                names = g_ptr_array_new_with_free_func(g_free);
+                                g_hash_table_insert(index, g_memdup2(&e->ino, sizeof(e->ino)),
+                                                    names);
+                        }
+                        g_ptr_array_add(names, path);
+                        if (e->is_directory)
+                                g_ptr_array_add(directories, g_strdup(path));
+                }
+        }
+        return index;
+}

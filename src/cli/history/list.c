@@ -3,11 +3,14 @@
 #include "session.h"
 
 #include "base/text.h"
+#include "conflicts/mounted.h"
 
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PRUNED_SHOWN 5u
+#define LIVE_SHOWN   20u
 
 struct row {
         const char *path;
@@ -322,6 +325,49 @@ static void print_json(const struct listing *l) {
 
 /* --- the command */
 
+/* Names the files of the listed versions that now exist outside the session's path. */
+static void print_live_names(const struct listing *l) {
+        const struct session *s = l->session;
+        g_autoptr(GHashTable) index = NULL;
+        unsigned found = 0;
+
+        for (guint i = 0; s->path[1] && i < l->versions->len; i++) {
+                const struct row *row = &g_array_index(l->versions, struct row, i);
+                const struct path_state *was = &row->version.was;
+                if (!S_ISREG(was->mode))
+                        continue;
+                index = index ?: mounted_index(s->root);
+                const GPtrArray *names = g_hash_table_lookup(index, &was->ino);
+                for (guint k = 0; names && k < names->len; k++) {
+                        if (history_path_within(names->pdata[k], s->path) || found++ >= LIVE_SHOWN)
+                                continue;
+                        cleanup_free char *shown = session_shown(s, names->pdata[k]);
+                        (void)printf("%s still exists and may hold that content; replace or delete "
+                                     "it, then forget it too.\n",
+                                     shown);
+                }
+                (void)g_hash_table_remove(index, &was->ino);
+        }
+        if (found > LIVE_SHOWN)
+                (void)printf("So do %u more paths.\n", found - LIVE_SHOWN);
+}
+
+static void print_not_forgotten(const struct listing *l, const char *shown) {
+        const struct session *s = l->session;
+
+        if (S_ISLNK(mounted_type(s->root, s->path)))
+                (void)printf("%s is a symlink; the history of its target is not forgotten.\n",
+                             shown);
+        print_live_names(l);
+        if (l->pruned->len > 0 && s->path[1])
+                (void)puts("Its older versions were already gone, so a name that it had back then "
+                           "may keep its content.");
+        (void)puts("Existing files keep their content, and copies need their own forget.\n"
+                   "Its bytes can remain on every node: in free space of the database, in the\n"
+                   "files beside it (-journal, -content, the log), in conflict records and in\n"
+                   "backups. If it was a secret, change the secret.");
+}
+
 /* Other nodes may have versions that this one lacks or cannot read, so it is sent in any case. */
 static int forget(struct listing *l) {
         struct session *s = l->session;
@@ -346,10 +392,7 @@ static int forget(struct listing *l) {
                      l->versions->len);
         if (l->versions->len == 0)
                 (void)puts("This node had no version of it; check the path if you expected some.");
-        (void)puts("Its content is also gone under other names, but copies need their own forget.\n"
-                   "Its bytes can remain on every node: in free space of the database, in the\n"
-                   "files beside it (-journal, -content, the log), in conflict records and in\n"
-                   "backups. If it was a secret, change the secret.");
+        print_not_forgotten(l, shown);
         return 0;
 }
 

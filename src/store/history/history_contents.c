@@ -259,18 +259,76 @@ static bool had_name(const char *request, const char *path, const struct history
                (other && history_forget_covers(request, other));
 }
 
-struct forgetting {
-        const char *request;
-        GHashTable *last; /* by inode: 2 * the id of its last version there, + 1 if not empty */
+/* A forgotten name may have lost the version of a rename to pruning. The new name has one too, but
+ * only its next version tells which file came. */
+struct later_name {
+        uint64_t arrival; /* the id of its last version, if that brought a forgotten file; else 0 */
+        struct by_inode oldest; /* the file that its oldest version removed, until another comes */
 };
+
+struct forgetting {
+        struct pruning *pruning;
+        const char *request;
+        GHashTable *last;  /* by inode: 2 * the id of its last version there, + 1 if not empty */
+        GHashTable *names; /* path -> struct later_name */
+};
+
+static struct by_inode file_at(const struct path_state *state, uint64_t id) {
+        return (struct by_inode){state->ino, 2 * id + (state->size > 0)};
+}
+
+static void add_forgotten(const struct forgetting *f, struct by_inode file) {
+        const struct by_inode *known = g_hash_table_lookup(f->last, &file.ino);
+
+        if (file.ino != 0 && (!known || known->value < file.value))
+                by_inode_set(f->last, file.ino, file.value);
+}
+
+static bool came_from(const char *request, const struct history_version *v) {
+        if (!(v->what & VERSION_MOVED_IN) || v->other_len == 0 || v->temp_states_len > 0)
+                return false;
+        g_autofree char *other = g_strndup(v->other, v->other_len);
+        return history_forget_covers(request, other);
+}
+
+static bool was_pruned(struct pruning *p, const char *path) {
+        return history_db_get_entry(p->home, path, &p->entry) == 0 && p->entry.floor.pos.seq > 0;
+}
+
+/* A backup name that is used again and again is pruned too, so nothing says where its oldest file
+ * came from. That file is taken to have come from where its successor did. */
+static void follow_renames(const struct forgetting *f, const char *path,
+                           const struct history_row *row) {
+        const struct history_version *v = &row->version;
+        struct later_name *name = g_hash_table_lookup(f->names, path);
+
+        if (!name) {
+                name = NEW(struct later_name);
+                if (v->what & (VERSION_DELETED | VERSION_REPLACED))
+                        name->oldest = file_at(&v->was, row->id);
+                g_hash_table_insert(f->names, xstrdup(path), name);
+        }
+        if (name->arrival != 0)
+                add_forgotten(f, file_at(&v->was, name->arrival));
+        name->arrival = came_from(f->request, v) ? row->id : 0;
+        if (name->arrival != 0 && name->oldest.ino != 0 && was_pruned(f->pruning, path))
+                add_forgotten(f, name->oldest);
+        if (v->what & (VERSION_CREATED | VERSION_REPLACED))
+                name->oldest.ino = 0;
+}
 
 static void find_forgotten(void *ctx, const char *path, const struct history_row *row) {
         const struct forgetting *f = ctx;
         struct path_state state;
 
+        follow_renames(f, path, row);
+        /* An earlier request has stripped this row, so the file's later contents are others. */
+        struct by_inode *known = g_hash_table_lookup(f->last, &row->version.was.ino);
+        if (known && row->version.was.check == row->id)
+                known->value -= known->value % 2;
         for (int temporary = 0; temporary <= 1; temporary++)
-                if (had_name(f->request, path, &row->version, temporary, &state) && state.ino != 0)
-                        by_inode_set(f->last, state.ino, 2 * row->id + (state.size > 0));
+                if (had_name(f->request, path, &row->version, temporary, &state))
+                        add_forgotten(f, file_at(&state, row->id));
 }
 
 /* All that the file contained until it lost the name, and what it takes to restore that. */
@@ -290,8 +348,9 @@ static errint_t strip_inode(struct pruning *p, const struct by_inode *last) {
 
 errint_t contents_forget(struct pruning *p, const char *request) {
         g_autoptr(GHashTable) last = by_inode_new();
+        g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, free, free);
         errint_t r = history_rows_each(&p->rows, NULL, UINT64_MAX, find_forgotten,
-                                       &(struct forgetting){request, last});
+                                       &(struct forgetting){p, request, last, names});
         GList *inodes = g_list_sort(g_hash_table_get_keys(last), by_number);
 
         for (const GList *x = inodes; r == 0 && x; x = x->next)
