@@ -1,4 +1,4 @@
-/* history_compare.c: the requests `compare` and `state`; see ctl/history_protocol.h. */
+/* history_compare.c: the requests `compare`, `state` and `arrivals`; see ctl/history_protocol.h. */
 #include "history_page.h"
 
 #include <glib.h>
@@ -161,4 +161,37 @@ void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
         query_begin_page(&q);
         put_states(&q, &p);
         query_send_page(&q, r);
+}
+
+/* The inode that version i left at the path. */
+static uint64_t inode_after(struct query *q, const struct history_path *p, size_t i) {
+        struct path_state now;
+
+        if (i + 1 < p->n)
+                return p->versions[i + 1].was.ino;
+        tree_path_state(shared_state_read(q->sources->state)->tree, p->path, &now);
+        shared_state_done_read(q->sources->state);
+        return now.ino;
+}
+
+static void put_arrivals(struct query *q, const struct history_path *p) {
+        for (size_t i = 0; i < p->n; i++) {
+                const struct history_version *v = &p->versions[i];
+                if (!(v->what & VERSION_MOVED_IN) || v->temp_states_len > 0 || v->other_len == 0)
+                        continue;
+                g_autofree char *origin = g_strndup(v->other, v->other_len);
+                if (!history_excludes(q->settings.history_exclude, origin))
+                        continue;
+                query_begin_item(q, HISTORY_ARRIVAL, origin, strlen(origin));
+                enc_u64(&q->page, inode_after(q, p, i));
+        }
+}
+
+void history_answer_arrivals(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+
+        if (!query_open(&q) || !query_resolve(&q, ctl_call_word(c, 2), false, &q.from))
+                return;
+        query_begin_page(&q);
+        query_fill_page(&q, ctl_call_word(c, 3), put_arrivals);
 }

@@ -12,5 +12,6 @@ struct history_sources {
 void history_answer_list(const struct history_sources *s, struct ctl_call *c);
 void history_answer_compare(const struct history_sources *s, struct ctl_call *c);
 void history_answer_state(const struct history_sources *s, struct ctl_call *c);
+void history_answer_arrivals(const struct history_sources *s, struct ctl_call *c);
 void history_answer_known(const struct history_sources *s, struct ctl_call *c);
 void history_answer_content(const struct history_sources *s, struct ctl_call *c);

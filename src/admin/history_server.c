@@ -41,13 +41,10 @@ static const struct query_kind {
         size_t words;
         void (*answer)(const struct history_sources *s, struct ctl_call *c);
 } kinds[] = {
-        {"list", 4, history_answer_list},
-        {"compare", 5, history_answer_compare},
-        {"state", 3, history_answer_state},
-        {"known", 2, history_answer_known},
-        {"content", 6, history_answer_content},
-        {"hold", 2, answer_hold},
-        {"release", 2, answer_hold},
+        {"list", 4, history_answer_list},   {"compare", 5, history_answer_compare},
+        {"state", 3, history_answer_state}, {"arrivals", 4, history_answer_arrivals},
+        {"known", 2, history_answer_known}, {"content", 6, history_answer_content},
+        {"hold", 2, answer_hold},           {"release", 2, answer_hold},
         {"size", 1, answer_size},
 };
 
@@ -184,7 +181,8 @@ void history_command(struct history_server *s, struct ctl_call *c) {
         if (!kind_of(c)) {
                 ctl_call_fail(
                         c, CTL_USAGE,
-                        "usage: history list|compare|state|known|content|hold|release|size|forget ...");
+                        "usage: history list|compare|state|arrivals|known|content|hold|release|"
+                        "size|forget ...");
                 return;
         }
         int error = s->started ? 0 : pthread_create(&s->thread, NULL, serve, s);

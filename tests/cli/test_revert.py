@@ -119,6 +119,70 @@ def excluded_paths_are_not_displaced(t):
 
 
 @test
+def what_came_from_an_excluded_name_is_not_deleted(t):
+    d = t.daemon()
+    d.coterie('set', 'history_exclude=*.key,/top/priv,/top/d/own')
+    top = d.mnt / 'top'
+    for accident, kept in (('mv priv oops', 'oops/k'),
+                           ('mv tls.key old; echo new >tls.key', 'old'),
+                           ('mv tls.key ../out; mkdir new; mv ../out new/in', 'new/in'),
+                           ('mv priv oops; mv oops/k d/k; rmdir oops; mv d e', '[de]/k'),
+                           ('mv tls.key conf', 'conf'),
+                           ('mv conf conf.bak; mv tls.key conf', 'conf'),
+                           ('mv d d.old; mkdir d; echo new >d/own', 'd.old/own')):
+        sh(d, 'rm -rf top; mkdir -p top/priv top/d; cd top; echo only | tee priv/k tls.key >d/own;'
+              'echo 1 >conf')
+        at = now(d)
+        sh(d, 'cd top; touch junk; ' + accident)
+        end = now(d)
+        for options in ((), ('--dry-run',)):
+            refused(d.coterie('revert', top, '--to', at, *options, check=False), 1, 'only copy')
+        eq(now(d), end, accident)
+        done = d.coterie('revert', top, '--to', at, '--partial', check=False)
+        eq((done.returncode, [p.read_text() for p in top.glob(kept)], (top / 'junk').exists()),
+           (1, ['only\n'], False), accident)
+
+
+@test
+def harmless_renames_of_excluded_names_are_reverted(t):
+    d = t.daemon()
+    d.coterie('set', 'history_exclude=*.tmp,/d/own')
+    sh(d, 'mkdir d; echo 1 >d/own; echo 1 >conf')
+    for accident in ('mv d e', 'mv conf a.tmp; mv a.tmp b', 'echo 2 >a.tmp; mv a.tmp conf'):
+        at, wanted = now(d), state(d.mnt)
+        sh(d, accident)
+        said = d.coterie('revert', d.mnt, '--to', at).stderr
+        eq(difference(state(d.mnt), wanted), '', accident)
+        eq('only in the history' in said, accident.startswith('echo'), said)
+
+
+@test
+def directories_are_swapped_with_their_excluded_files(t):
+    d = t.daemon()
+    d.coterie('set', 'history_exclude=*.key,/d/cache')
+    setup = 'rm -rf ./*; mkdir d; echo old | tee d/crt >d/s.key'
+    renew = '; mkdir d; echo new | tee d/crt >d/s.key'
+    for accident, aside in (('mv d d.old', 'd.old'), ('mkdir new; mv d new', 'new/d')):
+        sh(d, setup)
+        at, number = now(d), inodes(d)['d']
+        sh(d, accident + renew)
+        end, broken = now(d), state(d.mnt)
+        d.coterie('revert', d.mnt, '--to', at)
+        eq([(d.mnt / p).read_text() for p in ('d/crt', 'd/s.key', aside + '/s.key')],
+           ['old\n', 'old\n', 'new\n'])
+        eq((inodes(d)['d'], os.listdir(d.mnt / aside)), (number, ['s.key']))
+        d.coterie('revert', d.mnt, '--to', end)
+        eq(difference(state(d.mnt), broken), '', accident)
+    for accident in ('mv d d.old' + renew + ' d/cache', 'mv d t' + renew + '; mv t d/old'):
+        sh(d, setup)
+        at = now(d)
+        sh(d, accident)
+        end = now(d)
+        refused(d.coterie('revert', d.mnt, '--to', at, check=False), 1, 'old holds excluded')
+        eq(now(d), end, accident)
+
+
+@test
 def lock_directories_stay_as_they_are(t):
     d = t.daemon()
     d.coterie('rule', 'add', 'locks', 'lock', '/*/locks/*', 'after=2m')

@@ -21,6 +21,10 @@ void restoration_done(struct restoration *r) {
         g_clear_pointer(&r->missing, g_ptr_array_unref);
         g_clear_pointer(&r->directories, g_hash_table_unref);
         g_clear_pointer(&r->renamed, g_hash_table_unref);
+        g_clear_pointer(&r->stranded, g_hash_table_unref);
+        g_clear_pointer(&r->holders, g_hash_table_unref);
+        g_clear_pointer(&r->saves, g_ptr_array_unref);
+        g_clear_pointer(&r->obstacle, g_free);
         r->links = r->restored_bytes = r->displaced_bytes = 0;
 }
 
@@ -33,8 +37,24 @@ bool restoration_keeps(void *restoration, const char *path, bool is_directory) {
                (is_directory && rule_shaper_is_lock(r->rules, path));
 }
 
+/* A pattern for a name, unlike one for a path, still matches after the directory is renamed. */
+static bool is_kept_by_path(void *restoration, const char *path, bool is_directory) {
+        const struct restoration *r = restoration;
+
+        if (!restoration_keeps(restoration, path, is_directory))
+                return false;
+        if (is_directory && rule_shaper_is_lock(r->rules, path))
+                return true;
+        g_auto(GStrv) patterns = g_strsplit(r->session->exclude, ",", -1);
+        for (char **p = patterns; *p; p++)
+                if (**p != '/' && history_excludes(*p, path))
+                        return false;
+        return true;
+}
+
 /* `departed`: entries that are moved away first; may be NULL. */
-static bool holds_kept(struct restoration *r, const char *path, GHashTable *departed) {
+static bool holds(struct restoration *r, const char *path, GHashTable *departed,
+                  bool (*matches)(void *restoration, const char *path, bool is_directory)) {
         g_autoptr(GPtrArray) entries = NULL;
         bool found = false;
 
@@ -45,14 +65,18 @@ static bool holds_kept(struct restoration *r, const char *path, GHashTable *depa
                 const struct mounted_entry *e = entries->pdata[i];
                 g_autofree char *child = g_strconcat(path, "/", e->name, NULL);
                 if (!departed || !g_hash_table_contains(departed, child))
-                        found = restoration_keeps(r, child, e->is_directory) ||
-                                (e->is_directory && holds_kept(r, child, departed));
+                        found = matches(r, child, e->is_directory) ||
+                                (e->is_directory && holds(r, child, departed, matches));
         }
         return found;
 }
 
+static bool holds_kept(struct restoration *r, const struct path_change *c) {
+        return S_ISDIR(c->to.state.mode) && holds(r, c->path, r->moves.departed, restoration_keeps);
+}
+
 static bool is_pinned(void *restoration, const char *path) {
-        return holds_kept(restoration, path, NULL);
+        return holds(restoration, path, NULL, is_kept_by_path);
 }
 
 /* A path without versions is a directory if something below it has any. */
@@ -82,6 +106,101 @@ void restoration_skip_locks(struct restoration *r) {
         }
         for (guint i = 0; i < skipped->len; i++)
                 g_tree_remove(r->changes, skipped->pdata[i]);
+}
+
+/* --- renames of what has no history */
+
+static GHashTable *new_inode_map(void) {
+        return g_hash_table_new(g_int64_hash, g_int64_equal);
+}
+
+static void *inode_key(const struct side *side) {
+        return (void *)(uintptr_t)&side->state.ino;
+}
+
+/* Maps the inodes of the earlier state to their paths. Those up to *ret_newest existed then. */
+static GHashTable *earlier_inodes(const struct restoration *r, uint64_t *ret_newest) {
+        GHashTable *inodes = new_inode_map();
+
+        *ret_newest = 0;
+        for (GTreeNode *n = g_tree_node_first(r->changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (!c->from.known || c->from.state.mode == 0)
+                        continue;
+                g_hash_table_insert(inodes, inode_key(&c->from), c->path);
+                *ret_newest = MAX_OF(*ret_newest, c->from.state.ino);
+        }
+        return inodes;
+}
+
+/* Finds what came from an excluded name and is not taken back to one by the moves. No version tells
+ * when it was created. So if it replaced a file and may be new, it counts as a save of that file.
+ */
+static int find_stranded(struct restoration *r, GHashTable *earlier, uint64_t newest) {
+        g_autoptr(GHashTable) origins = NULL;
+        int exit = session_arrivals(r->session, r->when, &origins);
+        GTreeNode *n = exit == 0 && r->moves.rest ? g_tree_node_first(r->moves.rest) : NULL;
+
+        for (; n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (history_excludes(r->session->exclude, g_tree_node_key(n)))
+                        g_hash_table_remove(origins, inode_key(&c->to));
+        }
+        for (n = g_tree_node_first(r->changes); n && exit == 0; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                const struct path_state *then = &c->from.state, *now = &c->to.state;
+                const char *origin =
+                        now->mode != 0 ? g_hash_table_lookup(origins, &now->ino) : NULL;
+                if (!origin || g_hash_table_contains(earlier, &now->ino))
+                        continue;
+                if (then->mode != 0 && !S_ISDIR(then->mode) && !S_ISDIR(now->mode) &&
+                    now->ino > newest) {
+                        if (then->check != now->check)
+                                g_ptr_array_add(r->saves, c->path);
+                        continue;
+                }
+                g_hash_table_add(r->stranded, inode_key(&c->to));
+                if (r->obstacle)
+                        continue;
+                cleanup_free char *shown = session_shown(r->session, c->path);
+                cleanup_free char *old = session_shown(r->session, origin);
+                r->obstacle = g_strdup_printf("%s was renamed from %s, which has no history, so it "
+                                              "may be the only copy",
+                                              shown, old);
+        }
+        return exit;
+}
+
+/* Looks at the directories that end up at a path that they did not have, and hold what must stay.
+ * One that existed then would part that from the other entries. A new one keeps its parents. */
+static void find_holders(struct restoration *r, GTree *changes, GHashTable *earlier) {
+        for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                const char *origin = g_hash_table_lookup(earlier, inode_key(&c->to));
+                const char *path = g_tree_node_key(n);
+                if (strcmp(path, origin ?: c->path) == 0 || !holds_kept(r, c))
+                        continue;
+                for (char *dir = g_path_get_dirname(path); g_hash_table_add(r->holders, dir);)
+                        dir = g_path_get_dirname(dir);
+                if (!origin || r->obstacle)
+                        continue;
+                cleanup_free char *shown = session_shown(r->session, c->path);
+                cleanup_free char *old = session_shown(r->session, origin);
+                r->obstacle = g_strdup_printf("%s holds excluded paths or locks, and this revert "
+                                              "cannot rename it to %s",
+                                              shown, old);
+        }
+}
+
+static int find_obstacle(struct restoration *r, GTree *changes) {
+        uint64_t newest = 0;
+
+        if (!r->session->exclude[0] && !rule_shaper_has_locks(r->rules))
+                return 0;
+        g_autoptr(GHashTable) earlier = earlier_inodes(r, &newest);
+        int exit = r->session->exclude[0] ? find_stranded(r, earlier, newest) : 0;
+        find_holders(r, changes, earlier);
+        return exit;
 }
 
 /* --- path by path */
@@ -175,6 +294,8 @@ static int want(struct restoration *r, const char *path, const struct path_chang
                         add(r, path, &(struct path_state){0}, now, NULL);
                 return 0;
         }
+        if (now->mode != 0 && g_hash_table_contains(r->stranded, &now->ino))
+                return give_up(r, path);
         if (!is_known(r, path, &c->from) || (parent == PARENT_MISSING && then->mode != 0))
                 return give_up(r, path);
         const enum parent outcome = S_ISDIR(then->mode) ? PARENT_STAYS : PARENT_GOES;
@@ -185,7 +306,8 @@ static int want(struct restoration *r, const char *path, const struct path_chang
         if (!S_ISDIR(then->mode) && (then->mode == 0 || S_ISDIR(now->mode)) &&
             g_hash_table_contains(r->renamed, path))
                 return give_up(r, path);
-        if (S_ISDIR(now->mode) && !S_ISDIR(then->mode) && holds_kept(r, c->path, r->moves.departed))
+        if (S_ISDIR(now->mode) && !S_ISDIR(then->mode) &&
+            (g_hash_table_contains(r->holders, path) || holds_kept(r, c)))
                 return then->mode == 0 ? 0 : give_up(r, path);
         int exit = session_content(r->session, path, &c->from, &content, &kept);
         if (exit != 0 || !kept)
@@ -236,8 +358,9 @@ static void count_versions(struct restoration *r) {
 static void find_renamed(struct restoration *r, GTree *changes) {
         for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
                 const struct path_change *c = g_tree_node_value(n);
-                char *path = c->to.renamed && c->to.state.mode != 0 ? g_strdup(g_tree_node_key(n))
-                                                                    : NULL;
+                const bool renamed =
+                        c->to.renamed || g_hash_table_contains(r->stranded, inode_key(&c->to));
+                char *path = renamed && c->to.state.mode != 0 ? g_strdup(g_tree_node_key(n)) : NULL;
                 while (path)
                         path = g_hash_table_add(r->renamed, path) ? g_path_get_dirname(path) : NULL;
         }
@@ -253,12 +376,17 @@ int restoration_make(struct restoration *r) {
         r->missing = g_ptr_array_new_with_free_func(g_free);
         r->directories = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         r->renamed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        r->holders = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        r->stranded = new_inode_map();
+        r->saves = g_ptr_array_new();
         if (!r->no_renames && !session_away_at(s, s->from))
                 moves_find(r->changes, (struct moves_options){!r->cautious, is_pinned, r},
                            &r->moves);
-        int exit = want_ancestors(r);
-        s->span.end.pos = end;
         GTree *changes = r->moves.rest ? r->moves.rest : r->changes;
+        int exit = find_obstacle(r, changes);
+        if (exit == 0)
+                exit = want_ancestors(r);
+        s->span.end.pos = end;
         if (r->cautious)
                 find_renamed(r, changes);
         for (GTreeNode *n = g_tree_node_first(changes); n && exit == 0; n = g_tree_node_next(n))
@@ -286,6 +414,8 @@ char *restoration_shortfall(const struct restoration *r, bool listed) {
         const struct history_gap *excluded = session_excluded_since(s, NULL);
         char mark[MARK_TEXT];
 
+        if (r->obstacle)
+                return g_strdup(r->obstacle);
         if (away)
                 return session_away_text(away);
         if (excluded && session_may_be_directory(s, r->changes))

@@ -34,7 +34,10 @@ struct restoration {
         bool skips_locks;         /* a lock directory differs */
         uint64_t restored_bytes;  /* of the contents that come back */
         uint64_t displaced_bytes; /* about what the revert adds to the history, uncompressed */
-        GHashTable *directories, *renamed; /* private */
+        /* Why it would delete or leave behind something without a history; NULL: it would not. */
+        char *obstacle;
+        GPtrArray *saves; /* paths whose present content came from an excluded name, and goes */
+        GHashTable *directories, *renamed, *stranded, *holders; /* private */
 };
 void restoration_done(struct restoration *r);
 

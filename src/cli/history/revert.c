@@ -103,9 +103,9 @@ static int prepare(struct revert *r) {
         g_autofree char *read_only = r->dry_run ? NULL : session_read_only_reason(r->session);
         if (read_only)
                 return cli_fail(r->cli, CTL_NO_QUORUM, "the node is read-only: %s", read_only);
-        return cli_fail(r->cli, CTL_FAILED,
-                        "%s: %s; try another node or time, or restore the rest with --partial",
-                        r->started ? "incomplete" : "nothing was changed", r->incomplete);
+        return cli_fail(r->cli, CTL_FAILED, "%s: %s; %s, or restore the rest with --partial",
+                        r->started ? "incomplete" : "nothing was changed", r->incomplete,
+                        x->obstacle ? "move it back yourself first" : "try another node or time");
 }
 
 static int get_setting(const struct cli *cli, const char *name, uint64_t *ret) {
@@ -281,6 +281,13 @@ static void print_notes(const struct revert *r) {
         if (x->links > 0)
                 (void)cli_fail(s->cli, 0, "hard links are restored as separate files (%zu)",
                                x->links);
+        for (guint i = 0; i < x->saves->len; i++) {
+                cleanup_free char *shown = session_shown(s, x->saves->pdata[i]);
+                (void)cli_fail(s->cli, 0,
+                               "%s was saved from an excluded name; that version stays only in "
+                               "the history",
+                               shown);
+        }
         for (guint i = 0; i < x->missing->len; i++) {
                 cleanup_free char *shown = session_shown(s, x->missing->pdata[i]);
                 (void)cli_fail(s->cli, 0, "left unchanged: %s", shown);

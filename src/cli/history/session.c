@@ -358,6 +358,32 @@ int session_state(struct session *s, const char *path, const char *at, struct pa
         return refuse_excluded(s, path);
 }
 
+static void take_arrival(void *origins, enum history_item kind, const char *path, struct dec *d) {
+        const uint64_t ino = dec_u64(d);
+
+        if (kind != HISTORY_ARRIVAL)
+                dec_fail(d);
+        g_hash_table_insert(origins, g_memdup2(&ino, sizeof(ino)), g_strdup(path));
+}
+
+int session_arrivals(struct session *s, const char *from, GHashTable **ret) {
+        g_autoptr(GHashTable) origins =
+                g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
+        const bool quiet = s->quiet;
+
+        s->quiet = true;
+        int exit = session_ask(s, (const char *const[]){"arrivals", "/", from}, 3, false,
+                               take_arrival, origins);
+        s->quiet = quiet;
+        if (exit != 0 &&
+            exit != CTL_USAGE) /* a daemon of version 0.2.0 does not know the request */
+                return cli_fail(
+                        s->cli, exit,
+                        "cannot read the renames of excluded paths from the history; try again");
+        *ret = g_steal_pointer(&origins);
+        return 0;
+}
+
 int session_content(struct session *s, const char *path, const struct side *side, struct blob **ret,
                     bool *ret_kept) {
         const struct path_state *state = &side->state;

@@ -67,6 +67,8 @@ struct path_change {
  * Excluded paths are left out. */
 int session_compare(struct session *s, const char *from, const char *to, GTree **ret);
 int session_state(struct session *s, const char *path, const char *at, struct path_change *ret);
+/* What was renamed from an excluded path since `from`, in the whole tree: inode number -> path. */
+int session_arrivals(struct session *s, const char *from, GHashTable **ret);
 /* *ret_kept is false if the content was pruned or is damaged. */
 int session_content(struct session *s, const char *path, const struct side *side, struct blob **ret,
                     bool *ret_kept);

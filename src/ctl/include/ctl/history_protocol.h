@@ -5,6 +5,7 @@
  *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and
  *                                 FROM for the moment before the last change up to TO
  *   state PATH AT                 as compare, for PATH alone
+ *   arrivals PATH FROM CURSOR     what was renamed there from an excluded path since FROM
  *   known PATH                    whether PATH or anything below it has a history
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
@@ -12,7 +13,7 @@
  *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH
  *
- * The first four answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
+ * The first five answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
 #pragma once
 
@@ -38,6 +39,7 @@ enum history_item {
         HISTORY_DAMAGED = 7,
         HISTORY_DAMAGED_CONTENT = 8, /* the mark of a version whose old content is damaged */
         HISTORY_LOST = 9,            /* history_view_lost, if it is after FROM; first item */
+        HISTORY_ARRIVAL = 19,        /* u64 inode number; the path is the excluded one */
         /* Before a version whose node had a skewed clock: its mark, with the time by that clock. */
         HISTORY_WRITER_TIME = 20,
 };
