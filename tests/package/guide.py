@@ -5,6 +5,7 @@ usage: guide.py BUILD      exit status 77: nothing to test with
 """
 import re
 import sys
+import time
 
 sys.dont_write_bytecode = True
 import roots  # noqa: E402
@@ -46,6 +47,26 @@ def move_in(m, guide):
     guide.follow(m, 'Keep a way in')
 
 
+def survive_crashes(m):
+    """A container with an open file outlasts a kill, an abort and the watchdog."""
+    site = '/mnt/conf.d/site.conf'
+    m.sh('systemd-run --unit=container -p Type=exec -p BindReadOnlyPaths=%s/nginx:/mnt '
+         'sh -c "exec sleep infinity <%s"' % (TREE, site))
+    container = '/proc/' + m.show('container', 'MainPID')
+    wait(lambda: m.sh('readlink %s/fd/0' % container) == site + '\n', 30, 'the file is open')
+    for crashes, name in enumerate(('KILL', 'ABRT', 'STOP'), 1):
+        time.sleep(2)  # three quick crashes would end the mount
+        m.inside('kill', '-' + name, m.show('coterie', 'MainPID'))
+        wait(lambda n=crashes: m.sh('journalctl -u coterie').count('took over the mount') == n, 60,
+             lambda: m.sh('journalctl -u coterie -n 30'))
+        for path in (container + '/fd/0', container + '/root' + site):
+            assert 'listen 443 ssl' in m.sh('cat ' + path)
+        m.systemctl('reload', 'nginx')
+        check_site(m)
+    m.systemctl('stop', 'container')
+    time.sleep(2)
+
+
 def lose_the_mount(m, guide):
     m.sh('echo nonsense >>/etc/coterie/coterie.conf; kill -9 ' + m.show('coterie', 'MainPID'))
     wait(lambda: 'not connected' in m.inside('ls', TREE, check=False).stderr, 60, 'a dead mount')
@@ -63,6 +84,7 @@ def the_guide_works(host):
     host.found_cluster()
     with host.booted() as m:
         move_in(m, guide)
+        survive_crashes(m)
         lose_the_mount(m, guide)
     host.set_quorum(False)
     with host.booted() as m:
