@@ -187,7 +187,8 @@ def changes_that_lose_against_an_old_node_are_saved(c):
     c.wait_primary([1, 2], 60, 2)
     assert not (c.mnt(2) / 'mine').exists()
     c.coterie(2, 'conflicts', 'apply', '--all')
-    assert (c.read(1, 'mine'), c.read(1, 'conf')) == ('mine', 'theirs')
+    found = (c.read(1, 'mine'), c.read(1, 'conf'))
+    assert found == ('mine', 'theirs'), found
 
 
 def doctor_pings_no_released_node(c):
