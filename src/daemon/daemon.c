@@ -23,8 +23,8 @@
 #include <unistd.h>
 
 #define PRIMARY_WAIT_MS 5000u  /* standalone: the mount is announced when it can be written */
-#define DYING_WAIT_US   50000u /* for one that was killed and has not ended */
-#define DYING_TRIES     100u
+#define DYING_WAIT_US   5000u  /* for one that was killed and has not ended */
+#define DYING_TRIES     1000u
 #define STOP_FLUSH_MS   5000u
 #define STOP_QUIESCE_MS 2000u
 #define STOP_BUSY_MS    300u /* while the mount is there, busy processes go on beginning operations: that never gets quiet */

@@ -3,6 +3,7 @@
 
 #include "base/io.h"
 #include "base/log.h"
+#include "base/process_state.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -37,8 +38,9 @@ static long holder_of(const char *path) {
 
 bool rundir_holder_is_gone(const char *path) {
         long pid = holder_of(path);
+        struct process_state state = process_state_of((pid_t)pid);
 
-        return pid > 0 && kill((pid_t)pid, 0) < 0 && errno == ESRCH;
+        return pid > 0 && (state.killed || state.dumping || (kill((pid_t)pid, 0) < 0 && errno == ESRCH));
 }
 
 bool rundir_holder_is_dying(const char *path) {

@@ -21,5 +21,6 @@ const char *rundir_path(const struct rundir *r);
 void rundir_admit(struct rundir *r, uint32_t gid);
 /* True if the holder was killed but still has a thread blocked in the kernel. */
 bool rundir_holder_is_dying(const char *path);
-/* True if the holder has ended. A herald that it was starting shares the lock until it execs. */
+/* True if the holder has ended, or is about to. A herald that it was starting shares the lock until
+ * it execs. */
 bool rundir_holder_is_gone(const char *path);

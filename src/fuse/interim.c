@@ -2,13 +2,13 @@
 #include "fuse/interim.h"
 
 #include "base/io.h"
+#include "base/process_state.h"
 #include "crash.h"
 #include "edge.h"
 #include "fs/crash.h"
 
 #include <fcntl.h>
 #include <glib.h>
-#include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -181,16 +181,6 @@ static void take_all(struct fuse_interim *i) {
         (void)fcntl(i->connection, F_SETFL, flags); /* it worked a moment ago */
 }
 
-/* Any fatal signal shows as a pending SIGKILL. Other signals do not end the wait. */
-static bool is_being_killed(uint32_t thread) {
-        char path[48], text[4096];
-
-        (void)snprintf(path, sizeof(path), "/proc/%u/status", thread);
-        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
-        const char *pending = strstr(text, "\nSigPnd:");
-        return pending && (strtoull(pending + strlen("\nSigPnd:"), NULL, 16) >> (SIGKILL - 1) & 1);
-}
-
 int fuse_interim_serve(struct fuse_interim *i, bool exited) {
         CLEANUP(crash_view_done) struct crash_view v = {0};
         int due_ms = -1;
@@ -202,7 +192,7 @@ int fuse_interim_serve(struct fuse_interim *i, bool exited) {
         for (guint k = i->queued->len; k-- > 0;) {
                 if (!queued_at(i, k)->interrupted)
                         continue;
-                if (is_being_killed(queued_at(i, k)->header.pid))
+                if (process_state_of((pid_t)queued_at(i, k)->header.pid).killed)
                         fail_queued(i, k, -EINTR);
                 else
                         due_ms = KILL_CHECK_MS;

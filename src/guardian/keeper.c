@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "base/io.h"
+#include "base/process_state.h"
 #include "keeper_socket.h"
 
 #include <dirent.h>
@@ -49,15 +50,6 @@ void keeper_end(struct keeper *k) {
 }
 
 /* --- the dying daemon */
-
-/* Its other threads are stopped then, but do not exit. */
-static bool is_dumping_core(pid_t pid) {
-        char path[48], text[4096];
-
-        (void)snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
-        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
-        return strstr(text, "\nCoreDumping:\t1") != NULL;
-}
 
 static bool has_blocked_thread(pid_t pid) {
         char path[NAME_MAX + 16], text[512];
@@ -117,7 +109,7 @@ int keeper_poll(const struct keeper *k, enum keeper_daemon daemon, struct pollfd
 }
 
 enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
-        if (!k->interim && (daemon != DAEMON_CRASHING || is_dumping_core(k->daemon)) &&
+        if (!k->interim && (daemon != DAEMON_CRASHING || process_state_of(k->daemon).dumping) &&
             !begin_serving(k))
                 return KEEPER_ABANDONED;
         /* The queue must not change while a client has it. */

@@ -308,7 +308,8 @@ def forgetting_everything_needs_all_on_a_terminal(t):
     primary, terminal = pty.openpty()
 
     def forget(*words):
-        return subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'history', 'forget', *words],
+        return subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'history', 'forget',
+                               *words],
                               cwd=d.mnt, stdin=terminal, capture_output=True, text=True)
     for path in (d.mnt, '.'):
         refused(forget(path), 2, 'whole tree', '--all')

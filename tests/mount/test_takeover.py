@@ -118,6 +118,16 @@ def after_the_guardian_has_killed_a_hung_daemon(t):
 
 
 @test
+def the_next_daemon_may_start_at_once(t):
+    d = t.daemon()
+    for i in range(8):  # it takes a moment to give so much memory back
+        (d.mnt / str(i)).write_bytes(os.urandom(1 << 20))
+    run('sh', '-c', 'kill -9 %d; exec "$@"' % d.pid, 'sh', *d.command())
+    d.pid = d.read_pid()
+    eq(logged(d, TOOK_OVER), 1, d.log_tail())
+
+
+@test
 def new_calls_wait(t):
     d = t.daemon()
     (d.mnt / 'f').write_text('content')
