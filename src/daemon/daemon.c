@@ -183,7 +183,7 @@ struct fuse_edge_config daemon_edge_config(struct daemon *d) {
                                           .posix_locks_local = options_locks_local(o),
                                           .quick_wakeup = options_quick_wakeup(o),
                                           .cache = o->cache.number != 0,
-                                          .names_unrecorded = d->crash.names_unrecorded,
+                                          .standalone = o->standalone.number != 0,
                                           .recovered = d->crash.recovered,
                                           .crash_table = d->crash.table,
                                           .no_prune = o->epoch.number == 0,
@@ -479,7 +479,6 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
         daemon_recovery_check(d);
         if ((error = daemon_found_cluster(d, f)) < 0)
                 return error;
-        d->crash.names_unrecorded = d->options->standalone.number && d->options->dead_mount_delay.number == 0;
         d->network = service_take_network();
         d->incarnation = env_random64(env_system());
         if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0)

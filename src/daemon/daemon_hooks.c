@@ -23,6 +23,7 @@ static void hook_barrier_placed(void *ctx, void *done_ctx, struct position pos) 
 static void hook_operation(void *ctx, const struct engine_operation *o) {
         struct daemon *d = ctx;
 
+        fuse_edge_expect(atomic_load(&d->edge), o->changes, o->op->kind != OP_TXN);
         feed_applied(d->feed, o->pos, o->op, o->result, o->changes, o->tree);
         images_applied(d->admin.images, o->tree, o->changes);
         extension_applied(&d->extension, o);

@@ -69,7 +69,7 @@ struct daemon {
                 struct crash_table *table; /* NULL: the mount does not survive a crash */
                 struct crash_record *record;
                 struct watermark_file *watermark; /* in the table; NULL unless standalone */
-                bool names_unrecorded, recovered; /* see struct fuse_edge_config */
+                bool recovered;                   /* see struct fuse_edge_config */
         } crash;
         struct recovery *recovery; /* while the mount of a crashed daemon is taken over */
 

@@ -199,7 +199,7 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         e->fd = -1;
         env_cond_init(&e->changed);
         (void)pthread_mutex_init(&e->lock, NULL);
-        e->dentries = dentries_new(!config->names_unrecorded, DENTRIES_BYTES_MAX, config->crash_table);
+        e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX, config->crash_table);
         e->retries = retries_new();
         e->pauses = pauses_new(e->retries);
         e->revalidator = revalidator_new(e);

@@ -171,7 +171,7 @@ static bool is_directory(struct fs *fs, struct dentry_name name) {
 
 /* Whether an invalidation that waits for this rename's lock would detach the mounts of a directory that it moves. */
 static bool would_be_hit(const struct edge_req *q, struct dentry_name from, struct dentry_name to) {
-        return dentries_op_would_be_hit(q->op) && (!q->edge->config.names_unrecorded || is_directory(q->fs, from) || is_directory(q->fs, to));
+        return dentries_op_would_be_hit(q->op) && (!q->edge->config.standalone || is_directory(q->fs, from) || is_directory(q->fs, to));
 }
 
 static void restart_call(void *reply, uint64_t seq) {

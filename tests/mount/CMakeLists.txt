@@ -33,7 +33,7 @@ coterie_mount_group(powercut 1200 full)
 coterie_mount_group(powercut_txn 1200 full)
 
 # Longer at night.
-foreach(group "powercut;COTERIE_POWERCUTS=50" "powercut_txn;COTERIE_POWERCUTS=30" "model;COTERIE_MODEL_OPERATIONS=200000" "crash;COTERIE_KILLS=3000" "full;COTERIE_SWEEP=1")
+foreach(group "powercut;COTERIE_POWERCUTS=50" "powercut_txn;COTERIE_POWERCUTS=30" "model;COTERIE_MODEL_OPERATIONS=200000" "crash;COTERIE_KILLS=3000" "takeover;COTERIE_KILLS=200" "full;COTERIE_SWEEP=1")
   list(GET group 0 name)
   list(GET group 1 setting)
   add_test(NAME mount.${name}_long

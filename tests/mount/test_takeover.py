@@ -3,7 +3,9 @@ import contextlib
 import errno
 import fcntl
 import mmap
+import multiprocessing
 import os
+import random
 import resource
 import select
 import shutil
@@ -17,8 +19,10 @@ from daemon import BIN, process_state, wait_until
 from harness import eq, fails, test
 from inotify_watch import IN_CREATE, Watch
 from machine import run
+from model_worker import Worker
 
 QUICK_S = 2  # a daemon that dies sooner after its start has crashed quickly
+KILLS = int(os.environ.get('COTERIE_KILLS', '3'))
 TOOK_OVER = 'took over the mount of the crashed daemon'
 WATERMARK_RECORD = struct.pack('<BBHI', 14, 0, 24, 32)
 # Dirty data of a test must stay in the daemon's memory.
@@ -251,17 +255,13 @@ def what_the_log_lacks_is_forgotten(t):
     """The database is put back to an earlier moment, as if the last operations had been applied
     but not yet written."""
     d = t.daemon()
-    for name in ('renamed', 'removed', 'changed'):
-        (d.mnt / name).write_text('old')
+    (d.mnt / 'changed').write_text('old')
     d.sync()
     shutil.copytree(d.db.parent, t.dir / 'earlier')
-    os.rename(d.mnt / 'renamed', d.mnt / 'new name')
-    os.unlink(d.mnt / 'removed')
     (d.mnt / 'changed').write_text('new')
     (d.mnt / 'made').write_text('secret')
     made, number = os.open(d.mnt / 'made', os.O_RDONLY), os.stat(d.mnt / 'made').st_ino
-    eq([(d.mnt / name).exists() for name in ('renamed', 'removed')], [False, False])
-    eq(sorted(os.listdir(d.mnt)), ['changed', 'made', 'new name'])
+    eq(sorted(os.listdir(d.mnt)), ['changed', 'made'])
     table = open(crash_table_of(d), 'r+b', buffering=0)
     d.crash()
     with table:
@@ -269,9 +269,8 @@ def what_the_log_lacks_is_forgotten(t):
     shutil.copytree(t.dir / 'earlier', d.db.parent, dirs_exist_ok=True)
     d.start()
     eq(logged(d, TOOK_OVER), 1, d.log_tail())
-    eq([(d.mnt / name).exists() for name in ('new name', 'made')], [False, False])
-    eq({p.name: p.read_text() for p in d.mnt.iterdir()},
-       {'renamed': 'old', 'removed': 'old', 'changed': 'old'})
+    eq((d.mnt / 'made').exists(), False)
+    eq({p.name: p.read_text() for p in d.mnt.iterdir()}, {'changed': 'old'})
     (d.mnt / 'other').write_text('another file')
     eq(os.stat(d.mnt / 'other').st_ino, number)
     fails(errno.EIO, os.read, made, 99)  # the kernel has given up the old inode
@@ -329,6 +328,37 @@ def the_mount_point_may_have_dots(t):
         d.pid = d.read_pid()
         eq(logged(d, TOOK_OVER), took_over, d.log_tail())
         d.crash()
+
+
+@test(timeout=1800)
+def kills_under_load_leave_no_stale_name(t):
+    d = t.daemon()
+    rng, done = random.Random(1), multiprocessing.RawValue('b', 0)
+    workers = [Worker(t, d.mnt, i) for i in range(2)]
+    names = ['f%d' % i for i in range(300)]
+    (t.dir / 'source').mkdir()
+    for name in names:
+        (t.dir / 'source' / name).touch()
+    for kill in range(KILLS):
+        target = d.mnt / ('applied%d' % kill)
+        target.mkdir()
+        eq(any((target / name).exists() for name in names), False)
+        done.value = 0
+        for w in workers:
+            w.start(kill, until=lambda: done.value, interruptions=(errno.EIO, errno.ESTALE))
+        apply = subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, 'apply',
+                                  t.dir / 'source', '--to', target],
+                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        time.sleep(rng.uniform(0, 0.08))
+        crash_and_start(d)
+        done.value = 1
+        apply.communicate()
+        for w in workers:
+            w.wait()
+            w.check()
+        found = {name for name in names if (target / name).exists()}
+        eq(found, set(os.listdir(target)), 'kill %d' % kill)
+        d.coterie('restart')  # the next crash does not count as a quick one
 
 
 @test

@@ -91,10 +91,6 @@ void daemon_make_crash_table(struct daemon *d) {
 
         if (d->options->dead_mount_delay.number == 0)
                 return;
-        if (d->crash.names_unrecorded) {
-                log_notice("the mount will survive a crash only after the next stop and start");
-                return;
-        }
         errint_t error = crash_table_new(&d->crash.table);
         if (error < 0)
                 warn_not_kept(error);

@@ -274,7 +274,6 @@ static errint_t save(struct restart *r) {
         handover_put(w, SECTION_SCRUB);
         fs_save_writers(d->fs, &w->body);
         handover_put(w, SECTION_WRITERS);
-        enc_u8(&w->body, d->crash.names_unrecorded);
         enc_u8(&w->body, d->crash.recovered);
         fs_save_lost(d->fs, &w->body);
         handover_put(w, SECTION_CRASH);

@@ -114,17 +114,6 @@ static errint_t load_feed(struct daemon *d, struct resume *r, struct fault *f) {
         return handover_check(&r->state, SECTION_FEED, f);
 }
 
-/* The start of the section; load_mount reads the rest. */
-static void load_crash_flags(struct daemon *d, struct resume *r) {
-        struct dec *section = &r->state.sections[SECTION_CRASH];
-
-        d->crash.names_unrecorded = d->options->standalone.number != 0; /* in version 0.2.0 */
-        if (!handover_has(&r->state, SECTION_CRASH))
-                return;
-        d->crash.names_unrecorded = dec_u8(section) != 0;
-        d->crash.recovered = dec_u8(section) != 0;
-}
-
 static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) {
         struct fuse_edge_config config = daemon_edge_config(d);
         struct dec *sections = r->state.sections;
@@ -201,7 +190,8 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
                 return error;
         d->incarnation = r->machine.incarnation;
         placeholder_expect(r->call.link.peer);
-        load_crash_flags(d, r);
+        d->crash.recovered =
+                dec_u8(&r->state.sections[SECTION_CRASH]) != 0; /* 0 if it is missing */
         error = daemon_make_parts(d, continuation(d, r), f);
         if (error == 0)
                 error = load_mount(d, r, f);

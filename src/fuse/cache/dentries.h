@@ -65,8 +65,8 @@ struct dentry_value {
 };
 
 struct dentries;
-/* `shared`: other nodes change the tree, or the next daemon after a crash needs the names. Without
- * it, only failed requests and transactions are recorded. `crash_table` may be NULL. */
+/* `shared`: other nodes change the tree. Without it, only failed requests and transactions
+ * are recorded. `crash_table` may be NULL. */
 struct dentries *dentries_new(bool shared, size_t bytes_max, struct crash_table *crash_table);
 void dentries_free(struct dentries *d);
 

@@ -101,7 +101,7 @@ uint64_t moved_cached_directory(struct fuse_edge *e, struct dentry_name name) {
 uint64_t moved_directory_at(struct fuse_edge *e, struct dentry_name name) {
         struct dentry_value v = {0};
         bool is_open = false;
-        if (!e->config.names_unrecorded && !dentries_get(e->dentries, name, &v))
+        if (!e->config.standalone && !dentries_get(e->dentries, name, &v))
                 v.ino = fs_name_now(e->config.fs, name.dir, name.text, name.len, &v.is_dir,
                                     &is_open);
         return is_live_directory(e, v) ? v.ino : 0;

@@ -76,6 +76,22 @@ static void release_removed(struct notify *n, const struct change_set *s, const 
         name_queue(n, t);
 }
 
+static void assume(struct dentries *d, const struct change *c) {
+        dentries_assume(d, name_of(c),
+                        c->kind == CHANGE_ENTRY_DEL
+                                ? (struct dentry_value){.ino = c->ino, .is_dir = c->is_dir}
+                                : (struct dentry_value){0});
+}
+
+void fuse_edge_expect(struct fuse_edge *e, const struct change_set *changes, bool local) {
+        if (!e || !e->config.standalone || !e->config.crash_table || !changes)
+                return;
+        for (const struct change *c = changes->items; c < changes->items + changes->n; c++)
+                if ((c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL) &&
+                    (!local || c->forced))
+                        assume(e->dentries, c);
+}
+
 bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
                 const struct change *c) {
         struct dentries *d = n->edge->dentries;
@@ -87,10 +103,7 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
         PRE(c->name_len <= LIMIT_NAME);
         if (dentries_contended(d, c->parent) && edge_req_holds(n->edge, c->parent))
                 dentries_collided(d, c->parent);
-        dentries_assume(d, name_of(c),
-                        c->kind == CHANGE_ENTRY_DEL
-                                ? (struct dentry_value){.ino = c->ino, .is_dir = c->is_dir}
-                                : (struct dentry_value){0});
+        assume(d, c);
         dentries_changed(d, name_of(c), queue_stale, &p);
         if (replay) {
                 struct task *t = change_task(b, c);

@@ -16,7 +16,7 @@ struct fuse_edge_config {
         bool posix_locks_local;   /* FLUSH is not wanted where nothing was written */
         bool quick_wakeup;        /* processors may be kept from sleeping while requests come densely */
         bool cache;               /* false: all timeouts 0 (for tests) */
-        bool names_unrecorded;    /* the names that the kernel caches are not listed; only if no other node changes the tree */
+        bool standalone;          /* no other node changes the tree */
         bool recovered;           /* a daemon of this mount has crashed */
         struct crash_table *crash_table; /* see fuse/crash.h; stays the caller's until fuse_edge_free. NULL: there is none */
         bool no_prune, no_expire; /* behave as on a kernel without FUSE_NOTIFY_PRUNE; without FUSE_EXPIRE_ONLY */
@@ -44,6 +44,9 @@ void fuse_edge_free(struct fuse_edge *e); /* after fuse_edge_stop, when nobody i
 /* Invalidates the kernel's caches for a change set; done(seq) is called when everything up to it is clear, in order, from a thread of
  * the notification pool; with nothing to do, at once from here. `local`: the kernel asked for it itself and knows. */
 void fuse_edge_invalidate(struct fuse_edge *e, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq), void *ctx);
+/* A standalone edge does not list the names that the kernel caches. So it has to learn which ones an operation changes behind the kernel's
+ * back before the operation is logged, for the sake of the next daemon after a crash. With the state's write lock; e may be NULL. */
+void fuse_edge_expect(struct fuse_edge *e, const struct change_set *changes, bool local);
 void fuse_edge_invalidate_inode(struct fuse_edge *e, uint64_t ino);
 /* The same, then done is called from the notification pool. It waits behind no name. Without an edge, done is called at once. */
 void fuse_edge_drop_pages(struct fuse_edge *e, uint64_t ino, void (*done)(void *ctx), void *ctx);
