@@ -33,7 +33,8 @@ def survives_a_kill(d):
     d.start()
     eq(difference(snapshot(d.mnt), wanted), '')
     d.stop()
-    eq(d.check().returncode, 0)
+    done = d.check()
+    eq(done.returncode, 0, done.stdout + done.stderr)
 
 
 @test(timeout=560)

@@ -26,12 +26,17 @@ static gint by_id(gconstpointer a, gconstpointer b) {
         return x < y ? -1 : x > y;
 }
 
+/* A search for a missing id reads the next block anew, so one block may be cached twice. */
+static void drop_cached(struct history_pending_table *t) {
+        history_block_done(&t->read);
+        for (size_t k = 0; k < HISTORY_RECENT_BLOCKS; k++)
+                history_block_done(&t->recent[k]);
+}
+
 void history_rows_done(struct history_rows *r) {
         for (size_t i = 0; i < ARRAY_LEN(r->tables); i++) {
-                history_block_done(&r->tables[i].read);
+                drop_cached(&r->tables[i]);
                 history_block_done(&r->tables[i].added);
-                for (size_t k = 0; k < HISTORY_RECENT_BLOCKS; k++)
-                        history_block_done(&r->tables[i].recent[k]);
                 g_clear_pointer(&r->tables[i].deleted, g_array_unref);
         }
         g_clear_pointer(&r->released, g_array_unref);
@@ -321,7 +326,7 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
         }
         if (error == 0)
                 error = history_db_delete_block(r->home, table, history_block_key(b));
-        history_block_done(b);
+        drop_cached(&r->tables[table]);
         return error < 0 ? error : write_block(r, table, &rest);
 }
 
