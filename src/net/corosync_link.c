@@ -17,7 +17,7 @@
 
 /* Each of corosync's libraries keeps its handles in one table per process, which libqb changes without a lock. Two threads that connect
  * at once can get the same slot, and one of them is left with a handle that never works. */
-static pthread_mutex_t handles_lock = PTHREAD_MUTEX_INITIALIZER;
+pthread_mutex_t link_handles_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static errint_t error_of(cs_error_t code) {
         switch (code) {
@@ -325,13 +325,13 @@ errint_t link_open(struct corosync_link *l, const char *group, const struct net_
         errint_t e;
 
         *l = (struct corosync_link){.handler = handler, .cpg_fd = -1, .quorum_fd = -1, .cmap_fd = -1};
-        (void)pthread_mutex_lock(&handles_lock);
+        (void)pthread_mutex_lock(&link_handles_lock);
         e = open_cpg(l);
         if (e == 0)
                 e = open_quorum(l);
         if (e == 0)
                 e = open_cmap(l);
-        (void)pthread_mutex_unlock(&handles_lock);
+        (void)pthread_mutex_unlock(&link_handles_lock);
         if (e == 0)
                 e = join_group(l, group);
         if (e < 0) {
@@ -345,7 +345,7 @@ errint_t link_open(struct corosync_link *l, const char *group, const struct net_
 
 void link_close(struct corosync_link *l) {
         /* Their errors say that the connection is gone already, which is what is wanted. */
-        (void)pthread_mutex_lock(&handles_lock);
+        (void)pthread_mutex_lock(&link_handles_lock);
         if (l->has_cpg)
                 (void)cpg_finalize(l->cpg);
         if (l->has_quorum)
@@ -354,7 +354,7 @@ void link_close(struct corosync_link *l) {
                 (void)votequorum_finalize(l->votequorum);
         if (l->has_cmap)
                 (void)cmap_finalize(l->cmap);
-        (void)pthread_mutex_unlock(&handles_lock);
+        (void)pthread_mutex_unlock(&link_handles_lock);
         l->has_cpg = l->has_quorum = l->has_votequorum = l->has_cmap = l->open = false;
         l->cpg_fd = l->quorum_fd = l->cmap_fd = -1;
 }

@@ -9,6 +9,7 @@
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>
 #include <poll.h>
+#include <pthread.h>
 
 #define LINK_TWICE                                                                                                                         \
         "another coteried with this node id is already in this group: stop it, give this tree its own `group`, or give the nodes "      \
@@ -40,6 +41,8 @@ struct corosync_link {
 
         const struct net_handler *handler;
 };
+
+extern pthread_mutex_t link_handles_lock; /* held while any connection to corosync is opened or closed */
 
 /* -EAGAIN: try later; ret_reason says why, in one line with the remedy. */
 errint_t link_open(struct corosync_link *l, const char *group, const struct net_handler *handler, char *ret_reason, size_t reason_size);
