@@ -7,6 +7,7 @@
 
 #define STAMP_BODY   (OPLOG_STAMP_SIZE - 4)
 #define SCAN_STEP    (256 * KIB)
+#define CHAIN_BYTES  (4 * OPLOG_RECORD_MAX)
 #define SEARCH_BYTES (2 * OPLOG_PAGE) /* where a record is looked for, from the first data on */
 #define RECORD_BYTES 64u              /* of a typical small record, to estimate what a gap held */
 
@@ -76,7 +77,7 @@ uint64_t oplog_find_stamps(struct oplog *l, unsigned half, uint64_t salt,
 }
 
 struct frame {
-        size_t crc_at, body_at, end;
+        size_t at, crc_at, body_at, end;
         uint32_t crc;
         uint16_t low;
 };
@@ -91,30 +92,59 @@ static bool read_frame(const uint8_t *data, size_t n, size_t at, struct frame *r
         uint16_t low = dec_u16(&d);
         if (d.err < 0 || body < 3 || body > n - body_at)
                 return false;
-        *ret = (struct frame){body_at - 4, body_at, body_at + body, crc, low};
+        *ret = (struct frame){at, body_at - 4, body_at, body_at + body, crc, low};
         return true;
 }
 
-/* Is the frame at `at` followed by a record that is chained from it, and whose `low` is less than
- * `range` above the given one? */
-static bool has_successor(const uint8_t *data, size_t n, size_t at, uint16_t low, uint64_t range) {
-        struct frame first, next;
-        if (!read_frame(data, n, at, &first))
-                return false;
+/* Finds the record that is chained from `first`, if its `low` is less than `range` above the given
+ * one. */
+static bool find_successor(const uint8_t *data, size_t n, struct frame first, uint16_t low,
+                           uint64_t range, struct frame *ret) {
+        struct frame next;
         for (uint64_t place = first.end; place < n; place = oplog_next_place(first.end, place)) {
                 if (!read_frame(data, n, place, &next) || (uint16_t)(next.low - low) >= range)
                         continue;
                 uint32_t crc = crc32c(first.crc, data + place, next.crc_at - place);
-                if (crc32c(crc, data + next.body_at, next.end - next.body_at) == next.crc)
+                if (crc32c(crc, data + next.body_at, next.end - next.body_at) == next.crc) {
+                        *ret = next;
                         return true;
+                }
         }
         return false;
+}
+
+/* Does padding begin at `end`, and end in a stamp of any salt? */
+static bool is_stamped(const uint8_t *data, size_t n, size_t end) {
+        size_t at = end;
+        while (at < MIN_OF(n, end + OPLOG_PAGE) && data[at] == 0)
+                at++;
+        return at > end && at < n && data[at] == OPLOG_STAMP_VERSION &&
+               (at + OPLOG_STAMP_SIZE) % OPLOG_SECTOR == 0;
+}
+
+/* Follows the chain of records from offset `at` of a half until it ends or a stamp follows one. */
+static bool chain_is_stamped(struct oplog *l, unsigned half, uint64_t at) {
+        cleanup_free uint8_t *data = xmalloc(CHAIN_BYTES);
+        for (;;) {
+                const uint64_t base = at / OPLOG_PAGE * OPLOG_PAGE, began = at;
+                struct frame record;
+                read_or_zero(l, half, base, data, CHAIN_BYTES);
+                if (!read_frame(data, CHAIN_BYTES, at - base, &record))
+                        return false;
+                do {
+                        if (is_stamped(data, CHAIN_BYTES, record.end))
+                                return true;
+                        at = base + record.at;
+                } while (find_successor(data, CHAIN_BYTES, record, 0, UINT64_MAX, &record));
+                if (at == began)
+                        return false;
+        }
 }
 
 bool oplog_seems_to_continue(struct oplog *l, unsigned half, uint64_t salt, uint64_t end,
                              uint64_t seq) {
         const uint64_t base = end / OPLOG_PAGE * OPLOG_PAGE;
-        const size_t n = MIN_OF(4 * OPLOG_RECORD_MAX, l->half_size - base);
+        const size_t n = MIN_OF(CHAIN_BYTES, l->half_size - base);
         if (n == 0)
                 return false;
         cleanup_free uint8_t *data = xmalloc(n);
@@ -123,8 +153,12 @@ bool oplog_seems_to_continue(struct oplog *l, unsigned half, uint64_t salt, uint
         while (from < n && data[from] == 0)
                 from++;
         const uint64_t range = (base + from - end + OPLOG_PAGE) / RECORD_BYTES;
-        for (size_t at = from; at < MIN_OF(n, from + SEARCH_BYTES); at++)
-                if (has_successor(data, n, at, (uint16_t)(seq + 1 + salt), range))
-                        return true;
+        for (size_t at = from; at < MIN_OF(n, from + SEARCH_BYTES); at++) {
+                struct frame first, next;
+                /* The half has no stamp of this salt, so a stamped chain is of an earlier one. */
+                if (read_frame(data, n, at, &first) &&
+                    find_successor(data, n, first, (uint16_t)(seq + 1 + salt), range, &next))
+                        return !chain_is_stamped(l, half, base + at);
+        }
         return false;
 }

@@ -37,6 +37,6 @@ uint64_t oplog_find_stamps(struct oplog *l, unsigned half, uint64_t salt,
                            struct oplog_stamp *highest);
 
 /* For a half without stamps: are there records behind `end` that seem to follow operation `seq`?
- * Records of an earlier salt are occasionally mistaken for such, so this is no proof. */
+ * Unstamped records of an earlier salt can be mistaken for such, so this is no proof. */
 bool oplog_seems_to_continue(struct oplog *l, unsigned half, uint64_t salt, uint64_t end,
                              uint64_t seq);

@@ -213,6 +213,18 @@ START_TEST(a_copy_fails_no_start) {
 }
 END_TEST
 
+/* The records repeat only 16 bits of their salt, so those of an earlier one can seem to follow. */
+START_TEST(records_of_an_earlier_salt_do_not_continue) {
+        struct bed b;
+        begin(&b, 2, (enum sync_level)_i);
+        sync_four(&b, 20);
+        struct sqlite_store *s = store_of(&b);
+        for (uint64_t end = 0; end <= OPLOG_PAGE; end += OPLOG_PAGE)
+                ck_assert(!oplog_seems_to_continue(s->log, 0, s->salt[0] + 65536, end, 0));
+        bed_end(&b);
+}
+END_TEST
+
 START_TEST(golden_stamp) {
         struct oplog_walk walk;
         struct oplog_stamp stamp = {.seq = 0x01020304050607, .epochs = 0x0a0b0c0d}, back = {0};
@@ -246,6 +258,8 @@ static Suite *suite_damage(void) {
         tcase_add_test(t, stamps_begin_with_the_upgrade);
         tcase_add_loop_test(t, what_is_cut_is_saved, 0, 3);
         tcase_add_test(t, a_copy_fails_no_start);
+        tcase_add_loop_test(t, records_of_an_earlier_salt_do_not_continue, LEVEL_NONE,
+                            LEVEL_FILE + 1);
         tcase_add_test(t, golden_stamp);
         suite_add_tcase(s, t);
         return s;
