@@ -3,6 +3,7 @@
 
 #include "base/altstack.h"
 #include "base/env.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/waker.h"
 
@@ -19,6 +20,7 @@
 #define NAP_MS         5u     /* after a wake-up and what it led to: while changes come in a stream, this thread must not run for each */
 #define LONG_NAP_MS    100u   /* the same while nothing is watched; a change of a directory's name ends it */
 #define DOOR_MS        1000u  /* until somebody who could not be let in is tried again */
+#define LAG_MS         200u   /* the longest wait for a change of the tree to reach the queue */
 #define WATCHED_MAX    65536u /* more: everything counts as watched */
 
 /* --- the hooks --- */
@@ -278,10 +280,28 @@ static void consider(struct herald *h, struct herald_entry *e) {
 static struct herald_entry *take_due(struct herald *h) {
         (void)pthread_mutex_lock(&h->lock);
         struct herald_entry *e = herald_queue_head(&h->queue, atomic_load(&h->told_seq));
-        if (e)
+        if (e) {
                 herald_queue_take(&h->queue, e);
+                h->queue.current.ino = e->ino;
+                h->queue.current.lost_name.dir = 0;
+        }
         (void)pthread_mutex_unlock(&h->lock);
         return e;
+}
+
+bool herald_lost_name(struct herald *h, uint64_t ino, struct herald_name *ret) {
+        struct attr attr;
+        errint_t error = tree_getattr(shared_state_read(h->config.state)->tree, ino, &attr);
+        shared_state_done_read(h->config.state);
+        /* The tree has a change before the queue hears of it. */
+        for (unsigned i = 0; error == 0 && i < LAG_MS && atomic_load(&h->told_seq) < attr.change_seq; i++)
+                (void)poll(NULL, 0, 1);
+        (void)pthread_mutex_lock(&h->lock);
+        bool lost = h->queue.current.ino == ino && h->queue.current.lost_name.dir != 0;
+        if (lost)
+                *ret = h->queue.current.lost_name;
+        (void)pthread_mutex_unlock(&h->lock);
+        return lost;
 }
 
 static void consider_again(struct herald *h) {
@@ -396,7 +416,12 @@ static bool work(struct herald *h) {
         if (!e)
                 return false;
         uint64_t moved_seq = e->kind == HERALD_MOVE && e->is_dir ? e->seq : 0;
+        if (failpoint("herald.taken") < 0)
+                (void)poll(NULL, 0, 1000);
         consider(h, e);
+        (void)pthread_mutex_lock(&h->lock);
+        h->queue.current.ino = 0;
+        (void)pthread_mutex_unlock(&h->lock);
         if (moved_seq != 0)
                 fuse_replay_reached(h->config.edge, moved_seq);
         return true;

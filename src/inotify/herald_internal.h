@@ -49,6 +49,9 @@ static inline uint64_t herald_ino(gconstpointer key) {
 }
 
 bool herald_is_watched(const struct herald *h, uint64_t ino); /* as of the last look */
+/* For the inode of the entry that is being replayed: has it lost a name since the entry left the
+ * queue? Covers every change that an earlier look at the tree has seen. */
+bool herald_lost_name(struct herald *h, uint64_t ino, struct herald_name *ret);
 /* One command and its one answer; on failure the caller has been ended. */
 errint_t herald_ask(struct herald *h, const struct herald_command *command, struct herald_answer *ret, unsigned timeout_ms);
 

@@ -147,8 +147,8 @@ static struct herald_name name_of(const struct change *c) {
 /* What was touched under a name that is going away keeps that one. */
 static void name_touched(struct herald_queue *q, uint64_t ino, const struct herald_name *name) {
         struct herald_entry *e = g_hash_table_lookup(q->touched, &ino);
-        if (q->delayed && q->delayed->ino == ino && q->delayed->from.dir == 0)
-                q->delayed->from = *name;
+        if (q->current.ino == ino && q->current.lost_name.dir == 0)
+                q->current.lost_name = *name;
         if (!e)
                 return;
         forget(q, e);

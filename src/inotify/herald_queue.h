@@ -41,7 +41,10 @@ struct herald_queue {
         GHashTable *names;   /* CREATE, DELETE, MOVE: the entry is its own key */
         GHashTable *touched; /* ino -> TOUCH of something that still has its name */
         GHashTable *missed;  /* inodes whose changes found no room: directories for names; at most HERALD_MISSED_MAX */
-        struct herald_entry *delayed; /* NULL, or a TOUCH that was taken and still follows the loss of its name */
+        struct {
+                uint64_t ino;                 /* of the entry that is being replayed */
+                struct herald_name lost_name; /* the first that it has lost since it was taken */
+        } current;
         size_t room; /* entries that it may hold */
         _Atomic size_t n; /* with the backlog */
         uint64_t coalesced, dropped; /* counted by the owner, and reset */

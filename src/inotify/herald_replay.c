@@ -226,6 +226,9 @@ static errint_t touch(struct herald *h, const struct herald_entry *e) {
         if (e->from.dir != 0)
                 return touch_name(h, &e->from, e->bits);
         errint_t error = herald_place_of(h, e->ino, &place);
+        struct herald_name lost;
+        if (herald_lost_name(h, e->ino, &lost))
+                return touch_name(h, &lost, e->bits & ~(unsigned)HERALD_KEEP_OPEN);
         if (error < 0)
                 return error;
         struct herald_command *m = &h->command;

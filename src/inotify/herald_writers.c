@@ -121,12 +121,6 @@ static bool can_ask(struct herald *h) {
         return level >= CLOSE_NOTICE_LEVEL;
 }
 
-static void set_delayed(struct herald *h, struct herald_entry *e) {
-        (void)pthread_mutex_lock(&h->lock);
-        h->queue.delayed = e;
-        (void)pthread_mutex_unlock(&h->lock);
-}
-
 /* False if the file was closed, or renamed or removed while the answer was awaited. */
 static bool stays_open(struct herald_writers *w, struct herald_entry *e) {
         struct open_file *f = find(w, e->ino, e->writer);
@@ -138,10 +132,7 @@ static bool stays_open(struct herald_writers *w, struct herald_entry *e) {
         if (!f)
                 return false;
         f->seq = e->seq;
-        set_delayed(w->herald, e);
-        bool closed = closes_promptly(w, f);
-        set_delayed(w->herald, NULL);
-        if (!closed && e->from.dir == 0)
+        if (!closes_promptly(w, f) && !herald_lost_name(w->herald, e->ino, &e->from))
                 return true;
         drop(w, f);
         return false;

@@ -9,6 +9,7 @@ import sys
 import time
 from pathlib import Path
 
+import damage
 from cluster import FACTOR
 from daemon import process_state
 from harness import at_least, at_most, eq
@@ -235,6 +236,29 @@ def raises_what_linux_raises(c):
     for path in sorted(expected):
         eq(got.get(path), expected[path], 'of ' + path)
     c.wait_equal()
+
+
+def a_write_keeps_its_name_when_a_rename_follows(c):
+    """The rename is applied after the herald has taken the write from its queue."""
+    directory, d = fresh(c, 'renamed')
+    (d / 'first').write_text('before')
+    damage.stop(c, 2)
+    damage.start_ok(c, 2, failpoints='herald.taken=EIO@1+')
+    try:
+        c.wait_primary(ALL, 30, synced=3)
+        with Watcher(c, 2, directory) as w:
+            os.chmod(d, 0o700)
+            w.wait_for('ATTRIB', '')  # the herald knows of the watch
+            w.take()
+            (d / 'first').write_text('after')
+            all_told(c, 2)
+            os.rename(d / 'first', d / 'second')
+            eq([e[1:] for e in told(w.wait_for('MOVED_TO', 'second'))],
+               [('MODIFY', 'first'), ('CLOSE_WRITE', 'first'), ('MOVED_FROM', 'first'),
+                ('MOVED_TO', 'second')])
+    finally:
+        damage.stop(c, 2)
+        damage.start_ok(c, 2)
 
 
 def only_elsewhere_and_only_once(c):
@@ -484,4 +508,4 @@ def in_service_of_its_own(c):
 
 
 TESTS = [(raises_what_linux_raises, 60), (only_elsewhere_and_only_once, 30), (everyday_watchers, 30), (what_is_in_use_stays, 30), (what_was_found_already, 30),
-         (stopped_and_killed, 60), (in_service_of_its_own, 90)]
+         (a_write_keeps_its_name_when_a_rename_follows, 60), (stopped_and_killed, 60), (in_service_of_its_own, 90)]
