@@ -125,8 +125,10 @@ static const char *without_unit(const struct setting_info *info, const char *val
 
         if (info->fault)
                 return value;
-        if (info->max == 1 && (strcmp(value, "on") == 0 || strcmp(value, "off") == 0))
-                return strcmp(value, "on") == 0 ? "1" : "0";
+        if (info->max == 1 && (strcmp(value, "on") == 0 || strcmp(value, "yes") == 0))
+                return "1";
+        if (info->max == 1 && (strcmp(value, "off") == 0 || strcmp(value, "no") == 0))
+                return "0";
         if (seconds ? parse_duration(value, &n) < 0 || n % 1000 != 0 : parse_bytes(value, &n) < 0)
                 return value;
         (void)snprintf(number, SETTING_TEXT_MAX, "%llu", (unsigned long long)(seconds ? n / 1000 : n));
@@ -156,7 +158,7 @@ static bool replicated_takes(struct ctl_call *c, const struct setting_info *info
         ctl_call_fail(c, CTL_USAGE, "%s: bad value %s; valid: %llu to %llu%s%s, as %s, or nothing for the default", info->name,
                       log_quote(value, strlen(value), quoted, sizeof(quoted)), (unsigned long long)info->min, (unsigned long long)info->max,
                       unit[0] ? " " : "", unit,
-                      info->max == 1 ? "on or off" :
+                      info->max == 1 ? "yes or no" :
                       strcmp(info->unit, "seconds") == 0 ? DURATION_SYNTAX : info->unit[0] ? BYTES_SYNTAX : "a number such as 5000 or 64K");
         return false;
 }

@@ -2,7 +2,7 @@
 #include "commands.h"
 
 const struct command_group command_groups[] = {
-        {"Check the state", {&command_status, &command_members, &command_doctor, &command_usage, &command_locks}},
+        {"Check the state", {&command_status, &command_members, &command_nodes, &command_doctor, &command_usage, &command_locks}},
         {"Manage the cluster and the daemon",
          {&command_cluster, &command_get, &command_set, &command_rule, &command_sync, &command_scrub, &command_restart, &command_stop}},
         {"Change files and undo changes",

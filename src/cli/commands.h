@@ -7,10 +7,10 @@ extern const struct cli_command command_apply, command_backup, command_bench, co
         command_cluster, command_completion, command_conflicts, command_diff, command_doctor,
         command_dump, command_export, command_get, command_history, command_import, command_load,
         command_lock, command_locks, command_log, command_members, command_metrics, command_node,
-        command_probe_sync, command_put, command_repo, command_restart, command_restore,
-        command_revert, command_rule, command_scrub, command_set, command_show, command_status,
-        command_stop, command_sync, command_top, command_trace, command_usage, command_version,
-        command_watch;
+        command_nodes, command_probe_sync, command_put, command_repo, command_restart,
+        command_restore, command_revert, command_rule, command_scrub, command_set, command_show,
+        command_status, command_stop, command_sync, command_top, command_trace, command_usage,
+        command_version, command_watch;
 extern const struct cli_command command_coterie; /* the options before the command */
 
 struct command_group {
@@ -23,6 +23,8 @@ extern const struct command_group command_groups[]; /* ended by one without a ti
         for (const struct command_group *group = command_groups; group->title; group++)            \
                 for (const struct cli_command *const *next = group->commands, *c = *next; (c);     \
                      (c) = *++next)
+
+int cluster_status(struct cli *cli); /* observe/status.c */
 
 /* options/help.c */
 void help_print_overview(FILE *f);

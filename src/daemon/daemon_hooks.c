@@ -122,15 +122,14 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
         d->reason = xstrdup(reason ? reason : "");
         (void)pthread_cond_broadcast(&d->changed);
         (void)pthread_mutex_unlock(&d->lock);
-        service_notify("STATUS=%s%s", primary ? "primary" : "read-only: ", primary ? "" : reason);
         messages_role(d->admin.messages, primary, reason);
         if (engine_ring_stalled(d->engine))
                 fs_locks_stalled(d->fs);
         if (primary) {
                 daemon_record_lost_ino(d, UINT64_MAX);
                 conflict_alarm_set_unsaved(d->admin.alarm, 0); /* saved, or its own history goes on */
-                waker_wake(d->wake); /* the main loop announces conflict records */
         }
+        waker_wake(d->wake); /* the main loop announces conflict records, and the state to systemd */
 }
 static void hook_locks_stable(void *ctx, uint64_t seq) {
         fs_locks_stable(((struct daemon *)ctx)->fs, seq);

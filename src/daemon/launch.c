@@ -9,6 +9,7 @@
 #include "base/waker.h"
 #include "guardian/crash.h"
 #include "service.h"
+#include "status_text.h"
 #include "restart/standby.h"
 #include <fcntl.h>
 #include <limits.h>
@@ -45,6 +46,8 @@ static void begin_liveness(struct daemon *d) {
 }
 
 static void run(struct daemon *d, int signals) {
+        struct status_text status = {0};
+
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
                 int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm));
@@ -57,6 +60,7 @@ static void run(struct daemon *d, int signals) {
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
+                status_text_update(&status, &d->cluster);
                 int n = poll(fds, ARRAY_LEN(fds), sooner(due_ms, liveness_beat(&d->liveness)));
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);

@@ -60,6 +60,37 @@ def reports_are_plain(t):
 
 
 @test
+def status_leads_with_the_state_and_advice(t):
+    d = t.daemon()
+    head = 'state   writable\nadvice  nothing to do\n\n'
+    eq(d.coterie('status').stdout[:len(head)], head)
+    eq(d.coterie('cluster', 'status').stdout.startswith(head + 'this node is standalone'), True)
+    eq(json.loads(d.coterie('cluster', 'status', '--json').stdout)['digest'], d.status()['digest'])
+    eq(d.coterie('nodes').stdout, d.coterie('members').stdout)
+    d.coterie('set', 'inodes_max=16')
+    for i in range(15):
+        (d.mnt / str(i)).touch()
+    eq(d.coterie('status').stdout.splitlines()[1],
+       'advice  few inodes are left: remove files, or raise inodes_max')
+
+
+@test
+def get_lists_values_as_set_takes_them(t):
+    d = t.daemon()
+    d.coterie('set', 'user_size_max=1000', 'history_age_max=90m')
+    before = [s['value'] for s in json.loads(d.coterie('get', '--json').stdout)]
+    rows = [line.split() for line in d.coterie('get').stdout.splitlines()[1:]]
+    values = {row[0]: row[1] for row in rows if len(row) == 4}
+    wanted = {'tree_size_max': '1G', 'commit_bytes': '8M', 'user_size_max': '1000',
+              'history': 'yes', 'direct': 'yes', 'history_age_max': '90m'}
+    eq({name: values[name] for name in wanted}, wanted)
+    d.coterie('set', *('%s=%s' % pair for pair in values.items() if pair[0] != 'feature_level'))
+    eq([s['value'] for s in json.loads(d.coterie('get', '--json').stdout)], before)
+    eq([d.coterie('get', name).stdout for name in ('tree_size_max', 'history')],
+       ['1073741824\n', '1\n'])
+
+
+@test
 def tables_fit_and_lose_nothing(t):
     d = t.daemon()
     settings = json.loads(d.coterie('get', '--json').stdout)

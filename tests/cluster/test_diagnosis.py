@@ -64,6 +64,13 @@ def each_fault_is_named(c):
             names(c, n, inside if n == 3 else outside)
         if fault == ('kill', 3, 'corosync'):
             eq(states(c, 1), ['synced', 'synced', 'offline'])
+            for words in (['status'], ['cluster', 'status']):
+                head = c.coterie(1, *words).stdout.split('\n\n')[0].splitlines()
+                eq([line.split()[0] for line in head], ['state', 'missing', 'quorum', 'advice'])
+                eq(head[:2], ['state    writable', 'missing  node 3 (node3) is offline'])
+                eq('bring the missing nodes back' in head[3], True, head[3])
+            eq([n['online'] for n in json.loads(c.coterie(1, 'nodes', '--json').stdout)],
+               [True, True, False])
             eq(len(json.loads(c.coterie(1, 'members', '--json').stdout)), 2)
             listed = json.loads(c.coterie(1, 'members', '--json', '--all').stdout)
             eq([m['online'] for m in listed], [True, True, False])

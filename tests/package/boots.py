@@ -65,8 +65,8 @@ def services_find_the_tree(host):
         wait_writable(m)
         m.sh(MOVE_IN)
     written = 1
-    for state in ('primary', 'no quorum', 'not connected'):
-        host.set_quorum(state == 'primary')
+    for state in ('writable', 'no quorum', 'not connected'):
+        host.set_quorum(state == 'writable')
         host.systemctl('disable' if state == 'not connected' else 'enable', 'corosync')
         for boot in range(BOOTS):
             host.delay('coterie', boot % 2 * 0.5)
@@ -75,9 +75,9 @@ def services_find_the_tree(host):
                 wait(lambda: state in m.show('coterie', 'StatusText'), 30,
                      lambda: m.show('coterie', 'StatusText'))
                 assert m.sh('cat %s/stops' % TREE) == 'stop\n' * written, 'a last write is missing'
-                if state != 'primary':  # its write would only wait, and fail
+                if state != 'writable':  # its write would only wait, and fail
                     m.sh('mount -o remount,bind,ro ' + TREE)
-            written += state == 'primary'
+            written += state == 'writable'
     stops = (host.root / 'var/log/stops').read_text().count('from the tree')
     assert stops == 1 + 3 * BOOTS, stops
     return '%d boots; %d stopping services read the tree, %d wrote' % (3 * BOOTS, stops, written)

@@ -113,7 +113,7 @@ def seen(m, reader):
 
 
 def wait_writable(m):
-    wait(lambda: m.show('coterie', 'StatusText') == 'primary', 30,
+    wait(lambda: m.show('coterie', 'StatusText').startswith('writable'), 30,
          lambda: m.show('coterie', 'StatusText'))
 
 

@@ -216,8 +216,8 @@ def prepare(root, packages):
 def starts_with_the_system(m):
     for unit in ('corosync.service', 'coterie.service', 'coterie@solo.service', 'srv-unit.mount', 'srv-table.mount'):
         m.wait_active(unit)
-    wait(lambda: m.show('coterie.service', 'StatusText') == 'primary', 20, lambda: m.show('coterie.service', 'StatusText'))
-    assert m.show('coterie@solo.service', 'StatusText') == 'primary'
+    wait(lambda: m.show('coterie.service', 'StatusText') == 'writable', 20, lambda: m.show('coterie.service', 'StatusText'))
+    assert m.show('coterie@solo.service', 'StatusText') == 'writable'
     for where in (CLUSTER, '/srv/solo', '/srv/unit', '/srv/table'):
         assert m.inside('findmnt', '-n', '-o', 'FSTYPE', where).stdout.strip() == 'fuse.coterie', where
         m.sh('echo hello >%s/file; grep -q hello %s/file' % (where, where))

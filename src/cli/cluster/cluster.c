@@ -84,6 +84,7 @@ const struct cli_command command_cluster = COMMAND(
                     "coterie cluster init --db /var/lib/coterie/tree.db\n"
                     "coterie cluster join --db /var/lib/coterie/tree.db",
         .subcommands = SUBCOMMANDS(
+                COMMAND("status", NULL, cluster_status, "show whether the cluster is writable, and its nodes; with --json, the same as status"),
                 COMMAND(
                         "create", "NAME", run_setup,
                         "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",

@@ -3,6 +3,7 @@
 
 #include "base/nearest.h"
 #include "base/units.h"
+#include "config/options.h"
 #include "core/settings.h"
 #include "core/temp_names.h"
 #include <glib.h>
@@ -14,19 +15,46 @@ static const char *if_wide(const char *cell) {
         return columns > 0 && columns < 70 ? "" : cell;
 }
 
-static void setting_row(struct table *t, const json_t *o) {
-        const json_t *value = json_object_get(o, "value"), *def = json_object_get(o, "default");
-        const char *unit = json_string_value(json_object_get(o, "unit"));
-        cleanup_free char *v = json_is_string(value) ? xstrdup(json_string_value(value)) : json_dumps(value, JSON_ENCODE_ANY);
-        cleanup_free char *d = json_is_string(def) ? xstrdup(json_string_value(def)) : json_dumps(def, JSON_ENCODE_ANY);
-        g_autofree char *about = g_strdup_printf("%s (%s)", cli_text(o, "help"), cli_text(o, "valid"));
+/* One of a setting's values, in the notation that `set` takes and that all settings share. To g_free. */
+static char *shown(const json_t *setting, const char *key) {
+        static const struct {
+                uint64_t seconds;
+                char suffix;
+        } spans[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
+        const char *unit = cli_text(setting, "unit");
+        uint64_t v = cli_number(setting, key);
+        char text[32];
 
-        table_row(t, (const char *const[]){cli_text(o, "name"), v, unit ? unit : "", if_wide(d), cli_text(o, "scope"), about});
+        if (!json_is_integer(json_object_get(setting, key)))
+                return g_strdup(cli_text(setting, key));
+        if (cli_number(setting, "max") == 1)
+                return g_strdup(v ? "yes" : "no");
+        for (size_t i = 0; i < ARRAY_LEN(spans) && strcmp(unit, "seconds") == 0; i++)
+                if (v % spans[i].seconds == 0)
+                        return g_strdup_printf("%llu%c", (unsigned long long)(v / spans[i].seconds), spans[i].suffix);
+        if (strcmp(unit, "bytes") != 0)
+                return g_strdup_printf("%llu", (unsigned long long)v);
+        format_bytes(v, text, sizeof(text));
+        return g_strdup(text);
+}
+
+static char *valid_values(const json_t *setting) {
+        if (!json_object_get(setting, "max"))
+                return g_strdup(cli_text(setting, "valid"));
+        g_autofree char *min = shown(setting, "min"), *max = shown(setting, "max");
+        return cli_number(setting, "max") == 1 ? g_strdup("yes or no") : g_strdup_printf("%s to %s", min, max);
+}
+
+static void setting_row(struct table *t, const json_t *o) {
+        g_autofree char *v = shown(o, "value"), *d = shown(o, "default"), *valid = valid_values(o);
+        g_autofree char *about = g_strdup_printf("%s (%s)", cli_text(o, "help"), valid);
+
+        table_row(t, (const char *const[]){cli_text(o, "name"), v, if_wide(d), cli_text(o, "scope"), about});
 }
 
 static void verbose_row(struct table *t, const json_t *o) {
-        const json_t *value = json_object_get(o, "value"), *c = json_object_get(o, "changed");
-        cleanup_free char *v = json_is_string(value) ? xstrdup(json_string_value(value)) : json_dumps(value, JSON_ENCODE_ANY);
+        const json_t *c = json_object_get(o, "changed");
+        g_autofree char *v = shown(o, "value");
         char node[300] = "-", who[64] = "-", seq[24] = "-";
 
         if (json_is_object(c)) {
@@ -39,10 +67,10 @@ static void verbose_row(struct table *t, const json_t *o) {
 
 /* Without a terminal each setting keeps to one line, which leaves no room for its description. */
 static void print_settings(const json_t *list, bool verbose) {
-        struct table *t = table_new(verbose || cli_terminal_width() > 0 ? 6 : 5);
+        struct table *t = table_new(verbose ? 6 : cli_terminal_width() > 0 ? 5 : 4);
 
         table_row(t, verbose ? (const char *const[]){"SETTING", "VALUE", "CHANGED", "NODE", "UID, PROGRAM", "SEQUENCE"}
-                             : (const char *const[]){"SETTING", "VALUE", "UNIT", if_wide("DEFAULT"), "SCOPE", "DESCRIPTION"});
+                             : (const char *const[]){"SETTING", "VALUE", if_wide("DEFAULT"), "SCOPE", "DESCRIPTION"});
         for (size_t i = 0; i < json_array_size(list); i++)
                 (verbose ? verbose_row : setting_row)(t, json_array_get(list, i));
         if (verbose)

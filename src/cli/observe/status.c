@@ -1,6 +1,7 @@
 /* status.c: `coterie status`, `members` and `metrics`: the state of the daemon. */
 #include "commands.h"
 #include "cluster/conf_files.h"
+#include "overview.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -40,7 +41,6 @@ static void written_line(struct table *t, const json_t *counters) {
 
 static void cluster_lines(struct table *t, const json_t *c) {
         const json_t *ring = json_object_get(c, "ring");
-        const char *weak = cli_text(c, "weak_quorum");
 
         if (!c)
                 return;
@@ -50,10 +50,6 @@ static void cluster_lines(struct table *t, const json_t *c) {
         }
         line(t, "cluster", "%s, node %" PRIu64 ", ring %" PRIu64 ".%" PRIu64, cli_text(c, "name"), cli_number(c, "node"),
              cli_number(ring, "node"), cli_number(ring, "sequence"));
-        line(t, "quorum", "%s: %" PRIu64 " of %s, %" PRIu64 " needed", cli_flag(c, "quorate") ? "yes" : "no",
-             cli_number(c, "votes"), counted(cli_number(c, "votes_expected"), "vote", "votes").text, cli_number(c, "votes_needed"));
-        if (weak[0])
-                line(t, "", "weak: %s; two partitions may both have been writable", weak);
         line(t, "timeouts", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", cli_number(c, "token_ms"), cli_number(c, "consensus_ms"));
 }
 
@@ -88,20 +84,13 @@ static void scrub_lines(struct table *t, const json_t *scrub) {
 static void print_status(const json_t *s) {
         struct table *t = table_new(2);
         const json_t *store = json_object_get(s, "store");
-        const char *reason = cli_text(s, "reason");
-        bool stalled = cli_flag(s, "stalled") && strncmp(reason, "stalled", strlen("stalled")) == 0;
 
+        overview_print(s);
+        (void)putchar('\n');
         line(t, "mount", "%s (%s, pid %" PRIu64 ")", cli_text(s, "mountpoint"), cli_text(s, "mode"), cli_number(s, "pid"));
         line(t, "database", "%s", cli_text(s, "database"));
-        line(t, "state", "%s%s%s%s",
-             stalled                ? "" /* the reason begins with that word */
-             : !cli_flag(s, "writable") ? "read-only"
-             : cli_flag(s, "primary")   ? "writable"
-                                    : "waiting",
-             reason[0] && !stalled ? ": " : "", reason, cli_flag(store, "waiting") ? " (waiting for the disk)" : "");
-        if (json_is_false(json_object_get(s, "has_tree")))
-                line(t, "tree", "none yet: listings and lookups fail until this node receives or founds one");
         cluster_lines(t, json_object_get(s, "cluster"));
+        line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));
         progress_line(t, json_object_get(s, "catching_up"));
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
@@ -114,36 +103,10 @@ static void print_status(const json_t *s) {
         usage_lines(t, json_object_get(s, "usage"));
         written_line(t, json_object_get(s, "counters"));
         scrub_lines(t, json_object_get(s, "scrub"));
-        uint64_t conflicts =
-                cli_number(json_object_get(s, "conflicts"), "records") + cli_number(json_object_get(s, "conflicts"), "waiting");
-        if (conflicts > 0)
-                line(t, "conflicts", "%" PRIu64 ": discarded changes are saved on this node; run `coterie conflicts`", conflicts);
-        const json_t *holder;
-        for (size_t i = 0; (holder = json_array_get(json_object_get(s, "conflicts_elsewhere"), i)); i++)
-                if (cli_flag(holder, "save_failed"))
-                        line(t, "conflicts", "node %" PRIu64 " (%s) cannot save its discarded changes; run `coterie status` there",
-                             cli_number(holder, "node"), cli_text(holder, "name"));
-                else
-                        line(t, "conflicts",
-                             "%" PRIu64 ": discarded changes are saved on node %" PRIu64 " (%s); run `coterie conflicts` there",
-                             cli_number(holder, "records"), cli_number(holder, "node"), cli_text(holder, "name"));
         if (cli_text(s, "control_group")[0])
                 line(t, "read access", "group %s", cli_text(s, "control_group"));
-        size_t members = json_array_size(json_object_get(s, "members")), offline = json_array_size(json_object_get(s, "offline"));
-        if (offline > 0)
-                line(t, "members", "%zu; %zu offline, see `coterie members`", members, offline);
-        else
-                line(t, "members", "%zu", members);
         table_print_wrapped(t);
         table_free(t);
-}
-
-static const char *member_state(const json_t *m, bool quorate) {
-        if (json_is_false(json_object_get(m, "online")))
-                return "offline";
-        if (cli_flag(m, "damaged"))
-                return "damaged";
-        return cli_flag(m, "expelled") ? "expelled" : cli_flag(m, "synced") ? "synced" : quorate ? "joining" : "no-quorum";
 }
 
 static void member_row(struct table *t, const json_t *m, const char *state) {
@@ -178,15 +141,11 @@ static void add_configured(json_t *list) {
         }
 }
 
-static int cli_members(struct cli *cli) {
-        json_auto_t *s = NULL, *list = json_array();
-        bool all = arg_given(&cli->args, "--all");
+static int list_members(const struct cli *cli, const json_t *s, bool all) {
+        json_auto_t *list = json_array();
         json_t *m;
         size_t i;
 
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
-        if (exit != 0)
-                return exit;
         const json_t *c = json_object_get(s, "cluster");
         bool blind = c && !cli_flag(c, "connected");
         json_array_foreach(json_object_get(s, "members"), i, m) {
@@ -206,11 +165,34 @@ static int cli_members(struct cli *cli) {
         struct table *t = table_new(5);
         table_row(t, (const char *const[]){"NODE", "NAME", "PID", "STATE", "CONFIRMED"});
         json_array_foreach(list, i, m) {
-                member_row(t, m, blind ? "unknown" : member_state(m, !c || cli_flag(c, "quorate")));
+                member_row(t, m, blind ? "unknown" : overview_member_state(m, !c || cli_flag(c, "quorate")));
         }
         table_print(t, stdout);
         table_free(t);
         return blind ? cli_done(cli, "this node is not connected to its corosync, so it cannot see the others: %s", cli_text(c, "problem")) : 0;
+}
+
+static int cli_members(struct cli *cli) {
+        json_auto_t *s = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
+
+        /* `nodes` is `members --all`. */
+        return exit != 0 ? exit : list_members(cli, s, cli->args.command == &command_nodes || arg_given(&cli->args, "--all"));
+}
+
+int cluster_status(struct cli *cli) {
+        json_auto_t *s = NULL;
+
+        if (cli->json)
+                return cli_report(cli, "status", NULL);
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
+        if (exit != 0)
+                return exit;
+        overview_print(s);
+        (void)putchar('\n');
+        if (!json_object_get(s, "cluster"))
+                return cli_done(cli, "this node is standalone; `coterie cluster create NAME` makes a cluster of it");
+        return list_members(cli, s, true);
 }
 
 static int cli_status(struct cli *cli) {
@@ -241,6 +223,11 @@ const struct cli_command command_members = COMMAND(
         .examples = "coterie members",
         .options = OPTIONS(OPTION("--json", "print JSON, with only the nodes that are online"),
                            OPTION("--all", "with --json, include the nodes that are offline")));
+
+const struct cli_command command_nodes = COMMAND(
+        "nodes", NULL, cli_members, "the same as members --all",
+        .examples = "coterie nodes",
+        .options = OPTIONS(OPTION_JSON));
 
 const struct cli_command command_metrics = COMMAND(
         "metrics", NULL, cli_metrics, "print metrics in the Prometheus text format",

@@ -1,0 +1,181 @@
+/* overview.c: see overview.h. */
+#include "overview.h"
+
+#include <glib.h>
+#include <inttypes.h>
+#include <string.h>
+
+#define NEARLY_FULL_PERCENT 90u
+
+/* Rows that share one label. */
+struct rows {
+        struct table *table;
+        const char *label;
+        size_t n;
+};
+
+__attribute__((format(printf, 2, 3))) static void add(struct rows *rows, const char *format, ...) {
+        va_list ap;
+
+        va_start(ap, format);
+        g_autofree char *text = g_strdup_vprintf(format, ap);
+        va_end(ap);
+        table_row(rows->table, (const char *const[]){rows->n++ == 0 ? rows->label : "", text});
+}
+
+static char *node_label(const json_t *node) {
+        const char *name = cli_text(node, "name");
+        uint64_t id = cli_number(node, "node");
+        return name[0] ? g_strdup_printf("node %" PRIu64 " (%s)", id, name)
+                       : g_strdup_printf("node %" PRIu64, id);
+}
+
+const char *overview_member_state(const json_t *member, bool quorate) {
+        if (json_is_false(json_object_get(member, "online")))
+                return "offline";
+        if (cli_flag(member, "damaged"))
+                return "damaged";
+        if (cli_flag(member, "expelled"))
+                return "expelled";
+        if (cli_flag(member, "synced"))
+                return "synced";
+        return quorate ? "joining" : "no-quorum";
+}
+
+static void state_row(struct table *t, const json_t *s) {
+        const char *reason = cli_text(s, "reason");
+        const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
+
+        if (cli_flag(s, "stalled") && g_str_has_prefix(reason, "stalled"))
+                state = "";
+        else if (!cli_flag(s, "writable"))
+                state = "read-only";
+        add(&(struct rows){.table = t, .label = "state"}, "%s%s%s%s", state,
+            state[0] && reason[0] ? ": " : "", reason,
+            cli_flag(json_object_get(s, "store"), "waiting") ? " (waiting for the disk)" : "");
+        if (json_is_false(json_object_get(s, "has_tree")))
+                add(&(struct rows){.table = t, .label = "tree"},
+                    "none yet: listings and lookups fail until this node receives or founds one");
+}
+
+static void quorum_rows(struct table *t, const json_t *cluster) {
+        struct rows rows = {.table = t, .label = "quorum"};
+        const char *weak = cli_text(cluster, "weak_quorum");
+
+        add(&rows, "%s: %" PRIu64 " of %s, %" PRIu64 " needed",
+            cli_flag(cluster, "quorate") ? "yes" : "no", cli_number(cluster, "votes"),
+            counted(cli_number(cluster, "votes_expected"), "vote", "votes").text,
+            cli_number(cluster, "votes_needed"));
+        if (weak[0])
+                add(&rows, "weak: %s; two partitions may both have been writable", weak);
+}
+
+/* Returns the number of members that lag although there is a quorum. */
+static size_t missing_rows(struct table *t, const json_t *s) {
+        const json_t *cluster = json_object_get(s, "cluster"), *node;
+        struct rows rows = {.table = t, .label = "missing"};
+        size_t i, lagging = 0;
+
+        if (!cli_flag(cluster, "connected")) {
+                add(&rows, "unknown: this node is not connected to its corosync");
+                return 0;
+        }
+        json_array_foreach(json_object_get(s, "offline"), i, node) {
+                g_autofree char *label = node_label(node);
+                add(&rows, "%s is offline", label);
+        }
+        json_array_foreach(json_object_get(s, "members"), i, node) {
+                const char *state = overview_member_state(node, cli_flag(cluster, "quorate"));
+                g_autofree char *label = node_label(node);
+                if (strcmp(state, "synced") == 0 || strcmp(state, "no-quorum") == 0)
+                        continue;
+                add(&rows, "%s is %s", label, state);
+                lagging++;
+        }
+        if (rows.n == 0)
+                add(&rows, "none");
+        quorum_rows(t, cluster);
+        return lagging;
+}
+
+static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging) {
+        const json_t *cluster = json_object_get(s, "cluster");
+        bool offline = json_array_size(json_object_get(s, "offline")) > 0;
+        bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
+
+        if (cluster && !cli_flag(cluster, "connected"))
+                add(advice, "check corosync on this node: `systemctl status corosync`");
+        else if (json_object_get(s, "catching_up"))
+                add(advice, "wait until this node has caught up");
+        else if (offline && !writable && !cli_flag(s, "stalled"))
+                add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
+                            "missing. If they are gone for good, see \"The majority is gone\" in "
+                            "OPERATIONS.md");
+        else if (!writable || cli_flag(s, "stalled") ||
+                 cli_flag(json_object_get(s, "store"), "waiting"))
+                add(advice, "run `coterie doctor` for the cause and its remedy");
+        else if (offline)
+                add(advice, "bring the missing nodes back, or run `coterie cluster remove NODE` "
+                            "for one that is gone for good; `coterie doctor` says why they are "
+                            "missing");
+        else if (lagging > 0)
+                add(advice, "if a node does not catch up, run `coterie doctor` on it");
+}
+
+static void conflict_rows(struct rows *rows, const json_t *s) {
+        const json_t *own = json_object_get(s, "conflicts"), *holder;
+        uint64_t records = cli_number(own, "records") + cli_number(own, "waiting");
+        size_t i;
+
+        if (records > 0)
+                add(rows,
+                    "%" PRIu64
+                    ": discarded changes are saved on this node; run `coterie conflicts`",
+                    records);
+        json_array_foreach(json_object_get(s, "conflicts_elsewhere"), i, holder) {
+                g_autofree char *label = node_label(holder);
+                if (cli_flag(holder, "save_failed"))
+                        add(rows,
+                            "%s cannot save its discarded changes; run `coterie status` there",
+                            label);
+                else
+                        add(rows,
+                            "%" PRIu64
+                            ": discarded changes are saved on %s; run `coterie conflicts` there",
+                            cli_number(holder, "records"), label);
+        }
+}
+
+static bool is_nearly_full(const json_t *usage, const char *used, const char *limit) {
+        return cli_number(usage, used) * 100 >= cli_number(usage, limit) * NEARLY_FULL_PERCENT;
+}
+
+static void advise_on_tree(struct rows *advice, const json_t *s) {
+        const json_t *usage = json_object_get(s, "usage");
+        const json_t *scrub = json_object_get(json_object_get(s, "scrub"), "last");
+
+        if (is_nearly_full(usage, "bytes", "bytes_max"))
+                add(advice, "the tree is nearly full: remove files, or raise tree_size_max");
+        if (is_nearly_full(usage, "inodes", "inodes_max"))
+                add(advice, "few inodes are left: remove files, or raise inodes_max");
+        if (cli_text(scrub, "failure")[0] || cli_number(scrub, "damaged_versions") > 0)
+                add(advice, "the last scrub left damage: run `coterie doctor`");
+}
+
+void overview_print(const json_t *status) {
+        struct table *t = table_new(2);
+        struct rows conflicts = {.table = t, .label = "conflicts"};
+        struct rows advice = {.table = t, .label = "advice"};
+
+        state_row(t, status);
+        size_t lagging = json_object_get(status, "cluster") ? missing_rows(t, status) : 0;
+        conflict_rows(&conflicts, status);
+        advise_on_nodes(&advice, status, lagging);
+        if (conflicts.n > 0)
+                add(&advice, "apply or drop the discarded changes");
+        advise_on_tree(&advice, status);
+        if (advice.n == 0)
+                add(&advice, "nothing to do");
+        table_print_wrapped(t);
+        table_free(t);
+}

@@ -1,0 +1,52 @@
+/* status_text.c: see status_text.h. */
+#include "status_text.h"
+
+#include "service.h"
+
+#include <glib.h>
+#include <string.h>
+
+static bool is_present(const struct repl_status *s, uint32_t node) {
+        for (size_t i = 0; i < s->n_members; i++)
+                if (s->members[i].node == node)
+                        return !s->members[i].expelled;
+        return false;
+}
+
+static void append_missing(GString *line, const struct cluster *cluster,
+                           const struct repl_status *s) {
+        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        const char *separator = "; missing: ";
+        char label[CLUSTER_LABEL_SIZE];
+
+        if (cluster->standalone || cluster->net->ops->nodelist(cluster->net, nodes) < 0)
+                return;
+        for (size_t i = 0; i < nodes->n; i++) {
+                uint32_t node = nodes->node[i].id;
+                if (node == cluster->net->ops->node_id(cluster->net) || is_present(s, node))
+                        continue;
+                g_string_append_printf(line, "%s%s", separator,
+                                       cluster_label(cluster, node, label));
+                separator = ", ";
+        }
+}
+
+void status_text_update(struct status_text *text, const struct cluster *cluster) {
+        struct engine_status s;
+        char reason[512];
+
+        if (service_manager() == 0)
+                return;
+        engine_status(cluster->engine, &s);
+        cluster_reason(cluster, &s, reason, sizeof(reason));
+        g_autoptr(GString) line = g_string_new("writable");
+        if (!s.repl.primary || s.store_failed)
+                g_string_printf(line, "read-only%s%s", reason[0] ? ": " : "", reason);
+        append_missing(line, cluster, &s.repl);
+        g_string_truncate(line, sizeof(text->sent) - 1);
+        if (strcmp(line->str, text->sent) == 0)
+                return;
+        (void)g_strlcpy(text->sent, line->str, sizeof(text->sent));
+        g_autofree char *valid = g_utf8_make_valid(g_strdelimit(line->str, "\n", ' '), -1);
+        service_notify("STATUS=%s", valid);
+}
