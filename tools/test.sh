@@ -95,8 +95,8 @@ remains() {
 
 case $tier in
 quick) release=(-L '^quick$') ;;
-full) release=(-L '^(quick|full)$' -LE '^asan$') asan=(-L '^asan$') ;;
-nightly) release=(-L '^(quick|full|nightly)$') asan=(-L '^(quick|asan)') ;;
+full) release=(-L '^(quick|full)$' -LE '^asan$') asan=(-L '^asan$') tsan=(-L '^tsan$') ;;
+nightly) release=(-L '^(quick|full|nightly)$') asan=(-L '^(quick|asan)') tsan=(-L '^tsan') ;;
 esac
 
 if ! tools/install-packages.sh --tests "$tier"; then
@@ -116,7 +116,7 @@ if [ "$tier" != quick ]; then
         if build "${tsan_build[@]}"; then
                 # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
                 ctest=(setarch --addr-no-randomize ctest)
-                COTERIE_TIMEOUT_FACTOR=8 run build/tsan -L '^tsan$'
+                COTERIE_TIMEOUT_FACTOR=8 run build/tsan "${tsan[@]}"
         fi
 fi
 left=$(remains)

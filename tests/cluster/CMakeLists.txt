@@ -16,21 +16,41 @@ add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
+# These tests run only nightly, as cluster.GROUP_slow.
+set(slow_stale_nodes a_majority_restored_from_old_copies_loses an_empty_cluster_joins_the_one_with_data
+  with_a_device_only_the_last_writer_starts_alone both_commands_override_wait_for_all)
+set(slow_faults stopped_at_full_speed partition_of_all)
+set(slow_temp_names a_discarded_replace_is_a_conflict_record the_quorum_is_lost_before_the_rename)
+set(slow_open_files a_slow_generator_is_one_change)
+set(slow_mounts quiet_paths_are_cached mounts_survive_a_swap_and_a_return)
+set(slow_txn a_lost_transaction_has_a_conflict_record_per_path)
+set(slow_rules a_discarded_rule_is_a_conflict_record)
+set(slow_full newcomer_in_a_busy_cluster)
+set(slow_caches nothing_is_stale_on_old_kernels)
+set(slow_locks waiting_survives)
+
 foreach(group stale_nodes upgrade conflicts both_sides rules
         net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
         history away takeover
         mounts rounds recover heal cut votes full scrub stall open_files temp_names txn fencing)
-  add_test(NAME cluster.${group}
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
+  set(run ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
+  list(TRANSFORM slow_${group} PREPEND --without= OUTPUT_VARIABLE without)
+  list(TRANSFORM slow_${group} PREPEND --only= OUTPUT_VARIABLE only)
+  add_test(NAME cluster.${group} COMMAND ${run} ${without})
   set_tests_properties(cluster.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
+  if(only)
+    add_test(NAME cluster.${group}_slow COMMAND ${run} ${only})
+    set_tests_properties(cluster.${group}_slow PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200)
+  endif()
 endforeach()
 # The groups mostly wait, so they run side by side. COST starts the long ones first.
 set_tests_properties(cluster.faults cluster.stale_nodes cluster.upgrade PROPERTIES COST 140)
+set_tests_properties(cluster.lock_torture PROPERTIES LABELS nightly)
 set_tests_properties(cluster.matrix cluster.badinput PROPERTIES COST 60 PROCESSORS 2)
 set_property(TEST cluster.matrix APPEND PROPERTY ENVIRONMENT COTERIE_SECONDS=5)
 set_property(TEST cluster.mounts APPEND PROPERTY ENVIRONMENT COTERIE_ROUNDS=30)
 # Overloads every processor on purpose.
-set_tests_properties(cluster.caches PROPERTIES RUN_SERIAL ON)
+set_tests_properties(cluster.caches cluster.caches_slow PROPERTIES RUN_SERIAL ON)
 set_property(TEST cluster.writers APPEND PROPERTY LABELS tsan)
 set_property(TEST cluster.writers APPEND PROPERTY ENVIRONMENT COTERIE_APPENDS=150 COTERIE_READS=750)
 
@@ -61,7 +81,7 @@ foreach(entry busy busy_long)
   add_test(NAME cluster.${entry}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} busy)
 endforeach()
-set_tests_properties(cluster.busy PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
+set_tests_properties(cluster.busy PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 1200)
 set_tests_properties(cluster.busy_long PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 2400 RUN_SERIAL ON ENVIRONMENT COTERIE_LONG=1)
 
 # Every kind of damage, and healing on bad days; 500 flipped bits (COTERIE_SEED chooses others).

@@ -60,7 +60,7 @@ def run_group(name, options, directory, counts):
     default = cluster.layout
     try:
         for function, timeout in module.TESTS:
-            if options.only and function.__name__ not in options.only:
+            if function.__name__ in options.without or (options.only and function.__name__ not in options.only):
                 continue
             cluster.notes = []
             cluster.use(getattr(function, 'layout', default))
@@ -90,11 +90,13 @@ def main():
     parser.add_argument('groups', nargs='+', metavar='GROUP')
     parser.add_argument('--bin', required=True, help='directory of coteried and coterie')
     parser.add_argument('--only', action='append', default=[], metavar='TEST')
+    parser.add_argument('--without', action='append', default=[], metavar='TEST')
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args()
     known = {f.__name__ for name in options.groups for f, _ in importlib.import_module('test_' + name).TESTS}
-    if set(options.only) - known:
-        sys.exit('no such test: %s' % ' '.join(sorted(set(options.only) - known)))
+    unknown = {*options.only, *options.without} - known
+    if unknown:
+        sys.exit('no such test: %s' % ' '.join(sorted(unknown)))
     counts = {'passed': 0, 'failed': 0, 'skipped': 0}
     try:
         need_fuse()
