@@ -223,6 +223,21 @@ def versions_outlast_an_interruption(t):
 
 
 @test
+def the_command_to_undo_says_how_far_it_goes(t):
+    d = t.daemon()
+    sh(d, 'mkdir app; echo 1 >g')
+    at = now(d)
+    sh(d, 'mv app oops; rm g')
+    accident_at = now(d)
+    said = d.coterie('revert', d.mnt, '--to', at).stderr
+    eq("first step: coterie revert '%s' --to %s" % (d.mnt, accident_at) in said, True, said)
+    sh(d, 'mv app oops; rm g')
+    eq(interrupted(d, at, 1), True)
+    said = d.coterie('revert', d.mnt, '--to', at).stdout
+    eq('To undo this run, but not the interrupted one before it: ' in said, True, said)
+
+
+@test
 def a_partial_revert_keeps_what_was_renamed(t):
     d = t.daemon()
     d.coterie('set', 'history_versions_max=2')

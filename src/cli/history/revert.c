@@ -30,6 +30,7 @@ struct revert {
         bool dry_run, partial;
         struct position before; /* of the first step */
         bool holds;             /* this run has suspended pruning, and no earlier one had */
+        bool resumes;           /* an earlier one had, and was interrupted */
         bool started;           /* the tree may have changed */
         bool undoable;
         char *incomplete; /* restoration_shortfall */
@@ -66,13 +67,17 @@ static char *command_line(const struct session *s, struct position to) {
 
 /* --- preparing */
 
-/* Whether the request changed anything. A daemon of version 0.2.0 does not know it. */
-static bool ask_hold(const struct revert *r, const char *request) {
-        json_auto_t *reply =
-                cli_ask_quietly(r->cli, r->cli->timeout_ms, 3,
-                                (const char *const[]){"history", request, r->session->path});
+/* NULL from a daemon of version 0.2.0, which does not know the request. */
+static json_t *ask_hold(const struct revert *r, const char *request) {
+        return cli_ask_quietly(r->cli, r->cli->timeout_ms, 3,
+                               (const char *const[]){"history", request, r->session->path});
+}
 
-        return cli_flag(reply, "changed");
+static void hold(struct revert *r) {
+        json_auto_t *reply = ask_hold(r, "hold");
+
+        r->holds = r->holds || cli_flag(reply, "changed");
+        r->resumes = reply && !r->holds;
 }
 
 static int restore(struct revert *r, bool cautious) {
@@ -92,8 +97,8 @@ static int prepare(struct revert *r) {
         int exit = session_compare(r->session, r->when, "", &x->changes);
         if (exit != 0)
                 return exit;
-        if (!r->dry_run && ask_hold(r, "hold"))
-                r->holds = true;
+        if (!r->dry_run)
+                hold(r);
         restoration_skip_locks(x);
         exit = restore(r, false);
         if (r->incomplete && r->partial)
@@ -245,9 +250,13 @@ static int dry_run(struct revert *r) {
 /* A time such as "10m ago" would mean another moment in the next run. */
 static void say_how_to_finish(const struct revert *r) {
         g_autofree char *again = command_line(r->session, r->session->from.pos);
+        g_autofree char *undo = command_line(r->session, r->before);
 
         (void)cli_fail(r->cli, 0, "this takes several steps; if it stops early, finish it with: %s",
                        again);
+        if (!r->resumes)
+                (void)cli_fail(r->cli, 0, "to go back to the state before the first step: %s",
+                               undo);
 }
 
 static int carry_out(struct revert *r) {
@@ -306,8 +315,9 @@ static void print_result(const struct revert *r) {
         if (count == 0)
                 (void)puts(r->incomplete ? "Nothing was reverted." : "Nothing to revert.");
         else
-                (void)printf("Reverted %zu path%s%s. To undo%s: %s\n", count, count == 1 ? "" : "s",
-                             r->incomplete ? ", but not all" : "",
+                (void)printf("Reverted %zu path%s%s. To undo%s%s: %s\n", count,
+                             count == 1 ? "" : "s", r->incomplete ? ", but not all" : "",
+                             r->resumes ? " this run, but not the interrupted one before it" : "",
                              r->undoable ? "" : " as far as the history allows", undo);
 }
 
@@ -338,7 +348,7 @@ static int cli_revert(struct cli *cli) {
                 return exit;
         exit = run(&r);
         if (!r.dry_run && (exit == 0 || (r.holds && !r.started)))
-                (void)ask_hold(&r, "release"); /* else it lapses */
+                json_decref(ask_hold(&r, "release")); /* else it lapses */
         if (exit != 0 && r.started && count_moves(&r) > 0)
                 return cli_fail(
                         cli, exit,
