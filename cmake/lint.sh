@@ -22,7 +22,7 @@ cppcheck() {
 shell() {
   need shellcheck
   find "$source" -name '*.sh' -not -path "$source/build*/*" -print0 | xargs -0 shellcheck --severity=warning || bad=1
-  shellcheck --severity=warning "$source"/cmake/package/{,coterie-pmxcfs/}p* || bad=1
+  shellcheck --severity=warning "$source"/cmake/package/{,coterie/,coterie-pmxcfs/}p* || bad=1
 }
 
 # The commands of the build, but for the compiler and what they would write.

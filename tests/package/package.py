@@ -66,7 +66,12 @@ if [ -c /dev/fuse ]; then
         rm -r /var/lib/pve-cluster /etc/pve
         [ ! -e /usr/sbin/policy-rc.d.off ] || mv /usr/sbin/policy-rc.d.off /usr/sbin/policy-rc.d
 fi
+wanted=$(ls -d /etc/systemd/system/*.wants)
+systemctl --root / enable coterie coterie@other coterie-backup.timer coterie-pmxcfs
 dpkg --purge coterie-pmxcfs coterie-dbgsym coteried-dbgsym coterie coteried coterie-doc
+for directory in /etc/systemd/system/*.wants; do
+        grep -qxF "$directory" <<<"$wanted" || rmdir "$directory"
+done
 after=$(find /etc /usr /var/lib -xdev \( -path /var/lib/dpkg -o -path /var/lib/systemd -o -path '*/mandb' -o -path '/etc/*-' -o -path /etc/.pwd.lock \) -prune -o -print | sort)
 if [ "$before" != "$after" ]; then
         echo 'left behind, or gone:'
