@@ -1,10 +1,26 @@
 """Nodes that come, go and are renamed, with corosync.conf kept in the tree; nothing of it loses anything."""
+import json
+import shlex
 import time
 
 from harness import eq
 
 ALL = (1, 2, 3)
 CONF = '/etc/corosync/corosync.conf'
+
+
+def ssh(script):
+    """Options that put a script in the place of the other machine."""
+    return '--ssh', 'sh -c ' + shlex.quote(script)
+
+
+NO_SSH = ssh('echo no route >&2; exit 255')
+NEW_MACHINE = '''read -r describe
+echo '{"reply": 1, "name": "new", "host": "new", "feature_level_max": 99, "addresses": ["%s"]}'
+read -r check; echo '{"reply": 1}'
+read -r start; printf %%s "$start" >/etc/corosync/received
+echo '{"reply": 1, "problem": "it is only a script"}'
+'''
 
 
 def conf(c, node, *words, check=True):
@@ -77,15 +93,18 @@ def removed_and_replaced(c):
     """A node leaves for good; a machine without a database takes its place."""
     c.wait_primary(ALL, 30, synced=3)
     with_three = c.inside(1, 'cat', CONF).stdout
-    fails(conf(c, 1, 'remove', '3', check=False), 'still a member')
+    fails(conf(c, 1, 'remove', '3', *NO_SSH, check=False), 'still a member', 'no route', 'cluster retire')
+    fails(conf(c, 1, 'remove', '1', *NO_SSH, check=False), 'run this on another one')
     conf(c, 3, 'leave')
     c.wait_primary((1, 2), 10, synced=2)
     fails(conf(c, 1, 'leave', check=False), '1 member is left and 2 are needed')  # node 3's corosync still has its vote
     c.script('kill', 3, 'corosync')
     c.wait(lambda: c.status(1)['cluster']['votes'] == 2, 20, 'corosync saw it go')
     c.wait_primary((1, 2), 10, synced=2)
-    conf(c, 1, 'remove', 'node3')
-    for n in (1, 2):
+    done = conf(c, 1, 'remove', 'node3', *NO_SSH)
+    eq(('removed node 3' in done.stdout, 'was not retired: no route' in done.stderr), (True, True), done)
+    eq((c.status(1)['offline'], 'node3' in c.inside(2, 'cat', CONF).stdout), ([], False))
+    for n in (1, 2):  # as earlier versions required
         conf(c, n, 'conf', 'install')
     conf(c, 2, 'conf', 'reload')
     c.wait(lambda: c.inside(1, 'corosync-quorumtool', '-s', check=False).stdout.count('Expected votes:   2') == 1, 10, 'two votes are expected')
@@ -108,4 +127,23 @@ def removed_and_replaced(c):
     c.notes.append('a new node synced %.2f s after its start' % took)
 
 
-TESTS = [(rolled_out, 60), (renamed, 60), (removed_and_replaced, 90)]
+def one_survivor(c):
+    """Under a forced quorum, nothing may reload a file in which the survivor is a minority."""
+    c.wait_primary(ALL, 30, synced=3)
+    before = c.inside(1, 'cat', CONF).stdout
+    c.shutdown(2, 3)
+    c.wait(lambda: c.status(1)['cluster']['votes'] == 1, 30, 'corosync saw them go')
+    fails(conf(c, 1, 'remove', '2', *NO_SSH, check=False), 'force-quorum')
+    conf(c, 1, 'force-quorum')
+    fails(conf(c, 1, 'add', 'new', *ssh(NEW_MACHINE % '10.77.0.9'), check=False), 'first run `coterie cluster remove ')
+    eq('changed only /mnt/corosync.conf' in conf(c, 1, 'remove', '3', *NO_SSH).stdout, True)
+    fails(conf(c, 1, 'add', 'new', *ssh(NEW_MACHINE % '10.77.0.2'), check=False), 'it is only a script')
+    eq(json.loads((c.dir / 'node1/etc/received').read_text())['conf'], before)
+    eq(c.inside(1, 'cat', CONF).stdout, before)
+    done = conf(c, 1, 'remove', '2', *ssh("""read -r identify; echo '{"reply": 1}'"""))
+    eq('the machine at 10.77.0.2 is not set up as that node' in done.stderr, True, done.stderr)
+    status = c.status(1)
+    eq((status['writable'], status['offline'], status['cluster']['weak_quorum']), (True, [], ''))
+
+
+TESTS = [(rolled_out, 60), (renamed, 60), (removed_and_replaced, 90), (one_survivor, 90)]

@@ -2,7 +2,10 @@
  *
  * The new node is listed without a vote at first, so the members keep their quorum however long it
  * takes to start, and if it never does. It gets its vote when it is synced. Each step can be
- * repeated, and a second run skips those that are done. */
+ * repeated, and a second run skips those that are done.
+ *
+ * A machine that has the address of a lost node takes its place, and corosync.conf stays as it is.
+ * That also works under a forced quorum, which a reload would end. */
 #include "setup.h"
 
 #include "base/env.h"
@@ -10,6 +13,7 @@
 #include "conf_apply.h"
 #include "config/conf_rollout.h"
 #include "host.h"
+#include "quorum.h"
 #include "remote.h"
 #include "repl/repl.h"
 
@@ -30,6 +34,9 @@ struct adding {
         char *name;
         uint32_t id;
         uint64_t votes; /* that both ends must count before the node has arrived */
+        bool in_force;  /* `file` is the installed one, and corosync knows all of its nodes */
+        bool changed;   /* this run has distributed a file */
+        json_t *forced; /* the members whose quorum was forced; NULL: it was not */
 };
 
 static void adding_done(struct adding *a) {
@@ -37,6 +44,7 @@ static void adding_done(struct adding *a) {
         conf_file_free(a->file);
         remote_close(a->remote);
         json_decref(a->machine);
+        json_decref(a->forced);
         free(a->name);
 }
 
@@ -72,7 +80,13 @@ static int check_cluster(struct adding *a) {
         (void)conf_copies_read(a->cli, &a->where, false, &copies); /* only warns */
         if ((exit = conf_copies_need_one(a->cli, &copies)) != 0)
                 return exit;
-        a->file = conf_file_of(xstrdup(copies.newest->text));
+        if (quorum_is_forced(&a->where) &&
+            json_array_size(json_object_get(a->where.status, "offline")) > 0)
+                a->forced = json_incref(json_object_get(a->where.status, "members"));
+        const struct conf_file *base =
+                a->forced && copies.installed ? copies.installed : copies.newest;
+        a->file = conf_file_of(xstrdup(base->text));
+        a->in_force = base == copies.installed && quorum_knows_all(&a->where, &base->conf);
         if (!cli_flag(a->where.status, "writable") || !node_of(a, a->where.node))
                 return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
                                 cli_text(a->where.status, "reason"));
@@ -147,6 +161,16 @@ static const struct conf_node *take_addresses(const struct adding *a, const char
         return holder;
 }
 
+static int refuse_under_forced_quorum(const struct adding *a) {
+        g_autofree char *lost = quorum_absent_nodes(&a->where, &a->file->conf);
+
+        return cli_fail(a->cli, CTL_FAILED,
+                        "the quorum is forced, and changing corosync.conf would end it; give the "
+                        "machine the address of a lost node, or first run `coterie cluster remove "
+                        "%s`",
+                        lost);
+}
+
 static int plan(struct adding *a) {
         const struct conf *c = &a->file->conf;
         const char *addresses[CONF_LINKS_MAX] = {NULL};
@@ -163,6 +187,13 @@ static int plan(struct adding *a) {
         if (!holder && !conf_name_is_plain(a->name))
                 return cli_bad_value(a->cli, "--name", a->name,
                                      "letters, digits, dots, dashes and underscores");
+        if (a->forced && !(holder && a->in_force))
+                return refuse_under_forced_quorum(a);
+        if (!holder && namesake && !where_member(&a->where, namesake->id))
+                return cli_fail(a->cli, CTL_FAILED,
+                                "node %u is named %s already, and has another address; to replace "
+                                "it, first run `coterie cluster remove %u`",
+                                namesake->id, a->name, namesake->id);
         if (!holder && namesake)
                 return cli_fail(a->cli, CTL_FAILED, "node %u is named %s already; %s", namesake->id,
                                 a->name,
@@ -186,6 +217,7 @@ static int plan(struct adding *a) {
         struct conf_file *draft = conf_file_of(conf_with_node(c, a->id, a->name, addresses));
         conf_file_free(a->file);
         a->file = draft;
+        a->in_force = false;
         return 0;
 }
 
@@ -217,6 +249,7 @@ static int distribute(struct adding *a, const struct conf_file *draft) {
                 return exit;
         conf_file_free(a->file);
         a->file = steal_pointer(&installed);
+        a->changed = true;
         return 0;
 }
 
@@ -240,6 +273,23 @@ static int give_up(const struct adding *a, const json_t *status) {
                         a->name, reason);
 }
 
+/* corosync expects all votes again when a node joins. Where that ends a forced quorum, it is forced
+ * anew, but only for the same members and the new node. */
+static void keep_quorum(const struct adding *a) {
+        const json_t *members = json_object_get(a->where.status, "members");
+
+        if (!a->forced || json_is_true(where_cluster(&a->where, "quorate")) ||
+            !where_member(&a->where, a->id) ||
+            json_array_size(members) > json_array_size(a->forced) + 1)
+                return;
+        for (size_t i = 0; i < json_array_size(a->forced); i++)
+                if (!where_member(&a->where,
+                                  (uint32_t)cli_number(json_array_get(a->forced, i), "node")))
+                        return;
+        json_decref(cli_ask_quietly(a->cli, a->cli->timeout_ms, 2,
+                                    (const char *const[]){"cluster", "force-quorum"}));
+}
+
 static int await_sync(struct adding *a) {
         uint64_t moved_ms = env_monotonic_ms(env_system());
         uint64_t received = 0;
@@ -254,6 +304,7 @@ static int await_sync(struct adding *a) {
                 if (exit != 0 ||
                     (is_synced(a) && has_settled(a, a->where.status) && has_settled(a, status)))
                         return exit;
+                keep_quorum(a);
                 const json_t *transfer = json_object_get(status, "catching_up");
                 uint64_t now_ms = env_monotonic_ms(env_system());
                 if (cli_number(transfer, "received_bytes") > received ||
@@ -269,11 +320,12 @@ static int await_sync(struct adding *a) {
 }
 
 static int start(struct adding *a) {
-        int exit = distribute(a, a->file);
+        int exit = a->in_force ? 0 : distribute(a, a->file);
 
         if (exit != 0)
                 return exit;
-        (void)cli_done(a->cli, "added %s to corosync.conf as node %u", a->name, a->id);
+        (void)cli_done(a->cli, "%s %s %s corosync.conf as node %u", a->in_force ? "found" : "added",
+                       a->name, a->in_force ? "in" : "to", a->id);
         progress_step(a->cli, "starting corosync and coteried there", 0, PROGRESS_SHARE);
         exit = send_conf(a, "start");
         return exit != 0 ? exit : cli_done(a->cli, "started corosync and coteried on %s", a->name);
@@ -293,8 +345,13 @@ static int give_vote(struct adding *a) {
 
 static int rehearse(struct adding *a) {
         const struct conf_span block = node_of(a, a->id)->block;
-        int exit = distribute(a, a->file);
 
+        if (a->in_force)
+                return cli_done(a->cli,
+                                "would copy corosync.conf and the key to %s, and restart and "
+                                "enable corosync.service and coterie.service there, as node %u",
+                                a->name, a->id);
+        int exit = distribute(a, a->file);
         if (exit != 0)
                 return exit;
         return cli_done(a->cli,
@@ -319,7 +376,12 @@ static int join(struct adding *a) {
         if (exit != 0 || (exit = await_sync(a)) != 0 || (exit = give_vote(a)) != 0)
                 return exit;
         size_t n = a->file->conf.n;
-        conf_warn_of_absent(a->cli, &a->where, &a->file->conf);
+        g_autofree char *absent = quorum_absent_nodes(&a->where, &a->file->conf);
+        if (a->changed)
+                conf_warn_of_absent(a->cli, &a->where, &a->file->conf);
+        else if (absent[0])
+                (void)cli_fail(a->cli, 0, "still offline: %s%s", absent,
+                               quorum_is_forced(&a->where) ? "; the quorum is still forced" : "");
         return cli_done(a->cli, "%s is synced; the cluster has %zu nodes%s", a->name, n,
                         n == 2 ? ". It needs both to be writable, so add a third" : "");
 }

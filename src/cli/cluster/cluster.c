@@ -3,16 +3,17 @@
 #include "cluster_conf.h"
 #include "conf_files.h"
 #include "database.h"
+#include "remove.h"
+#include "retire.h"
 #include "setup.h"
 
 #include <string.h>
 
 static int init_offline(const struct cli *cli, const char *path) {
-        bool used = false;
-        uint64_t files = 0;
-        g_autofree char *problem = database_inspect(path, &used, &files);
+        struct database_facts facts;
+        g_autofree char *problem = database_inspect(path, &facts);
 
-        if (used)
+        if (facts.used)
                 return cli_fail(cli, CTL_FAILED, "%s already belongs to a cluster and needs no init; start coteried with it", path);
         if (problem || (problem = database_found(path)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
@@ -33,11 +34,10 @@ static int run_init(struct cli *cli) {
 
 static int run_join(struct cli *cli) {
         const char *db = arg_text(&cli->args, "--db");
-        bool used = false;
-        uint64_t files = 0;
+        struct database_facts facts;
 
-        g_autofree char *problem = database_inspect(db, &used, &files);
-        if (used)
+        g_autofree char *problem = database_inspect(db, &facts);
+        if (facts.used)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s holds a tree of its own. If it is this cluster's, just start coteried. Otherwise move %s* away: "
                                 "a node that joins must be empty",
@@ -80,6 +80,7 @@ const struct cli_command command_cluster = COMMAND(
         "cluster", NULL, NULL, "create a cluster, add and remove nodes, change corosync.conf",
         .examples = "coterie cluster create example\n"
                     "coterie cluster add two.example.org\n"
+                    "coterie cluster remove two\n"
                     "coterie cluster conf apply corosync.conf --dry-run\n"
                     "coterie cluster init --db /var/lib/coterie/tree.db\n"
                     "coterie cluster join --db /var/lib/coterie/tree.db",
@@ -95,7 +96,12 @@ const struct cli_command command_cluster = COMMAND(
                 {.name = "enroll", .run = cluster_enroll},
                 COMMAND("leave", NULL, cluster_leave, "stop this node's daemon, unless the others would lose their quorum",
                            .options = OPTIONS(OPTION("--force", "even if they would"))),
-                COMMAND("remove", "NODE", cluster_remove, "remove a node (id or name) from corosync.conf; then run conf apply"),
+                COMMAND("remove", "NODE…", cluster_remove_nodes, "take nodes (ids or names) out of the cluster, and retire them over ssh",
+                        .options = OPTIONS(OPTION("--ssh COMMAND", "the program that connects to a node's address",
+                                                  .fallback = "ssh -o ConnectTimeout=10 -o ServerAliveInterval=10"))),
+                COMMAND("retire", NULL, cluster_retire,
+                        "on a removed node that ssh did not reach: disable its services, and set its database and corosync.conf aside",
+                        .options = OPTIONS(OPTION("--force", "even if this node has a quorum"))),
                 COMMAND("rename", "NODE NAME", cluster_rename, "rename a node in corosync.conf; then run conf apply",
                         .syntax = SYNTAX_EMPTY),
                 {.name = "conf", .summary = "distribute corosync.conf", .subcommands = conf_subcommands},

@@ -4,8 +4,10 @@
 #include "addresses.h"
 #include "base/env.h"
 #include "common/progress.h"
+#include "conf_apply.h"
 #include "host.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -13,20 +15,23 @@
 #define KEY_BYTES 256u
 #define WAIT_MS   90000u /* above forgetful_wait */
 
-static char *first_conf(const char *cluster, const char *node, const GPtrArray *addresses) {
+/* A restored tree holds the corosync.conf of the cluster that it came from. The new file gets a
+ * higher version, so that the old one never counts as the newest, wherever the command stops. */
+static char *first_conf(const struct host *h, const char *cluster, const char *node,
+                        const GPtrArray *addresses) {
         GString *text = g_string_new(NULL);
 
         g_string_printf(
                 text,
                 "# Change this file with `coterie cluster conf apply`.\n"
-                "totem {\n    version: 2\n    cluster_name: %s\n    config_version: 1\n"
+                "totem {\n    version: 2\n    cluster_name: %s\n    config_version: %" PRIu64 "\n"
                 "    transport: knet\n    crypto_cipher: aes256\n    crypto_hash: sha256\n}\n"
                 "quorum {\n    provider: corosync_votequorum\n}\n"
                 "logging {\n    to_syslog: yes\n}\n"
                 "system {\n    # For containers, which may not enlarge socket buffers.\n"
                 "    allow_knet_handle_fallback: yes\n}\n"
                 "nodelist {\n    node {\n        nodeid: 1\n        name: %s\n",
-                cluster, node);
+                cluster, h->tree.conf_version + 1, node);
         for (unsigned link = 0; link < addresses->len; link++)
                 g_string_append_printf(text, "        ring%u_addr: %s\n", link,
                                        (const char *)addresses->pdata[link]);
@@ -88,9 +93,23 @@ static void describe(const struct host *h, const char *conf) {
         (void)printf("would %s %s\n", access(COROSYNC_KEY, F_OK) == 0 ? "keep" : "create",
                      COROSYNC_KEY);
         (void)printf("would %s %s\n",
-                     h->has_database ? "keep the tree in" : "create an empty tree in",
+                     h->tree.used || h->tree.files > 0 ? "keep the tree in"
+                                                       : "create an empty tree in",
                      h->options.db.text);
         (void)puts("would restart and enable corosync.service and coterie.service");
+}
+
+/* So that nobody who edits the tree's copy starts from the old cluster's. */
+static int replace_tree_copy(const struct host *h, const char *conf) {
+        struct cli service = *h->cli;
+        CLEANUP(where_done) struct where w = {0};
+        CLEANUP(conf_file_freep) struct conf_file *file = conf_file_of(xstrdup(conf));
+
+        service.run_dir = h->options.run_dir.text;
+        int exit = where_find(&service, &w) ?: conf_put(&service, &w, file);
+        return exit != 0 ? exit
+                         : cli_done(h->cli, "replaced %s, which described the previous cluster",
+                                    w.tree);
 }
 
 static int found(const struct host *h, const char *cluster, const char *conf, bool dry_run) {
@@ -110,11 +129,14 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                 return cli_fail(h->cli, CTL_FAILED,
                                 "%s; see `journalctl -u corosync -u coterie`, then run this again",
                                 problem);
+        int exit = h->tree.conf_version > 0 ? replace_tree_copy(h, conf) : 0;
+        if (exit != 0)
+                return exit;
         return cli_done(h->cli,
                         "created the cluster %s; %s is writable%s. Add nodes with `coterie "
                         "cluster add HOST`",
                         cluster, h->options.mount_at.text,
-                        h->files ? " and has kept its files" : "");
+                        h->tree.files ? " and has kept its files" : "");
 }
 
 /* An earlier run has written the file. Only the same cluster of one node may be completed. */
@@ -157,6 +179,6 @@ int cluster_create(struct cli *cli) {
                 return resume(&h, a);
         if (problem || (problem = choose_addresses(a, addresses)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
-        g_autofree char *conf = first_conf(cluster, node, addresses);
+        g_autofree char *conf = first_conf(&h, cluster, node, addresses);
         return found(&h, cluster, conf, arg_given(a, "--dry-run"));
 }

@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/io.h"
 #include "base/resolve.h"
+#include "config/corosync_conf.h"
 #include "core/cluster_id.h"
 #include "store/files.h"
 #include "store/store.h"
@@ -48,11 +49,27 @@ static char *offline_open(const char *path, bool read_only, struct offline *o) {
         return NULL;
 }
 
-char *database_inspect(const char *path, bool *ret_used, uint64_t *ret_files) {
+static uint64_t conf_version_in(const struct tree *tree) {
+        static const char name[] = "corosync.conf";
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        g_autofree struct conf *conf = NEW(struct conf);
+        char reason[160];
+        uint64_t ino = 0;
+
+        if (tree_lookup(tree, INO_ROOT, name, strlen(name), &ino) < 0 ||
+            tree_content(tree, ino, &content) < 0 || blob_size(content) > CONF_TEXT_MAX)
+                return 0;
+        cleanup_free char *text = xcalloc(blob_size(content) + 1, 1);
+        (void)blob_read(content, 0, text, blob_size(content)); /* all of it */
+        return conf_parse(text, blob_size(content), conf, reason, sizeof(reason)) < 0
+                       ? 0
+                       : conf->version;
+}
+
+char *database_inspect(const char *path, struct database_facts *ret) {
         struct tree_usage usage;
 
-        *ret_used = false;
-        *ret_files = 0;
+        *ret = (struct database_facts){0};
         if (access(path, F_OK) < 0)
                 return NULL;
         CLEANUP(offline_done) struct offline o = {0};
@@ -60,8 +77,9 @@ char *database_inspect(const char *path, bool *ret_used, uint64_t *ret_files) {
         if (problem)
                 return problem;
         tree_usage(o.state.tree, &usage);
-        *ret_used = !cluster_id_is_none(o.loaded.cluster_id);
-        *ret_files = usage.inodes - 1;
+        ret->used = !cluster_id_is_none(o.loaded.cluster_id);
+        ret->files = usage.inodes - 1;
+        ret->conf_version = conf_version_in(o.state.tree);
         return NULL;
 }
 
@@ -91,8 +109,8 @@ char *database_create(const char *path) {
         return prepare(path, NULL);
 }
 
-char *database_set_aside(const char *path) {
-        g_autofree char *directory = g_strconcat(path, ".before-join.XXXXXX", NULL);
+char *database_set_aside(const char *path, const char *label, char **ret_directory) {
+        g_autofree char *directory = g_strconcat(path, ".", label, ".XXXXXX", NULL);
         errint_t error = g_mkdtemp(directory) ? 0 : -errno;
         g_autofree char *name = g_path_get_basename(path);
         g_autofree char *target = g_build_filename(directory, name, NULL);
@@ -103,6 +121,8 @@ char *database_set_aside(const char *path) {
                 error = io_flush_parent(AT_FDCWD, target);
         if (error == 0)
                 error = io_flush_parent(AT_FDCWD, path);
+        if (error == 0 && ret_directory)
+                *ret_directory = g_strdup(directory);
         return error == 0 ? NULL
                           : g_strdup_printf("cannot move %s to %s: %s", path, directory,
                                             strerror(-error));

@@ -5,12 +5,17 @@
 
 #include "base/base.h"
 
-/* Writes nothing. ret_used: it has a history of its own, or was made a founder. ret_files: in its
- * tree, without the root. A missing database is unused and empty. */
-char *database_inspect(const char *path, bool *ret_used, uint64_t *ret_files);
+struct database_facts {
+        bool used;             /* it has a history of its own, or was made a founder */
+        uint64_t files;        /* in its tree, without the root */
+        uint64_t conf_version; /* of the corosync.conf in its tree; 0: there is none */
+};
+/* Writes nothing. A missing database is unused and empty. */
+char *database_inspect(const char *path, struct database_facts *ret);
 /* Makes an unused or missing database the founder of a cluster. */
 char *database_found(const char *path);
 /* Creates an empty database if there is none. */
 char *database_create(const char *path);
-/* Moves the database and the files beside it into a new directory, PATH.before-join.XXXXXX. */
-char *database_set_aside(const char *path);
+/* Moves the database and the files beside it into a new directory, PATH.LABEL.XXXXXX. Unless
+ * ret_directory is NULL, it receives that name, which the caller frees. */
+char *database_set_aside(const char *path, const char *label, char **ret_directory);

@@ -1,9 +1,11 @@
-/* enroll.c: `coterie cluster enroll`: the new machine's side of `cluster add` (setup.h). */
+/* enroll.c: `coterie cluster enroll`: the other machine's side of `cluster add` and `remove`
+ * (setup.h). */
 #include "setup.h"
 
 #include "addresses.h"
 #include "core/feature.h"
 #include "host.h"
+#include "retire.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -17,13 +19,10 @@ struct enrollment {
 };
 
 static bool has_key(GBytes *key) {
-        char *own = NULL;
-        size_t len = 0;
+        g_autofree char *own = host_key_digest();
+        g_autofree char *other = g_compute_checksum_for_bytes(G_CHECKSUM_SHA256, key);
 
-        if (!g_file_get_contents(COROSYNC_KEY, &own, &len, NULL))
-                return false;
-        g_autoptr(GBytes) bytes = g_bytes_new_take(own, len);
-        return g_bytes_equal(bytes, key);
+        return g_strcmp0(own, other) == 0;
 }
 
 static char *check_fitness(struct enrollment *e, const char *cluster, GBytes *key) {
@@ -38,7 +37,7 @@ static char *check_fitness(struct enrollment *e, const char *cluster, GBytes *ke
                         name, COROSYNC_CONF);
         }
         e->enrolled = c && !h->options.standalone.number;
-        if (!e->enrolled && h->files > 0)
+        if (!e->enrolled && h->tree.files > 0)
                 return g_strdup_printf("its database %s holds files, and a new node must be empty; "
                                        "save them with `coterie dump`, stop coterie.service and "
                                        "move %s* away",
@@ -81,6 +80,8 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
                                  .key = e->key,
                                  .role = e->enrolled ? HOST_REJOINS : HOST_JOINS};
 
+        if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0)
+                return retire_serve(e->cli, request, reply);
         if (strcmp(kind, "describe") == 0 && !e->inspected)
                 return describe(e, request, reply);
         if (strcmp(kind, "check") == 0 && e->key)

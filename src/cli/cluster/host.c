@@ -6,15 +6,12 @@
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
 #include "config/program.h"
-#include "database.h"
 
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define SYSTEMCTL(...) systemctl((const char *const[]){"systemctl", __VA_ARGS__, NULL})
-
-static char *systemctl(const char *const *argv) {
+char *host_systemctl(const char *const *argv) {
         g_autofree char *output = program_run(argv, NULL);
 
         if (!output)
@@ -52,14 +49,14 @@ static char *read_corosync_conf(struct host *h) {
         return NULL;
 }
 
-static char *inspect_database(struct host *h) {
+static char *inspect_daemon(struct host *h) {
         struct cli service = *h->cli;
 
         service.run_dir = h->options.run_dir.text;
         h->status =
                 cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"});
         if (!h->status)
-                return database_inspect(h->options.db.text, &h->has_database, &h->files);
+                return NULL;
         g_autofree char *inactive = SYSTEMCTL("is-active", "coterie.service");
         if (inactive)
                 return g_strdup("a coteried is running outside coterie.service; stop it with "
@@ -68,13 +65,27 @@ static char *inspect_database(struct host *h) {
                 return g_strdup_printf("the running coteried uses another database than %s names; "
                                        "run `systemctl restart coterie` first",
                                        config_installed());
-        const json_t *cluster = json_object_get(h->status, "cluster");
-        h->has_database = !cluster || cli_flag(cluster, "member");
-        h->files = MAX_OF(cli_number(json_object_get(h->status, "usage"), "inodes"), 1) - 1;
         return NULL;
 }
 
-char *host_inspect(const struct cli *cli, struct host *ret) {
+static char *inspect_tree(struct host *h) {
+        if (!h->status)
+                return database_inspect(h->options.db.text, &h->tree);
+        const json_t *cluster = json_object_get(h->status, "cluster");
+        h->tree.used = !cluster || cli_flag(cluster, "member");
+        h->tree.files = MAX_OF(cli_number(json_object_get(h->status, "usage"), "inodes"), 1) - 1;
+        if (h->tree.files == 0)
+                return NULL;
+        g_autofree char *path =
+                g_build_filename(cli_text(h->status, "mountpoint"), "corosync.conf", NULL);
+        char reason[RESOLVE_WHY];
+        const char *doubt = NULL;
+        CLEANUP(conf_file_freep) struct conf_file *copy = conf_shared_read(path, &doubt, reason);
+        h->tree.conf_version = copy ? copy->conf.version : 0;
+        return NULL;
+}
+
+char *host_inspect_services(const struct cli *cli, struct host *ret) {
         char reason[OPTIONS_REASON];
 
         *ret = (struct host){.cli = cli};
@@ -88,7 +99,16 @@ char *host_inspect(const struct cli *cli, struct host *ret) {
                 return g_strdup_printf("%s needs absolute paths for db and mountpoint",
                                        config_installed());
         problem = read_corosync_conf(ret);
-        return problem ? problem : inspect_database(ret);
+        return problem ? problem : inspect_daemon(ret);
+}
+
+char *host_inspect(const struct cli *cli, struct host *ret) {
+        char *problem = host_inspect_services(cli, ret) ?: inspect_tree(ret);
+
+        /* A user may have planted the file, and must not use up the versions. */
+        if (ret->tree.conf_version > UINT32_MAX)
+                ret->tree.conf_version = UINT32_MAX;
+        return problem;
 }
 
 void host_done(struct host *h) {
@@ -101,6 +121,15 @@ char *host_node_name(void) {
         const char *name = g_get_host_name();
 
         return g_strndup(name, strcspn(name, "."));
+}
+
+char *host_key_digest(void) {
+        g_autofree char *key = NULL;
+        size_t len = 0;
+
+        if (!g_file_get_contents(COROSYNC_KEY, &key, &len, NULL))
+                return NULL;
+        return g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const uint8_t *)key, len);
 }
 
 char *host_check(const struct host_plan *plan) {
@@ -157,9 +186,9 @@ static char *make_directories(const struct options *o) {
 
 static char *prepare_database(const struct host *h, const struct host_plan *plan) {
         if (plan->role == HOST_FOUNDS)
-                return h->has_database ? NULL : database_found(h->options.db.text);
-        if (plan->role == HOST_JOINS && h->has_database)
-                return database_set_aside(h->options.db.text);
+                return h->tree.used ? NULL : database_found(h->options.db.text);
+        if (plan->role == HOST_JOINS && h->tree.used)
+                return database_set_aside(h->options.db.text, "before-join", NULL);
         return NULL;
 }
 

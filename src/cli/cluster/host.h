@@ -7,6 +7,7 @@
 
 #include "conf_files.h"
 #include "config/options.h"
+#include "database.h"
 
 #include <glib.h>
 
@@ -17,14 +18,20 @@ struct host {
         struct options options;     /* of coterie.service */
         struct conf_file *corosync; /* a real cluster's; NULL: none, or Debian's example */
         json_t *status;             /* of the daemon; NULL: it does not run */
-        bool has_database;          /* that has been used, or was made a founder */
-        uint64_t files;             /* in the tree, without its root */
+        struct database_facts tree;
 };
 /* Looks at the machine and changes nothing. Call host_done in any case. */
 char *host_inspect(const struct cli *cli, struct host *ret);
+/* The same without `tree`, so it also works if the database is damaged. */
+char *host_inspect_services(const struct cli *cli, struct host *ret);
 void host_done(struct host *h);
 /* The host name up to its first dot. */
 char *host_node_name(void);
+/* The SHA-256 of corosync's key; NULL if that cannot be read. */
+char *host_key_digest(void);
+
+#define SYSTEMCTL(...) host_systemctl((const char *const[]){"systemctl", __VA_ARGS__, NULL})
+char *host_systemctl(const char *const *argv);
 
 struct host_plan {
         const char *corosync_conf;

@@ -9,6 +9,11 @@
  * start    | conf                          |
  * status   |                               | status (absent if the daemon does not answer)
  *
+ * `remove` does the same:
+ *
+ * identify | cluster, key_digest, node     | is_node
+ * retire   | the same                      | is_node, report
+ *
  * A request names its kind in "request". `key` is base64. Each of `links` has `peer`, an address of
  * the cluster, and `address` if one was given. A reply has "reply", which is ENROLL_VERSION, and
  * "problem" if the request has failed. */

@@ -1,0 +1,14 @@
+/* quorum.h: what `cluster add` and `remove` ask about votes and absent nodes. Private to the
+ * command. All answers come from the status in `w`. */
+#pragma once
+
+#include "conf_files.h"
+
+/* Whether `coterie cluster force-quorum` is in effect. A reload of corosync.conf would end it. */
+bool quorum_is_forced(const struct where *w);
+/* Whether every node of `c` is in the node list of the running corosync. */
+bool quorum_knows_all(const struct where *w, const struct conf *c);
+/* Whether the members that `c` lists would have a quorum under it. */
+bool quorum_holds_under(const struct where *w, const struct conf *c);
+/* The nodes of `c` that are not members, as operands for a command line. The caller frees it. */
+char *quorum_absent_nodes(const struct where *w, const struct conf *c);

@@ -1,0 +1,332 @@
+/* remove.c: see remove.h. */
+#include "remove.h"
+
+#include "base/env.h"
+#include "conf_apply.h"
+#include "host.h"
+#include "quorum.h"
+#include "remote.h"
+#include "setup.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define SETTLE_MS 60000u /* for a change of the membership */
+
+struct leaver {
+        uint32_t id;
+        char *label; /* as in "node 3 (three)" */
+        char *address;
+        struct remote *remote;
+        char *missed; /* why it is not retired; NULL: it is, or can be */
+        bool reached; /* some machine has answered at its address */
+};
+
+struct removal {
+        struct cli *cli;
+        struct where where;
+        struct conf_copies copies;
+        struct leaver leavers[CONF_NODES_MAX];
+        size_t n;
+};
+
+static void removal_done(struct removal *r) {
+        where_done(&r->where);
+        conf_copies_done(&r->copies);
+        for (size_t i = 0; i < r->n; i++) {
+                free(r->leavers[i].label);
+                free(r->leavers[i].address);
+                free(r->leavers[i].missed);
+                remote_close(r->leavers[i].remote);
+        }
+}
+
+static int refresh(struct removal *r) {
+        where_done(&r->where);
+        r->where = (struct where){0};
+        return where_find(r->cli, &r->where);
+}
+
+static int read_copies(struct removal *r) {
+        conf_copies_done(&r->copies);
+        (void)conf_copies_read(r->cli, &r->where, false, &r->copies); /* only warns */
+        return conf_copies_need_one(r->cli, &r->copies);
+}
+
+static bool is_leaver(const struct removal *r, uint64_t id) {
+        for (size_t i = 0; i < r->n; i++)
+                if (r->leavers[i].id == id)
+                        return true;
+        return false;
+}
+
+static char *address_of(const struct conf *c, const struct conf_node *node) {
+        for (size_t link = 0; link < CONF_LINKS_MAX; link++)
+                if (node->address[link].len > 0)
+                        return conf_span_text(c, node->address[link]);
+        return conf_span_text(c, node->name);
+}
+
+/* An earlier run may have taken the node out of the tree's copy only. */
+static int choose(struct removal *r, const char *word) {
+        const struct conf *c = &r->copies.newest->conf;
+
+        if (!conf_node_by(c, word) && r->copies.installed)
+                c = &r->copies.installed->conf;
+        const struct conf_node *node = conf_node_by(c, word);
+        if (!node)
+                return cli_fail(r->cli, CTL_FAILED,
+                                "no node has the id or the name %s; `coterie members` lists them",
+                                word);
+        if (node->id == r->where.node)
+                return cli_fail(r->cli, CTL_FAILED,
+                                "node %u is this node, and still a member; run this on another one",
+                                node->id);
+        if (is_leaver(r, node->id) || r->n == ARRAY_LEN(r->leavers))
+                return 0;
+        g_autofree char *name = conf_span_text(c, node->name);
+        r->leavers[r->n++] = (struct leaver){
+                .id = node->id,
+                .label = g_strdup_printf("node %u (%s)", node->id, name[0] ? name : "-"),
+                .address = address_of(c, node)};
+        return 0;
+}
+
+static char *without_vote(const struct conf *c, const struct conf_node *node) {
+        const struct conf_span old =
+                node->votes_line.len > 0
+                        ? node->votes_line
+                        : (struct conf_span){node->id_line.at + node->id_line.len, 0};
+
+        return g_strdup_printf("%.*s        quorum_votes: 0\n%s", (int)old.at, c->text,
+                               c->text + old.at + old.len);
+}
+
+/* The newest file, with `edit` applied to each leaver. */
+static struct conf_file *edited(const struct removal *r,
+                                char *(*edit)(const struct conf *, const struct conf_node *)) {
+        struct conf_file *file = conf_file_of(xstrdup(r->copies.newest->text));
+
+        for (size_t i = file->conf.n; i-- > 0;) {
+                if (!is_leaver(r, file->conf.nodes[i].id) || file->conf.n == 1)
+                        continue;
+                struct conf_file *next = conf_file_of(edit(&file->conf, &file->conf.nodes[i]));
+                conf_file_free(file);
+                file = next;
+        }
+        return file;
+}
+
+static bool has_online_leaver(const struct removal *r) {
+        for (size_t i = 0; i < r->n; i++)
+                if (where_member(&r->where, r->leavers[i].id))
+                        return true;
+        return false;
+}
+
+static int plan(struct removal *r) {
+        int exit = refresh(r) ?: read_copies(r);
+
+        for (size_t i = 0; exit == 0 && i < r->cli->args.n; i++)
+                exit = choose(r, r->cli->args.words[i]);
+        if (exit != 0)
+                return exit;
+        if (!cli_flag(r->where.status, "writable"))
+                return cli_fail(r->cli, CTL_NO_QUORUM,
+                                "this node is read-only: %s; if the other nodes are switched off "
+                                "for good, run `coterie cluster force-quorum` first",
+                                cli_text(r->where.status, "reason"));
+        CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
+        if (!has_online_leaver(r) || quorum_holds_under(&r->where, &rest->conf))
+                return 0;
+        g_autofree char *absent = quorum_absent_nodes(&r->where, &rest->conf);
+        return cli_fail(r->cli, CTL_FAILED,
+                        "the remaining members would have no quorum%s%s; nothing was changed",
+                        absent[0] ? "; first start or remove " : "", absent);
+}
+
+/* Returns the reply. Returns NULL and sets l->missed if the node has not given one. */
+static json_t *ask(const struct removal *r, struct leaver *l, const char *request) {
+        g_autofree char *digest = host_key_digest();
+        json_auto_t *reply =
+                remote_ask(l->remote, json_pack("{sssOsssI}", "request", request, "cluster",
+                                                where_cluster(&r->where, "name"), "key_digest",
+                                                digest ?: "", "node", (json_int_t)l->id));
+
+        if (cli_flag(reply, "is_node"))
+                return json_incref(reply);
+        l->reached = reply != NULL;
+        l->missed =
+                reply ? g_strdup_printf("the machine at %s is not set up as that node", l->address)
+                      : g_strdup(remote_problem(l->remote));
+        return NULL;
+}
+
+static int check_answer(const struct removal *r, const struct leaver *l) {
+        if (!l->missed || !where_member(&r->where, l->id))
+                return 0;
+        return cli_fail(r->cli, CTL_FAILED,
+                        "%s is still a member, and cannot be retired over ssh: %s; give --ssh "
+                        "COMMAND, or run `coterie cluster leave` and `coterie cluster retire` "
+                        "there, then this again",
+                        l->label, l->missed);
+}
+
+static int meet(struct removal *r) {
+        int exit = 0;
+
+        for (struct leaver *l = r->leavers; exit == 0 && l < r->leavers + r->n; l++) {
+                l->remote = remote_open_quietly(arg_text(&r->cli->args, "--ssh"), l->address);
+                json_decref(ask(r, l, "identify"));
+                exit = check_answer(r, l);
+        }
+        return exit;
+}
+
+static int await(struct removal *r, bool (*condition)(const struct removal *r), const char *what) {
+        const uint64_t until_ms =
+                env_monotonic_ms(env_system()) + MAX_OF(SETTLE_MS, r->cli->timeout_ms);
+
+        for (;; (void)usleep(SETUP_POLL_US)) {
+                int exit = refresh(r);
+                if (exit != 0 || (cli_flag(r->where.status, "primary") && condition(r)))
+                        return exit;
+                if (env_monotonic_ms(env_system()) >= until_ms)
+                        return cli_fail(r->cli, CTL_FAILED,
+                                        "%s; run `coterie doctor`, then this again", what);
+        }
+}
+
+static bool can_spare_leavers(const struct removal *r) {
+        const struct conf *c = &(r->copies.installed ?: r->copies.newest)->conf;
+        json_int_t left = json_integer_value(where_cluster(&r->where, "votes"));
+
+        for (size_t i = 0; i < c->n; i++)
+                if (is_leaver(r, c->nodes[i].id) && where_member(&r->where, c->nodes[i].id))
+                        left -= c->nodes[i].votes;
+        return left >= json_integer_value(where_cluster(&r->where, "votes_needed"));
+}
+
+static int take_votes(struct removal *r) {
+        if (!has_online_leaver(r) || can_spare_leavers(r))
+                return 0;
+        CLEANUP(conf_file_freep) struct conf_file *draft = edited(r, without_vote);
+        int exit = conf_apply(r->cli, &r->where, &r->copies, draft,
+                              (struct apply_options){.quiet = true});
+        exit = exit ?: read_copies(r);
+        return exit ?: await(r, can_spare_leavers, "the members still need the leaving votes");
+}
+
+static bool has_settled(const struct removal *r) {
+        const json_t *members = json_object_get(r->where.status, "members");
+
+        for (size_t i = 0; i < json_array_size(members); i++)
+                if (!cli_flag(json_array_get(members, i), "synced"))
+                        return false;
+        return !has_online_leaver(r);
+}
+
+static int retire_leavers(struct removal *r) {
+        const bool were_online = has_online_leaver(r);
+
+        for (struct leaver *l = r->leavers; l < r->leavers + r->n; l++) {
+                json_auto_t *reply = l->missed ? NULL : ask(r, l, "retire");
+                int exit = check_answer(r, l);
+                if (exit != 0)
+                        return exit;
+                cleanup_free char *report = cli_shown(cli_text(reply, "report"));
+                if (reply)
+                        (void)cli_done(r->cli, "retired %s: %s", l->label, report);
+        }
+        return were_online ? await(r, has_settled, "the remaining members are not all synced") : 0;
+}
+
+static bool has_member_without_apply(const struct removal *r) {
+        const json_t *members = json_object_get(r->where.status, "members");
+
+        for (size_t i = 0; i < json_array_size(members); i++)
+                if (cli_number(json_array_get(members, i), "feature_level_max") == 1)
+                        return true;
+        return false;
+}
+
+/* Others may have changed the file while ssh took its time, so this starts from new copies. */
+static int put_into_tree(struct removal *r) {
+        CLEANUP(conf_file_freep) struct conf_file *next = NULL;
+        int exit = refresh(r) ?: read_copies(r);
+
+        if (exit != 0)
+                return exit;
+        CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
+        exit = conf_file_next(r->cli, &r->where, &r->copies, rest, &next);
+        exit = exit ?: conf_put(r->cli, &r->where, next);
+        return exit ?: read_copies(r);
+}
+
+static bool has_forgotten_leavers(const struct removal *r) {
+        const json_t *offline = json_object_get(r->where.status, "offline");
+
+        for (size_t i = 0; i < json_array_size(offline); i++)
+                if (is_leaver(r, cli_number(json_array_get(offline, i), "node")))
+                        return false;
+        return !has_online_leaver(r) && !quorum_is_forced(&r->where);
+}
+
+static int apply(struct removal *r) {
+        const struct conf *rest = &r->copies.newest->conf;
+        g_autofree char *absent = quorum_absent_nodes(&r->where, rest);
+
+        if (!quorum_holds_under(&r->where, rest))
+                return cli_done(r->cli,
+                                "changed only %s, because the members would have no quorum; to "
+                                "finish, remove the other lost nodes: `coterie cluster remove %s`",
+                                r->where.tree, absent);
+        if (has_member_without_apply(r))
+                return cli_done(
+                        r->cli,
+                        "changed only %s, because a member runs version 0.1.0; to finish, "
+                        "run `coterie cluster conf install` on each and `conf reload` on one",
+                        r->where.tree);
+        int exit = conf_apply(r->cli, &r->where, &r->copies, r->copies.newest,
+                              (struct apply_options){.quiet = true});
+        if (exit != 0)
+                return cli_fail(
+                        r->cli, exit,
+                        "the removal is not in force; run this again when that is corrected");
+        if ((exit = await(r, has_forgotten_leavers, "corosync still counts a removed node")) != 0)
+                return exit;
+        conf_warn_of_absent(r->cli, &r->where, rest);
+        for (size_t i = 0; i < r->n; i++)
+                (void)cli_done(r->cli, "removed %s from the cluster", r->leavers[i].label);
+        return 0;
+}
+
+static void warn_of_missed(const struct removal *r) {
+        for (const struct leaver *l = r->leavers; l < r->leavers + r->n; l++)
+                if (l->missed && l->reached)
+                        (void)cli_fail(r->cli, 0,
+                                       "%s, so nothing was changed there; if %s is "
+                                       "elsewhere, run `coterie cluster retire` on it",
+                                       l->missed, l->label);
+                else if (l->missed)
+                        (void)cli_fail(r->cli, 0,
+                                       "warning: %s was not retired: %s; if it starts again, it "
+                                       "serves its old tree until you run `coterie cluster retire` "
+                                       "there",
+                                       l->label, l->missed);
+}
+
+int cluster_remove_nodes(struct cli *cli) {
+        CLEANUP(removal_done) struct removal r = {.cli = cli};
+        int exit = plan(&r);
+
+        exit = exit ?: meet(&r);
+        exit = exit ?: take_votes(&r);
+        exit = exit ?: retire_leavers(&r);
+        exit = exit ?: put_into_tree(&r);
+        if (exit != 0)
+                return exit;
+        exit = apply(&r);
+        warn_of_missed(&r);
+        return exit;
+}

@@ -1,0 +1,132 @@
+/* retire.c: see retire.h. */
+#include "retire.h"
+
+#include "addresses.h"
+#include "base/io.h"
+#include "config/conf_rollout.h"
+#include "host.h"
+
+#include <glob.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LABEL "removed"
+
+static char *set_aside(const char *path) {
+        g_autofree char *target = g_strconcat(path, "." LABEL, NULL);
+        errint_t error = rename(path, target) < 0 ? -errno : io_flush_parent(AT_FDCWD, path);
+
+        if (error == 0 || error == -ENOENT)
+                return NULL;
+        return g_strdup_printf("cannot move %s to %s: %s", path, target, strerror(-error));
+}
+
+/* These have databases of their own, and may be standalone. */
+static void report_other_units(GString *report) {
+        glob_t found;
+
+        if (glob("/etc/systemd/system/*.wants/coterie{@*,-pmxcfs}.service", GLOB_BRACE, NULL,
+                 &found) != 0)
+                return;
+        for (size_t i = 0; i < found.gl_pathc; i++)
+                g_string_append_printf(report,
+                                       "; %s is still enabled, so disable it if its tree was the "
+                                       "cluster's",
+                                       strrchr(found.gl_pathv[i], '/') + 1);
+        globfree(&found);
+}
+
+/* corosync.conf goes late: while it is there, another run recognizes the machine. */
+static char *retire(const struct host *h, GString *report) {
+        const char *database = h->options.db.text;
+        g_autofree char *kept = NULL;
+        char *problem = SYSTEMCTL("disable", "coterie.service", "corosync.service");
+
+        problem = problem ?: SYSTEMCTL("stop", "coterie.service");
+        problem = problem ?: SYSTEMCTL("stop", "corosync.service");
+        if (!problem && access(database, F_OK) == 0)
+                problem = database_set_aside(database, LABEL, &kept);
+        problem = problem ?: set_aside(COROSYNC_CONF);
+        problem = problem ?: set_aside(COROSYNC_KEY);
+        g_string_append(report, "coterie.service and corosync.service are stopped and disabled");
+        if (kept)
+                g_string_append_printf(report, ", and the database is in %s", kept);
+        report_other_units(report);
+        return problem;
+}
+
+static char *inspect(const struct cli *cli, struct host *ret) {
+        char *problem = host_inspect_services(cli, ret);
+
+        if (!problem && ret->corosync && ret->options.standalone.number)
+                return g_strdup_printf("%s says standalone, so the tree is not the cluster's; "
+                                       "only corosync.service needs to be disabled",
+                                       config_installed());
+        return problem;
+}
+
+/* The node that corosync takes this machine for, or 0. */
+static uint64_t own_node(const struct host *h) {
+        const struct conf *c = &h->corosync->conf;
+        const json_t *cluster = json_object_get(h->status, "cluster");
+        const struct conf_node *named = rollout_node_of_host(c, g_get_host_name());
+
+        if (cli_flag(cluster, "connected"))
+                return cli_number(cluster, "node");
+        if (named)
+                return named->id;
+        for (size_t i = 0; i < c->n; i++)
+                for (size_t link = 0; link < CONF_LINKS_MAX; link++) {
+                        g_autofree char *address = conf_span_text(c, c->nodes[i].address[link]);
+                        g_autofree char *interface = address[0] ? address_interface(address) : NULL;
+                        if (interface)
+                                return c->nodes[i].id;
+                }
+        return 0;
+}
+
+/* The address of a lost node may have gone to any other machine. */
+static bool is_meant(const struct host *h, const json_t *request) {
+        const struct conf *c = h->corosync ? &h->corosync->conf : NULL;
+        g_autofree char *digest = host_key_digest();
+
+        return c && conf_span_is(c, c->cluster_name, cli_text(request, "cluster")) &&
+               strcmp(digest ?: "", cli_text(request, "key_digest")) == 0 &&
+               own_node(h) == cli_number(request, "node");
+}
+
+char *retire_serve(const struct cli *cli, const json_t *request, json_t *reply) {
+        CLEANUP(host_done) struct host h;
+        g_autoptr(GString) report = g_string_new(NULL);
+        char *problem = inspect(cli, &h);
+
+        if (problem || !is_meant(&h, request))
+                return problem;
+        (void)json_object_set_new(reply, "is_node", json_true());
+        if (strcmp(cli_text(request, "request"), "retire") != 0)
+                return NULL;
+        problem = retire(&h, report);
+        g_autofree char *valid = g_utf8_make_valid(report->str, -1);
+        (void)json_object_set_new(reply, "report", json_string(valid));
+        return problem;
+}
+
+int cluster_retire(struct cli *cli) {
+        CLEANUP(host_done) struct host h;
+        g_autoptr(GString) report = g_string_new(NULL);
+        g_autofree char *problem = inspect(cli, &h);
+
+        if (problem)
+                return cli_fail(cli, CTL_FAILED, "%s", problem);
+        if (!h.corosync)
+                return cli_done(cli,
+                                "this machine is not a node of a cluster; nothing was changed");
+        if (cli_flag(h.status, "primary") && !arg_given(&cli->args, "--force"))
+                return cli_fail(cli, CTL_FAILED,
+                                "this node has a quorum; run `coterie cluster remove` on another "
+                                "member, or give --force if it was removed already");
+        problem = retire(&h, report);
+        if (problem)
+                return cli_fail(cli, CTL_FAILED, "%s; correct that, then run this again", problem);
+        return cli_done(cli, "retired this node: %s", report->str);
+}
