@@ -219,6 +219,8 @@ OTHERS = (
     (r'systemctl (enable --now|reload) coterie$', 'package.units runs the units'),
     (r'systemctl (enable --now|edit) coterie-backup', 'package.units runs that unit'),
     (r'systemctl \w+ --now (pve-cluster|coterie-pmxcfs)$|(mkdir|mv) /var/lib/pve-cluster/', 'package.pmxcfs runs it'),
+    (r'systemctl (st\w+|restart) (coterie|corosync)( |$)|systemctl daemon-reload$|(mkdir|mv) .*(/srv/coterie$|/old\.X)|sed -i .* /etc/coterie/',
+     'package.operations runs it'),
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
     (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
     (r'bench/|(ninja -C build |build/bin/)hash_bench$', 'a benchmark takes minutes of a quiet machine'),

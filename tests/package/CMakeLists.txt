@@ -26,3 +26,9 @@ set_tests_properties(package.boot PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIM
 
 add_test(NAME package.exposure COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/exposure.sh ${CMAKE_BINARY_DIR}/systemd)
 set_tests_properties(package.exposure PROPERTIES LABELS full SKIP_RETURN_CODE 77)
+
+add_test(NAME package.operations COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/operations.py ${CMAKE_BINARY_DIR})
+set_tests_properties(package.operations PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 5400)
+
+add_test(NAME package.offline COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/offline.py)
+set_tests_properties(package.offline PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 60)

@@ -51,7 +51,7 @@ nodelist {
 PATH_UNIT = re.search(r'watched\.path`:\n\n```ini\n(.*?)```', (HERE.parents[1] / 'docs/SERVICES.md').read_text(), re.S).group(1)
 
 
-def wait(condition, seconds, what):
+def wait(condition, seconds, what, pause=0.01):
     began = time.monotonic()
     while True:
         value = condition()
@@ -59,7 +59,7 @@ def wait(condition, seconds, what):
             return value
         if time.monotonic() - began > seconds:
             raise AssertionError('not within %g s: %s' % (seconds, what() if callable(what) else what))
-        time.sleep(0.01)
+        time.sleep(pause)
 
 
 class Machine:
