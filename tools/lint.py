@@ -32,12 +32,21 @@ def language(path: Path) -> str | None:
     return 'python' if script[1] else 'shell'
 
 
+def git_files(*words: str) -> list[str]:
+    names = subprocess.check_output(['git', '-c', f'safe.directory={Path.cwd()}', *words])
+    return [os.fsdecode(name) for name in names.split(b'\0')]
+
+
+def changed_since(commit: str) -> set[str]:
+    return {*git_files('diff', '-z', '--name-only', commit, '--'),
+            *git_files('ls-files', '-z', '--others', '--exclude-standard')}
+
+
 def project_files() -> Iterator[Path]:
     """Asks git, so that new directories count too. A source tarball has only ROOTS."""
     if Path('.git').exists():
-        names = subprocess.check_output(['git', '-c', f'safe.directory={Path.cwd()}', 'ls-files',
-                                         '-z', '--cached', '--others', '--exclude-standard'])
-        yield from (Path(os.fsdecode(name)) for name in names.split(b'\0'))
+        yield from map(Path, git_files('ls-files', '-z', '--cached', '--others',
+                                       '--exclude-standard'))
     else:
         for root in ROOTS:
             yield from Path(root).rglob('*')
@@ -84,10 +93,14 @@ def main() -> int:
     parser.add_argument('--deep', action='store_true',
                         help="explore as many paths as clang-tidy's analyzer does by default")
     parser.add_argument('--format', action='store_true', help='reformat the C files instead')
+    parser.add_argument('--since', metavar='COMMIT', help='only the files that differ from COMMIT')
     options = parser.parse_args()
     build = os.path.abspath(options.build) if options.build else 'build'
     os.chdir(Path(__file__).resolve().parents[1])
     files = files_to_check()
+    if options.since:
+        changed = changed_since(options.since)
+        files = {name: [path for path in paths if path in changed] for name, paths in files.items()}
     if options.format:
         return 0 if run([CLANG_FORMAT, '-i'], files['c']) else 1
 
