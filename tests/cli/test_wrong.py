@@ -9,7 +9,7 @@ from harness import eq, test
 from metrics import ROOT
 
 # What each command takes, so that it gets as far as asking the daemon; the others need none.
-ASK = {'status': [], 'members': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
+ASK = {'status': [], 'members': [], 'nodes': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
        'put': ['PATH'], 'apply': ['DIR'],
        'restart': [], 'scrub': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],

@@ -120,6 +120,7 @@ int cluster_enroll(struct cli *cli) {
                 cli_dump_json(reply, stdout, JSON_COMPACT);
                 (void)fflush(stdout);
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer ignores cleanup_free. */
         if (e.inspected)
                 host_done(&e.host);
         g_bytes_unref(e.key);

@@ -54,7 +54,7 @@ static struct remote *spawn(const struct cli *cli, const char *ssh, const char *
         }
         if (error)
                 r.problem = g_strdup_printf("cannot run ssh: %s", error->message);
-        else
+        else if (from >= 0)
                 r.from = fdopen(from, "r");
         POST(error || r.from);
         return g_memdup2(&r, sizeof(r));
@@ -153,5 +153,6 @@ json_t *remote_ask(struct remote *r, json_t *request) {
                 const char *problem = cli_text(reply, "problem");
                 return problem[0] ? fail(r, problem) : json_incref(reply);
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer ignores cleanup_free. */
         return fail_at_end(r);
 }
