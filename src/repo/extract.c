@@ -1,5 +1,6 @@
 /* extract.c: see repo/extract.h. Directories are made first, then the other files in order of their
- * inode numbers, which is that of their content. Directories get their attributes last. */
+ * inode numbers, which is that of their content. Directories get their attributes last. Until then a
+ * new one has UNFINISHED_MODE, by which the next restore knows to finish it. */
 #include "repo/extract.h"
 
 #include "base/env.h"
@@ -13,7 +14,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4 };
+enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4, RESUMED = 8 };
+
+/* The sticky bit has no effect on a private directory, so nobody else sets it there. */
+#define UNFINISHED_MODE (S_ISVTX | S_IRWXU)
+#define TEMPORARY ".restoring-%016" PRIx64
+#define TEMPORARY_SIZE 32
 
 struct extraction {
         struct repo *repo;
@@ -24,7 +30,6 @@ struct extraction {
         int root;
         int dir; /* the last one opened, and its path */
         size_t dir_path;
-        char temporary[40];
         struct extract_counts counts;
 };
 
@@ -89,27 +94,15 @@ static int open_directory(struct extraction *x, size_t i) {
 /* --- choosing paths --- */
 
 static errint_t select_path(struct extraction *x, const char *text) {
-        g_auto(GStrv) names = g_strsplit(text, "/", -1);
-        const char *hint =
-                snapshot_has_all_metadata(x->snapshot)
-                        ? "; paths begin at the top of the tree, not with the mount point"
-                        : " among the names that can be read; restore everything, and look in " SNAPSHOT_LOST;
         size_t at = 0;
-        for (char **name = names; *name; name++) {
-                size_t len = strlen(*name);
-                if (len == 0 || strcmp(*name, ".") == 0)
-                        continue;
-                size_t i = at + 1;
-                while (i < snapshot_paths(x->snapshot) &&
-                       (path_at(x, i)->parent != at || path_at(x, i)->len != len ||
-                        memcmp(path_at(x, i)->name, *name, len) != 0))
-                        i++;
-                if (i == snapshot_paths(x->snapshot))
-                        return fail(x, -ENOENT, "the backup has no ", text, hint);
-                x->marks[at] |= ANCESTOR;
-                at = i;
-        }
+        errint_t r = snapshot_find(x->snapshot, text, &at);
+        if (r < 0)
+                return r;
         x->marks[at] |= SELECTED;
+        while (at != 0) {
+                at = path_at(x, at)->parent;
+                x->marks[at] |= ANCESTOR;
+        }
         return 0;
 }
 
@@ -187,7 +180,14 @@ static struct inode_spec spec_of(struct output *out) {
         static const struct image_inode lost = {.attr.mode = S_IFDIR | ACCESSPERMS};
         const struct snapshot_inode *inode = path_at(out->x, out->i)->inode;
         const struct image_inode *image = inode ? &inode->image : &lost;
-        return (struct inode_spec){.attr = image->attr,
+        struct attr attr = image->attr;
+        if (out->x->options->owner_names) {
+                struct owners *owners = snapshot_index(out->x->snapshot)->owners;
+                attr.uid = owners_translate(owners, false, attr.uid);
+                attr.gid = owners_translate(owners, true, attr.gid);
+        }
+        return (struct inode_spec){.attr = attr,
+                                   .sticky = inode != NULL,
                                    .xattrs = image->xattrs,
                                    .xattrs_len = image->xattrs_len,
                                    .fill = write_content,
@@ -200,8 +200,17 @@ static struct inode_spec spec_of(struct output *out) {
 /* --- directories --- */
 
 static bool gets_attributes(const struct extraction *x, size_t i) {
-        return (x->marks[i] & CREATED) ||
+        return (x->marks[i] & (CREATED | RESUMED)) ||
                ((x->marks[i] & SELECTED) && x->options->overwrite && i != 0);
+}
+
+static void note_unfinished(struct extraction *x, size_t i, int dir, const char *name) {
+        struct output out = {.x = x, .i = i};
+        struct stat st;
+        if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            (st.st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | UNFINISHED_MODE) &&
+            (st.st_uid == geteuid() || st.st_uid == spec_of(&out).attr.uid))
+                x->marks[i] |= RESUMED;
 }
 
 static errint_t make_directory(struct extraction *x, size_t i) {
@@ -211,6 +220,8 @@ static errint_t make_directory(struct extraction *x, size_t i) {
         int dir = open_directory(x, path_at(x, i)->parent);
         errint_t r = dir < 0 ? dir : inode_create(dir, name_of(x, i, name), &spec, &x->ids[i]);
         x->marks[i] |= r == 0 ? CREATED : 0;
+        if (r == -EEXIST)
+                note_unfinished(x, i, dir, name);
         if (r == -EEXIST && (r = inode_reuse_directory(dir, name, &spec, gets_attributes(x, i),
                                                        &x->ids[i])) == -EPERM) {
                 g_autofree char *path = snapshot_path_text(x->snapshot, i);
@@ -271,6 +282,14 @@ static errint_t link_to(struct extraction *x, size_t first, int dir, const char 
                         : inode_link(from, name_of(x, first, first_name), x->ids[first], dir, name);
 }
 
+/* It follows from the final name, so that the next restore removes what a killed one left. */
+static const char *free_temporary(int dir, const char *final, char buf[TEMPORARY_SIZE]) {
+        (void)snprintf(buf, TEMPORARY_SIZE, TEMPORARY, hash128_of(final, strlen(final)).lo);
+        if (unlinkat(dir, buf, 0) < 0 && errno != ENOENT) /* somebody else has taken it */
+                (void)snprintf(buf, TEMPORARY_SIZE, TEMPORARY, env_random64(env_system()));
+        return buf;
+}
+
 /* first: another name of the inode that has been restored, or 0. */
 static errint_t restore_file(struct extraction *x, size_t i, size_t first) {
         const struct snapshot_path *p = path_at(x, i);
@@ -284,7 +303,8 @@ static errint_t restore_file(struct extraction *x, size_t i, size_t first) {
         /* Nobody else can see into a directory that was just created. */
         bool in_place = x->marks[p->parent] & CREATED;
         (void)name_of(x, i, final);
-        const char *name = in_place ? final : x->temporary;
+        char temporary[TEMPORARY_SIZE];
+        const char *name = in_place ? final : free_temporary(dir, final, temporary);
         struct output out = {.x = x, .i = i};
         x->ids[i] = x->ids[first];
         errint_t r = first != 0 ? link_to(x, first, dir, name) : create(&out, dir, name);
@@ -345,6 +365,10 @@ static errint_t open_target(struct extraction *x) {
                 return fail(x, r, "cannot use the directory ", x->options->directory, after);
         }
         x->marks[0] |= created ? CREATED : 0;
+        if (created && path_at(x, 0)->inode)
+                (void)fchmod(x->root, UNFINISHED_MODE); /* not all filesystems have modes */
+        if (!created)
+                note_unfinished(x, 0, x->root, ".");
         return created ? 0 : check_target(x);
 }
 
@@ -359,8 +383,6 @@ errint_t extract(struct repo *r, struct snapshot *s, const struct extract_option
                                .ids = ids,
                                .root = -1,
                                .dir = -1};
-        (void)snprintf(x.temporary, sizeof(x.temporary), ".restoring-%016" PRIx64,
-                       env_random64(env_system()));
 
         errint_t error = select_paths(&x);
         if (error == 0)

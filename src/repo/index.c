@@ -6,8 +6,11 @@
 #define MAGIC   "CoterIdx"
 #define VERSION 2u
 
+enum { FLAG_STALE = 1, FLAG_OWNERS = 2 };
+
 struct index *index_new(void) {
         struct index *x = NEW(struct index);
+        x->owners = owners_new();
         for (size_t s = 0; s < SECTION_COUNT; s++)
                 x->sections[s] = g_array_new(FALSE, FALSE, sizeof(struct index_chunk));
         return x;
@@ -16,6 +19,8 @@ struct index *index_new(void) {
 void index_free(struct index *x) {
         for (size_t s = 0; x && s < SECTION_COUNT; s++)
                 g_array_unref(x->sections[s]);
+        if (x)
+                owners_free(x->owners);
         free(x);
 }
 
@@ -58,7 +63,10 @@ errint_t index_encode(const struct index *x, struct enc *e) {
         if (version_for(&x->info) >= 2) {
                 enc_u64(e, x->info.tree);
                 enc_u64(e, x->info.adopted);
-                enc_u8(e, x->info.stale);
+                bool named = owners_count(x->owners) > 0;
+                enc_u8(e, (uint8_t)((x->info.stale ? FLAG_STALE : 0) | (named ? FLAG_OWNERS : 0)));
+                if (named)
+                        owners_encode(x->owners, e);
         }
         for (enum index_section s = 0; s < SECTION_COUNT; s++) {
                 enc_varint(e, x->sections[s]->len);
@@ -123,9 +131,12 @@ errint_t index_decode(const void *p, size_t n, struct index **ret) {
         if (version >= 2) {
                 x->info.tree = dec_u64(&d);
                 x->info.adopted = dec_u64(&d);
-                uint8_t stale = dec_u8(&d);
-                x->info.stale = stale == 1;
-                if (stale > 1 || version != version_for(&x->info))
+                uint8_t flags = dec_u8(&d);
+                x->info.stale = flags & FLAG_STALE;
+                if (flags & FLAG_OWNERS)
+                        owners_decode(x->owners, &d);
+                int known = FLAG_STALE | (owners_count(x->owners) > 0 ? FLAG_OWNERS : 0);
+                if (flags & ~known || version != version_for(&x->info))
                         return -EBADMSG;
         }
         for (enum index_section s = 0; s < SECTION_COUNT; s++)

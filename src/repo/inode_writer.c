@@ -213,6 +213,8 @@ errint_t inode_reuse_directory(int dir, const char *name, const struct inode_spe
         struct inode_spec writable = *s;
         writable.attr.mode |= S_IRWXU;
         errint_t r = exposed && may_update ? set_attributes(fd, &writable, true) : 0;
+        if (!exposed && may_update && geteuid() != 0 && (st.st_mode & S_IRWXU) != S_IRWXU)
+                (void)ON_FD(chmod, fd, (st.st_mode & ALLPERMS) | S_IRWXU); /* else filling fails */
         return r < 0 ? r : identify(fd, ret);
 }
 
@@ -258,7 +260,7 @@ static errint_t check_new(int fd, const struct inode_spec *s) {
         if ((foreign || st.st_mode & ~a->mode & (S_IRWXG | S_IRWXO)) && !inode_has_entries(fd)) {
                 if (foreign)
                         (void)!fchownat(fd, "", geteuid(), (gid_t)-1, AT_EMPTY_PATH);
-                (void)ON_FD(chmod, fd, S_IRWXU | (st.st_mode & S_ISGID));
+                (void)ON_FD(chmod, fd, S_IRWXU | (st.st_mode & (S_ISGID | S_ISVTX)));
         }
         return inode_has_entries(fd) ? INODE_REPLACED : 0;
 }
@@ -288,7 +290,7 @@ errint_t inode_create(int dir, const char *name, const struct inode_spec *s, str
                 r = fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                                 geteuid() == 0 ? mode & 0600 : 0600);
         else if (S_ISDIR(mode))
-                r = mkdirat(dir, name, S_IRWXU);
+                r = mkdirat(dir, name, S_IRWXU | (s->sticky ? S_ISVTX : 0));
         else if (S_ISLNK(mode))
                 r = symlinkat(s->target, dir, name);
         else

@@ -45,7 +45,8 @@ static void period_of(enum keep_rule rule, time_t time, char buf[PERIOD_TEXT]) {
         size_t n = rule == KEEP_HOURLY   ? strftime(buf, PERIOD_TEXT, "%F %H %z", &tm)
                    : rule == KEEP_DAILY  ? strftime(buf, PERIOD_TEXT, "%F", &tm)
                    : rule == KEEP_WEEKLY ? strftime(buf, PERIOD_TEXT, "%G %V", &tm)
-                                         : strftime(buf, PERIOD_TEXT, "%Y %m", &tm);
+                                         : rule == KEEP_YEARLY ? strftime(buf, PERIOD_TEXT, "%Y", &tm)
+ : strftime(buf, PERIOD_TEXT, "%Y %m", &tm);
         buf[n] = '\0';
 }
 
@@ -105,6 +106,17 @@ static errint_t remove_indexes(struct repo *repo, bool dry_run, struct prune_res
                 }
         }
         return r < 0 || dry_run ? r : repo_fsync(repo, "backups");
+}
+
+errint_t prune_backup(struct repo *repo, const struct backup *b) {
+        struct prune_result unused = {0};
+        struct backup twin = *b;
+        char path[BACKUP_PATH];
+        twin.confirmed = !b->confirmed;
+        errint_t r = sweep_file(repo, backup_path(&twin, path), false, &unused);
+        if (r == 0)
+                r = sweep_file(repo, backup_path(b, path), false, &unused);
+        return r < 0 ? r : repo_fsync(repo, "backups");
 }
 
 static errint_t note_present(void *ctx, const struct repo_id *id, uint64_t ino) {

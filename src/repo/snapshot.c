@@ -1,6 +1,7 @@
 /* snapshot.c: see repo/snapshot.h. */
 #include "repo/snapshot.h"
 
+#include "base/log.h"
 #include "items.h"
 
 #include <inttypes.h>
@@ -213,6 +214,35 @@ char *snapshot_path_text(const struct snapshot *s, size_t i) {
                 text[--len] = '/';
         }
         return text;
+}
+
+static size_t find_child(const struct snapshot *s, size_t parent, const char *name) {
+        size_t len = strlen(name);
+        for (size_t i = parent + 1; i < s->paths->len; i++) {
+                const struct snapshot_path *p = snapshot_path(s, i);
+                if (p->parent == parent && p->len == len && memcmp(p->name, name, len) == 0)
+                        return i;
+        }
+        return SIZE_MAX;
+}
+
+errint_t snapshot_find(const struct snapshot *s, const char *text, size_t *ret) {
+        g_auto(GStrv) names = g_strsplit(text, "/", -1);
+        char quoted[1024];
+        size_t at = 0;
+        for (char **name = names; *name && at != SIZE_MAX; name++)
+                if (**name && strcmp(*name, ".") != 0)
+                        at = find_child(s, at, *name);
+        if (at != SIZE_MAX) {
+                *ret = at;
+                return 0;
+        }
+        return repo_fail(chunks_repo(s->chunks), -ENOENT, "the backup has no %s%s",
+                         log_quote(text, strlen(text), quoted, sizeof(quoted)),
+                         s->incomplete
+                                 ? " among the names that can be read; restore everything, "
+                                   "and look in " SNAPSHOT_LOST
+                                 : "; paths begin at the top of the tree, not with the mount point");
 }
 
 void snapshot_each_chunk(const struct snapshot *s, size_t i,

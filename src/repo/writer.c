@@ -50,6 +50,8 @@ static errint_t add_inode(void *ctx, const struct image_inode *inode) {
         w->size = inode->attr.size;
         w->content_at = w->index->info.bytes;
         w->index->info.inodes++;
+        (void)owners_learn(w->index->owners, false, inode->attr.uid);
+        (void)owners_learn(w->index->owners, true, inode->attr.gid);
         return r < 0 ? r : w->inode.err < 0 ? -EBADMSG : 0;
 }
 

@@ -15,6 +15,8 @@ static void check(void *ctx, const char *key, const char *value, size_t len) {
         CLEANUP(enc_done) struct enc acl;
 
         POST(value[len] == '\0');
+        struct timespec time = {0};
+        POST(pax_parse_time(value, &time) < 0 || (time.tv_nsec >= 0 && time.tv_nsec < 1000000000));
         pax_decode_name(name);
         POST(strlen(name) <= strlen(key) && 3 * strlen(name) >= strlen(key));
         enc_init(&acl, 4096);
@@ -30,6 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         int type = pax_each_record(data, size, check, NULL);
 
         POST(type == -EBADMSG || (type >= 0 && type != 'x'));
+        (void)pax_each_global(data, size, check, NULL);
         if (size > 0)
                 memcpy(text, data, size);
         check(NULL, text, text, size);

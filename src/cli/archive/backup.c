@@ -9,11 +9,13 @@
 #include <glib.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <malloc.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define RESTORING ".coterie-restoring"
+#define MOVING    "moving" /* exists in that directory while the files leave it */
 
 static void print_result(const struct cli *cli, const char *key, const char *path, const struct image_told *told, uint64_t bytes) {
         char digest[HASH128_TEXT], size[32];
@@ -84,11 +86,32 @@ static void remove_files(int dir, const char *db) {
                 g_autofree char *name = g_strconcat(db, store_files[i].suffix, NULL);
                 (void)unlinkat(dir, name, 0); /* those that are there */
         }
+        (void)unlinkat(dir, MOVING, 0);
+}
+
+/* A restore that was killed while its files got their names has left companions without a database. */
+static void remove_orphans(const char *db) {
+        g_autofree char *parent = g_path_get_dirname(db), *name = g_path_get_basename(db), *work = g_strconcat(name, RESTORING, NULL);
+        char why[RESOLVE_WHY];
+        cleanup_fd int dir = -1;
+        struct stat st;
+
+        if (resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0 || fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+                return;
+        cleanup_fd int left = inode_open(dir, work, O_PATH | O_DIRECTORY, INODE_ANY);
+        if (left < 0 || fstat(left, &st) < 0 || st.st_uid != geteuid() || faccessat(left, work, F_OK, 0) < 0 || faccessat(left, MOVING, F_OK, 0) < 0)
+                return;
+        for (size_t i = 1; i < STORE_FILES; i++) {
+                g_autofree char *from = g_strconcat(work, store_files[i].suffix, NULL), *to = g_strconcat(name, store_files[i].suffix, NULL);
+                if (store_files[i].essential && faccessat(left, from, F_OK, 0) < 0)
+                        (void)unlinkat(dir, to, 0); /* else it is named as being in the way */
+        }
 }
 
 int restore_check_absent(const struct cli *cli, const char *db) {
         if (strlen(db) >= PATH_MAX)
                 return cli_fail(cli, CTL_FAILED, "%s", strerror(ENAMETOOLONG));
+        remove_orphans(db);
         for (size_t i = 0; i < STORE_FILES; i++) {
                 g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);
                 if (store_files[i].essential && faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0)
@@ -132,12 +155,16 @@ static int make_database(struct cli *cli, const char *path, struct state *state,
 
         progress_step(cli, "writing the database", 0, PROGRESS_SHARE);
         errint_t r = fill(path, state, adopted, reason, sizeof(reason));
+        struct hash128 digest = state_digest(state);
+        state_done(state); /* the check loads a second copy */
+        state_init(state);
+        (void)malloc_trim(0);
         if (r < 0 && reason[0]) /* it names the file */
                 return cli_fail(cli, CTL_FAILED, "%s", reason);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s cannot be written: %s", path, strerror(-r));
         r = check_database(cli, path, fault_line, cli, &check);
-        if (r < 0 || check.faults > 0 || !hash128_equal(check.digest, state_digest(state)))
+        if (r < 0 || check.faults > 0 || !hash128_equal(check.digest, digest))
                 return cli_fail(cli, CTL_FAILED, "%s failed verification after writing%s%s", path, check.reason[0] ? ": " : "", check.reason);
         return 0;
 }
@@ -161,6 +188,8 @@ int restore_database(struct cli *cli, const char *db, struct state *state, uint6
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "cannot create %s" RESTORING ": %s", db, inode_strerror(r));
         int exit = make_database(cli, work, state, adopted);
+        if (exit == 0)
+                (void)close(open(MOVING, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* only a rerun needs it */
         if (exit == 0 && (r = store_files_move_at(AT_FDCWD, work, dir, name)) < 0)
                 exit = cli_fail(cli, CTL_FAILED, "cannot rename %s to %s: %s", work, db, strerror(-r));
         if (exit == 0 && (r = io_flush_parent(dir, name)) < 0)

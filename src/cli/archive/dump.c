@@ -4,6 +4,7 @@
 #include "image.h"
 #include "common/output.h"
 #include "common/progress.h"
+#include "owner_options.h"
 #include "tar.h"
 
 #include <inttypes.h>
@@ -45,7 +46,7 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
         tar_locale();
         tree_usage(state.tree, &usage);
         progress_step(cli, "writing", usage.inodes, PROGRESS_SHARE);
-        errint_t r = tar_write(state.tree, damage, f.fd, &counts, fault, sizeof(fault));
+        errint_t r = tar_write(state.tree, damage, arg_given(&cli->args, "--owner-names"), f.fd, &counts, fault, sizeof(fault));
         state_done(&state);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file ? file : "standard output", fault);
@@ -59,6 +60,8 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
 static int cli_dump(struct cli *cli) {
         const char *file = cli->args.words[0], *from = arg_text(&cli->args, "--from");
 
+        if (owner_options_check(cli) != 0)
+                return CTL_USAGE;
         return dump(cli, file && strcmp(file, "-") != 0 ? file : NULL, from);
 }
 
@@ -71,5 +74,7 @@ const struct cli_command command_dump = COMMAND(
                     "coterie dump /var/backups/tree.tar\n"
                     "coterie dump --from coterie.backup | tar -t",
         .options = OPTIONS(OPTION("--from BACKUP", "read a backup instead of the running daemon"),
+                           OPTION("--numeric-owner", "store only the ids of owners (the default)"),
+                           OPTION("--owner-names", "store their names too"),
                            OPTION_JSON),
         .syntax = SYNTAX_DASH);

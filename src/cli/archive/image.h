@@ -23,7 +23,7 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
 int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret);
 int image_get_state(const struct cli *cli, const char *from, struct state *ret); /* from a backup file; NULL: from the daemon */
 
-/* A new database from a state. Both return 0, or the exit code after the line was printed. */
+/* A new database from a state, which restore_database may leave empty. Both return 0, or the exit code after the line was printed. */
 int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);
 

@@ -1,6 +1,7 @@
 /* load.c: `coterie load`: extracts a tar stream into the tree or another directory. */
 #include "commands.h"
 #include "common/progress.h"
+#include "owner_options.h"
 #include "tar.h"
 #include "tar_stream.h"
 
@@ -48,7 +49,7 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
                 }
         }
         progress_step(cli, "unpacking", size, PROGRESS_BYTES);
-        errint_t r = tar_extract(fd, problem, cli, &counts, &problems, fault, sizeof(fault));
+        errint_t r = tar_extract(fd, arg_given(&cli->args, "--numeric-owner"), problem, cli, &counts, &problems, fault, sizeof(fault));
         progress_end();
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s; %s was loaded", file, fault,
@@ -70,6 +71,8 @@ static int cli_load(struct cli *cli) {
         bool merge = arg_given(&cli->args, "--merge");
         cleanup_fd int fd = -1;
 
+        if (owner_options_check(cli) != 0)
+                return CTL_USAGE;
         if (!file || strcmp(file, "-") == 0) {
                 file = "standard input";
                 fd = dup(STDIN_FILENO);
@@ -96,5 +99,7 @@ const struct cli_command command_load = COMMAND(
         .options = OPTIONS(
                 OPTION("--into DIRECTORY", "extract here instead of into the root of the tree"),
                 OPTION("--merge", "overwrite files that are in the archive, and keep the rest"),
+                OPTION("--numeric-owner", "set owners by id, even if the archive has names"),
+                OPTION("--owner-names", "set owners by name, where it exists here (the default)"),
                 OPTION_JSON),
         .syntax = SYNTAX_DASH);

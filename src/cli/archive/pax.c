@@ -31,7 +31,7 @@ static errint_t split_records(const uint8_t *data, size_t len, pax_record_fn fn,
         return 0;
 }
 
-int pax_each_record(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx) {
+static int each_record(const uint8_t *data, size_t len, const char *types, pax_record_fn fn, void *ctx) {
         struct dec d;
 
         dec_init(&d, data, len);
@@ -46,10 +46,35 @@ int pax_each_record(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx
                 if (size > len)
                         return -EBADMSG;
                 const uint8_t *body = dec_raw(&d, (size + BLOCK - 1) / BLOCK * BLOCK);
-                if (!body || (strchr("xX", type) && split_records(body, size, fn, ctx) < 0))
+                if (!body || (strchr(types, type) && split_records(body, size, fn, ctx) < 0))
                         return -EBADMSG;
         }
         return -EBADMSG;
+}
+
+int pax_each_record(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx) {
+        return each_record(data, len, "xX", fn, ctx);
+}
+
+int pax_each_global(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx) {
+        return each_record(data, len, "g", fn, ctx);
+}
+
+errint_t pax_parse_time(const char *text, struct timespec *ret) {
+        g_autofree char *whole = g_strndup(text, strcspn(text, "."));
+        const char *digit = text + strlen(whole);
+        gint64 sec = 0;
+        long nsec = 0;
+
+        digit += *digit == '.';
+        if (!g_ascii_string_to_signed(whole, 10, -INT64_MAX, INT64_MAX, &sec, NULL) ||
+            digit[strspn(digit, "0123456789")] != '\0')
+                return -EBADMSG;
+        for (long unit = 100000000; unit > 0 && *digit; unit /= 10)
+                nsec += unit * (*digit++ - '0');
+        bool borrow = text[0] == '-' && nsec > 0;
+        *ret = (struct timespec){sec - borrow, borrow ? 1000000000 - nsec : nsec};
+        return 0;
 }
 
 void pax_decode_name(char *name) {

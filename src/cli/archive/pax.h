@@ -6,6 +6,8 @@
 
 #include "base/codec.h"
 
+#include <time.h>
+
 #define ACL_ACCESS  "system.posix_acl_access"
 #define ACL_DEFAULT "system.posix_acl_default"
 
@@ -14,6 +16,11 @@ typedef void (*pax_record_fn)(void *ctx, const char *key, const char *value, siz
 /* Calls fn for each record of the member whose headers start at data. Returns the member's
  * typeflag, or -EBADMSG. */
 int pax_each_record(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx);
+
+/* The same for the records of the global headers among them. */
+int pax_each_global(const uint8_t *data, size_t len, pax_record_fn fn, void *ctx);
+/* Seconds with an optional sign and fraction. -EBADMSG. */
+errint_t pax_parse_time(const char *text, struct timespec *ret);
 
 /* Decodes, in place, the escapes that libarchive and GNU tar write in xattr names. */
 void pax_decode_name(char *name);

@@ -9,11 +9,11 @@ struct tar_counts {
 };
 struct losses;
 /* Writes the whole tree to fd, but for the files that `damage` has; -errno with a line in fault. */
-errint_t tar_write(const struct tree *t, const struct losses *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
+errint_t tar_write(const struct tree *t, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
 /* A member could not be made as it is in the archive; error is an errno, or 0. */
 typedef void (*tar_problem_fn)(void *ctx, const char *path, const char *why, int error);
 /* Extracts into the current directory. */
-errint_t tar_extract(int fd, tar_problem_fn problem, void *ctx, struct tar_counts *ret, uint64_t *ret_problems, char *fault, size_t fault_size);
+errint_t tar_extract(int fd, bool numeric_owner, tar_problem_fn problem, void *ctx, struct tar_counts *ret, uint64_t *ret_problems, char *fault, size_t fault_size);
 struct archive;
 /* Why the library failed last, with the system's words if it leaves them out. */
 void tar_fault(struct archive *a, const char *otherwise, char *buf, size_t size);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #define HEADERS_MAX ((size_t)64 << 20) /* of one member */
+#define GLOBALS_MAX ((size_t)1 << 20)
 #define XATTR_KEY   "SCHILY.xattr."
 
 struct tar_reader {
@@ -19,7 +20,9 @@ struct tar_reader {
         struct archive *tar;
         GByteArray *window; /* the decompressed bytes from window_at on */
         int64_t window_at;
-        bool in_data;
+        bool in_data, numeric_owner;
+        GHashTable *globals; /* the global records in force: GString by key */
+        size_t globals_len; /* of their keys and values */
         struct tar_member member;
         char fault[TAR_FAULT_SIZE];
 };
@@ -51,10 +54,16 @@ static la_ssize_t feed(struct archive *tar, void *ctx, const void **ret) {
         return len;
 }
 
-struct tar_reader *tar_reader_new(int fd) {
+static void free_string(void *string) {
+(void)g_string_free(string, TRUE);
+}
+
+struct tar_reader *tar_reader_new(int fd, bool numeric_owner) {
         struct tar_reader *r = NEW(struct tar_reader);
 
         r->stream = tar_stream_new(fd);
+        r->numeric_owner = numeric_owner;
+        r->globals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_string);
         r->tar = archive_read_new();
         r->window = g_byte_array_new();
         POST(r->tar);
@@ -71,6 +80,7 @@ void tar_reader_free(struct tar_reader *r) {
         (void)archive_read_free(r->tar); /* nothing was written */
         tar_stream_free(r->stream);
         g_byte_array_unref(r->window);
+        g_hash_table_unref(r->globals);
         free(r);
 }
 
@@ -95,8 +105,9 @@ static int64_t id_of(bool group, const char *name, int64_t fallback) {
 }
 
 static int64_t acl_id_of(void *ctx, bool group, const char *name, int64_t fallback) {
-        struct tar_member *m = ctx;
-        int64_t id = id_of(group, name, fallback);
+        struct tar_reader *r = ctx;
+        struct tar_member *m = &r->member;
+        int64_t id = r->numeric_owner && fallback >= 0 ? fallback : id_of(group, name, fallback);
         char quoted[256];
 
         if (id < 0 && !m->problem[0])
@@ -108,7 +119,8 @@ static int64_t acl_id_of(void *ctx, bool group, const char *name, int64_t fallba
 }
 
 /* Without a pax record, libarchive may still have an ACL from a Solaris header. */
-static void add_acl(struct tar_member *m, int type, const char *name, const char *record) {
+static void add_acl(struct tar_reader *r, int type, const char *name, const char *record) {
+        struct tar_member *m = &r->member;
         cleanup_free char *other = NULL;
         CLEANUP(enc_done) struct enc value = {0};
 
@@ -119,7 +131,7 @@ static void add_acl(struct tar_member *m, int type, const char *name, const char
         if (!text || !text[0])
                 return;
         enc_init(&value, LIMIT_XATTR_VALUE);
-        if (pax_encode_acl(text, acl_id_of, m, &value) < 0)
+        if (pax_encode_acl(text, acl_id_of, r, &value) < 0)
                 reject(m, "its ACL is malformed");
         else
                 archive_entry_xattr_add_entry(m->entry, name, value.data, value.len);
@@ -130,6 +142,7 @@ struct records {
         bool has_xattrs;
         bool path_first;   /* path precedes GNU.sparse.name */
         GHashTable *texts; /* all other records, by key */
+        GHashTable *own; /* the keys that the member has itself */
 };
 
 static void take_record(void *ctx, const char *key, const char *value, size_t len) {
@@ -154,12 +167,66 @@ static void take_record(void *ctx, const char *key, const char *value, size_t le
         archive_entry_xattr_add_entry(entry, name, value, len);
 }
 
+static void take_own(void *ctx, const char *key, const char *value, size_t len) {
+        (void)g_hash_table_add(((struct records *)ctx)->own, g_strdup(key));
+        take_record(ctx, key, value, len);
+}
+
+/* An empty value withdraws the record. */
+static void keep_global(void *ctx, const char *key, const char *value, size_t len) {
+        struct tar_reader *r = ctx;
+        const GString *old = g_hash_table_lookup(r->globals, key);
+
+        r->globals_len -= old ? strlen(key) + old->len : 0;
+        r->globals_len += len > 0 ? strlen(key) + len : 0;
+        if (len > 0)
+                g_hash_table_insert(r->globals, g_strdup(key), g_string_new_len(value, (gssize)len));
+        else
+                g_hash_table_remove(r->globals, key);
+}
+
+/* Sets what libarchive takes from a member's own records, but not from global ones. */
+static bool set_field(struct archive_entry *entry, const char *key, const char *value) {
+        struct timespec time;
+        gint64 id;
+
+        if (strcmp(key, "uname") == 0)
+                archive_entry_copy_uname(entry, value);
+        if (strcmp(key, "gname") == 0)
+                archive_entry_copy_gname(entry, value);
+        if (strcmp(key, "uid") == 0 || strcmp(key, "gid") == 0) {
+                if (!g_ascii_string_to_signed(value, 10, 0, INT64_MAX, &id, NULL))
+                        return false;
+                (key[0] == 'u' ? archive_entry_set_uid : archive_entry_set_gid)(entry, id);
+        }
+        if (strcmp(key, "mtime") == 0 || strcmp(key, "atime") == 0) {
+                if (pax_parse_time(value, &time) < 0)
+                        return false;
+                (key[0] == 'm' ? archive_entry_set_mtime : archive_entry_set_atime)(entry, time.tv_sec, time.tv_nsec);
+        }
+        return true;
+}
+
+static void take_global(void *key, void *string, void *ctx) {
+        struct records *records = ctx;
+        const GString *value = string;
+
+        if (g_hash_table_contains(records->own, key))
+                return;
+        take_record(records, key, value->str, value->len);
+        if (!set_field(records->member->entry, key, value->str))
+                reject(records->member, "a global pax header has a malformed id or time");
+}
+
 /* Replaces what libarchive made of the pax records with what they say. */
-static void apply_records(struct tar_member *m, const uint8_t *headers, size_t len) {
+static void apply_records(struct tar_reader *r, const uint8_t *headers, size_t len) {
+        struct tar_member *m = &r->member;
+        g_autoptr(GHashTable) own = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         g_autoptr(GHashTable) texts =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-        struct records records = {.member = m, .texts = texts};
-        int type = pax_each_record(headers, len, take_record, &records);
+        struct records records = {.member = m, .texts = texts, .own = own};
+        int type = pax_each_record(headers, len, take_own, &records);
+        g_hash_table_foreach(r->globals, take_global, &records);
         const char *path = g_hash_table_lookup(texts, "path");
         const char *sparse_name = g_hash_table_lookup(texts, "GNU.sparse.name");
         const char *target = g_hash_table_lookup(texts, "linkpath");
@@ -177,9 +244,9 @@ static void apply_records(struct tar_member *m, const uint8_t *headers, size_t l
                 archive_entry_copy_symlink(m->entry, target);
         if (label && records.has_xattrs)
                 archive_entry_xattr_add_entry(m->entry, "security.selinux", label, strlen(label));
-        add_acl(m, ARCHIVE_ENTRY_ACL_TYPE_ACCESS, ACL_ACCESS,
+        add_acl(r, ARCHIVE_ENTRY_ACL_TYPE_ACCESS, ACL_ACCESS,
                 g_hash_table_lookup(texts, "SCHILY.acl.access"));
-        add_acl(m, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT, ACL_DEFAULT,
+        add_acl(r, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT, ACL_DEFAULT,
                 g_hash_table_lookup(texts, "SCHILY.acl.default"));
         if (type < 0)
                 reject(m, "its pax header is malformed");
@@ -187,9 +254,9 @@ static void apply_records(struct tar_member *m, const uint8_t *headers, size_t l
                 reject(m, "it continues a file from another volume; extract it with tar -M");
 }
 
-static void resolve_owner(struct tar_member *m) {
-        int64_t uid = id_of(false, archive_entry_uname(m->entry), archive_entry_uid(m->entry));
-        int64_t gid = id_of(true, archive_entry_gname(m->entry), archive_entry_gid(m->entry));
+static void resolve_owner(struct tar_member *m, bool numeric) {
+        int64_t uid = id_of(false, numeric ? NULL : archive_entry_uname(m->entry), archive_entry_uid(m->entry));
+        int64_t gid = id_of(true, numeric ? NULL : archive_entry_gname(m->entry), archive_entry_gid(m->entry));
 
         if ((uint64_t)uid >= UINT32_MAX || (uint64_t)gid >= UINT32_MAX)
                 reject(m, "its user or group id is out of range");
@@ -228,8 +295,12 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
         }
         size_t at = (size_t)(start - r->window_at);
         POST(at <= r->window->len);
-        apply_records(m, r->window->data + at, r->window->len - at);
-        resolve_owner(m);
+        if (pax_each_global(r->window->data + at, r->window->len - at, keep_global, r) < 0)
+                return fail(r, NULL, "a pax header is malformed");
+        if (r->globals_len > GLOBALS_MAX)
+                return fail(r, NULL, "it has more than 1 MiB of global pax records");
+        apply_records(r, r->window->data + at, r->window->len - at);
+        resolve_owner(m, r->numeric_owner);
         if (!archive_entry_pathname(m->entry))
                 archive_entry_copy_pathname(m->entry, "");
         if (!archive_entry_pathname(m->entry)[0])

@@ -18,7 +18,7 @@ struct tar_block {
         int64_t offset;
 };
 
-struct tar_reader *tar_reader_new(int fd); /* the caller keeps fd */
+struct tar_reader *tar_reader_new(int fd, bool numeric_owner); /* the caller keeps fd */
 void tar_reader_free(struct tar_reader *r);
 DEFINE_FREEP(tar_reader_free, struct tar_reader)
 

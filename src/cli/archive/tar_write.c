@@ -6,6 +6,7 @@
 #include "losses.h"
 
 #include "base/codec.h"
+#include "repo/owners.h"
 #include <archive.h>
 #include <archive_entry.h>
 #include <glib.h>
@@ -37,6 +38,7 @@ struct name {
 struct writer {
         const struct tree *tree;
         const struct losses *damage;
+        struct owners *owners; /* NULL: ids only */
         int fd;
         struct archive *a;             /* the one in use, of: */
         struct archive *text, *binary; /* both write to fd, unbuffered; see choose_writer */
@@ -150,6 +152,10 @@ static void fill(struct writer *w, struct archive_entry *entry, const struct tre
         archive_entry_set_mode(entry, a->mode);
         archive_entry_set_uid(entry, a->uid);
         archive_entry_set_gid(entry, a->gid);
+        if (w->owners) {
+                archive_entry_set_uname(entry, owners_learn(w->owners, false, a->uid));
+                archive_entry_set_gname(entry, owners_learn(w->owners, true, a->gid));
+        }
         archive_entry_set_mtime(entry, a->mtime.sec, (long)a->mtime.nsec);
         archive_entry_set_atime(entry, a->atime.sec, (long)a->atime.nsec);
         archive_entry_set_size(entry, S_ISREG(a->mode) ? (int64_t)blob_size(s->content) : 0);
@@ -313,8 +319,9 @@ static void walk(struct writer *w) {
         free(stack);
 }
 
-errint_t tar_write(const struct tree *t, const struct losses *damage, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
-        struct writer w = {.tree = t, .damage = damage, .fd = fd, .fault = fault, .fault_size = fault_size};
+errint_t tar_write(const struct tree *t, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
+        CLEANUP(owners_freep) struct owners *owners = owner_names ? owners_new() : NULL;
+        struct writer w = {.tree = t, .owners = owners, .damage = damage, .fd = fd, .fault = fault, .fault_size = fault_size};
 
         w.first = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
         (void)snprintf(fault, fault_size, "the tree cannot be read");

@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "base/resolve.h"
 #include "common/interrupt.h"
+#include "common/output.h"
 #include "common/progress.h"
 #include "repo/export.h"
 
@@ -113,29 +114,31 @@ static errint_t write_stream(struct repo_session *s, int fd, const char *name,
         return r;
 }
 
+static bool is_new_file(const char *target) {
+        struct stat st;
+        return strcmp(target, "-") != 0 && lstat(target, &st) < 0;
+}
+
 int repo_command_export(struct repo_session *s) {
         const char *target = s->args->words[1];
         cleanup_free char *name = stream_name(target, "standard output");
         struct export_counts c = {0};
+        CLEANUP(output_done) struct io_file file = {0};
         bool created = false;
         int fd = -1;
 
         if (session_list(s) < 0)
                 return session_fail(s);
-        int exit = stream_target_open(s->cli, target, arg_given(s->args, "--overwrite"), &fd,
-                                      &created);
+        int exit = is_new_file(target)
+                           ? output_begin(s->cli, &file, target, (struct io_options){.exclusive = true}, "; choose another name")
+                           : stream_target_open(s->cli, target, arg_given(s->args, "--overwrite"), &fd, &created);
         if (exit != 0)
                 return exit;
         exit = choose_backups(s);
-        errint_t r = write_stream(s, fd, name, &c);
-        if (r == 0 && created && (r = io_flush_parent(AT_FDCWD, target)) < 0)
-                (void)repo_fail(s->repo, r, "cannot sync the directory of %s: %s", name,
-                                strerror(-r));
-        if (r < 0) {
-                if (created)
-                        (void)unlink(target); /* nobody should take it for a whole export */
+        if (write_stream(s, file.open ? dup(file.fd) : fd, name, &c) < 0)
                 return session_fail(s);
-        }
+        if (file.open && output_commit(s->cli, &file, target) != 0)
+                return CTL_FAILED;
         json_t *result = counts_json(&c);
         (void)json_object_set_new(result, "commits", json_integer((json_int_t)c.stream.commits));
         if (session_report_damage(s, result) != 0)

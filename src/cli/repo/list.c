@@ -1,4 +1,4 @@
-/* list.c: `coterie repo list`, `diff` and `prune`: the commands that show backups. */
+/* list.c: `coterie repo list`, `diff`, `prune` and `forget`: the commands that show backups. */
 #include "session.h"
 
 #include "base/utc.h"
@@ -150,7 +150,7 @@ int repo_command_diff(struct repo_session *s) {
 /* --- prune --- */
 
 static json_t *add_decision(struct table *t, const struct backup *b, unsigned reasons, bool whole) {
-        static const char *const rules[] = {"last", "hourly", "daily", "weekly", "monthly"};
+        static const char *const rules[] = {"last", "hourly", "daily", "weekly", "monthly", "yearly"};
         g_autoptr(GString) action = g_string_new(reasons == 0 ? "remove" : "keep");
         json_t *names = json_array();
         for (size_t rule = 0; rule < KEEP_RULES; rule++) {
@@ -173,7 +173,7 @@ int repo_command_prune(struct repo_session *s) {
         const uint64_t keep[KEEP_RULES] = {
                 arg_number(s->args, "--keep-last"), arg_number(s->args, "--keep-hourly"),
                 arg_number(s->args, "--keep-daily"), arg_number(s->args, "--keep-weekly"),
-                arg_number(s->args, "--keep-monthly")};
+                arg_number(s->args, "--keep-monthly"), arg_number(s->args, "--keep-yearly")};
         bool dry_run = arg_given(s->args, "--dry-run");
         progress_step(s->cli, "pruning", 0, PROGRESS_SHARE);
         if (prune(s->chunks, keep, dry_run, &p) < 0)
@@ -198,5 +198,15 @@ int repo_command_prune(struct repo_session *s) {
                       counted(n, "backup", "backups").text,
                       counted(p.chunks, "unused chunk", "unused chunks").text,
                       counted_bytes(p.bytes).text);
+        return 0;
+}
+
+int repo_command_forget(struct repo_session *s) {
+        struct backup *b = NULL;
+        if (session_list(s) < 0 || backups_find(s->chunks, s->backups, s->args->words[1], &b) < 0 ||
+            prune_backup(s->repo, b) < 0)
+                return session_fail(s);
+        session_print(s, stdout, json_pack("{s:s}", "id", b->name),
+                      "removed backup %.8s; `coterie repo prune` frees its chunks", b->name);
         return 0;
 }

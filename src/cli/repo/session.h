@@ -38,6 +38,10 @@ int repo_command_diff(struct repo_session *s);
 int repo_command_restore(struct repo_session *s);
 int repo_command_verify(struct repo_session *s);
 int repo_command_prune(struct repo_session *s);
+int repo_command_ls(struct repo_session *s);
+int repo_command_cat(struct repo_session *s);
+int repo_command_forget(struct repo_session *s);
+int repo_command_metrics(struct repo_session *s);
 int repo_command_export(struct repo_session *s);
 int repo_command_import(struct repo_session *s);
 

@@ -9,6 +9,7 @@ struct extract_options {
         const char *const *paths; /* in the tree, each with all below it */
         size_t n_paths;           /* 0: all */
         bool overwrite;           /* else an existing file ends it before anything is written */
+        bool owner_names;         /* owners get the ids that their names have here */
         /* A path could not be restored as it was, for a reason other than a bad chunk. */
         void (*problem)(void *ctx, const char *path, const char *what, errint_t error);
         void *ctx;

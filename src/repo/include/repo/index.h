@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "core/state.h"
+#include "repo/owners.h"
 #include "repo/repo.h"
 
 #include <glib.h>
@@ -41,6 +42,7 @@ struct index_info {
 
 struct index {
         struct index_info info;
+        struct owners *owners; /* left out in version 1 */
         GArray *sections[SECTION_COUNT]; /* struct index_chunk */
 };
 

@@ -3,7 +3,7 @@
 
 #include "repo/backups.h"
 
-enum keep_rule { KEEP_LAST, KEEP_HOURLY, KEEP_DAILY, KEEP_WEEKLY, KEEP_MONTHLY, KEEP_RULES };
+enum keep_rule { KEEP_LAST, KEEP_HOURLY, KEEP_DAILY, KEEP_WEEKLY, KEEP_MONTHLY, KEEP_YEARLY, KEEP_RULES };
 #define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule was given */
 
 /* For each tree, host and set of marks by itself: the best whole backup (repo/ranking.h) in each of
@@ -23,3 +23,5 @@ void prune_result_done(struct prune_result *p);
 /* The repository must be open exclusively, unless this is a dry run. */
 errint_t prune(struct chunks *c, const uint64_t keep[KEEP_RULES], bool dry_run,
                struct prune_result *result);
+/* Removes one index, even a damaged one. Its chunks stay until the next prune. */
+errint_t prune_backup(struct repo *repo, const struct backup *b);

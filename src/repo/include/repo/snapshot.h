@@ -33,6 +33,8 @@ bool snapshot_has_all_metadata(const struct snapshot *s);
 size_t snapshot_paths(const struct snapshot *s);
 const struct snapshot_path *snapshot_path(const struct snapshot *s, size_t i);
 char *snapshot_path_text(const struct snapshot *s, size_t i); /* "/a/b"; g_free it */
+/* The place of a path that begins at the top of the tree. -ENOENT. */
+errint_t snapshot_find(const struct snapshot *s, const char *text, size_t *ret);
 /* The chunks that a path is made from. For a directory, those that may hold its entries too. */
 void snapshot_each_chunk(const struct snapshot *s, size_t i,
                          void (*fn)(void *ctx, const struct repo_id *id), void *ctx);
