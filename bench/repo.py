@@ -3,7 +3,8 @@
 
   sync    the sync levels on ext4, XFS and btrfs, with more data than the page cache may hold
   verify  the orders of verification in an aged repository: times, and the distance of the seeks
-  peers   beside restic and borg (Debian: restic, borgbackup), on one tree of small files"""
+  peers   beside restic and borg (Debian: restic, borgbackup), on one tree of small files
+  memory  the peak memory of `restore --db` and `dump`, with large and small files"""
 import argparse
 import contextlib
 import fcntl
@@ -235,8 +236,8 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
         'restic': [['restic', 'init'], ['restic', 'backup', copy], ['restic', 'backup', copy],
                    ['restic', 'check', '--read-data'], ['restic', 'restore', 'latest', '-t', '.']],
         'borg': [['borg', 'init', '--encryption', 'none'], [*borg, '::first', copy],
-                 [*borg, '::next', copy], ['borg', 'check', '--verify-data'],
-                 ['borg', 'extract', '::next']]}
+                 [*borg, '::{now:%s.%f}', copy], ['borg', 'check', '--verify-data'],
+                 ['borg', 'extract', '::first']]}
     results: dict[str, list[list[float]]] = {name: [] for name in steps}
     for name in list(steps) * args.runs:
         init, first, again, verify, restore = steps[name]
@@ -251,7 +252,14 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
                 file.write('option = changed\n')
         os.sync()
         figures += [timed(again), timed(verify), timed(restore, out)]
-        results[name].append([*figures, size / MIB, (disk_usage(target) - size) / 1024])
+        second = disk_usage(target)
+        for path in paths[::max(1, len(paths) // 100)]:
+            for tree in work / 'mnt', copy:
+                with open(tree / path.relative_to(work / 'mnt'), 'a') as file:
+                    file.write('option = edited\n')
+        run(again)
+        results[name].append([*figures, size / MIB, (second - size) / 1024,
+                              (disk_usage(target) - second) / 1024])
         if sum(len(names) for _, _, names in os.walk(out)) != args.files:
             sys.exit(f'repo.py: {name} has not restored all files')
         for directory in target, out, work / 'cache':
@@ -259,7 +267,8 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
     header('', *steps, 'better peer / Coterie')
     for i, (label, unit) in enumerate([('first backup', 's'), ('next backup', 's'), ('verify', 's'),
                                        ('restore', 's'), ('size', 'MiB'),
-                                       ('added by the next backup', 'KiB')]):
+                                       ('added by the next backup', 'KiB'),
+                                       ('added after 100 edits', 'KiB')]):
         values = [statistics.median(one[i] for one in runs) for runs in results.values()]
         row(label, *(f'{value:,.{2 if unit == "s" else 0}f} {unit}' for value in values),
             f'{min(values[1:]) / values[0]:.2f}')
@@ -268,16 +277,39 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
           f'{run(["borg", "--version"]).stdout.strip()}')
 
 
+def peak_memory(command: Command) -> int:
+    """In a new process, since a child inherits the peak of its parent."""
+    script = ('import resource, subprocess, sys; '
+              'subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL); '
+              'print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)')
+    return 1024 * int(run([sys.executable, '-c', script, *command]).stdout)
+
+
+def bench_memory(repo: Command, work: Path, args: argparse.Namespace) -> None:
+    write_random(work / 'mnt', range(args.mib))
+    size = args.mib * MIB + sum(p.stat().st_size for p in write_tree(work / 'mnt', args.files))
+    run([*repo, 'init', work / 'repo'])
+    run([*repo, 'backup', work / 'repo'])
+    header(f'a tree of {size / MIB:.0f} MiB', 'peak', 'peak / tree')
+    commands: dict[str, Command] = {
+        'repo restore --db': [*repo, 'restore', work / 'repo', 'latest', '--db', work / 'new.db'],
+        'dump': [*repo[:-1], 'dump', '-']}
+    for name, command in commands.items():
+        peak = peak_memory(command)
+        row(f'`{name}`', f'{peak / MIB:.0f} MiB', f'{peak / size:.2f}')
+
+
 def main() -> None:
-    benchmarks = {'sync': bench_sync, 'verify': bench_verify, 'peers': bench_peers}
+    benchmarks = {'sync': bench_sync, 'verify': bench_verify, 'peers': bench_peers,
+                  'memory': bench_memory}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('benchmark', choices=benchmarks)
     parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
     parser.add_argument('--dir', default='/var/tmp', help='on the disk to be measured')
     parser.add_argument('--runs', type=int, default=5)
-    parser.add_argument('--mib', type=int, default=256, help='of data, for sync and verify')
-    parser.add_argument('--files', type=int, default=100_000, help='for peers')
+    parser.add_argument('--mib', type=int, default=256, help='of data, for all but peers')
+    parser.add_argument('--files', type=int, default=100_000, help='for peers and memory')
     args = parser.parse_args()
     if args.runs < 1 or args.files < 1 or args.mib < 128:
         parser.error('--runs and --files must be at least 1, and --mib at least 128')

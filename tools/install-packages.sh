@@ -8,7 +8,7 @@ build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite
 tests="acl attr bindfs binutils bpftrace ca-certificates corosync e2fsprogs fuse3 git gnuplot-nox iproute2 jq kmod libacl1-dev man-db procps prometheus psmisc rsync shellcheck util-linux util-linux-extra xfsprogs zstd
        ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
        moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
-       btrfs-progs bzip2 fish rrdcached rrdtool strace xz-utils zsh"
+       age btrfs-progs bzip2 fish restic rrdcached rrdtool strace xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
 nightly="cppcheck dbus haproxy lintian nginx openssh-server qemu-system-x86 spin"

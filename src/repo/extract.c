@@ -1,6 +1,6 @@
 /* extract.c: see repo/extract.h. Directories are made first, then the other files in order of their
- * inode numbers, which is that of their content. Directories get their attributes last. Until then a
- * new one has UNFINISHED_MODE, by which the next restore knows to finish it. */
+ * inode numbers, which is that of their content. Directories get their attributes last. Until then
+ * a new one has UNFINISHED_MODE, by which the next restore knows to finish it. */
 #include "repo/extract.h"
 
 #include "base/env.h"
@@ -18,8 +18,8 @@ enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4, RESUMED = 8 };
 
 /* The sticky bit has no effect on a private directory, so nobody else sets it there. */
 #define UNFINISHED_MODE (S_ISVTX | S_IRWXU)
-#define TEMPORARY ".restoring-%016" PRIx64
-#define TEMPORARY_SIZE 32
+#define TEMPORARY       ".restoring-%016" PRIx64
+#define TEMPORARY_SIZE  32
 
 struct extraction {
         struct repo *repo;

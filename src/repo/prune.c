@@ -45,8 +45,8 @@ static void period_of(enum keep_rule rule, time_t time, char buf[PERIOD_TEXT]) {
         size_t n = rule == KEEP_HOURLY   ? strftime(buf, PERIOD_TEXT, "%F %H %z", &tm)
                    : rule == KEEP_DAILY  ? strftime(buf, PERIOD_TEXT, "%F", &tm)
                    : rule == KEEP_WEEKLY ? strftime(buf, PERIOD_TEXT, "%G %V", &tm)
-                                         : rule == KEEP_YEARLY ? strftime(buf, PERIOD_TEXT, "%Y", &tm)
- : strftime(buf, PERIOD_TEXT, "%Y %m", &tm);
+                   : rule == KEEP_YEARLY ? strftime(buf, PERIOD_TEXT, "%Y", &tm)
+                                         : strftime(buf, PERIOD_TEXT, "%Y %m", &tm);
         buf[n] = '\0';
 }
 

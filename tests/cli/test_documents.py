@@ -203,7 +203,8 @@ def all_shown():
 # A cluster's; tests/cluster runs them.
 CLUSTER = [r'coterie cluster (?!init --db|join --db)', r'coteried --db /var/lib/coterie/tree.db /mnt/coterie$']
 # They want a terminal or never end: the command's own test runs them.
-OWN_TEST = [r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
+OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.repo_pipes
+            r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
             r'coterie top$', r'coterie watch', r'cat /mnt/coterie/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
 
 # Commands of other programs, by the reason why they are not run here.
@@ -227,6 +228,7 @@ OTHERS = (
     (r'coterie-sim ', 'the entries sim.* run it'),
     (r'mkdir -p /var/lib/coterie /mnt/coterie$', 'the stage makes them in its own place'),
     (r'ln -s /mnt/coterie/.coterie/metrics ', 'another program looks there'),
+    (r'(age|ssh|restic) .*\| coterie ', 'cli.repo_pipes runs it'),
     (r'bpftrace ', 'it wants a kernel with uprobes'),
 )
 

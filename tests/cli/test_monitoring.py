@@ -27,7 +27,7 @@ def promtool(*argv):
 def known_metrics():
     """Names of series, not of families alone."""
     names = set()
-    for name, (kind, _, _) in documented().items():
+    for name, (kind, _, _) in documented(daemon_only=False).items():
         names |= {name + end for end in ('_bucket', '_sum', '_count')} if kind == 'histogram' else {name}
     return names
 

@@ -23,11 +23,11 @@ def parse(text):
     return families, samples
 
 
-def documented():
+def documented(daemon_only=True):
     """Rows of the table: name: type, labels, meaning."""
     rows = {}
     for line in (ROOT / 'docs' / 'METRICS.md').read_text().split('\n'):
         match = re.fullmatch(r'\| `(coterie_\w+)` \| (\w+) \| (.*?) \| (.*) \|', line)
-        if match:
+        if match and not (daemon_only and '`coterie repo metrics`' in line):
             rows[match.group(1)] = (match.group(2), tuple(re.findall(r'`(\w+)`', match.group(3))), match.group(4))
     return rows

@@ -49,7 +49,8 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
                 }
         }
         progress_step(cli, "unpacking", size, PROGRESS_BYTES);
-        errint_t r = tar_extract(fd, arg_given(&cli->args, "--numeric-owner"), problem, cli, &counts, &problems, fault, sizeof(fault));
+        errint_t r = tar_extract(fd, arg_given(&cli->args, "--numeric-owner"), problem, cli,
+                                 &counts, &problems, fault, sizeof(fault));
         progress_end();
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s; %s was loaded", file, fault,

@@ -31,7 +31,8 @@ static errint_t split_records(const uint8_t *data, size_t len, pax_record_fn fn,
         return 0;
 }
 
-static int each_record(const uint8_t *data, size_t len, const char *types, pax_record_fn fn, void *ctx) {
+static int each_record(const uint8_t *data, size_t len, const char *types, pax_record_fn fn,
+                       void *ctx) {
         struct dec d;
 
         dec_init(&d, data, len);

@@ -318,8 +318,9 @@ static void free_entry(void *entry) {
         archive_entry_free(entry);
 }
 
-errint_t tar_extract(int fd, bool numeric_owner, tar_problem_fn problem, void *ctx, struct tar_counts *ret,
-                     uint64_t *ret_problems, char *fault, size_t fault_size) {
+errint_t tar_extract(int fd, bool numeric_owner, tar_problem_fn problem, void *ctx,
+                     struct tar_counts *ret, uint64_t *ret_problems, char *fault,
+                     size_t fault_size) {
         CLEANUP(tar_reader_freep) struct tar_reader *reader = tar_reader_new(fd, numeric_owner);
         g_autoptr(GTree) directories = g_tree_new_full(children_first, NULL, g_free, free_entry);
         g_autoptr(GHashTable) failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);

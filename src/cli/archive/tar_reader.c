@@ -22,7 +22,7 @@ struct tar_reader {
         int64_t window_at;
         bool in_data, numeric_owner;
         GHashTable *globals; /* the global records in force: GString by key */
-        size_t globals_len; /* of their keys and values */
+        size_t globals_len;  /* of their keys and values */
         struct tar_member member;
         char fault[TAR_FAULT_SIZE];
 };
@@ -55,7 +55,7 @@ static la_ssize_t feed(struct archive *tar, void *ctx, const void **ret) {
 }
 
 static void free_string(void *string) {
-(void)g_string_free(string, TRUE);
+        (void)g_string_free(string, TRUE);
 }
 
 struct tar_reader *tar_reader_new(int fd, bool numeric_owner) {
@@ -142,7 +142,7 @@ struct records {
         bool has_xattrs;
         bool path_first;   /* path precedes GNU.sparse.name */
         GHashTable *texts; /* all other records, by key */
-        GHashTable *own; /* the keys that the member has itself */
+        GHashTable *own;   /* the keys that the member has itself */
 };
 
 static void take_record(void *ctx, const char *key, const char *value, size_t len) {
@@ -180,7 +180,8 @@ static void keep_global(void *ctx, const char *key, const char *value, size_t le
         r->globals_len -= old ? strlen(key) + old->len : 0;
         r->globals_len += len > 0 ? strlen(key) + len : 0;
         if (len > 0)
-                g_hash_table_insert(r->globals, g_strdup(key), g_string_new_len(value, (gssize)len));
+                g_hash_table_insert(r->globals, g_strdup(key),
+                                    g_string_new_len(value, (gssize)len));
         else
                 g_hash_table_remove(r->globals, key);
 }
@@ -202,7 +203,8 @@ static bool set_field(struct archive_entry *entry, const char *key, const char *
         if (strcmp(key, "mtime") == 0 || strcmp(key, "atime") == 0) {
                 if (pax_parse_time(value, &time) < 0)
                         return false;
-                (key[0] == 'm' ? archive_entry_set_mtime : archive_entry_set_atime)(entry, time.tv_sec, time.tv_nsec);
+                (key[0] == 'm' ? archive_entry_set_mtime
+                               : archive_entry_set_atime)(entry, time.tv_sec, time.tv_nsec);
         }
         return true;
 }
@@ -255,8 +257,10 @@ static void apply_records(struct tar_reader *r, const uint8_t *headers, size_t l
 }
 
 static void resolve_owner(struct tar_member *m, bool numeric) {
-        int64_t uid = id_of(false, numeric ? NULL : archive_entry_uname(m->entry), archive_entry_uid(m->entry));
-        int64_t gid = id_of(true, numeric ? NULL : archive_entry_gname(m->entry), archive_entry_gid(m->entry));
+        int64_t uid = id_of(false, numeric ? NULL : archive_entry_uname(m->entry),
+                            archive_entry_uid(m->entry));
+        int64_t gid = id_of(true, numeric ? NULL : archive_entry_gname(m->entry),
+                            archive_entry_gid(m->entry));
 
         if ((uint64_t)uid >= UINT32_MAX || (uint64_t)gid >= UINT32_MAX)
                 reject(m, "its user or group id is out of range");

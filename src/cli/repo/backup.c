@@ -103,8 +103,8 @@ static int restore_files(struct repo_session *s, const struct backup *b,
                                           .paths = (const char *const *)s->args->words + 2,
                                           .n_paths = s->args->n - 2,
                                           .overwrite = arg_given(s->args, "--overwrite"),
-.owner_names = arg_given(s->args, "--owner-names"),
-.problem = print_problem,
+                                          .owner_names = arg_given(s->args, "--owner-names"),
+                                          .problem = print_problem,
                                           .ctx = s->cli};
         struct extract_counts c = {0};
         errint_t r = extract(s->repo, snapshot, &options, &c);

@@ -27,8 +27,9 @@ static const char *type_of(mode_t mode, char *ret_letter) {
                 mode_t mode;
                 char letter;
                 const char *word;
-        } types[] = {{S_IFREG, '-', "file"},  {S_IFDIR, 'd', "directory"}, {S_IFLNK, 'l', "symlink"},
-                     {S_IFIFO, 'p', "fifo"},  {S_IFCHR, 'c', "character"}, {S_IFBLK, 'b', "block"},
+        } types[] = {{S_IFREG, '-', "file"},      {S_IFDIR, 'd', "directory"},
+                     {S_IFLNK, 'l', "symlink"},   {S_IFIFO, 'p', "fifo"},
+                     {S_IFCHR, 'c', "character"}, {S_IFBLK, 'b', "block"},
                      {S_IFSOCK, 's', "socket"}};
         size_t i = 0;
         while (i + 1 < ARRAY_LEN(types) && types[i].mode != (mode & S_IFMT))
@@ -47,10 +48,10 @@ static gboolean show_path(void *path, void *attr, void *list) {
         (void)snprintf(mode, sizeof(mode), "%04o", a->mode & ALLPERMS);
         if (list) {
                 (void)json_array_append_new(
-                        list, json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:s}", "path",
-                                        json_escaped(path), "type", type, "mode", mode, "uid",
-                                        (json_int_t)a->uid, "gid", (json_int_t)a->gid, "size",
-                                        (json_int_t)a->size, "mtime", time));
+                        list,
+                        json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:s}", "path", json_escaped(path),
+                                  "type", type, "mode", mode, "uid", (json_int_t)a->uid, "gid",
+                                  (json_int_t)a->gid, "size", (json_int_t)a->size, "mtime", time));
                 return FALSE;
         }
         cleanup_free char *shown = cli_shown(path);

@@ -130,8 +130,11 @@ int repo_command_export(struct repo_session *s) {
         if (session_list(s) < 0)
                 return session_fail(s);
         int exit = is_new_file(target)
-                           ? output_begin(s->cli, &file, target, (struct io_options){.exclusive = true}, "; choose another name")
-                           : stream_target_open(s->cli, target, arg_given(s->args, "--overwrite"), &fd, &created);
+                           ? output_begin(s->cli, &file, target,
+                                          (struct io_options){.exclusive = true},
+                                          "; choose another name")
+                           : stream_target_open(s->cli, target, arg_given(s->args, "--overwrite"),
+                                                &fd, &created);
         if (exit != 0)
                 return exit;
         exit = choose_backups(s);

@@ -150,7 +150,8 @@ int repo_command_diff(struct repo_session *s) {
 /* --- prune --- */
 
 static json_t *add_decision(struct table *t, const struct backup *b, unsigned reasons, bool whole) {
-        static const char *const rules[] = {"last", "hourly", "daily", "weekly", "monthly", "yearly"};
+        static const char *const rules[] = {"last",   "hourly",  "daily",
+                                            "weekly", "monthly", "yearly"};
         g_autoptr(GString) action = g_string_new(reasons == 0 ? "remove" : "keep");
         json_t *names = json_array();
         for (size_t rule = 0; rule < KEEP_RULES; rule++) {
@@ -171,8 +172,8 @@ static json_t *add_decision(struct table *t, const struct backup *b, unsigned re
 int repo_command_prune(struct repo_session *s) {
         CLEANUP(prune_result_done) struct prune_result p = {0};
         const uint64_t keep[KEEP_RULES] = {
-                arg_number(s->args, "--keep-last"), arg_number(s->args, "--keep-hourly"),
-                arg_number(s->args, "--keep-daily"), arg_number(s->args, "--keep-weekly"),
+                arg_number(s->args, "--keep-last"),    arg_number(s->args, "--keep-hourly"),
+                arg_number(s->args, "--keep-daily"),   arg_number(s->args, "--keep-weekly"),
                 arg_number(s->args, "--keep-monthly"), arg_number(s->args, "--keep-yearly")};
         bool dry_run = arg_given(s->args, "--dry-run");
         progress_step(s->cli, "pruning", 0, PROGRESS_SHARE);

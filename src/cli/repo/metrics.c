@@ -29,7 +29,8 @@ int repo_command_metrics(struct repo_session *s) {
                 return session_fail(s);
         g_autofree char *text = g_strdup_printf(
                 "# HELP " METRIC " When this host made its last backup without a mark.\n"
-                "# TYPE " METRIC " gauge\n" METRIC " %" PRId64, time);
+                "# TYPE " METRIC " gauge\n" METRIC " %" PRId64,
+                time);
         if (!file) {
                 session_print(s, stdout, json_pack("{s:I}", METRIC, (json_int_t)time), "%s", text);
                 return 0;

@@ -36,7 +36,8 @@ static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
         interrupt_catch();
         ctl_gives_up = NULL; /* an interrupted backup still has to release the daemon's image */
         (void)signal(SIGXFSZ, SIG_IGN);
-        bool exclusive = command == repo_command_forget || (command == repo_command_prune && !arg_given(s->args, "--dry-run"));
+        bool exclusive = command == repo_command_forget ||
+                         (command == repo_command_prune && !arg_given(s->args, "--dry-run"));
         int exit = command != repo_command_init && repo_open(repo, exclusive) < 0 ? session_fail(s)
                                                                                   : command(s);
         if (s->backups)
@@ -46,7 +47,21 @@ static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
         return exit;
 }
 
-enum verb { INIT, BACKUP, LIST, DIFF, RESTORE, VERIFY, PRUNE, EXPORT, IMPORT, LS, CAT, FORGET, METRICS };
+enum verb {
+        INIT,
+        BACKUP,
+        LIST,
+        DIFF,
+        RESTORE,
+        VERIFY,
+        PRUNE,
+        EXPORT,
+        IMPORT,
+        LS,
+        CAT,
+        FORGET,
+        METRICS
+};
 
 /* As for scp, a colon before the first slash ends a host or a scheme. Not so in a time of day. */
 static bool looks_remote(const char *name) {
@@ -65,9 +80,10 @@ static int refuse_remote(const struct cli *cli, const char *name) {
 
 static int cli_repo(struct cli *cli) {
         static int (*const commands[])(struct repo_session *s) = {
-                repo_command_init,  repo_command_backup,  repo_command_list,
-                repo_command_diff,  repo_command_restore, repo_command_verify,
-                repo_command_prune, repo_command_export,  repo_command_import, repo_command_ls, repo_command_cat, repo_command_forget, repo_command_metrics};
+                repo_command_init,    repo_command_backup, repo_command_list,  repo_command_diff,
+                repo_command_restore, repo_command_verify, repo_command_prune, repo_command_export,
+                repo_command_import,  repo_command_ls,     repo_command_cat,   repo_command_forget,
+                repo_command_metrics};
         const struct arguments *a = &cli->args;
         const bool database = arg_given(a, "--db");
 
@@ -112,15 +128,17 @@ const struct cli_command command_repo = COMMAND(
                 COMMAND("diff", "DIR [[ID] ID]", cli_repo,
                         "paths added (+), removed (-), or changed in content (M), type (T) or metadata (U); by default, what the latest backup changed",
                         .id = DIFF),
-                COMMAND("ls", "DIR ID [PATH]", cli_repo, "list a backup's files, or those below PATH", .id = LS),
+                COMMAND("ls", "DIR ID [PATH]", cli_repo,
+                        "list a backup's files, or those below PATH", .id = LS),
                 COMMAND("cat", "DIR ID PATH", cli_repo, "print a file of a backup", .id = CAT),
                 COMMAND("restore", "DIR ID [PATH…]", cli_repo, "restore a backup",
                         .options = OPTIONS(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
                                 OPTION("--overwrite", "replace files that exist in DIRECTORY"),
-OPTION("--numeric-owner", "restore owners by id (the default)"),
-OPTION("--owner-names", "restore owners by name, where the name exists here"),
+                                OPTION("--numeric-owner", "restore owners by id (the default)"),
+                                OPTION("--owner-names",
+                                       "restore owners by name, where the name exists here"),
                                 OPTION("--db FILE", "as a new database, like coterie restore")),
                         .id = RESTORE),
                 COMMAND("verify", "DIR", cli_repo, "read and check every chunk of every backup",
@@ -140,9 +158,12 @@ OPTION("--owner-names", "restore owners by name, where the name exists here"),
                                 KEEP("monthly", "for months"), KEEP("yearly", "for years"),
                                 OPTION("--dry-run", "only show what would be removed")),
                         .id = PRUNE),
-                COMMAND("forget", "DIR ID", cli_repo, "remove one backup; prune frees its chunks", .id = FORGET),
-                COMMAND("metrics", "DIR", cli_repo, "print the time of this host's last good backup, for Prometheus",
- .options = OPTIONS(OPTION("--to FILE", "replace FILE with it instead")), .id = METRICS),
+                COMMAND("forget", "DIR ID", cli_repo, "remove one backup; prune frees its chunks",
+                        .id = FORGET),
+                COMMAND("metrics", "DIR", cli_repo,
+                        "print the time of this host's last good backup, for Prometheus",
+                        .options = OPTIONS(OPTION("--to FILE", "replace FILE with it instead")),
+                        .id = METRICS),
                 COMMAND("export", "DIR TARGET", cli_repo,
                         "write all backups as one stream to a new file, a device, or - for standard output",
                         .options = OPTIONS(OPTION_COMMIT_BYTES, OPTION_OVERWRITE_DEVICE),

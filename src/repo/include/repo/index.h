@@ -42,7 +42,7 @@ struct index_info {
 
 struct index {
         struct index_info info;
-        struct owners *owners; /* left out in version 1 */
+        struct owners *owners;           /* left out in version 1 */
         GArray *sections[SECTION_COUNT]; /* struct index_chunk */
 };
 

@@ -30,7 +30,7 @@ struct inode_spec {
         size_t xattrs_len;
         const char *target;                  /* of a symlink */
         errint_t (*fill)(void *ctx, int fd); /* writes a regular file's content */
-        bool sticky; /* a new directory is sticky as well as private */
+        bool sticky;                         /* a new directory is sticky as well as private */
         bool inherit_acls; /* a new inode keeps what its directory's default ACL gives it */
         /* If set, an existing inode loses its other xattrs, except those with this prefix. */
         const char *keep_only;

@@ -3,7 +3,15 @@
 
 #include "repo/backups.h"
 
-enum keep_rule { KEEP_LAST, KEEP_HOURLY, KEEP_DAILY, KEEP_WEEKLY, KEEP_MONTHLY, KEEP_YEARLY, KEEP_RULES };
+enum keep_rule {
+        KEEP_LAST,
+        KEEP_HOURLY,
+        KEEP_DAILY,
+        KEEP_WEEKLY,
+        KEEP_MONTHLY,
+        KEEP_YEARLY,
+        KEEP_RULES
+};
 #define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule was given */
 
 /* For each tree, host and set of marks by itself: the best whole backup (repo/ranking.h) in each of
