@@ -348,7 +348,7 @@ def a_database_that_pmxcfs_opened_by_mistake_is_explained(t):
     with opened(s / 'config.db') as db:
         table, = db.execute("SELECT sql FROM sqlite_master WHERE name = 'tree'").fetchone()
     with opened(d.db) as db:
-        db.executescript('PRAGMA journal_mode = WAL;' + table.decode())
+        db.executescript('DROP VIEW tree; PRAGMA journal_mode = WAL;' + table.decode())
     stored = d.db.read_bytes()
     started = subprocess.run([BIN / 'coteried', '--standalone', '--foreground', '--db', d.db,
                               '--run-dir', t.dir / 'run', d.mnt], capture_output=True, text=True)

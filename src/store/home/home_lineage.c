@@ -1,11 +1,15 @@
 /* home_lineage.c: the table `lineage`. It is optional in every schema version: a program that does
- * not know it leaves a row behind that no longer matches the history, and that row is ignored. */
+ * not know it leaves a row behind that no longer matches the history, and that row is ignored.
+ *
+ * The view `tree` is optional too, and is added with it. pmxcfs would create a table of that name
+ * and serve it, empty; with the view there, it refuses to start. */
 #include "home_private.h"
 
 errint_t home_put_lineage(struct home *h, const void *p, size_t n) {
         sqlite3_stmt *st = NULL;
         errint_t r = home_exec(h, "CREATE TABLE IF NOT EXISTS lineage(id INTEGER PRIMARY KEY "
-                                  "CHECK(id = 1), data BLOB NOT NULL, crc INTEGER NOT NULL)");
+                                  "CHECK(id = 1), data BLOB NOT NULL, crc INTEGER NOT NULL);"
+                                  "CREATE VIEW IF NOT EXISTS tree AS SELECT 0 AS coterie");
         if (r < 0)
                 return r;
         int code = sqlite3_prepare_v2(h->db,
