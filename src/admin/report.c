@@ -226,7 +226,7 @@ static const char *restriction(const struct report_sources *src) {
         if (report_writable(src) || src->options->read_only.number || engine_writable(src->cluster->engine) < 0)
                 return "";
         return fs_removable(src->fs) == 0 ? "only removals are allowed until the tree is repaired; the daemon's log names the paths"
-                                          : "the profile is still being set up";
+                                          : "the profile is still being set up, or pmxcfs runs on a node; see the daemon's log";
 }
 
 char *report_status(const struct report_sources *src) {

@@ -1,6 +1,7 @@
 /* ipc.c: see ipc.h. */
 #include "ipc.h"
 
+#include "admission.h"
 #include "base/altstack.h"
 #include "base/log.h"
 #include "base/waker.h"
@@ -15,6 +16,7 @@ static struct {
         struct service *service;
         qb_loop_t *loop;
         qb_ipcs_service_t *server;
+        qb_ipcs_connection_t *admitted; /* libqb is about to watch its socket */
         int stop;
         pthread_t thread;
         bool running;
@@ -29,6 +31,9 @@ static int32_t on_accept(qb_ipcs_connection_t *c, uid_t uid, gid_t gid) {
                 qb_ipcs_context_set(c, &root_mark);
         else if (gid != SITE_GROUP)
                 return -EPERM;
+        else if (!admission_has_room())
+                return -EMFILE;
+        ipc.admitted = c;
         return 0;
 }
 
@@ -85,7 +90,11 @@ static int32_t job_add(enum qb_loop_priority p, void *data, qb_loop_job_dispatch
 
 static int32_t dispatch_add(enum qb_loop_priority p, int32_t fd, int32_t events, void *data,
                             qb_ipcs_dispatch_fn_t fn) {
-        return qb_loop_poll_add(ipc.loop, p, fd, events, data, fn);
+        int32_t r = qb_loop_poll_add(ipc.loop, p, fd, events, data, fn);
+
+        if (r == 0 && ipc.server) /* before that, it is the waker or the listening socket */
+                admission_add(fd, data == steal_pointer(&ipc.admitted));
+        return r;
 }
 
 static int32_t dispatch_mod(enum qb_loop_priority p, int32_t fd, int32_t events, void *data,
@@ -94,6 +103,7 @@ static int32_t dispatch_mod(enum qb_loop_priority p, int32_t fd, int32_t events,
 }
 
 static int32_t dispatch_del(int32_t fd) {
+        admission_remove(fd);
         return qb_loop_poll_del(ipc.loop, fd);
 }
 

@@ -2,9 +2,10 @@
 #include "profile/launcher.h"
 
 #include "daemon/daemon.h"
+#include "join_backup.h"
+#include "local_mode.h"
 #include "profile.h"
 #include "site.h"
-#include "store/files.h"
 #include "stored.h"
 
 #include <getopt.h>
@@ -54,16 +55,21 @@ static int parse_flags(int argc, char **argv, struct flags *flags) {
         return 2;
 }
 
-/* To join a cluster, Proxmox VE removes config.db. The files that went with it would keep a new
- * database from being created. */
-static errint_t retire_companions(void) {
-        g_autofree char *to =
-                g_strdup_printf(SITE_BACKUP_DIR "/config-%lld.db", (long long)time(NULL));
-        errint_t r = store_files_move(SITE_DATABASE, to);
+/* Returns the exit code, or -1 to go on. */
+static int track_local_mode(const struct store_loaded *loaded, bool member, bool local) {
+        errint_t r = 0;
 
-        if (r != -ENOENT) /* the directory is made only if there is something to keep */
-                return r;
-        return mkdir(SITE_BACKUP_DIR, 0700) < 0 ? -errno : store_files_move(SITE_DATABASE, to);
+        if (member)
+                r = local ? local_mode_enter(loaded) : local_mode_return(loaded);
+        else if (!local)
+                r = local_mode_forget();
+        if (r == 0)
+                return -1;
+        (void)fprintf(stderr,
+                      PROGRAM ": cannot %s local mode: %s; check the disk and " SITE_DATABASE
+                              "-local\n",
+                      local ? "enter" : "leave", strerror(-r));
+        return 1;
 }
 
 /* As pmxcfs decides: by the tree's corosync.conf, or for a new database by the host's. Returns the
@@ -79,8 +85,8 @@ static int choose_mode(bool *local) {
         bool absent = stat(SITE_DATABASE, &st) < 0 && errno == ENOENT;
 
         state_init(&state);
-        errint_t r =
-                absent ? retire_companions() : store_open_sqlite(&config, &state, &loaded, &store);
+        errint_t r = absent ? join_backup_collect()
+                            : store_open_sqlite(&config, &state, &loaded, &store);
         if (store)
                 store->ops->close(store);
         free(loaded.damaged);
@@ -94,10 +100,15 @@ static int choose_mode(bool *local) {
         }
         struct tree_usage usage_of_tree;
         tree_usage(state.tree, &usage_of_tree);
-        bool joins = cluster_id_is_none(loaded.cluster_id) && usage_of_tree.inodes == 1 &&
-                     access(SITE_COROSYNC, F_OK) == 0;
-        *local = *local || !(joins || stored_find(state.tree, TREE_COROSYNC, &a));
-        return -1;
+        /* It is about to join, or `coterie cluster init --db` has prepared it to found. */
+        bool is_new = cluster_id_is_none(loaded.cluster_id)
+                              ? usage_of_tree.inodes == 1
+                              : loaded.adopted == 0 || state.pos.seq == 0;
+        bool member = (is_new && access(SITE_COROSYNC, F_OK) == 0) ||
+                      stored_find(state.tree, TREE_COROSYNC, &a);
+        int status = track_local_mode(&loaded, member, *local);
+        *local = *local || !member;
+        return status;
 }
 
 static int run(const struct flags *flags, char **shown) {

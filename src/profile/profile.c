@@ -4,16 +4,20 @@
 #include "base/waker.h"
 #include "host_config.h"
 #include "ipc.h"
+#include "join_backup.h"
 #include "json.h"
+#include "net/group_watch.h"
 #include "rrd_writer.h"
 #include "runtime.h"
 #include "setup.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <syslog.h>
 #include <unistd.h>
 
 #define SETUP_POLL_MS 100
+#define PMXCFS_GROUP  "pve_dcdb_v1" /* the NUL is part of the name */
 
 struct profile {
         struct extension_host host;
@@ -23,6 +27,8 @@ struct profile {
         struct setup *setup;
         struct host_config *host_config; /* NULL if standalone */
         enum log_level quiet_level;      /* while .debug is 0 */
+        struct group_watch *pmxcfs;      /* NULL if standalone */
+        _Atomic int64_t pmxcfs_node;     /* as group_watch_node; 0 if standalone */
         bool serving;
         _Atomic bool has_quorum, debug;
 };
@@ -153,14 +159,18 @@ static void on_replaced(void *profile, const struct tree *tree) {
                 host_config_replaced(p->host_config);
 }
 
-/* Both conditions have their own thread; the loop makes the last one to change win. */
+static bool is_ready(const struct profile *p) {
+        return setup_is_done(p->setup) && atomic_load(&p->pmxcfs_node) == 0;
+}
+
+/* The conditions change on different threads; the loop makes the last change win. */
 static void publish_quorum(struct profile *p) {
         bool quorate;
 
         do {
-                quorate = atomic_load(&p->has_quorum) && setup_is_done(p->setup);
+                quorate = atomic_load(&p->has_quorum) && is_ready(p);
                 atomic_store(&p->service.quorate, quorate);
-        } while (quorate != (atomic_load(&p->has_quorum) && setup_is_done(p->setup)));
+        } while (quorate != (atomic_load(&p->has_quorum) && is_ready(p)));
 }
 
 /* While a change of membership settles, writes wait instead of failing: the quorum stands. */
@@ -180,7 +190,7 @@ static errint_t check_writable(void *profile, errint_t verdict) {
 
         if (verdict == 0 && setup_is_blocked(p->setup))
                 return FS_ONLY_REMOVALS;
-        return verdict == -EROFS || !setup_is_done(p->setup) ? -EACCES : verdict;
+        return verdict == -EROFS || !is_ready(p) ? -EACCES : verdict;
 }
 
 /* --- life cycle */
@@ -191,6 +201,7 @@ static void *create(const struct extension_host *host) {
         enum log_level level = (enum log_level)(LOG_LEVEL_ERROR + host->options->log_level.number);
 
         p->host = *host;
+        p->pmxcfs_node = host->cluster->standalone ? 0 : GROUP_WATCH_UNKNOWN;
         p->debug = level == LOG_LEVEL_DEBUG;
         p->quiet_level = MIN_OF(level, LOG_LEVEL_INFO);
         runtime_node_name(p->name);
@@ -216,10 +227,26 @@ static void load(void *profile, struct dec *d) {
         peers_load(((struct profile *)profile)->service.peers, d);
 }
 
+/* pmxcfs shares the quorum but not the tree: each side's HA manager would take the other's guests.
+ */
+static void notice_pmxcfs(struct profile *p) {
+        int64_t node = group_watch_node(p->pmxcfs);
+        int64_t before = atomic_exchange(&p->pmxcfs_node, node);
+
+        if (node > 0 && node != before)
+                log_error("pmxcfs runs on node %" PRId64 ": this node reports no quorum and "
+                          "refuses writes; stop pve-cluster there and switch it to Coterie",
+                          node);
+        else if (node == 0 && before > 0)
+                log_notice("pmxcfs has left the cluster");
+}
+
 static int tick(void *profile) {
         struct profile *p = profile;
         int setup_ms = setup_advance(p->setup);
 
+        if (p->pmxcfs)
+                notice_pmxcfs(p);
         publish_quorum(p);
         int config_ms = p->host_config ? host_config_tick(p->host_config) : -1;
         return setup_ms < 0 || config_ms < 0 ? MAX_OF(setup_ms, config_ms)
@@ -274,12 +301,17 @@ static errint_t start_parts(struct profile *p) {
 
 static errint_t start(void *profile, char reason[EXTENSION_REASON]) {
         struct profile *p = profile;
+        errint_t r = 0;
 
+        join_backup_prepare();
         introduce(p);
         if (p->host.cluster->standalone)
                 finish_setup(p);
+        else
+                r = group_watch_start(PMXCFS_GROUP, sizeof(PMXCFS_GROUP), p->host.wake, &p->pmxcfs);
         (void)tick(p); /* installs corosync.conf before corosync starts; the main loop goes on */
-        errint_t r = start_parts(p);
+        if (r == 0)
+                r = start_parts(p);
         if (r < 0)
                 (void)snprintf(reason, EXTENSION_REASON, "cannot start the pmxcfs profile: %s",
                                r == -EADDRINUSE ? "another process serves pve2; stop pmxcfs first"
@@ -293,8 +325,11 @@ static void stop(void *profile, bool restarting) {
 
         if (p->host_config)
                 host_config_stop(p->host_config);
-        if (p->serving)
+        if (p->serving) {
                 runtime_announce_stop(restarting);
+                join_backup_prepare();
+        }
+        group_watch_stop(steal_pointer(&p->pmxcfs));
         ipc_stop();
         peers_stop(p->service.peers);
         rrd_writer_stop(p->rrd);

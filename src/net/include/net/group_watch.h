@@ -1,0 +1,18 @@
+/* group_watch.h: tells whether another program's process group has members, without joining it.
+ *
+ * A thread asks corosync four times a second. While corosync is away, the last answer stands. */
+#pragma once
+
+#include "base/io.h"
+
+#define GROUP_WATCH_UNKNOWN (-1) /* corosync has not answered yet */
+
+struct group_watch;
+
+/* name has len bytes, at most 128. The waker `wake` is woken when the answer changes. Waits up to a
+ * second for the first attempt. */
+errint_t group_watch_start(const char *name, size_t len, int wake, struct group_watch **ret);
+/* The lowest node id with a member, 0 for none, or GROUP_WATCH_UNKNOWN. Never waits. */
+int64_t group_watch_node(const struct group_watch *w);
+/* Ends the thread and frees w, which may be NULL. Does not wait for a corosync that hangs. */
+void group_watch_stop(struct group_watch *w);

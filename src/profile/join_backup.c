@@ -1,0 +1,33 @@
+/* join_backup.c: see join_backup.h. */
+#include "join_backup.h"
+
+#include "base/log.h"
+#include "site.h"
+#include "store/files.h"
+
+#include <glib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LINK SITE_DATABASE "-link"
+
+void join_backup_prepare(void) {
+        if (access(SITE_DATABASE, F_OK) < 0) /* the link may be all that is left */
+                return;
+        if ((unlink(LINK) < 0 && errno != ENOENT) || link(SITE_DATABASE, LINK) < 0)
+                log_error("cannot create the link %s: %s", LINK, strerror(errno));
+}
+
+errint_t join_backup_collect(void) {
+        g_autofree char *to =
+                g_strdup_printf(SITE_BACKUP_DIR "/config-%lld.db", (long long)time(NULL));
+        bool linked = access(LINK, F_OK) == 0;
+
+        if (mkdir(SITE_BACKUP_DIR, 0700) < 0 && errno != EEXIST)
+                return -errno;
+        errint_t r = store_files_move(SITE_DATABASE, to);
+        if (r == 0 && linked)
+                r = io_rename_noreplace(AT_FDCWD, LINK, AT_FDCWD, to);
+        (void)rmdir(SITE_BACKUP_DIR); /* only if there was nothing to keep */
+        return r;
+}

@@ -1,0 +1,174 @@
+"""What administrators and programs of Proxmox VE do to pmxcfs, done to the profile."""
+import contextlib
+import errno
+import os
+import sqlite3
+import subprocess
+import sys
+
+import client
+from harness import eq, fails, test
+from hosts import DATABASE, PATIENCE, WWW_DATA, Host, Network, corosync_conf, wait_until
+
+HOST_CONF = '/etc/corosync/corosync.conf'
+
+MEMBER = '''
+import ctypes, struct, time
+cpg = ctypes.CDLL('libcpg.so.4')
+handle, callbacks, name = ctypes.c_uint64(), (ctypes.c_void_p * 2)(), b'pve_dcdb_v1\\0'
+assert cpg.cpg_initialize(ctypes.byref(handle), callbacks) == 1
+while cpg.cpg_join(handle, struct.pack('I128s', len(name), name)) != 1:
+    time.sleep(0.1)
+time.sleep(3600)
+'''
+
+SILENT = '''
+import os, socket, sys
+name = next(l.split()[-1] for l in open('/proc/net/unix') if '@pve2' in l).replace('@', '\\0')
+os.setgid(int(sys.argv[1]))
+os.setuid(int(sys.argv[1]))
+kept = [socket.socket(socket.AF_UNIX) for _ in range(500)]
+for s in kept:
+    s.connect(name)
+print(sum(s.recv(1) == b'' for s in kept[:-64]), flush=True)
+sys.stdin.read()
+'''
+
+
+def write_in_local_mode(host, *paths):
+    host.start('-l')
+    for path in paths:
+        host.write(path, 'local on ' + host.name)
+    host.stop()
+
+
+@test(timeout=400)
+def pmxcfs_in_the_cluster_ends_the_quorum(t):
+    network = Network(t.dir)
+    alder, birch, cedar = network.start_from_sample()
+    cedar.stop()
+    member = cedar.spawn(sys.executable, '-c', MEMBER)
+    for host in alder, birch:
+        wait_until(lambda: 'pmxcfs runs on node 3' in host.log(), PATIENCE, 'the message')
+        host.wait_quorate(False)
+        eq(host.members()['cluster']['quorate'], 0)
+        fails(errno.EACCES, os.mkdir, host.tree / 'priv/lock/mine')
+    wait_until(lambda: alder.status()['primary'], PATIENCE, 'the two go on')
+    done = alder.coterie('doctor', '--json', check=False)
+    eq((done.returncode, 'pmxcfs runs' in done.stdout), (1, True), done.stdout)
+    alder.coterie('restart')
+    eq(alder.is_quorate(), False)
+    member.kill()
+    member.wait()
+    for host in alder, birch:
+        host.wait_quorate()
+        host.write('user.cfg', 'again')
+    for host in alder, birch:
+        host.stop()
+
+
+@test(timeout=600)
+def members_return_from_local_mode(t):
+    network = Network(t.dir)
+    hosts = alder, birch, cedar = network.start_from_sample()
+
+    def is_recorded(host, path):
+        done = host.coterie('conflicts', 'show', '--content', '/' + path, check=False)
+        return done.stdout == 'local on ' + host.name
+
+    # The cluster goes on meanwhile, and wins against more starts and more writes.
+    cedar.stop()
+    alder.write('user.cfg', 'cluster')
+    for paths in (), ('user.cfg',), ('a', 'b', 'c'):
+        write_in_local_mode(cedar, *paths)
+    cedar.start()
+    network.wait_complete()
+    eq([(host.tree / 'user.cfg').read_text() for host in hosts], ['cluster'] * 3)
+    eq([is_recorded(cedar, path) for path in ('user.cfg', 'c')], [True, True])
+
+    for writers in (), hosts:
+        for host in hosts:
+            host.stop()
+        for host in hosts:
+            write_in_local_mode(host, *([host.name] if host in writers else []))
+        for host in hosts:
+            host.start()
+        network.wait_complete()
+        eq([(host.tree / 'user.cfg').read_text() for host in hosts], ['cluster'] * 3)
+        for host in writers:
+            eq((alder.tree / host.name).exists() or is_recorded(host, host.name), True, host.name)
+        birch.write('storage.cfg', 'writable')
+    eq(len({host.status()['digest'] for host in hosts}), 1)
+    for host in hosts:
+        host.stop()
+
+
+@test
+def a_prepared_founder_waits_for_its_cluster(t):
+    host = Host(t.dir)
+    host.path(HOST_CONF).write_text(corosync_conf(1))
+    host.coterie('cluster', 'init', '--db', DATABASE)
+    for _ in range(2):
+        host.start()
+        eq(host.is_quorate(), False)
+        fails(errno.EACCES, host.write, 'user.cfg', 'x')
+        host.stop()
+
+
+@test
+def the_tree_from_before_a_join_is_kept(t):
+    host = Host(t.dir)
+    text = os.urandom(8000).hex()
+    host.start()
+    host.write('storage.cfg', text)
+    host.stop()
+    host.path(DATABASE).unlink()
+    host.start()
+    eq((host.tree / 'storage.cfg').exists(), False)
+    host.stop()
+    kept, = host.path('/var/lib/pve-cluster/backup').glob('config-*.db')
+    host.run('sh', '-c', 'cd /var/lib/pve-cluster && rm -r config.db* && for f in backup/$0*; '
+             'do mv $f config.db${f#backup/$0}; done', kept.name)
+    host.start()
+    eq((host.tree / 'storage.cfg').read_text(), text)
+    host.stop()
+
+
+@test
+def the_table_of_pmxcfs_cannot_be_created(t):
+    def sql(statement):
+        with contextlib.closing(sqlite3.connect(copy)) as db:
+            return db.execute(statement).fetchall()
+
+    def kind_of_tree():
+        copy.write_bytes(host.path(DATABASE).read_bytes())
+        return sql("SELECT type FROM sqlite_master WHERE name = 'tree'")
+
+    host, copy = Host(t.dir), t.dir / 'copy.db'
+    host.import_sample()
+    eq(kind_of_tree(), [('view',)])
+    host.start('-l')
+    digest = host.status()['digest']
+    host.stop()
+    kind_of_tree()
+    sql('DROP VIEW tree')  # as 0.2.0 wrote it
+    host.path(DATABASE).write_bytes(copy.read_bytes())
+    host.start('-l')
+    eq(host.status()['digest'], digest)
+    host.stop()
+    eq(kind_of_tree(), [('view',)])
+
+
+@test
+def silent_connections_are_limited(t):
+    host = Host(t.dir)
+    host.start('-l')
+    before = len(os.listdir('/proc/%d/fd' % host.pid()))
+    for user in WWW_DATA, 65534:
+        with subprocess.Popen([*host.prefix, sys.executable, '-c', SILENT, str(user)], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as silent:
+            eq(silent.stdout.readline(), '436\n')
+            wait_until(lambda: len(os.listdir('/proc/%d/fd' % host.pid())) < before + 80,
+                       PATIENCE, 'the older ones are closed')
+            eq(host.client(WWW_DATA, WWW_DATA).json(client.MEMBERS)['nodename'], host.name)
+    host.stop()
