@@ -9,6 +9,7 @@ tests:
       - {series: 'coterie_build_info{instance="b",version="1"}', values: '1x180'}
       - {series: 'coterie_uptime_seconds{instance="a"}', values: '0+60x180'}
       - {series: 'coterie_store_failed{instance="a"}', values: '0x180'}
+      - {series: 'coterie_cluster_links_down{instance="a"}', values: '0x180'}
       - {series: 'coterie_store_waiting{instance="a"}', values: '0x180'}
       - {series: 'coterie_store_errors_total{instance="a"}', values: '3x180'}
       - {series: 'coterie_repairs_total{instance="a"}', values: '2x180'}
@@ -97,6 +98,7 @@ tests:
       - {series: 'coterie_inodes{instance="a"}', values: '800x180'}
       - {series: 'coterie_inodes_limit{instance="a"}', values: '1000x180'}
       - {series: 'coterie_view_changes_total{instance="a"}', values: '0+1x180'}
+      - {series: 'coterie_cluster_links_down{instance="a"}', values: '1x180'}
       - {series: 'coterie_member_clock_behind_seconds{instance="a",node="2"}', values: '-5x180'}
       - {series: 'coterie_flush_seconds_bucket{instance="a",of="barrier",le="0.016384"}', values: '0x180'}
       - {series: 'coterie_flush_seconds_bucket{instance="a",of="barrier",le="2.097152"}', values: '0+10x180'}
@@ -123,6 +125,7 @@ tests:
           - {labels: '{alertname="CoterieDisconnected"}', value: 1}
           - {labels: '{alertname="CoterieNoQuorum"}', value: 1}
           - {labels: '{alertname="CoterieNodesMissing"}', value: 1}
+          - {labels: '{alertname="CoterieLinkDown"}', value: 1}
           - {labels: '{alertname="CoterieQuorumWeak"}', value: 1}
           - {labels: '{alertname="CoterieMemberExpelled"}', value: 1}
           - {labels: '{alertname="CoterieMemberJoins"}', value: 1}
@@ -137,3 +140,17 @@ tests:
           - {labels: '{alertname="CoterieViewChanges"}', value: 1}
           - {labels: '{alertname="CoterieClocks"}', value: 1}
           - {labels: '{alertname="CoterieVersions"}', value: 1}
+  - name: a daemon stays gone, one comes back, one machine is no longer scraped
+    interval: 1m
+    input_series:
+      - {series: 'coterie_build_info{instance="a",version="1"}', values: '1x20 stale'}
+      - {series: 'coterie_build_info{instance="b",version="1"}', values: '1x20 stale _x60 1x3000'}
+      - {series: 'coterie_build_info{instance="c",version="1"}', values: '1x20 stale'}
+      - {series: 'up{instance="a"}', values: '1x3000'}
+      - {series: 'up{instance="b"}', values: '1x3000'}
+      - {series: 'up{instance="c"}', values: '1x60 stale'}
+    promql_expr_test:
+      - expr: 'count by (instance) (ALERTS{alertstate="firing"})'
+        eval_time: 26h
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}

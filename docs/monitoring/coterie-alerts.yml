@@ -4,7 +4,11 @@ groups:
   - name: coterie
     rules:
       - alert: CoterieGone
-        expr: (coterie_build_info offset 10m) unless ignoring (version) coterie_build_info
+        # Once it fires, it sustains itself until the daemon is back or the machine is no longer scraped.
+        expr: >-
+          group without (version, alertname, alertstate, severity) (coterie_build_info offset 10m
+          or (last_over_time(ALERTS{alertname="CoterieGone", alertstate="firing"}[1d]) and on (instance) up))
+          unless ignoring (version) coterie_build_info
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -100,6 +104,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} votes only"
           remedy: "coterie members shows which nodes are online; one more failure may stop all writes"
+      - alert: CoterieLinkDown
+        expr: coterie_cluster_links_down > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value }} redundant links are down"
+          remedy: "coterie doctor names the link; check its cable, switch and firewall"
       - alert: CoterieQuorumWeak
         # Not coterie_cluster_quorum_weak, which is always 1 with two_node or a quorum device.
         expr: coterie_cluster_quorum_lowered == 1

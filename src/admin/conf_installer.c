@@ -2,6 +2,7 @@
 #include "admin/conf_installer.h"
 
 #include "base/log.h"
+#include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_conf.h"
 #include "core/nodestatus.h"
@@ -78,6 +79,16 @@ static char *carry_out(const struct conf_installer *i, const char *text, bool in
         return refusal;
 }
 
+static errint_t publish_key_digest(const struct conf_installer *i, const char *text) {
+        g_autofree struct conf *conf = NEW(struct conf);
+        char reason[160];
+        bool sound = conf_parse(text, strlen(text), conf, reason, sizeof(reason)) == 0;
+        g_autofree char *digest = sound ? conf_key_digest(conf) : NULL;
+        const char *value = digest ?: "";
+
+        return nodekeys_set(i->nodekeys, ROLLOUT_KEY, value, strlen(value));
+}
+
 static void answer(struct conf_installer *i, const char *step, uint64_t ino, const char *text) {
         g_autofree char *request = rollout_request(step, ino, text);
 
@@ -85,7 +96,8 @@ static void answer(struct conf_installer *i, const char *step, uint64_t ino, con
                 return;
         g_autofree char *refusal = carry_out(i, text, strcmp(step, ROLLOUT_INSTALL) == 0);
         g_autofree char *reply = g_strdup_printf("%s %.1000s", request, refusal ?: ROLLOUT_OK);
-        if (nodekeys_set(i->nodekeys, ROLLOUT_REPLY, reply, strlen(reply)) < 0)
+        if (publish_key_digest(i, text) < 0 ||
+            nodekeys_set(i->nodekeys, ROLLOUT_REPLY, reply, strlen(reply)) < 0)
                 return; /* the command reports that this node is silent */
         free(i->answered);
         i->answered = steal_pointer(&request);
@@ -99,6 +111,7 @@ int conf_installer_tick(struct conf_installer *i) {
                 answer(i, ROLLOUT_CHECK, ino, text);
                 answer(i, ROLLOUT_INSTALL, ino, text);
         } else if (i->answered) {
+                (void)nodekeys_set(i->nodekeys, ROLLOUT_KEY, NULL, 0);
                 (void)nodekeys_set(i->nodekeys, ROLLOUT_REPLY, NULL, 0); /* it may be gone */
                 free(steal_pointer(&i->answered));
         }

@@ -3,6 +3,7 @@
 
 #include "base/io.h"
 #include "base/resolve.h"
+#include "config/conf_needs.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -81,9 +82,9 @@ char *rollout_refusal(const char *path, const char *text, uint32_t node) {
 
         if (conf_parse(text, strlen(text), next, reason, sizeof(reason)) < 0)
                 return g_strdup(reason);
-        char *mix_up = rollout_mix_up(next, NULL, node);
-        if (mix_up)
-                return mix_up;
+        char *problem = rollout_mix_up(next, NULL, node) ?: conf_unmet_need(next);
+        if (problem)
+                return problem;
         if (access(directory, W_OK) < 0)
                 return g_strdup_printf("cannot write to %s: %s", directory, strerror(errno));
         if (!g_file_get_contents(path, &installed, &len, NULL) ||

@@ -20,6 +20,7 @@ struct scan {
         size_t reason_size;
         void (*each)(void *ctx, const char *section, const char *key, const char *value); /* or NULL */
         void *each_ctx;
+        bool tells_ends;
 };
 
 static struct conf_span trim(const char *text, struct conf_span s) {
@@ -87,6 +88,8 @@ static errint_t open_section(struct scan *s, struct conf_span name, struct conf_
         return 0;
 }
 
+static void tell(const struct scan *s, struct conf_span key, struct conf_span value);
+
 static errint_t close_section(struct scan *s, struct conf_span line) {
         struct conf *c = s->conf;
 
@@ -103,6 +106,8 @@ static errint_t close_section(struct scan *s, struct conf_span line) {
                 s->node.block.len = line.at + line.len - s->node.block.at;
                 c->nodes[c->n++] = s->node;
         }
+        if (s->tells_ends)
+                tell(s, (struct conf_span){0, 0}, (struct conf_span){0, 0});
         s->depth--;
         return 0;
 }
@@ -115,7 +120,7 @@ static void tell(const struct scan *s, struct conf_span key, struct conf_span va
                 n += (size_t)snprintf(section + n, sizeof(section) - n, "%s%.*s", i ? "." : "", (int)s->path[i].len, text + s->path[i].at);
         cleanup_free char *k = strndup(text + key.at, key.len), *v = strndup(text + value.at, value.len);
         POST(k != NULL && v != NULL);
-        s->each(s->each_ctx, section, k, v);
+        s->each(s->each_ctx, section, value.at > 0 ? k : NULL, v); /* a value follows a colon */
 }
 
 static errint_t key_value(struct scan *s, struct conf_span key, struct conf_span value, struct conf_span line) {
@@ -217,6 +222,13 @@ void conf_each(const struct conf *c, void (*fn)(void *ctx, const char *section, 
         struct scan s = {.conf = &again, .each = fn, .each_ctx = ctx};
 
         (void)scan_all(&s); /* it was sound before; the numbers of nodes are not looked at this time */
+}
+
+void conf_walk(const struct conf *c, void (*fn)(void *ctx, const char *section, const char *key, const char *value), void *ctx) {
+        struct conf again = {.text = c->text, .len = c->len};
+        struct scan s = {.conf = &again, .each = fn, .each_ctx = ctx, .tells_ends = true};
+
+        (void)scan_all(&s); /* as above */
 }
 
 const struct conf_node *conf_node_by(const struct conf *c, const char *node) {

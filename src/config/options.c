@@ -457,7 +457,7 @@ void options_usage(int fd) {
                     "  -o NAME=VALUE,…      options as for mount(8)\n"
                     "  -h, --help           show this help\n"
                     "  -V, --version        print the version\n\n"
-                    "Options, as --name-of-option VALUE, in -o or in the file:\n");
+                    "Options, as --name-of-option=VALUE, in -o or in the file:\n");
         for (size_t i = 0; i < ARRAY_LEN(table); i++) {
                 char valid[160];
                 options_valid(&table[i], valid, sizeof(valid));

@@ -352,6 +352,7 @@ void link_close(struct corosync_link *l) {
                 (void)quorum_finalize(l->quorum);
         if (l->has_votequorum)
                 (void)votequorum_finalize(l->votequorum);
+        knet_links_close(&l->knet);
         if (l->has_cmap)
                 (void)cmap_finalize(l->cmap);
         (void)pthread_mutex_unlock(&link_handles_lock);
@@ -401,6 +402,7 @@ void link_leave(struct corosync_link *l, const char *group) {
 }
 
 void link_read_info(struct corosync_link *l, struct net_cluster_info *info) {
+        info->links_down = l->knet.down;
         read_text(l->cmap, "totem.cluster_name", info->cluster_name, sizeof info->cluster_name);
         (void)cmap_get_uint64(l->cmap, "totem.config_version", &info->config_version); /* as below */
         (void)cmap_get_uint32(l->cmap, "runtime.config.totem.token", &info->token_ms); /* stays 0 where it is not there */

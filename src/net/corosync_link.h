@@ -3,6 +3,7 @@
 #pragma once
 
 #include "corosync_votes.h"
+#include "knet_links.h"
 #include "net/net.h"
 #include <corosync/cmap.h>
 #include <corosync/cpg.h>
@@ -34,6 +35,7 @@ struct corosync_link {
         bool twice;  /* and so was another process with our node id when we came */
 
         struct votes votes;
+        struct knet_links knet;
         struct net_nodelist nodelist;
         bool config_stale; /* cmap has changed since the nodelist was read */
         uint64_t reloaded_ms; /* when it last did; 0: never */

@@ -25,6 +25,8 @@ set(slow_open_files a_slow_generator_is_one_change)
 set(slow_mounts quiet_paths_are_cached mounts_survive_a_swap_and_a_return)
 set(slow_txn a_lost_transaction_has_a_conflict_record_per_path)
 set(slow_rules a_discarded_rule_is_a_conflict_record)
+set(slow_conf a_silent_refusal_is_undone a_lost_link_is_counted a_member_of_0_2_0_takes_part
+  the_ring_is_sound_after_50_days)
 set(slow_full newcomer_in_a_busy_cluster)
 set(slow_caches nothing_is_stale_on_old_kernels)
 set(slow_locks waiting_survives)

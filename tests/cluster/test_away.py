@@ -24,6 +24,8 @@ def replace_node_3(c):
 
 def assert_no_tree(c, *commands):
     eq(status(c, 3)['has_tree'], False)
+    said = c.coterie(3, 'doctor', check=False).stdout
+    eq(('has not received the tree' in said, 'below the limits' in said), (True, False), said)
     eq((error_of(os.listdir, c.mnt(3)), error_of(os.stat, c.mnt(3) / 'kept'),
         error_of(os.stat, c.mnt(3))), (errno.EIO, errno.EIO, 0))
     for command in (['backup', '/run/saved'], *commands):

@@ -8,8 +8,9 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Layout, on
+from cluster import SCRIPT, Layout, on
 from harness import eq
+from test_upgrade import build_release, released, restart
 
 ALL = (1, 2, 3)
 DRAFT = '/etc/corosync/draft'
@@ -68,6 +69,59 @@ def faulty_files_change_nothing(c):
     done = run(c, text, 'apply', DRAFT, '--dry-run')
     eq((done.returncode, done.stdout), (0, 'would install version 1 of corosync.conf on 3 nodes\n'))
     eq((installed(c), list(c.mnt(1).iterdir())), (before, []))
+
+
+def with_totem(text, lines):
+    return text.replace('\nversion: 2\n', '\nversion: 2\n%s\n' % lines)
+
+
+def with_quorum(text, lines):
+    return text.replace('quorum {\n', 'quorum {\n%s\n' % lines)
+
+
+def findings(c, node, check):
+    """What doctor has to say about one subject, unless it is in order."""
+    lines = c.coterie(node, 'doctor', check=False).stdout
+    return ' '.join(' '.join(re.findall(r'^(?:advice|fault) +%s .*(?:\n .*)*' % check, lines,
+                                        re.M)).split())
+
+
+def risky_keys_are_named(c):
+    before = installed(c)
+    text = before[0]
+    port = with_totem(text, 'interface {\nmcastport: 5415\nlinknumber: 0\n}')
+    for draft, words in (
+            (port, ['totem.interface.0.mcastport', 'restart corosync']),
+            (with_totem(text, 'link_mode: rr'), ['totem.link_mode']),
+            (with_quorum(text, 'wait_for_all: 1'), ['quorum.wait_for_all']),
+            (with_quorum(text, 'expected_votes: 7'), ['3 of 7 votes']),
+            (with_totem(text, 'tokn: 5000'), ['totem.tokn is unknown']),
+            (text + 'loging {\ndebug: on\n}\n', ['loging.debug is unknown']),
+            (text.replace('name: node3', 'name: node2'), ['2 and 3', 'name node2'])):
+        refused(run(c, draft, 'apply', DRAFT), '--force', *words)
+    done = run(c, port, 'apply', DRAFT, '--force', '--dry-run')
+    eq((done.returncode, 'when corosync restarts' in done.stderr), (0, True), done.stderr)
+    eq(run(c, port.replace('5415', '5405'), 'apply', DRAFT, '--dry-run').stderr, '')
+    path(c, 1).write_text(port)
+    refused(run(c, '', 'apply'), 'mcastport')
+    path(c, 1).write_text(text)
+    eq(installed(c), before)
+
+
+def every_member_checks_the_named_files(c):
+    before = installed(c)
+    draft = with_totem(before[0], 'keyfile: /etc/corosync/newkey')
+    for node in (1, 2):
+        path(c, node, 'newkey').write_bytes(b'a' * 256)
+    refused(run(c, draft, 'apply', DRAFT), 'node 3 (node3)', 'newkey', 'nothing was changed')
+    path(c, 3, 'newkey').write_bytes(b'b' * 256)
+    refused(run(c, draft, 'apply', DRAFT), 'node 3 (node3)', 'differs', 'nothing was changed')
+    path(c, 3, 'newkey').write_bytes(b'a' * 256)
+    eq(run(c, draft, 'apply', DRAFT, '--dry-run').stderr, '')
+    path(c, 1, 'logs').mkdir()
+    draft = before[0] + 'logging {\nto_logfile: yes\nlogfile: /etc/corosync/logs/log\n}\n'
+    refused(run(c, draft, 'apply', DRAFT), 'node 2 (node2)', 'log directory')
+    eq(installed(c), before)
 
 
 def no_node_gets_the_host_name_of_another(c):
@@ -129,6 +183,79 @@ def a_failed_reload_is_undone(c):
     eq(installed(c), [with_version(before, 14)] * 3)
     path(c, 3).write_text(before)
     eq("the tree's copy has 14" in c.coterie(3, 'doctor', '--json', check=False).stdout, True)
+
+
+def a_silent_refusal_is_undone(c):
+    """From corosync 3.1.8 on, the tool exits with 0 although corosync has refused the file."""
+    c.wait_primary(ALL, 30, synced=3)
+    eq(run(c, '', 'apply').stderr, '')
+    before, version = path(c, 1).read_text(), int(loaded(c, 1, 'totem.config_version'))
+    tool = path(c, 1, 'corosync-cfgtool')
+    tool.write_text('#!/bin/sh\n/usr/sbin/corosync-cfgtool "$@"\nexit 0\n')
+    tool.chmod(0o755)
+    path(c, 1, 'draft').write_text(
+        with_totem(before, 'interface {\nlinknumber: 0\nknet_transport: sctp\n}'))
+    done = c.inside(1, 'env', 'PATH=/etc/corosync:/usr/bin', c.bin / 'coterie', '--timeout', 60,
+                    'cluster', 'conf', 'apply', '--force', DRAFT, check=False)
+    tool.unlink()
+    eq((done.returncode, 'does not run config_version' in done.stderr,
+        'was restored' in done.stderr), (1, True, True), done.stderr)
+    eq(installed(c), [with_version(before, version + 2)] * 3)
+    eq([loaded(c, n, 'totem.config_version') for n in ALL], [str(version + 2)] * 3)
+    eq(findings(c, 2, 'corosync'), '')
+    path(c, 2).write_text(with_version(before, 90))
+    eq('config_version 90, but corosync runs' in findings(c, 2, 'corosync'), True)
+    path(c, 2).write_text(path(c, 1).read_text())
+
+
+def a_lost_link_is_counted(c):
+    def down(node):
+        return int(re.search(r'^coterie_cluster_links_down (\d+)',
+                             c.read(node, '.coterie/metrics'), re.M)[1])
+
+    before = path(c, 1).read_text()
+    for node in ALL:
+        c.inside(node, 'ip', 'address', 'add', '10.76.0.%d/24' % node, 'dev', 'eth0')
+    draft = re.sub(r'ring0_addr: 10.77.0.(\d)', r'\g<0>\nring1_addr: 10.76.0.\1', before)
+    eq(run(c, draft, 'apply', DRAFT).stderr, '')
+    for verb, wanted in (('del', [1, 1, 2]), ('add', [0, 0, 0])):
+        c.inside(3, 'ip', 'address', verb, '10.76.0.3/24', 'dev', 'eth0')
+        c.wait(lambda: [down(n) for n in ALL] == wanted, 60, 'links down: %s' % wanted)
+    c.down()
+    c.up()
+
+
+def a_member_of_0_2_0_takes_part(c):
+    old = build_release(c, '0.2.0')
+    with released(c, old):
+        c.down()
+        c.up()
+    for node in (1, 2):
+        restart(c, node)
+        c.wait_primary(ALL, 60, synced=3)
+    eq([c.status(n)['version'] == '0.2.0' for n in ALL], [False, False, True])
+    eq(run(c, '', 'apply').stderr, '')
+    with released(c, old):
+        eq(run(c, '', 'apply', node=3).stderr, '')
+    c.wait(lambda: all(loaded(c, n, 'totem.config_version') == '2' for n in ALL), 20, 'reload')
+    for node in ALL:
+        path(c, node, 'newkey').write_bytes(b'a' * 256)
+    draft = with_totem(path(c, 1).read_text(), 'keyfile: /etc/corosync/newkey')
+    refused(run(c, draft, 'apply', DRAFT), 'node 3 (node3)', 'cannot check', '--force')
+    eq(run(c, draft, 'apply', DRAFT, '--force').stderr, '')
+    c.down()
+    c.up()
+
+
+def the_ring_is_sound_after_50_days(c):
+    c.down()
+    subprocess.run(['unshare', '--time', '--monotonic', '4400000', '--boottime', '4400000',
+                    '--fork', SCRIPT, '--dir', c.dir, 'up', '3'], check=True,
+                   stdout=subprocess.DEVNULL, env=dict(os.environ, COTERIE_BIN=str(c.bin),
+                                                       COTERIE_TOKEN_MS=str(c.token_ms)))
+    c.is_up = True
+    c.wait(lambda: 'the token is circulating' in c.coterie(1, 'doctor', check=False).stdout, 30,
+           'a sound ring')
 
 
 def as_user(c, script):
@@ -235,6 +362,9 @@ def absent_nodes_are_named(c):
     eq((done.returncode, 'on 2 nodes' in done.stdout), (0, True), done.stderr)
     eq('node 3 (node3) is offline and misses this change' in done.stderr, True, done.stderr)
     eq('node 3 (node3) is offline' in run(c, '', 'reload').stderr, True)
+    said = findings(c, 1, 'corosync')
+    eq(('node 3 (node3) has missed config_version' in said, 'ssh 10.77.0.3' in said), (True, True),
+       said)
 
 
 @on(Layout(2, votes=(1, 0)))
@@ -259,8 +389,12 @@ def a_new_vote_interrupts_no_writer(c):
 
 
 TESTS = [(test, 120) for test in (
-    faulty_files_change_nothing, no_node_gets_the_host_name_of_another,
+    faulty_files_change_nothing, risky_keys_are_named, every_member_checks_the_named_files,
+    no_node_gets_the_host_name_of_another,
     the_installed_file_is_read_once, applied_everywhere, a_file_in_the_tree_is_no_request,
     newer_files_are_not_reverted, a_failed_reload_is_undone, a_users_copy_does_not_count,
     root_changes_the_file_among_users, a_new_node_gets_no_users_copy, absent_nodes_are_named,
     a_new_vote_interrupts_no_writer)]
+TESTS += [(test, 600) for test in (
+    a_silent_refusal_is_undone, a_lost_link_is_counted, a_member_of_0_2_0_takes_part,
+    the_ring_is_sound_after_50_days)]

@@ -69,7 +69,7 @@ static const struct cli_command conf_subcommands[] = {
         COMMAND("apply", "[FILE]", cluster_conf_apply,
                    "check a corosync.conf, install it on all members and reload it; by default the newest one",
                    .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
-                                      OPTION("--force", "even if the file is older, or the members lose their quorum"))),
+                                      OPTION("--force", "despite an older file, unknown or unreloadable keys, or a lost quorum"))),
         COMMAND("put", "FILE", cluster_conf_put, "the same step by step: put it into the tree, then"),
         COMMAND("install", NULL, cluster_conf_install, "install it, on each node, then"),
         COMMAND("reload", NULL, cluster_conf_reload, "reload it, on one"),

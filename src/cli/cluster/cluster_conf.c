@@ -5,6 +5,7 @@
 #include "commands.h"
 
 #include "conf_apply.h"
+#include "conf_keys.h"
 #include "config/conf_rollout.h"
 #include "config/options.h"
 #include "config/corosync_check.h"
@@ -22,6 +23,9 @@ static int put(const struct cli *cli, const struct where *w, const struct conf_c
 
         if (exit || (exit = node_dirs_follow(cli, w, copies, &next->conf, false)) || (exit = conf_put(cli, w, next)))
                 return exit;
+        g_autofree char *mistake = conf_keys_mistake(copies->installed ? &copies->installed->conf : NULL, &next->conf);
+        if (mistake)
+                (void)cli_fail(cli, 0, "warning: %s", mistake);
         (void)printf("%s%s has version %" PRIu64 " now; `coterie cluster conf apply` installs and reloads it\n", change, w->tree, next->conf.version);
         return 0;
 }
@@ -111,7 +115,7 @@ int cluster_conf_reload(struct cli *cli) {
                 return cli_fail(cli, CTL_FAILED,
                                 "the new file is not installed on node %s: run `coterie cluster conf install` there; nothing was reloaded",
                                 missing);
-        if ((exit = conf_shared_load(cli, &w, &file)) || (exit = conf_reload_all(cli)))
+        if ((exit = conf_shared_load(cli, &w, &file)) || (exit = conf_reload_all(cli, &w, file->conf.version)))
                 return exit;
         conf_warn_of_absent(cli, &w, &file->conf);
         return cli_done(cli, "reloaded version %" PRIu64 " of corosync.conf", file->conf.version);

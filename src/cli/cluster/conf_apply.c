@@ -5,8 +5,10 @@
 #include "base/io.h"
 #include "common/progress.h"
 #include "conf_guard.h"
+#include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "node_dirs.h"
+#include "running_conf.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -27,7 +29,8 @@ struct rollout {
         char pending[PATH_MAX + 16]; /* its path */
         int fd;                      /* of the pending file, locked */
         uint64_t ino;
-        bool reload_failed;
+        bool new_key;   /* it names another key file, and --force was not given */
+        bool must_undo; /* some member may have installed it, and not all run it */
 };
 
 /* The lock excludes other runs in the whole cluster, and the mode keeps users from taking it. A
@@ -99,17 +102,23 @@ int conf_put(const struct cli *cli, const struct where *w, const struct conf_fil
         return exit;
 }
 
+/* This node's value in an answer to `node get`; "" if it has none. */
+static const char *value_of(const json_t *answer, uint64_t node) {
+        for (size_t i = 0; i < json_array_size(answer); i++) {
+                const json_t *entry = json_array_get(answer, i);
+                if (cli_number(entry, "node") == node)
+                        return cli_text(json_array_get(json_object_get(entry, "keys"), 0), "value");
+        }
+        return "";
+}
+
 /* What follows the request in this node's reply; NULL if it has not replied to it. */
 static const char *verdict_of(const json_t *replies, uint64_t node, const char *request) {
-        for (size_t i = 0; i < json_array_size(replies); i++) {
-                const json_t *entry = json_array_get(replies, i);
-                const char *reply =
-                        cli_text(json_array_get(json_object_get(entry, "keys"), 0), "value");
-                if (cli_number(entry, "node") == node && g_str_has_prefix(reply, request) &&
-                    reply[strlen(request)] == ' ')
-                        return reply + strlen(request) + 1;
-        }
-        return NULL;
+        const char *reply = value_of(replies, node);
+
+        return g_str_has_prefix(reply, request) && reply[strlen(request)] == ' '
+                       ? reply + strlen(request) + 1
+                       : NULL;
 }
 
 /* Appends a complaint for each member that has not agreed. Returns whether all have replied. */
@@ -150,6 +159,31 @@ static int run_step(const struct rollout *r, const char *step, const char *conse
                        : cli_fail(r->cli, CTL_FAILED, "%s%s", complaints->str, consequence);
 }
 
+/* Members with different keys would each accept the file, and then no longer hear each other. */
+static int compare_keys(const struct rollout *r) {
+        const json_t *members = json_object_get(r->where->status, "members");
+        g_autofree char *own = conf_key_digest(&r->file->conf);
+        json_auto_t *digests = NULL;
+        int exit =
+                own ? cli_ask_json(r->cli, 4, (const char *const[]){"node", "get", "", ROLLOUT_KEY},
+                                   &digests)
+                    : 0;
+
+        for (size_t i = 0; own && exit == 0 && i < json_array_size(members); i++) {
+                const json_t *m = json_array_get(members, i);
+                const char *theirs = value_of(digests, cli_number(m, "node"));
+                if (theirs[0] ? strcmp(theirs, own) == 0 : !r->new_key)
+                        continue;
+                exit = cli_fail(
+                        r->cli, CTL_FAILED, "node %" PRIu64 " (%s): %s; nothing was changed",
+                        cli_number(m, "node"), cli_text(m, "name"),
+                        theirs[0] ? "its key file differs from this node's, so copy it there"
+                                  : "it cannot check the new key file (version 0.2.0?), so "
+                                    "compare the files yourself and give --force");
+        }
+        return exit;
+}
+
 static void mark_installed(const struct rollout *r) {
         const json_t *members = json_object_get(r->where->status, "members");
 
@@ -165,8 +199,11 @@ static int roll_out(struct rollout *r, bool dry_run) {
 
         if (exit == 0)
                 exit = run_step(r, ROLLOUT_CHECK, "nothing was changed");
-        if (exit == 0 && !dry_run)
-                exit = run_step(r, ROLLOUT_INSTALL, "nothing was reloaded; run the command again");
+        if (exit == 0)
+                exit = compare_keys(r);
+        r->must_undo = exit == 0 && !dry_run;
+        if (r->must_undo)
+                exit = run_step(r, ROLLOUT_INSTALL, "nothing was reloaded");
         if (r->fd < 0)
                 return exit;
         json_decref(cli_ask_quietly(r->cli, r->cli->timeout_ms, 3,
@@ -177,22 +214,44 @@ static int roll_out(struct rollout *r, bool dry_run) {
         }
         if (exit != 0 || dry_run)
                 (void)unlink(r->pending); /* else the next run replaces it */
-        else if ((exit = conf_reload_all(r->cli)) != 0)
-                r->reload_failed = true;
+        else if ((exit = conf_reload_all(r->cli, r->where, r->file->conf.version)) == 0)
+                r->must_undo = false;
         (void)close(r->fd); /* was flushed */
         return exit;
 }
 
+/* The installed file may be the new one, edited in place. Then the tree's copy is what runs. */
+static const struct conf_file *file_in_effect(const struct conf_copies *copies,
+                                              const struct conf_file *draft) {
+        if (!copies->shared ||
+            (copies->installed && strcmp(copies->installed->text, draft->text) != 0))
+                return copies->installed;
+        json_auto_t *running = running_conf_read();
+        return copies->shared->conf.version == running_conf_version(running) ? copies->shared
+                                                                             : copies->installed;
+}
+
+static bool names_new_key(const struct conf_file *previous, const struct conf_file *next) {
+        g_autofree char *before = previous ? conf_key_path(&previous->conf) : NULL;
+        g_autofree char *after = conf_key_path(&next->conf);
+
+        return previous && g_strcmp0(before, after) != 0;
+}
+
 /* A file that corosync does not take must not wait on the disks for its next start. */
 static void roll_back(struct rollout r, const struct conf_file *previous) {
-        CLEANUP(conf_file_freep)
-        struct conf_file *restored =
-                conf_file_of(conf_with_version(&previous->conf, r.file->conf.version + 1));
+        CLEANUP(conf_file_freep) struct conf_file *restored = NULL;
 
+        if (previous)
+                restored =
+                        conf_file_of(conf_with_version(&previous->conf, r.file->conf.version + 1));
         r.file = restored;
-        if (roll_out(&r, false) == 0)
-                (void)cli_fail(r.cli, CTL_FAILED,
-                               "the previous configuration was restored on all members");
+        r.new_key = false;
+        (void)cli_fail(r.cli, CTL_FAILED, "%s",
+                       restored && roll_out(&r, false) == 0
+                               ? "the previous configuration was restored on all members"
+                               : "the members may now have different files: remove the cause, and "
+                                 "run the command again before any corosync restarts");
 }
 
 int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
@@ -206,11 +265,13 @@ int conf_apply(const struct cli *cli, const struct where *w, const struct conf_c
                 exit = node_dirs_follow(cli, w, copies, &next->conf, options.dry_run);
         if (exit != 0)
                 return exit;
+        const struct conf_file *previous = file_in_effect(copies, draft);
         struct rollout r = {.cli = cli, .where = w, .file = next};
+        r.new_key = !options.force && names_new_key(previous, next);
         progress_step(cli, "distributing corosync.conf", 0, PROGRESS_SHARE);
         exit = roll_out(&r, options.dry_run);
-        if (r.reload_failed && copies->installed)
-                roll_back(r, copies->installed);
+        if (r.must_undo)
+                roll_back(r, previous);
         progress_end();
         if (exit == 0 && options.ret_installed)
                 *options.ret_installed = conf_file_of(xstrdup(next->text));

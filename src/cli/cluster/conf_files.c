@@ -1,15 +1,22 @@
 /* conf_files.c: see conf_files.h. */
 #include "conf_files.h"
 
+#include "base/env.h"
 #include "base/io.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
 #include "config/program.h"
+#include "running_conf.h"
 
 #include <glib.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/xattr.h>
+#include <unistd.h>
+
+#define RELOAD_MS 10000u /* in which every corosync has announced its new version */
+#define POLL_US   50000u
 
 int where_find(const struct cli *cli, struct where *ret) {
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &ret->status);
@@ -211,12 +218,41 @@ void conf_warn_of_absent(const struct cli *cli, const struct where *w, const str
         }
 }
 
-int conf_reload_all(const struct cli *cli) {
+/* Appends each member that does not run `version`. */
+static void list_outdated(const struct where *w, uint64_t version, GString *list) {
+        const json_t *members = json_object_get(w->status, "members");
+        json_auto_t *running = running_conf_read();
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                const json_t *m = json_array_get(members, i);
+                uint64_t theirs = 0;
+                if (!running_conf_version_of(running, cli_number(m, "node"), &theirs) ||
+                    theirs != version)
+                        g_string_append_printf(list, "%snode %" PRIu64 " (%s)",
+                                               list->len > 0 ? ", " : "", cli_number(m, "node"),
+                                               cli_text(m, "name"));
+        }
+}
+
+/* The tool's status is only about this node, and from corosync 3.1.8 on is 0 after a refusal. */
+int conf_reload_all(const struct cli *cli, const struct where *w, uint64_t version) {
+        g_autoptr(GString) outdated = g_string_new(NULL);
         g_autofree char *output =
                 program_run((const char *const[]){"corosync-cfgtool", "-R", NULL}, NULL);
+        const uint64_t until_ms = env_monotonic_ms(env_system()) + RELOAD_MS;
 
-        if (!output)
-                return 0;
-        return cli_fail(cli, CTL_FAILED, "corosync did not reload the file: %s; its log says why",
-                        program_one_line(output));
+        if (output)
+                return cli_fail(cli, CTL_FAILED,
+                                "corosync did not reload the file: %s; its log says why",
+                                program_one_line(output));
+        do {
+                list_outdated(w, version, g_string_truncate(outdated, 0));
+                if (outdated->len == 0)
+                        return 0;
+                (void)usleep(POLL_US);
+        } while (env_monotonic_ms(env_system()) < until_ms);
+        return cli_fail(cli, CTL_FAILED,
+                        "corosync does not run config_version %" PRIu64
+                        " on %s; its log there says why",
+                        version, outdated->str);
 }

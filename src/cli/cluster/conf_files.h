@@ -61,5 +61,5 @@ int conf_file_next(const struct cli *cli, const struct where *w, const struct co
                    const struct conf_file *draft, struct conf_file **ret);
 /* Warns of each node in `c` that is not a member, and so misses the change. */
 void conf_warn_of_absent(const struct cli *cli, const struct where *w, const struct conf *c);
-/* Has every corosync read its file again. */
-int conf_reload_all(const struct cli *cli);
+/* Has every corosync read its file again, and fails unless all members then run `version`. */
+int conf_reload_all(const struct cli *cli, const struct where *w, uint64_t version);

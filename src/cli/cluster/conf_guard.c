@@ -1,6 +1,10 @@
 /* conf_guard.c: see conf_guard.h. */
 #include "conf_guard.h"
 
+#include "conf_keys.h"
+#include "config/conf_needs.h"
+#include "running_conf.h"
+
 #include <glib.h>
 #include <inttypes.h>
 #include <string.h>
@@ -9,11 +13,8 @@
         "which corosync cannot reload; use `conf put` and `conf install`, then restart corosync "  \
         "on all nodes"
 
-static int check_membership(const struct cli *cli, const struct where *w, const struct conf *c,
-                            bool force) {
+static int check_membership(const struct cli *cli, const struct where *w, const struct conf *c) {
         const json_t *members = json_object_get(w->status, "members");
-        uint64_t listed = 0;
-        uint64_t present = 0;
 
         if (!cli_flag(w->status, "writable"))
                 return cli_fail(cli, CTL_NO_QUORUM, "this node is read-only: %s",
@@ -32,44 +33,74 @@ static int check_membership(const struct cli *cli, const struct where *w, const 
                                         "members` shows that it is",
                                         id);
         }
-        for (size_t i = 0; i < c->n; i++) {
-                listed += c->nodes[i].votes;
-                present += where_member(w, c->nodes[i].id) ? c->nodes[i].votes : 0;
-        }
-        bool has_device = json_string_length(where_cluster(w, "weak_quorum")) > 0;
-        if (!force && 2 * present + has_device <= listed)
-                return cli_fail(cli, CTL_FAILED,
-                                "the members would have %" PRIu64 " of %s and lose their quorum; "
-                                "add nodes with `coterie cluster add`, or give --force",
-                                present, counted(listed, "vote", "votes").text);
         return 0;
 }
 
-struct search {
-        const char *section, *key;
-        char *value;
-};
+static uint64_t number_of(const struct conf *c, const char *section, const char *key) {
+        g_autofree char *value = conf_value(c, section, key, "0");
 
-static void take_value(void *ctx, const char *section, const char *key, const char *value) {
-        struct search *s = ctx;
-
-        if (strcmp(section, s->section) != 0 || strcmp(key, s->key) != 0)
-                return;
-        free(s->value);
-        s->value = g_strdup(value);
+        return g_ascii_strtoull(value, NULL, 10);
 }
 
-static char *value_of(const struct conf *c, const char *section, const char *key,
-                      const char *absent) {
-        struct search s = {.section = section, .key = key, .value = g_strdup(absent)};
+static uint64_t device_votes(const struct conf *c) {
+        g_autofree char *model = conf_value(c, "quorum.device", "model", NULL);
 
-        conf_each(c, take_value, &s);
-        return s.value;
+        return model ? number_of(c, "quorum.device", "votes") ?: c->n - 1 : 0;
+}
+
+static uint64_t votes_present(const struct where *w, const struct conf *c) {
+        uint64_t votes = 0;
+
+        for (size_t i = 0; i < c->n; i++)
+                votes += where_member(w, c->nodes[i].id) ? c->nodes[i].votes : 0;
+        return votes;
+}
+
+/* By the rules of votequorum(5). A device counts only if it votes already. */
+static int check_quorum(const struct cli *cli, const struct where *w, const struct conf *was,
+                        const struct conf *c) {
+        const uint64_t now = (uint64_t)json_integer_value(where_cluster(w, "votes"));
+        const bool device_is_up = was && device_votes(was) > 0 && now > votes_present(w, was);
+        const uint64_t present = votes_present(w, c) + (device_is_up ? device_votes(c) : 0);
+        uint64_t expected = device_votes(c);
+
+        for (size_t i = 0; i < c->n; i++)
+                expected += c->nodes[i].votes;
+        expected = MAX_OF(expected, number_of(c, "quorum", "expected_votes"));
+        const bool half_suffices =
+                (number_of(c, "quorum", "two_node") && c->n <= 2 && device_votes(c) == 0) ||
+                number_of(c, "quorum", "auto_tie_breaker");
+        if (2 * present + half_suffices > expected)
+                return 0;
+        return cli_fail(cli, CTL_FAILED,
+                        "the members would have %" PRIu64 " of %s and lose their quorum; start the "
+                        "offline nodes, add new ones with `coterie cluster add`, or give --force",
+                        present, counted(expected, "vote", "votes").text);
+}
+
+static int check_keys(const struct cli *cli, const struct conf *was, const struct conf *c,
+                      bool force) {
+        json_auto_t *running = running_conf_read();
+        g_autofree char *mistake = conf_keys_mistake(was, c);
+        g_autofree char *key = was ? conf_keys_needing_restart(was, running, c) : NULL;
+
+        if (mistake && !force)
+                return cli_fail(cli, CTL_FAILED, "in the new file, %s; correct it, or give --force",
+                                mistake);
+        if (key && !force)
+                return cli_fail(cli, CTL_FAILED,
+                                "the new file changes %s, " NEEDS_RESTART ", or give --force", key);
+        if (mistake)
+                (void)cli_fail(cli, 0, "warning: %s", mistake);
+        if (key)
+                (void)cli_fail(cli, 0,
+                               "warning: %s changes only when corosync restarts on all nodes", key);
+        return 0;
 }
 
 static int check_reloadable(const struct cli *cli, const struct conf *was, const struct conf *c) {
-        g_autofree char *old_transport = value_of(was, "totem", "transport", "knet");
-        g_autofree char *transport = value_of(c, "totem", "transport", "knet");
+        g_autofree char *old_transport = conf_value(was, "totem", "transport", "knet");
+        g_autofree char *transport = conf_value(c, "totem", "transport", "knet");
 
         if (strcmp(old_transport, transport) != 0)
                 return cli_fail(cli, CTL_FAILED,
@@ -106,14 +137,19 @@ static int check_age(const struct cli *cli, const struct where *w, const struct 
 
 int conf_guard(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
                const struct conf_file *draft, bool force) {
-        g_autofree char *provider = value_of(&draft->conf, "quorum", "provider", "");
+        g_autofree char *provider = conf_value(&draft->conf, "quorum", "provider", "");
 
         if (strcmp(provider, "corosync_votequorum") != 0)
                 return cli_fail(
                         cli, CTL_FAILED,
                         "the new file needs `provider: corosync_votequorum` in its quorum section");
-        int exit = check_membership(cli, w, &draft->conf, force);
-        if (exit == 0 && copies->installed)
-                exit = check_reloadable(cli, &copies->installed->conf, &draft->conf);
+        const struct conf *was = copies->installed ? &copies->installed->conf : NULL;
+        int exit = check_membership(cli, w, &draft->conf);
+        if (exit == 0 && !force)
+                exit = check_quorum(cli, w, was, &draft->conf);
+        if (exit == 0 && was)
+                exit = check_reloadable(cli, was, &draft->conf);
+        if (exit == 0)
+                exit = check_keys(cli, was, &draft->conf, force);
         return exit != 0 || force ? exit : check_age(cli, w, copies->newest, &draft->conf);
 }

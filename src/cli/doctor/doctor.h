@@ -50,6 +50,8 @@ void check_files(struct doctor *d);
 void check_scrub(struct doctor *d);
 /* doctor_ring.c */
 void check_ring(struct doctor *d);
+/* doctor_conf.c; needs `text` */
+void check_conf_versions(struct doctor *d);
 /* doctor_peers.c */
 void check_peers(struct doctor *d);
 /* doctor_cluster.c */

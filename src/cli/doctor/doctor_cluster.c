@@ -2,7 +2,7 @@
 #include "doctor.h"
 #include "base/io.h"
 #include "cluster/addresses.h"
-#include "cluster/conf_files.h"
+#include "config/options.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -39,19 +39,7 @@ static bool runs(const char *program) {
         return any;
 }
 
-/* corosync refuses to join with a lower config_version than the others have. */
-static void check_age(struct doctor *d) {
-        char path[PATH_MAX + 16], reason[RESOLVE_WHY];
-        const char *doubt = NULL;
-
-        (void)snprintf(path, sizeof(path), "%s/corosync.conf", d->mountpoint);
-        CLEANUP(conf_file_freep) struct conf_file *shared = conf_shared_read(path, &doubt, reason);
-        if (doubt && (!shared || strcmp(shared->text, d->text) != 0))
-                found(d, LEVEL_ADVICE, "corosync", "remove it, or replace it with `coterie cluster conf put FILE`", "%s is not trusted: %s", path, doubt);
-        else if (shared && shared->conf.version > d->conf.version)
-                found(d, LEVEL_ADVICE, "corosync", "run `coterie cluster conf apply` before corosync restarts",
-                      "%s has version %" PRIu64 ", but the tree's copy has %" PRIu64, d->corosync, d->conf.version, shared->conf.version);
-}
+#define IF_OUTDATED "if it exits because of its config_version, copy " COROSYNC_CONF " from a member and start it again"
 
 void check_corosync(struct doctor *d) {
         const json_t *c = cluster_of(d);
@@ -63,22 +51,22 @@ void check_corosync(struct doctor *d) {
         if (d->text && conf_is_debian_example(&d->conf))
                 found(d, LEVEL_FAULT, "corosync", "run `coterie cluster create NAME` on one node, and `coterie cluster add HOST` there",
                       "%s is Debian's example: this node is alone in a cluster named debian, on the loopback address", d->corosync);
-        if (d->text && cli_flag(d->status, "primary")) /* else the mount may keep us waiting */
-                check_age(d);
+        if (d->text)
+                check_conf_versions(d);
         if (!d->text && !d->corosync_is_faulty)
                 found(d, c ? LEVEL_ADVICE : LEVEL_UNSEEN, "corosync", "give the file with --corosync-conf",
                       "%s is missing: its settings were not checked", d->corosync);
         if (c && cli_flag(c, "connected"))
                 found(d, LEVEL_OK, "corosync", "", "connected, cluster %s", cli_text(c, "name"));
         else if (c)
-                found(d, LEVEL_FAULT, "corosync", "coteried connects by itself once corosync runs; see journalctl -u corosync",
+                found(d, LEVEL_FAULT, "corosync", "coteried connects by itself once corosync runs; see journalctl -u corosync; " IF_OUTDATED,
                       "not connected: %s", cli_text(c, "problem")[0] ? cli_text(c, "problem") : "coteried is still connecting");
         else if (!d->text)
                 return; /* nothing says that this is a node of a cluster */
         else if (runs("corosync"))
                 found(d, LEVEL_OK, "corosync", "", "corosync is running");
         else
-                found(d, LEVEL_FAULT, "corosync", "systemctl start corosync", "corosync is not running");
+                found(d, LEVEL_FAULT, "corosync", "systemctl start corosync; " IF_OUTDATED, "corosync is not running");
 }
 
 /* --- quorum */

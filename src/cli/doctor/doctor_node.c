@@ -127,6 +127,10 @@ void check_usage(struct doctor *d) {
 
         if (!d->status)
                 return;
+        if (json_is_false(json_object_get(d->status, "has_tree"))) {
+                found(d, LEVEL_FAULT, "tree", "`coterie status` says what the node waits for", "this node has not received the tree");
+                return;
+        }
         for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
                 uint64_t used = cli_number(usage, keys[i][0]), max = cli_number(usage, keys[i][1]);
                 char remedy[128];

@@ -122,7 +122,8 @@ static errint_t ask_corosync(struct ring_stats *stats) {
                 return code == CS_ERR_ACCESS || code == CS_ERR_SECURITY ? -EACCES : -ENOTCONN;
         stats->token_timeout_ms = get_number(config, "runtime.config.totem.token");
         stats->consensus_ms = get_number(config, "runtime.config.totem.consensus");
-        stats->token_age_ms = get_number(map, "stats.srp.time_since_token_last_received");
+        /* Before 3.1.9, corosync subtracts a time of 32 bits from one of 64. */
+        stats->token_age_ms = (uint32_t)get_number(map, "stats.srp.time_since_token_last_received");
         stats->retransmits = get_number(map, "stats.srp.mcast_retx");
         read_own_addresses(config, stats);
         /* While knet retries a packet that the kernel refuses, asking for that link's counters

@@ -33,6 +33,8 @@ struct conf {
 errint_t conf_parse(const char *text, size_t len, struct conf *ret, char *ret_reason, size_t reason_size);
 /* Every `key: value` of a file that conf_parse took, in order; section as in "quorum.device". */
 void conf_each(const struct conf *c, void (*fn)(void *ctx, const char *section, const char *key, const char *value), void *ctx);
+/* The same, and a call with key NULL at the end of each section. */
+void conf_walk(const struct conf *c, void (*fn)(void *ctx, const char *section, const char *key, const char *value), void *ctx);
 const struct conf_node *conf_node_by(const struct conf *c, const char *node); /* an id or a name; NULL: not there */
 bool conf_span_is(const struct conf *c, struct conf_span s, const char *text);
 char *conf_span_text(const struct conf *c, struct conf_span s); /* to be freed by the caller */

@@ -89,6 +89,7 @@ struct net_cluster_info {
         uint64_t config_version; /* of corosync.conf; 0: it has none */
         char problem[256]; /* why not connected, in words */
         uint32_t token_ms, consensus_ms; /* effective; 0 while unknown */
+        uint32_t links_down; /* redundant links to nodes of the ring */
         bool quorate; /* what votequorum said last, of whatever ring */
         uint32_t node_votes, total_votes, quorum_votes, expected_votes;
         const char *weak_reason; /* static; "" or NULL: quorums intersect */

@@ -1,0 +1,89 @@
+/* running_conf.c: see running_conf.h. libcmap waits without a limit for a corosync that is stopped,
+ * so a child process asks. */
+#include "running_conf.h"
+
+#include <corosync/cmap.h>
+#include <glib.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define ANSWER_S 5
+
+/* NULL for the types that no compared key has. */
+static json_t *value_of(cmap_handle_t map, const char *key, cmap_value_types_t type) {
+        cleanup_free char *text = NULL;
+        uint8_t u8 = 0;
+        uint16_t u16 = 0;
+        uint32_t u32 = 0;
+        uint64_t u64 = 0;
+
+        if (type == CMAP_VALUETYPE_STRING && cmap_get_string(map, key, &text) == CS_OK)
+                return json_string(text);
+        if ((type == CMAP_VALUETYPE_UINT8 && cmap_get_uint8(map, key, &u8) == CS_OK) ||
+            (type == CMAP_VALUETYPE_UINT16 && cmap_get_uint16(map, key, &u16) == CS_OK) ||
+            (type == CMAP_VALUETYPE_UINT32 && cmap_get_uint32(map, key, &u32) == CS_OK) ||
+            (type == CMAP_VALUETYPE_UINT64 && cmap_get_uint64(map, key, &u64) == CS_OK))
+                return json_sprintf("%" PRIu64, u64 + u32 + u16 + u8);
+        return NULL;
+}
+
+/* The connection ends with the child process. */
+static bool dump(int fd) {
+        static const char *const prefixes[] = {"totem.", "quorum.", "system.", "runtime.members."};
+        json_auto_t *keys = json_object();
+        cmap_handle_t map = 0;
+
+        if (cmap_initialize(&map) != CS_OK)
+                return false;
+        for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
+                char key[CMAP_KEYNAME_MAXLEN + 1];
+                cmap_value_types_t type = CMAP_VALUETYPE_BINARY;
+                cmap_iter_handle_t iter = 0;
+                cs_error_t code = cmap_iter_init(map, prefixes[i], &iter);
+                while (code == CS_OK &&
+                       (code = cmap_iter_next(map, iter, key, NULL, &type)) == CS_OK)
+                        (void)json_object_set_new(keys, key, value_of(map, key, type)); /* or not */
+                if (code != CS_ERR_NO_SECTIONS)
+                        return false;
+        }
+        return json_dumpfd(keys, fd, 0) == 0;
+}
+
+json_t *running_conf_read(void) {
+        cleanup_fd int fd = memfd_create("cmap", MFD_CLOEXEC);
+        pid_t pid = fd < 0 ? -1 : fork();
+        int status = 0;
+
+        if (pid == 0) {
+                (void)signal(SIGALRM, SIG_DFL);
+                (void)alarm(ANSWER_S);
+                _exit(dump(fd) ? 0 : 1);
+        }
+        if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || status != 0 ||
+            lseek(fd, 0, SEEK_SET) < 0)
+                return NULL;
+        return json_loadfd(fd, 0, NULL);
+}
+
+static bool number_of(const json_t *running, const char *key, uint64_t *ret) {
+        const char *text = json_string_value(json_object_get(running, key));
+
+        if (text)
+                *ret = g_ascii_strtoull(text, NULL, 10);
+        return text != NULL;
+}
+
+uint64_t running_conf_version(const json_t *running) {
+        uint64_t version = 0;
+
+        return number_of(running, "totem.config_version", &version) ? version : 0;
+}
+
+bool running_conf_version_of(const json_t *running, uint64_t node, uint64_t *ret) {
+        g_autofree char *key = g_strdup_printf("runtime.members.%" PRIu64 ".config_version", node);
+
+        return number_of(running, key, ret);
+}

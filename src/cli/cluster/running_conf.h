@@ -1,0 +1,15 @@
+/* running_conf.h: the configuration that this node's corosync has in effect, and the config_version
+ * that it has heard from each other node. Private to the command. */
+#pragma once
+
+#include "base/base.h"
+
+#include <jansson.h>
+
+/* An object of cmap's keys (cmap_keys(7)) with their values as strings. NULL if corosync does not
+ * run, refuses this user, or does not answer within a few seconds. */
+json_t *running_conf_read(void);
+/* 0 if the running configuration has no config_version. */
+uint64_t running_conf_version(const json_t *running);
+/* The version that `node` runs, or ran when it was last seen. False if it has not been seen. */
+bool running_conf_version_of(const json_t *running, uint64_t node, uint64_t *ret);

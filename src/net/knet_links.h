@@ -1,0 +1,24 @@
+/* knet_links.h (private to net): counts this node's redundant links that are down.
+ *
+ * corosync sends no notice for a link, so its statistics are polled, and only on a node with more
+ * than one link. Only the transport's thread calls these functions, which block on corosync. */
+#pragma once
+
+#include "net/net.h"
+#include <corosync/cmap.h>
+
+struct knet_links {
+        uint32_t down; /* links to nodes of the ring; read-only for the owner */
+
+        cmap_handle_t stats;
+        bool has_stats;
+        bool awaits_token; /* the owner should poll again soon */
+        uint64_t tokens, next_ms;
+};
+
+/* Counts if that is due. `config` is a connection to corosync's main map. Returns whether `down`
+ * has changed. */
+bool knet_links_poll(struct knet_links *k, cmap_handle_t config, uint32_t self,
+                     const struct net_quorum *ring);
+/* The caller holds link_handles_lock. */
+void knet_links_close(struct knet_links *k);
