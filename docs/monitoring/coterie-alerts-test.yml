@@ -55,6 +55,7 @@ tests:
       # a lock that is waited for is no slow write
       - {series: 'coterie_request_seconds_bucket{instance="a",kind="lock_wait",le="0.016384"}', values: '0x180'}
       - {series: 'coterie_request_seconds_bucket{instance="a",kind="lock_wait",le="+Inf"}', values: '0+10x180'}
+      - {series: 'coterie_backup_last_good_timestamp_seconds{instance="a"}', values: '0+60x180'}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 15m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 60m, exp_samples: []}
@@ -106,6 +107,7 @@ tests:
       - {series: 'coterie_request_seconds_bucket{instance="a",kind="create",le="0.016384"}', values: '0x180'}
       - {series: 'coterie_request_seconds_bucket{instance="a",kind="create",le="4.194304"}', values: '0+10x180'}
       - {series: 'coterie_request_seconds_bucket{instance="a",kind="create",le="+Inf"}', values: '0+10x180'}
+      - {series: 'coterie_backup_last_good_timestamp_seconds{instance="a"}', values: '-90000x180'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 179m
@@ -140,6 +142,7 @@ tests:
           - {labels: '{alertname="CoterieViewChanges"}', value: 1}
           - {labels: '{alertname="CoterieClocks"}', value: 1}
           - {labels: '{alertname="CoterieVersions"}', value: 1}
+          - {labels: '{alertname="CoterieBackupOld"}', value: 1}
   - name: a daemon stays gone, one comes back, one machine is no longer scraped
     interval: 1m
     input_series:

@@ -207,3 +207,10 @@ groups:
         annotations:
           summary: "nodes have different versions of coteried"
           remedy: "finish the upgrade"
+      - alert: CoterieBackupOld
+        expr: time() - coterie_backup_last_good_timestamp_seconds > 26 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the last good backup is {{ $value | humanizeDuration }} old"
+          remedy: "journalctl -u coterie-backup shows failures, and coterie repo list shows marked backups"

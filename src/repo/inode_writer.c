@@ -180,6 +180,8 @@ static errint_t set_attributes(int fd, const struct inode_spec *s, bool existed)
                 r = remove_other_xattrs(fd, s);
         if (r == 0)
                 r = set_xattrs(fd, s);
+        if (r == 0 && utimensat(fd, "", times, AT_EMPTY_PATH) < 0)
+                r = check(s, INODE_TIMES, NULL, -errno);
         if (r == 0 && !S_ISLNK(a->mode) && find_xattr(s, ACL_ACCESS, &acl)) {
                 r = ON_FD(setxattr, fd, ACL_ACCESS, acl.p, dec_left(&acl), 0);
                 mode = mode_of_acl(mode, acl, r == 0);
@@ -187,8 +189,6 @@ static errint_t set_attributes(int fd, const struct inode_spec *s, bool existed)
         }
         if (r == 0 && !S_ISLNK(a->mode))
                 r = check(s, INODE_MODE, NULL, ON_FD(chmod, fd, mode));
-        if (r == 0 && utimensat(fd, "", times, AT_EMPTY_PATH) < 0)
-                r = check(s, INODE_TIMES, NULL, -errno);
         return r;
 }
 

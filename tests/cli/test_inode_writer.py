@@ -130,8 +130,8 @@ def a_file_is_never_more_open_than_in_the_end(t):
         calls = [line for line in (w.base / 'trace').read_text().splitlines()
                  if '/target/' in line and ('O_CREAT' in line or not line.startswith('openat'))]
         eq([re.match(r'\w+', line)[0] for line in calls],
-           ['openat', 'pwrite64', 'fchownat', 'fsetxattr', 'fsetxattr', 'fchmod', 'utimensat'])
-        eq((', 0400)' in calls[0], ACCESS in calls[4]), (True, True), calls)
+           ['openat', 'pwrite64', 'fchownat', 'fsetxattr', 'utimensat', 'fsetxattr', 'fchmod'])
+        eq((', 0400)' in calls[0], ACCESS in calls[5]), (True, True), calls)
 
 
 @test

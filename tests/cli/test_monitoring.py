@@ -45,7 +45,7 @@ def rules_are_rules(t):
 @test(needs_fuse=False)
 def rules_know_the_metrics(t):
     text = RULES.read_text()
-    expressions = re.findall(r'^ +expr: (.*)$', text, re.M)
+    expressions = re.findall(r'^ +expr: (.*(?:\n {10}.*)*)', text, re.M)
     eq(len(expressions), text.count('- alert: '))
     for expression in expressions:
         eq(sorted(used(expression) - known_metrics()), [], expression)

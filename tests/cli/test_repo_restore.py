@@ -40,7 +40,8 @@ def site(t):
 def a_repeated_restore_ends_like_an_uninterrupted_one(t):
     _, r = site(t)
     r.run('restore', 'latest', '--to', t.dir / 'whole', 'site/app')
-    for call, n in ('mkdirat', 3), ('pwrite64', 1), ('linkat', 1), ('fchownat', 6):
+    kills = ('mkdirat', 3), ('pwrite64', 1), ('linkat', 1), ('fchownat', 6), ('utimensat', 6)
+    for call, n in kills:
         words = 'restore', 'latest', '--to', t.dir / call, '--overwrite', 'site/app'
         r.run(*words, prefix=killed_at(call, n), status=-9)
         r.run(*words, prefix=killed_at('pwrite64', 2), status=-9)

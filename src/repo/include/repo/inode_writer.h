@@ -1,6 +1,6 @@
 /* inode_writer.h: creates an inode on any filesystem, with its content and attributes.
  *
- * The inode starts out private. Then come content, owner, xattrs, access ACL, mode and times, in
+ * The inode starts out private. Then come content, owner, xattrs, times, access ACL and mode, in
  * that order: writing and chown clear set-user-ID and capabilities, and the mode would open the
  * file to its group before the ACL restricts it.
  *
