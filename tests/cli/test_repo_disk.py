@@ -64,7 +64,8 @@ def commits_are_counted_from_the_last_one(t):
     r.backup()
     calls = traced(t, r, 'write,fdatasync,lseek,pwrite64', 'export', t.dir / 'stream',
                    '--commit-bytes', '1M')
-    calls = [(name, arguments) for name, arguments in calls if '/stream>' in arguments]
+    calls = [(name, arguments) for name, arguments in calls
+             if '/stream.coterie-partial>' in arguments]
     eq({arguments.rsplit(' ', 1)[1] for name, arguments in calls if name != 'fdatasync'},
        {str(BLOCK)}, 'sizes of the writes')
     pattern = ''.join('S' if name == 'fdatasync' else 'w' for name, _ in calls)

@@ -137,6 +137,7 @@ int repo_command_export(struct repo_session *s) {
                                                 &fd, &created);
         if (exit != 0)
                 return exit;
+        interrupt_breaks_calls(); /* in place of output_begin's handler, which ends the process */
         exit = choose_backups(s);
         if (write_stream(s, file.open ? dup(file.fd) : fd, name, &c) < 0)
                 return session_fail(s);

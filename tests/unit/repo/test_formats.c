@@ -26,6 +26,9 @@ START_TEST(an_index_is_read_back_and_no_part_of_it_is) {
                         (void)g_array_append_vals(x->sections[next_random(&rng) % SECTION_COUNT],
                                                   &c, 1);
                 }
+                x->info.tree = x->info.tree ?: seed % 2;
+                for (uint64_t n = seed % 5; n > 0; n--) /* low ids have names */
+                        (void)owners_learn(x->owners, n % 2, (uint32_t)(next_random(&rng) % 12));
                 enc_init(&e, INDEX_MAX);
                 enc_init(&again, INDEX_MAX);
                 ck_assert_int_eq(index_encode(x, &e), 0);
