@@ -1,4 +1,6 @@
 """OPERATIONS: changing the cluster. See operations.py."""
+import json
+
 from manual import follows
 from network import CONF, TREE
 from procedures_setup import read, spoils
@@ -46,6 +48,23 @@ def change_corosync_conf(cluster, page, restarting):
         for node in nodes:
             node.wait_writable(3)
         assert running(three, 'nodelist.node.2.ring0_addr') == new
+    return nodes
+
+
+@follows(('Change corosync.conf', 2))
+def a_node_misses_a_change(cluster, page):
+    nodes = one, two, three = list(cluster.nodes.values())
+    two.run('hostname one')  # while its daemon runs
+    assert 'would start as node 1' in page.run(1, one, FILE=CONF, status=1)
+    two.run('hostname two')
+    three.shut_down()
+    one.wait_writable(2)
+    assert 'misses this change' in page.run(1, one, FILE=CONF)
+    three.boot()
+    three.run('while ! systemctl -q is-failed corosync; do sleep 0.3; done')
+    findings = json.loads(one.run('coterie doctor --json', None))
+    remedy, = [f['remedy'] for f in findings if 'has missed config_version' in str(f)]
+    one.run(remedy)
     return nodes
 
 
@@ -154,5 +173,5 @@ def rename_a_node(cluster, page):
     return nodes
 
 
-TESTS = [change_corosync_conf, remove_nodes_down_to_one, remove_nodes_without_ssh,
-         remove_nodes_on_a_bad_day, rename_a_node, replace_nodes]
+TESTS = [change_corosync_conf, a_node_misses_a_change, remove_nodes_down_to_one,
+         remove_nodes_without_ssh, remove_nodes_on_a_bad_day, rename_a_node, replace_nodes]

@@ -208,7 +208,7 @@ static int plan(struct adding *a) {
                 a->id = MAX_OF(a->id, c->nodes[i].id);
         if (c->n >= REPL_MEMBERS_MAX || a->id++ == UINT32_MAX)
                 return cli_fail(a->cli, CTL_FAILED, "the cluster has no room for another node");
-        /* corosync drops two_node at a third node, and a device's vote depends on the nodes. */
+        /* two_node ends at a third node, and a device's vote depends on the nodes. */
         if (json_string_length(where_cluster(&a->where, "weak_quorum")) > 0 &&
             json_array_size(json_object_get(a->where.status, "offline")) > 0)
                 return cli_fail(a->cli, CTL_FAILED,
@@ -331,13 +331,24 @@ static int start(struct adding *a) {
         return exit != 0 ? exit : cli_done(a->cli, "started corosync and coteried on %s", a->name);
 }
 
+/* Among three nodes, two_node would give each a quorum when it is alone. The key is set to 0, not
+ * deleted: a reload keeps the value of a missing key. */
+static char *without_two_node(const char *text) {
+        g_autoptr(GRegex) line =
+                g_regex_new("(?m)^([ \\t]*two_node[ \\t]*:[ \\t]*)\\d+", G_REGEX_RAW, 0, NULL);
+
+        return g_regex_replace(line, text, -1, 0, "\\g<1>0", 0, NULL);
+}
+
 static int give_vote(struct adding *a) {
         const struct conf_node *node = node_of(a, a->id);
 
         if (node->votes > 0)
                 return 0;
+        g_autofree char *text = conf_with_vote(&a->file->conf, node);
         CLEANUP(conf_file_freep)
-        struct conf_file *draft = conf_file_of(conf_with_vote(&a->file->conf, node));
+        struct conf_file *draft =
+                conf_file_of(a->file->conf.n > 2 ? without_two_node(text) : steal_pointer(&text));
         a->votes = (uint64_t)json_integer_value(where_cluster(&a->where, "votes")) + 1;
         int exit = distribute(a, draft);
         return exit != 0 ? exit : await_sync(a);
