@@ -37,8 +37,10 @@ class WiredMachine(Machine):
     def find_init(self):
         pid = super().find_init()
         if pid:
+            # The same at every boot, or the neighbours would send to the old one for a minute.
+            mac = '02:00:00:00:00:%02x' % (NAMES.index(self.port) + 1)
             roots.run('ip', 'link', 'add', self.port, 'type', 'veth', 'peer', 'name', 'eth0',
-                      'netns', pid)
+                      'address', mac, 'netns', pid)
             roots.run('ip', 'link', 'set', self.port, 'master', 'switch', 'up')
         return pid
 
