@@ -106,6 +106,33 @@ def bytes_go_from_the_largest_path_and_deleted_files_last(t):
 
 
 @test
+def contents_under_other_names_go_before_deleted_files(t):
+    """vim's way to save leaves each old content with the backup's name."""
+    for name, exclude in ('a', '*.lock'), ('b', '*~'):
+        d = t.daemon(name, options=['--log-size', '1M'])
+        d.coterie('set', 'history_bytes_max=2M', 'history_exclude=' + exclude)
+        r = random.Random(1)
+        files = {d.mnt / n: r.randbytes(size * KIB)
+                 for n, size in (('gone', 600), ('moved', 300), ('hot', 100))}
+        gone, moved, hot = files
+        for path, data in files.items():
+            path.write_bytes(data)
+        before = now(d)
+        gone.unlink()
+        moved.rename(d.mnt / 'moved~').unlink()
+        for i in range(40):
+            previous, at = hot.read_bytes(), now(d)
+            backup = hot.rename(d.mnt / 'hot~')
+            hot.write_bytes(r.randbytes(100 * KIB))
+            backup.unlink()
+            if i % 5 == 4:
+                d.sync(checkpoint=True)
+        eq([shown(d, path, before) == files[path] for path in (gone, moved)], [True, True])
+        eq(shown(d, hot, at) == previous, True)
+        refused(d.coterie('show', hot, '--at', before, check=False), 1, 'pruned')
+
+
+@test
 def age(t):
     d = t.daemon()
     conf = d.mnt / 'conf'

@@ -35,9 +35,8 @@ static bool is_whole(enum content_kind kind) {
         return kind == CONTENT_PLAIN || kind == CONTENT_SPARSE;
 }
 
-/* The row before `id` in the inode's index, if it depends on what follows. -ENOENT: none does. */
-static errint_t get_dependent(struct history_rows *rows, uint64_t ino, uint64_t id,
-                              struct history_row *ret) {
+errint_t contents_get_dependent(struct history_rows *rows, uint64_t ino, uint64_t id,
+                                struct history_row *ret) {
         errint_t r = history_db_previous_content(rows->home, ino, id, &id);
 
         if (r == 0)
@@ -53,7 +52,7 @@ static bool has_stored_borrower(struct history *h, struct history_rows *rows, ui
                 return !h->unowned;
         for (uint64_t id = INT64_MAX;;) {
                 CLEANUP(history_row_done) struct history_row row = {0};
-                if (get_dependent(rows, ino, id, &row) < 0)
+                if (contents_get_dependent(rows, ino, id, &row) < 0)
                         return false; /* the transaction will meet any damage itself */
                 if (row.place.borrows)
                         return true;
@@ -141,7 +140,7 @@ static errint_t release_all(struct settling *s) {
 static errint_t strand_dependents(struct settling *s, uint64_t ino, uint64_t id) {
         for (;;) {
                 CLEANUP(history_row_done) struct history_row row = {0};
-                errint_t r = get_dependent(&s->pruning->rows, ino, id, &row);
+                errint_t r = contents_get_dependent(&s->pruning->rows, ino, id, &row);
                 if (r < 0)
                         return r == -ENOENT ? 0 : r;
                 id = row.id;
@@ -158,7 +157,8 @@ static errint_t settle(struct settling *s, uint64_t id) {
 
         if (r < 0)
                 return r;
-        r = row.place.kind == CONTENT_NONE ? -ENOENT : get_dependent(&p->rows, ino, id, &dependent);
+        r = row.place.kind == CONTENT_NONE ? -ENOENT
+                                           : contents_get_dependent(&p->rows, ino, id, &dependent);
         const struct by_inode *floor = g_hash_table_lookup(s->floors, &ino);
         if (r == 0 && (!floor || row.version.at.pos.seq > floor->value)) {
                 const struct held held = {ino, history_row_ref(&row)};
@@ -171,7 +171,7 @@ static errint_t settle(struct settling *s, uint64_t id) {
         return r < 0 && r != -ENOENT ? r : history_rows_remove(&p->rows, &row, p->freed);
 }
 
-/* The contents of an inode count as one version, that of a deleted file. */
+/* The contents of an inode count as one version. */
 static errint_t put_held(struct pruning *p, GArray *held) {
         char path[HELD_PATH];
         errint_t r = 0;

@@ -26,5 +26,8 @@ static inline bool history_path_is_held(const char *path) {
 void contents_choose(struct history *h, guint first);
 /* Writes p->rows, and carries out its deletions. Overwrites p->entry. */
 errint_t contents_flush(struct pruning *p);
+/* The row before `id` in the inode's index, if it depends on what follows. -ENOENT: none does. */
+errint_t contents_get_dependent(struct history_rows *rows, uint64_t ino, uint64_t id,
+                                struct history_row *ret);
 /* Before prune_forget: removes the contents of the forgotten versions under all names. */
 errint_t contents_forget(struct pruning *p, const char *request);

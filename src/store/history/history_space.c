@@ -11,9 +11,13 @@
  * In each group, the rank grows with the bytes that the path holds from that version on, in powers
  * of two, and then with age. So a path loses its oldest version first, as it must.
  *
+ * A held content (history_contents.h) gets the lowest rank that a version which needs it would have
+ * if the bytes were its own. If its file was replaced or overwritten under a later name, it is an
+ * old version of that name, and so not the last version of a deleted path.
+ *
  * One pass sums the bytes of each user by rank, and a second one removes. The memory that this
- * takes does not depend on the number of paths. */
-#include "history_private.h"
+ * takes depends on the number of held contents, but not on the number of paths. */
+#include "history_contents.h"
 
 #define BUSY_PARTS 512u
 #define AGE_SLICES 1024u
@@ -37,12 +41,20 @@ struct user {
         uint64_t lost;   /* versions */
 };
 
+/* The held contents of one inode. Reference-counted. */
+struct loan {
+        uint64_t bytes;
+        uint32_t rank; /* UINT32_MAX until a version that needs them is ranked */
+        bool deleted;  /* the newest ended with the file's deletion */
+};
+
 struct survey {
         struct pruning *pruning;
         uint64_t busy_bytes, total;
         GArray *runs;
         GHashTable *buckets; /* key -> struct bucket */
         GHashTable *users;   /* uid -> struct user */
+        GHashTable *loans;   /* id of a held row, or of one that needs it -> struct loan */
         /* Of the versions of the current path: */
         uint32_t ranks[2 * HISTORY_STEPS_MAX];
 };
@@ -51,6 +63,7 @@ static void survey_free(struct survey *s) {
         g_array_unref(s->runs);
         g_hash_table_destroy(s->buckets);
         g_hash_table_destroy(s->users);
+        g_hash_table_destroy(s->loans);
         free(s);
 }
 DEFINE_FREEP(survey_free, struct survey)
@@ -66,6 +79,39 @@ static errint_t find_runs(struct survey *s) {
                         g_array_append_val(s->runs, run);
                 last = run;
         }
+}
+
+/* Enters the held row `id`, and the rows before it that depend on it. */
+static errint_t add_to_loan(struct survey *s, struct loan *loan, uint64_t id) {
+        CLEANUP(history_row_done) struct history_row held = {0};
+        errint_t r = history_rows_get(&s->pruning->rows, id, &held);
+
+        loan->deleted = (held.version.what & VERSION_DELETED) != 0;
+        while (r == 0 &&
+               g_hash_table_insert(s->loans, g_memdup2(&id, sizeof(id)), g_rc_box_acquire(loan))) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                r = contents_get_dependent(&s->pruning->rows, held.version.was.ino, id, &row);
+                id = row.id;
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
+static errint_t find_loans(struct survey *s) {
+        struct history_entry *x = &s->pruning->entry;
+        char path[LIMIT_PATH + 1] = HELD_PREFIX;
+        errint_t r = 0;
+
+        while (r == 0 && (r = history_db_next_entry(s->pruning->home, path, path, x)) == 0 &&
+               history_path_is_held(path)) {
+                struct loan *loan = g_rc_box_new0(struct loan);
+                loan->rank = UINT32_MAX;
+                for (size_t i = 0; r == 0 && i < x->n; i++) {
+                        loan->bytes += x->refs[i].bytes;
+                        r = add_to_loan(s, loan, x->refs[i].id);
+                }
+                g_rc_box_release(loan);
+        }
+        return r == -ENOENT ? 0 : r;
 }
 
 static uint32_t uid_of(const struct survey *s, const struct history_entry *x) {
@@ -89,19 +135,49 @@ static uint64_t bytes_of(const char *path, const struct history_entry *x, size_t
         return x->refs[i].bytes + (i + 1 == x->n ? history_entry_bytes(path) : 0);
 }
 
-static void rank_versions(struct survey *s, const char *path, const struct history_entry *x) {
+/* The path holds `held` bytes from version `id` on; `last` of them are a deleted path's last. */
+static uint32_t rank_of(const struct survey *s, uint64_t id, uint64_t held, uint64_t last) {
         const uint64_t next_id = s->pruning->meta.next_id;
         const uint64_t slice = MAX_OF(s->pruning->meta.count / AGE_SLICES, UINT64_C(1));
+        const uint64_t age = (next_id - MIN_OF(id, next_id)) / slice;
+        const bool busy = held - last > s->busy_bytes;
+
+        return (busy ? RANK_BUSY : 0) | g_bit_storage(busy ? held - last : held) << 16 |
+               (uint32_t)(age < AGE_SLICES ? age : AGE_SLICES + g_bit_storage(age));
+}
+
+static size_t rank_loans(void *survey, const char *path, const struct history_entry *x) {
+        const struct survey *s = survey;
+        const struct loan *counted = NULL;
+        uint64_t held = 0, last = 0;
+
+        if (history_path_is_held(path))
+                return 0;
+        for (size_t i = x->n; i-- > 0;) {
+                struct loan *loan = g_hash_table_lookup(s->loans, &x->refs[i].id);
+                held += bytes_of(path, x, i) + (loan && loan != counted ? loan->bytes : 0);
+                if (i + 1 == x->n && x->deleted && (!loan || loan->deleted))
+                        last = held;
+                if (loan) {
+                        const uint32_t rank = rank_of(s, x->refs[i].id, held, last);
+                        loan->rank = MIN_OF(loan->rank, rank);
+                        counted = loan;
+                }
+        }
+        return 0;
+}
+
+static void rank_versions(struct survey *s, const char *path, const struct history_entry *x) {
         const uint64_t last = x->deleted ? bytes_of(path, x, x->n - 1) : 0;
+        const struct loan *loan =
+                history_path_is_held(path) ? g_hash_table_lookup(s->loans, &x->refs[0].id) : NULL;
         uint64_t held = 0;
 
         for (size_t i = x->n; i-- > 0;) {
-                const uint64_t age = (next_id - MIN_OF(x->refs[i].id, next_id)) / slice;
                 held += bytes_of(path, x, i);
-                const bool busy = held - last > s->busy_bytes;
-                s->ranks[i] = (busy ? RANK_BUSY : 0) |
-                              g_bit_storage(busy ? held - last : held) << 16 |
-                              (uint32_t)(age < AGE_SLICES ? age : AGE_SLICES + g_bit_storage(age));
+                s->ranks[i] = loan && loan->rank != UINT32_MAX
+                                      ? loan->rank
+                                      : rank_of(s, x->refs[i].id, held, last);
         }
 }
 
@@ -200,7 +276,12 @@ static errint_t remove_versions(struct pruning *p, uint64_t target) {
         s->runs = g_array_new(FALSE, FALSE, sizeof(struct run));
         s->buckets = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, free);
         s->users = g_hash_table_new_full(NULL, NULL, NULL, free);
+        s->loans = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_rc_box_release);
         errint_t r = find_runs(s);
+        if (r == 0)
+                r = find_loans(s);
+        if (r == 0 && g_hash_table_size(s->loans) > 0)
+                r = prune_each(p, rank_loans, s);
         if (r == 0)
                 r = prune_each(p, add_up, s);
         if (r < 0 || s->total <= target)
