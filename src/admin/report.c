@@ -221,18 +221,20 @@ bool report_writable(const struct report_sources *src) {
         return fs_writable(src->fs) == 0;
 }
 
-/* Why a node that could write does not: "" unless its profile restricts it. */
-static const char *restriction(const struct report_sources *src) {
-        if (report_writable(src) || src->options->read_only.number || engine_writable(src->cluster->engine) < 0)
-                return "";
-        return fs_removable(src->fs) == 0 ? "only removals are allowed until the tree is repaired; the daemon's log names the paths"
-                                          : "the profile is still being set up, or pmxcfs runs on a node; see the daemon's log";
+/* The cluster's reason, then the profile's. */
+static json_t *reasons(const struct report_sources *src, const struct engine_status *s) {
+        char cluster[512], profile[512], both[sizeof(cluster) + sizeof(profile) + 2];
+
+        cluster_reason(src->cluster, s, cluster, sizeof(cluster));
+        fs_restriction(src->fs, profile, sizeof(profile));
+        (void)snprintf(both, sizeof(both), "%s%s%s", cluster, cluster[0] && profile[0] ? "; " : "",
+                       profile); /* fits */
+        return report_text(both);
 }
 
 char *report_status(const struct report_sources *src) {
         struct engine_status s;
         json_t *root = json_object();
-        char reason[512];
 
         engine_status(src->cluster->engine, &s);
         set(root, "version", json_string(COTERIE_VERSION));
@@ -250,8 +252,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "writable", json_boolean(report_writable(src)));
         set(root, "stalled", json_boolean(s.repl.stalled));
         set(root, "has_tree", json_boolean(engine_has_tree(src->cluster->engine)));
-        cluster_reason(src->cluster, &s, reason, sizeof(reason));
-        set(root, "reason", report_text(reason[0] ? reason : restriction(src)));
+        set(root, "reason", reasons(src, &s));
         add_cluster(src, &s.repl, root);
         if (s.repl.progress.donor)
                 add_progress(&s.repl.progress, root);

@@ -231,6 +231,12 @@ static errint_t backend_writable_mount(void *ctx) {
         return d->options->read_only.number ? -EROFS : extension_writable(&d->extension, engine_writable(ctx));
 }
 
+static void backend_restriction(void *ctx, char *buf, size_t size) {
+        const struct daemon *d = engine_hooks_ctx(ctx);
+        if (!d->options->read_only.number)
+                extension_restriction(&d->extension, engine_writable(ctx), buf, size);
+}
+
 static bool backend_has_tree(void *ctx) {
         return engine_has_tree(ctx);
 }
@@ -252,6 +258,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.node_get = backend_node_get;
         b.node_set = backend_node_set;
         b.writable = backend_writable_mount;
+        b.restriction = backend_restriction;
         b.has_tree = backend_has_tree;
         return b;
 }

@@ -11,6 +11,7 @@
 #include "runtime.h"
 #include "setup.h"
 
+#include <glib.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <syslog.h>
@@ -193,6 +194,35 @@ static errint_t check_writable(void *profile, errint_t verdict) {
         return verdict == -EROFS || !is_ready(p) ? -EACCES : verdict;
 }
 
+/* pmxcfs is named even if the daemon refuses too: a node that runs it is also a missing member. */
+static void explain_restriction(void *profile, errint_t verdict, char *buf, size_t size) {
+        const struct profile *p = profile;
+        const int64_t node = atomic_load(&p->pmxcfs_node);
+        struct net_cluster_info info;
+        char label[CLUSTER_LABEL_SIZE];
+
+        if (node > 0 && cluster_info(p->host.cluster, &info) && info.connected)
+                (void)g_snprintf(
+                        buf, size,
+                        "pmxcfs runs on %s; stop pve-cluster there and switch it to Coterie",
+                        cluster_label(p->host.cluster, (uint32_t)node, label));
+        else if (verdict < 0)
+                return;
+        else if (setup_is_blocked(p->setup))
+                (void)g_strlcpy(
+                        buf,
+                        "only removals are allowed until the tree is repaired; the daemon's "
+                        "log names the paths",
+                        size);
+        else if (!setup_is_done(p->setup))
+                (void)g_strlcpy(buf, "the profile is still being set up; wait a few seconds", size);
+        else if (node != 0)
+                (void)g_strlcpy(buf,
+                                "corosync has not said yet whether a node runs pmxcfs; if this "
+                                "lasts, restart corosync",
+                                size);
+}
+
 /* --- life cycle */
 
 static void *create(const struct extension_host *host) {
@@ -369,4 +399,5 @@ const struct extension pmxcfs_profile = {.files = files,
                                          .applied = on_applied,
                                          .replaced = on_replaced,
                                          .role = on_role,
-                                         .writable = check_writable};
+                                         .writable = check_writable,
+                                         .restriction = explain_restriction};

@@ -69,6 +69,8 @@ static const char *read_only_remedy(const struct doctor *d) {
 
         if (c && !cli_flag(c, "connected"))
                 return "see the corosync check below";
+        if (strstr(cli_text(d->status, "reason"), "pmxcfs runs on "))
+                return "follow \"Switch\" in PMXCFS.md on that node";
         if (c && !cli_flag(c, "quorate"))
                 return "see the members and quorum checks below";
         return cli_text(d->status, "reason")[0] ? "look up the reason in MESSAGES.md" : "start coteried without the option read_only";

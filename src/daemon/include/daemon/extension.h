@@ -50,4 +50,9 @@ struct extension {
         /* Returns the error for a change through the mount, FS_ONLY_REMOVALS (fs/extension.h),
          * or 0. verdict is the daemon's own. */
         errint_t (*writable)(void *self, errint_t verdict);
+
+        /* --- On any thread, with no lock held. */
+
+        /* For `coterie status`: why writable refuses, and the remedy. buf starts as "". */
+        void (*restriction)(void *self, errint_t verdict, char *buf, size_t size);
 };
