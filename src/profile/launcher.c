@@ -65,6 +65,14 @@ static int track_local_mode(const struct store_loaded *loaded, bool member, bool
                 r = local_mode_forget();
         if (r == 0)
                 return -1;
+        if (r == LOCAL_MODE_DAMAGED) {
+                (void)fputs(PROGRAM
+                            ": cannot leave local mode: " SITE_DATABASE "-local is damaged "
+                            "or from a newer version; start with -l and run coterie backup, "
+                            "then stop and remove config.db to join the cluster anew\n",
+                            stderr);
+                return 1;
+        }
         (void)fprintf(stderr,
                       PROGRAM ": cannot %s local mode: %s; check the disk and " SITE_DATABASE
                               "-local\n",

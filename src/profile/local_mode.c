@@ -3,65 +3,59 @@
 
 #include "base/io.h"
 #include "core/cluster_id.h"
+#include "local_record.h"
 #include "site.h"
 
 #include <glib.h>
-#include <inttypes.h>
 #include <unistd.h>
 
 #define RECORD SITE_DATABASE "-local"
 
-struct membership {
-        uint64_t id[2]; /* the halves, read as big-endian */
-        uint64_t adopted;
-};
-
-static struct membership membership_of(const struct store_loaded *loaded) {
+static struct local_record membership_of(const struct store_loaded *loaded) {
         uint64_t id[2];
 
         memcpy(id, loaded->cluster_id, sizeof(id));
-        return (struct membership){{GUINT64_FROM_BE(id[0]), GUINT64_FROM_BE(id[1])},
-                                   loaded->adopted};
+        return (struct local_record){{GUINT64_FROM_BE(id[0]), GUINT64_FROM_BE(id[1])},
+                                     loaded->adopted};
 }
 
 /* -ENOENT: there is none, or it is another database's. */
-static errint_t read_record(const struct store_loaded *loaded, struct membership *ret) {
-        g_autofree char *text = NULL;
-        struct membership m;
+static errint_t read_record(const struct store_loaded *loaded, struct local_record *ret) {
+        cleanup_free char *text = NULL;
+        struct local_record m;
+        size_t len = 0;
 
-        if (access(RECORD, F_OK) < 0)
-                return -errno;
-        if (!g_file_get_contents(RECORD, &text, NULL, NULL))
-                return -EIO;
-        g_auto(GStrv) words = g_strsplit(g_strchomp(text), " ", 0);
-        if (g_strv_length(words) != 4 || strcmp(words[0], "1") != 0 ||
-            !g_ascii_string_to_unsigned(words[1], 16, 0, UINT64_MAX, &m.id[0], NULL) ||
-            !g_ascii_string_to_unsigned(words[2], 16, 0, UINT64_MAX, &m.id[1], NULL) ||
-            !g_ascii_string_to_unsigned(words[3], 10, 0, UINT64_MAX, &m.adopted, NULL))
-                return -EBADMSG;
+        if (cluster_id_is_none(loaded->cluster_id))
+                return -ENOENT;
+        errint_t r = io_read_file(AT_FDCWD, RECORD, LOCAL_RECORD_MAX, &text, &len);
+        if (r == 0)
+                r = local_record_parse(text, len, &m);
+        if (r < 0)
+                return r == -EFBIG || r == -EBADMSG ? LOCAL_MODE_DAMAGED : r;
         /* Each standalone start adds one to the first half of the id, and at least one epoch. */
-        if (cluster_id_is_none(loaded->cluster_id) || m.adopted > loaded->adopted ||
-            membership_of(loaded).id[0] - m.id[0] > UINT32_MAX)
+        if (m.adopted > loaded->adopted || membership_of(loaded).id[0] - m.id[0] > UINT32_MAX)
                 return -ENOENT;
         *ret = m;
         return 0;
 }
 
 errint_t local_mode_enter(const struct store_loaded *loaded) {
-        struct membership now = membership_of(loaded), before = {0};
+        struct local_record now = membership_of(loaded), before = {0};
         errint_t r = read_record(loaded, &before);
 
+        if (r == LOCAL_MODE_DAMAGED) /* it stays: a new one would name the standalone id */
+                return 0;
         if (r < 0 && r != -ENOENT)
                 return r;
         if (cluster_id_is_none(loaded->cluster_id) || (r == 0 && before.id[0] != now.id[0]))
                 return 0;
-        g_autofree char *text = g_strdup_printf("1 %016" PRIx64 " %016" PRIx64 " %" PRIu64 "\n",
-                                                now.id[0], now.id[1], now.adopted);
-        return io_replace(AT_FDCWD, RECORD, text, strlen(text), (struct io_options){.mode = 0600});
+        char text[LOCAL_RECORD_MAX];
+        size_t len = local_record_format(&now, text);
+        return io_replace(AT_FDCWD, RECORD, text, len, (struct io_options){.mode = 0600});
 }
 
 /* The id comes last: after an interruption, the next start does all of it again. */
-static errint_t restore(const struct membership *m) {
+static errint_t restore(const struct local_record *m) {
         const uint64_t id[2] = {GUINT64_TO_BE(m->id[0]), GUINT64_TO_BE(m->id[1])};
         g_autofree char *boot_id = NULL;
         CLEANUP(state_done) struct state state;
@@ -91,7 +85,7 @@ static errint_t restore(const struct membership *m) {
 }
 
 errint_t local_mode_return(const struct store_loaded *loaded) {
-        struct membership before = {0};
+        struct local_record before = {0};
 
         if (loaded->reason[0]) /* damaged: the record stays until it can be used */
                 return 0;

@@ -1,15 +1,16 @@
 /* local_mode.h: takes a member's database back into its cluster after -l.
  *
  * Each standalone start gives the database a new cluster id and epoch. Before the first one, the
- * file config.db-local records both as they were: one line, "1 ID EPOCH", the id as two hexadecimal
- * numbers. The next normal start restores them. The cluster then sees a member whose last changes
- * were never confirmed: it keeps them if no member is further on, else they become conflict
- * records.
+ * file config.db-local records both as they were (local_record.h). The next normal start restores
+ * them. The cluster then sees a member whose last changes were never confirmed: it keeps them if no
+ * member is further on, else they become conflict records.
  *
  * Call these before the daemon opens the database; `loaded` describes it. */
 #pragma once
 
 #include "store/store.h"
+
+#define LOCAL_MODE_DAMAGED (-EILSEQ) /* from local_mode_return: the record cannot be parsed */
 
 errint_t local_mode_enter(const struct store_loaded *loaded);
 /* Does nothing unless local_mode_enter was called for this database. */

@@ -2,13 +2,15 @@
 import contextlib
 import errno
 import os
+import resource
 import sqlite3
 import subprocess
 import sys
 
 import client
+import daemon
 from harness import eq, fails, test
-from hosts import DATABASE, PATIENCE, WWW_DATA, Host, Network, corosync_conf, wait_until
+from hosts import DATA, DATABASE, PATIENCE, WWW_DATA, Host, Network, corosync_conf, wait_until
 
 HOST_CONF = '/etc/corosync/corosync.conf'
 
@@ -54,8 +56,15 @@ def pmxcfs_in_the_cluster_ends_the_quorum(t):
         eq(host.members()['cluster']['quorate'], 0)
         fails(errno.EACCES, os.mkdir, host.tree / 'priv/lock/mine')
     wait_until(lambda: alder.status()['primary'], PATIENCE, 'the two go on')
+    reason = 'pmxcfs runs on node 3 (cedar); stop pve-cluster there and switch it to Coterie'
+    eq(alder.status()['reason'], reason)
+    eq(reason in ' '.join(alder.coterie('status', check=False).stdout.split()), True)
     done = alder.coterie('doctor', '--json', check=False)
-    eq((done.returncode, 'pmxcfs runs' in done.stdout), (1, True), done.stdout)
+    eq((done.returncode, reason in done.stdout, 'PMXCFS.md' in done.stdout), (1, True, True),
+       done.stdout)
+    birch.stop()  # now the daemon has a reason of its own
+    wait_until(lambda: alder.status()['reason'].endswith('; ' + reason), PATIENCE, 'both reasons')
+    birch.start()
     alder.coterie('restart')
     eq(alder.is_quorate(), False)
     member.kill()
@@ -63,6 +72,7 @@ def pmxcfs_in_the_cluster_ends_the_quorum(t):
     for host in alder, birch:
         host.wait_quorate()
         host.write('user.cfg', 'again')
+        eq('pmxcfs' in host.status()['reason'], False)
     for host in alder, birch:
         host.stop()
 
@@ -104,6 +114,36 @@ def members_return_from_local_mode(t):
 
 
 @test
+def a_damaged_record_of_local_mode_is_refused(t):
+    host = Host(t.dir)
+    host.import_sample()
+    host.coterie('cluster', 'init', '--db', DATABASE)
+    host.start()  # installs corosync.conf
+    host.stop()
+    write_in_local_mode(host, 'user.cfg')
+    record = host.path(DATABASE + '-local')
+    whole, stored = record.read_bytes(), host.path(DATABASE).read_bytes()
+    flipped = whole[:20] + bytes([whole[20] ^ 1]) + whole[21:]
+    for damaged in b'', whole[:-10], b'2' + whole[1:], whole * 1000, flipped:
+        record.write_bytes(damaged)
+        done = host.start(check=False)
+        eq((done.returncode, done.stderr.count('\n'), 'config.db-local is damaged' in done.stderr),
+           (1, 1, True), done.stderr)
+        eq(host.path(DATABASE).read_bytes() == stored, True)
+
+    # The remedy that the message gives.
+    host.start('-l')
+    eq((host.tree / 'user.cfg').read_text(), 'local on alder')
+    host.coterie('backup', '/run/saved')
+    host.stop()
+    eq(record.read_bytes(), flipped)
+    host.path(DATABASE).unlink()
+    host.start()
+    eq((host.status()['mode'], record.exists()), ('cluster', False))
+    host.stop()
+
+
+@test
 def a_prepared_founder_waits_for_its_cluster(t):
     host = Host(t.dir)
     host.path(HOST_CONF).write_text(corosync_conf(1))
@@ -136,27 +176,38 @@ def the_tree_from_before_a_join_is_kept(t):
 
 @test
 def the_table_of_pmxcfs_cannot_be_created(t):
-    def sql(statement):
-        with contextlib.closing(sqlite3.connect(copy)) as db:
-            return db.execute(statement).fetchall()
-
     def kind_of_tree():
         copy.write_bytes(host.path(DATABASE).read_bytes())
-        return sql("SELECT type FROM sqlite_master WHERE name = 'tree'")
+        with contextlib.closing(sqlite3.connect(copy)) as db:
+            return db.execute("SELECT type FROM sqlite_master WHERE name = 'tree'").fetchall()
+
+    def start_profile():
+        host.start('-l')
+        return host.pid()
+
+    def start_without_quorum():
+        host.run('mkdir', '-p', '/run/mnt')
+        host.run(daemon.BIN / 'coteried', '--db', DATABASE, '/run/mnt')
+        return host.status()['pid']
 
     host, copy = Host(t.dir), t.dir / 'copy.db'
     host.import_sample()
     eq(kind_of_tree(), [('view',)])
-    host.start('-l')
-    digest = host.status()['digest']
-    host.stop()
-    kind_of_tree()
-    sql('DROP VIEW tree')  # as 0.2.0 wrote it
-    host.path(DATABASE).write_bytes(copy.read_bytes())
-    host.start('-l')
-    eq(host.status()['digest'], digest)
-    host.stop()
-    eq(kind_of_tree(), [('view',)])
+
+    # Databases of the releases, after a kill and after a clean stop. Nobody writes to the tree.
+    for archive in '0.2.0/fixtures', '0.1.0/clean':
+        old = t.dir / archive
+        old.mkdir(parents=True)
+        subprocess.run(['tar', '-C', old, '-xf', DATA.parent / f'released/{archive}.tar.zst'],
+                       check=True)
+        for start in start_profile, start_without_quorum:
+            host.run('sh', '-c', 'rm -r %s*' % DATABASE)
+            for path in old.rglob('tree.db*'):
+                host.path(DATABASE + path.name[len('tree.db'):]).write_bytes(path.read_bytes())
+            eq(kind_of_tree(), [])
+            host.stop(pid=start())
+            eq(kind_of_tree(), [('view',)], (archive, start.__name__))
+            host.coterie('check', DATABASE)
 
 
 @test
@@ -171,4 +222,31 @@ def silent_connections_are_limited(t):
             wait_until(lambda: len(os.listdir('/proc/%d/fd' % host.pid())) < before + 80,
                        PATIENCE, 'the older ones are closed')
             eq(host.client(WWW_DATA, WWW_DATA).json(client.MEMBERS)['nodename'], host.name)
+    host.stop()
+
+
+@test
+def clients_of_www_data_get_a_quarter_of_the_descriptors(t):
+    def ask(c):
+        return c.call(client.MEMBERS)[0]
+
+    host = Host(t.dir)
+    host.start('-l')
+    in_use = len(os.listdir('/proc/%d/fd' % host.pid()))
+    quarter = in_use // 4 + 10
+    resource.prlimit(host.pid(), resource.RLIMIT_NOFILE, (4 * quarter, 4 * quarter))
+    roots = [host.client() for _ in range(2)]
+    eq(ask(roots[0]), 0)  # it does not count
+    admitted = [host.client(WWW_DATA, WWW_DATA) for _ in range(quarter)]
+    eq([ask(c) for c in admitted], [0] * quarter)
+    late = host.client(WWW_DATA, WWW_DATA)
+    eq([ask(late) for _ in range(3)], [errno.EMFILE] * 3)
+    eq([ask(c) for c in roots + admitted], [0] * (2 + quarter))
+    host.write('user.cfg', 'still writable')
+    admitted.pop().close()
+    wait_until(lambda: ask(late) == 0, PATIENCE, 'a place is free again')
+    admitted.append(host.client(WWW_DATA, WWW_DATA))
+    eq(ask(admitted[-1]), errno.EMFILE)
+    for c in *roots, *admitted, late:
+        c.close()
     host.stop()
