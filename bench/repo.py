@@ -4,6 +4,7 @@
   sync    the sync levels on ext4, XFS and btrfs, with more data than the page cache may hold
   verify  the orders of verification in an aged repository: times, and the distance of the seeks
   peers   beside restic and borg (Debian: restic, borgbackup), on one tree of small files
+  steps   what many backups of 100 edits each add, and what a restore costs after them
   memory  the peak memory of `restore --db` and `dump`, with large and small files"""
 import argparse
 import contextlib
@@ -214,6 +215,12 @@ def write_tree(tree: Path, files: int) -> list[Path]:
     return paths
 
 
+def insert_line(path: Path, line: bytes) -> None:
+    data = path.read_bytes()
+    at = data.rfind(b'\n', 0, len(data) // 2) + 1
+    path.write_bytes(data[:at] + line + data[at:])
+
+
 def disk_usage(path: Path) -> int:
     return sum(p.lstat().st_blocks * 512 for p in path.rglob('*'))
 
@@ -258,8 +265,13 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
                 with open(tree / path.relative_to(work / 'mnt'), 'a') as file:
                     file.write('option = edited\n')
         run(again)
-        results[name].append([*figures, size / MIB, (second - size) / 1024,
-                              (disk_usage(target) - second) / 1024])
+        third = disk_usage(target)
+        for path in random.Random(len(results[name])).sample(paths, min(100, len(paths))):
+            for tree in work / 'mnt', copy:
+                insert_line(tree / path.relative_to(work / 'mnt'), b'option = inserted\n')
+        run(again)
+        results[name].append([*figures, size / MIB, (second - size) / 1024, (third - second) / 1024,
+                              (disk_usage(target) - third) / 1024])
         if sum(len(names) for _, _, names in os.walk(out)) != args.files:
             sys.exit(f'repo.py: {name} has not restored all files')
         for directory in target, out, work / 'cache':
@@ -268,13 +280,43 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
     for i, (label, unit) in enumerate([('first backup', 's'), ('next backup', 's'), ('verify', 's'),
                                        ('restore', 's'), ('size', 'MiB'),
                                        ('added by the next backup', 'KiB'),
-                                       ('added after 100 edits', 'KiB')]):
+                                       ('added after 100 appended lines', 'KiB'),
+                                       ('added after 100 inserted lines', 'KiB')]):
         values = [statistics.median(one[i] for one in runs) for runs in results.values()]
         row(label, *(f'{value:,.{2 if unit == "s" else 0}f} {unit}' for value in values),
             f'{min(values[1:]) / values[0]:.2f}')
     print(f'\n{args.files:,} files, {sum(p.stat().st_size for p in paths) / MIB:.0f} MiB; '
           f'{run(["restic", "version"]).stdout.split(" compiled")[0]}, '
           f'{run(["borg", "--version"]).stdout.strip()}')
+
+
+def bench_steps(repo: Command, work: Path, args: argparse.Namespace) -> None:
+    paths = write_tree(work / 'mnt', args.files)
+    aged, fresh = work / 'aged', work / 'fresh'
+    rng = random.Random(1)
+    added = []
+    run([*repo, 'init', aged])
+    run([*repo, 'backup', aged])
+    for step in range(args.steps):
+        before = disk_usage(aged)
+        for path in rng.sample(paths, min(100, len(paths))):
+            insert_line(path, b'option = %d\n' % step)
+        run([*repo, 'backup', aged])
+        added.append((disk_usage(aged) - before) / 1024)
+        run([*repo, 'prune', aged, '--keep-last', 1])
+    run([*repo, 'init', fresh])
+    run([*repo, 'backup', fresh])
+    times: dict[Path, list[float]] = {aged: [], fresh: []}
+    for target in list(times) * args.runs:
+        times[target].append(timed([*repo, 'restore', target, 'latest', '--db', work / 'new.db']))
+        for path in work.glob('new.db*'):
+            path.unlink()
+    header(f'{args.steps} backups', '')
+    row('added by one, mean', f'{statistics.mean(added):,.0f} KiB')
+    row('added by one, most', f'{max(added):,.0f} KiB')
+    row('size after a prune / size of a first backup', f'{disk_usage(aged) / disk_usage(fresh):.2f}')
+    row('`restore --db` / the same from a first backup',
+        f'{trimmed_mean(times[aged]) / trimmed_mean(times[fresh]):.2f}')
 
 
 def peak_memory(command: Command) -> int:
@@ -301,18 +343,19 @@ def bench_memory(repo: Command, work: Path, args: argparse.Namespace) -> None:
 
 def main() -> None:
     benchmarks = {'sync': bench_sync, 'verify': bench_verify, 'peers': bench_peers,
-                  'memory': bench_memory}
+                  'steps': bench_steps, 'memory': bench_memory}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('benchmark', choices=benchmarks)
     parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
     parser.add_argument('--dir', default='/var/tmp', help='on the disk to be measured')
     parser.add_argument('--runs', type=int, default=5)
-    parser.add_argument('--mib', type=int, default=256, help='of data, for all but peers')
-    parser.add_argument('--files', type=int, default=100_000, help='for peers and memory')
+    parser.add_argument('--mib', type=int, default=256, help='of data, for sync, verify and memory')
+    parser.add_argument('--files', type=int, default=100_000, help='for peers, steps and memory')
+    parser.add_argument('--steps', type=int, default=100, help='backups, for steps')
     args = parser.parse_args()
-    if args.runs < 1 or args.files < 1 or args.mib < 128:
-        parser.error('--runs and --files must be at least 1, and --mib at least 128')
+    if min(args.runs, args.files, args.steps) < 1 or args.mib < 128:
+        parser.error('--runs, --files and --steps must be at least 1, and --mib at least 128')
     if not (args.bin / 'coteried').exists():
         parser.error(f'no coteried in {args.bin}; build it, or give --bin')
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # everything is unmounted

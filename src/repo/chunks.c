@@ -181,10 +181,14 @@ static errint_t put(struct chunks *c, const struct repo_id *id, const void *p, s
         return 0;
 }
 
-errint_t chunks_put(struct chunks *c, const void *p, size_t n, struct repo_id *ret) {
+errint_t chunks_put_as(struct chunks *c, const struct repo_id *id, const void *p, size_t n) {
         PRE(n > 0 && n <= CHUNK_MAX);
+        return put(c, id, p, n, NULL, 0);
+}
+
+errint_t chunks_put(struct chunks *c, const void *p, size_t n, struct repo_id *ret) {
         *ret = repo_id_of(p, n);
-        return put(c, ret, p, n, NULL, 0);
+        return chunks_put_as(c, ret, p, n);
 }
 
 errint_t chunks_put_file(struct chunks *c, const struct repo_id *id, const void *p, size_t n) {
@@ -204,6 +208,16 @@ errint_t chunks_keep(struct chunks *c, const struct repo_id *id, bool *all_sound
                 return 0;
         }
         c->used[id->bytes[0]] = true;
+        return c->sync == REPO_SYNC_FILE ? repo_fsync(c->repo, chunk_path(id, path)) : 0;
+}
+
+errint_t chunks_reuse(struct chunks *c, const struct repo_id *id) {
+        char path[CHUNK_PATH];
+        if (g_hash_table_contains(c->sound, id))
+                return 0;
+        c->counts.reused++;
+        c->used[id->bytes[0]] = true;
+        mark_sound(c, id);
         return c->sync == REPO_SYNC_FILE ? repo_fsync(c->repo, chunk_path(id, path)) : 0;
 }
 

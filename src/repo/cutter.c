@@ -3,6 +3,8 @@
  * shares no chunks with the earlier ones. */
 #include "cutter.h"
 
+#include "slicer.h"
+
 #define BYTES_MIN  (32 * KIB)
 #define BYTES_SOFT (96 * KIB) /* from here on, a cut is four times as likely */
 #define BYTES_MAX  (256 * KIB)
@@ -13,7 +15,9 @@
 struct cutter {
         struct chunks *chunks;
         GArray *list;
+        struct slicer *slicer; /* may be NULL */
         struct enc buffer;
+        GArray *runs; /* struct slicer_run: what is in the buffer */
         struct index_chunk next;
         uint64_t hash;
         uint64_t gear[256];
@@ -25,10 +29,14 @@ static uint64_t mix(uint64_t value) {
         return hash128_of(bytes, sizeof(bytes)).lo;
 }
 
-struct cutter *cutter_new(struct chunks *chunks, GArray *list) {
+struct cutter *cutter_new(struct chunks *chunks, struct previous *previous,
+                          enum index_section section, GArray *list) {
         struct cutter *c = NEW(struct cutter);
         c->chunks = chunks;
         c->list = list;
+        if (previous && (section == SECTION_INODES || section == SECTION_CONTENT))
+                c->slicer = slicer_new(chunks, previous, section, list);
+        c->runs = g_array_new(FALSE, FALSE, sizeof(struct slicer_run));
         enc_init(&c->buffer, CHUNK_MAX);
         for (size_t i = 0; i < ARRAY_LEN(c->gear); i++)
                 c->gear[i] = mix(i);
@@ -36,24 +44,46 @@ struct cutter *cutter_new(struct chunks *chunks, GArray *list) {
 }
 
 void cutter_free(struct cutter *c) {
-        if (c)
-                enc_done(&c->buffer);
+        if (!c)
+                return;
+        slicer_free(c->slicer);
+        enc_done(&c->buffer);
+        g_array_unref(c->runs);
         free(c);
 }
 
-errint_t cutter_finish(struct cutter *c) {
+static void append(struct cutter *c, const void *p, struct slicer_run run) {
+        enc_raw(&c->buffer, p, run.len);
+        (void)g_array_append_vals(c->runs, &run, 1);
+}
+
+static errint_t cut(struct cutter *c) {
+        bool sliced = false;
+        errint_t r = 0;
         if (c->buffer.err < 0)
                 return repo_fail_at(chunks_repo(c->chunks), c->buffer.err, "assemble", "a chunk");
         if (c->buffer.len == 0)
                 return 0;
         c->next.len = c->buffer.len;
-        errint_t r = chunks_put(c->chunks, c->buffer.data, c->buffer.len, &c->next.id);
+        c->next.id = repo_id_of(c->buffer.data, c->buffer.len);
+        if (c->slicer)
+                r = slicer_offer(c->slicer, &c->next.id, c->buffer.data, c->buffer.len, c->runs,
+                                 &sliced);
+        if (r == 0 && !sliced)
+                r = chunks_put_as(c->chunks, &c->next.id, c->buffer.data, c->buffer.len);
         if (r < 0)
                 return r;
-        (void)g_array_append_vals(c->list, &c->next, 1);
+        if (!sliced)
+                (void)g_array_append_vals(c->list, &c->next, 1);
         enc_reset(&c->buffer);
+        (void)g_array_set_size(c->runs, 0);
         c->hash = 0;
         return 0;
+}
+
+errint_t cutter_finish(struct cutter *c) {
+        errint_t r = cut(c);
+        return r == 0 && c->slicer ? slicer_finish(c->slicer) : r;
 }
 
 /* How many of the bytes still belong to the current chunk; ret_ends: it ends with them. */
@@ -74,14 +104,15 @@ static size_t scan(struct cutter *c, const uint8_t *p, size_t n, bool *ret_ends)
         return room;
 }
 
-errint_t cutter_add_bytes(struct cutter *c, const void *p, size_t n) {
+errint_t cutter_add_bytes(struct cutter *c, uint64_t ino, uint64_t offset, const void *p,
+                          size_t n) {
         errint_t r = 0;
         for (size_t at = 0; at < n && r == 0;) {
                 bool ends = false;
                 size_t part = scan(c, (const uint8_t *)p + at, n - at, &ends);
-                enc_raw(&c->buffer, (const uint8_t *)p + at, part);
+                append(c, (const uint8_t *)p + at, (struct slicer_run){ino, offset + at, part});
                 at += part;
-                r = ends || c->buffer.err < 0 ? cutter_finish(c) : 0;
+                r = ends || c->buffer.err < 0 ? cut(c) : 0;
         }
         return r;
 }
@@ -89,9 +120,9 @@ errint_t cutter_add_bytes(struct cutter *c, const void *p, size_t n) {
 errint_t cutter_add_item(struct cutter *c, const struct cutter_item *item) {
         if (c->buffer.len == 0)
                 c->next = (struct index_chunk){.first = item->first, .offset = item->offset};
-        enc_raw(&c->buffer, item->p, item->len);
+        append(c, item->p, (struct slicer_run){item->first, item->offset, item->len});
         /* Longer items end a chunk more often. Rounding keeps that stable under small changes. */
         size_t weight = (size_t)1 << g_bit_storage(item->len);
         bool ends = c->buffer.len >= ITEMS_MIN && mix(item->key) % ITEMS_MEAN < weight;
-        return ends || c->buffer.len >= ITEMS_MAX || c->buffer.err < 0 ? cutter_finish(c) : 0;
+        return ends || c->buffer.len >= ITEMS_MAX || c->buffer.err < 0 ? cut(c) : 0;
 }

@@ -2,16 +2,18 @@
  * a change leaves the other chunks as they were. Private to repo. */
 #pragma once
 
-#include "repo/chunks.h"
-#include "repo/index.h"
+#include "previous.h"
 
 struct cutter;
-/* Appends a struct index_chunk to `list` for each chunk that it has put. */
-struct cutter *cutter_new(struct chunks *c, GArray *list);
+/* Appends a struct index_chunk to `list` for each chunk that it has put. With a previous backup,
+ * content and inodes may become slices instead (slicer.h). */
+struct cutter *cutter_new(struct chunks *c, struct previous *previous, enum index_section section,
+                          GArray *list);
 void cutter_free(struct cutter *c);
 
-/* A section takes either plain bytes, which may be cut anywhere ... */
-errint_t cutter_add_bytes(struct cutter *c, const void *p, size_t n);
+/* A section takes either plain bytes, which may be cut anywhere (content says whose
+ * data they are, and where in it they begin) ... */
+errint_t cutter_add_bytes(struct cutter *c, uint64_t ino, uint64_t offset, const void *p, size_t n);
 /* ... or items, which stay whole. Whether a chunk ends after one depends on its key alone. If the
  * item begins a chunk, `first` and `offset` go into the index. */
 struct cutter_item {

@@ -1,12 +1,14 @@
 /* index.c: see repo/index.h. */
 #include "repo/index.h"
 
-#include "repo/chunks.h"
+#include "repo/chunk_set.h"
 
 #define MAGIC   "CoterIdx"
 #define VERSION 2u
 
-enum { FLAG_STALE = 1, FLAG_OWNERS = 2 };
+enum { FLAG_STALE = 1, FLAG_OWNERS = 2, FLAG_SLICES = 4 };
+/* With FLAG_SLICES, this precedes each entry. SOURCE_KNOWN + n: the n-th chunk of SOURCE_NEW. */
+enum { SOURCE_WHOLE, SOURCE_NEW, SOURCE_KNOWN };
 
 struct index *index_new(void) {
         struct index *x = NEW(struct index);
@@ -51,7 +53,36 @@ static uint32_t version_for(const struct index_info *info) {
         return info->tree != 0 || info->adopted != 0 || info->stale ? 2 : 1;
 }
 
+static uint8_t flags_for(const struct index *x) {
+        bool slices = false;
+        for (size_t i = 0; !slices && index_nth(x, i); i++)
+                slices = index_nth(x, i)->is_slice;
+        return (uint8_t)((x->info.stale ? FLAG_STALE : 0) |
+                         (owners_count(x->owners) > 0 ? FLAG_OWNERS : 0) |
+                         (slices ? FLAG_SLICES : 0));
+}
+
+/* sliced: the chunks of the slices so far; NULL without FLAG_SLICES. */
+static void encode_source(struct enc *e, const struct index_chunk *c, struct chunk_set *sliced) {
+        size_t known = c->is_slice ? chunk_set_find(sliced, &c->id) : SIZE_MAX;
+        if (known != SIZE_MAX)
+                enc_varint(e, SOURCE_KNOWN + known);
+        else if (sliced)
+                enc_varint(e, c->is_slice ? SOURCE_NEW : SOURCE_WHOLE);
+        if (known == SIZE_MAX)
+                enc_raw(e, c->id.bytes, SHA256_SIZE);
+        if (c->is_slice) {
+                chunk_set_add(sliced, &c->id);
+                enc_varint(e, c->start);
+        }
+}
+
 errint_t index_encode(const struct index *x, struct enc *e) {
+        uint8_t flags = flags_for(x);
+        CLEANUP(chunk_set_freep)
+        struct chunk_set *sliced = flags & FLAG_SLICES ? chunk_set_new() : NULL;
+
+        PRE(!sliced || version_for(&x->info) >= 2);
         enc_raw(e, MAGIC, strlen(MAGIC));
         enc_u32(e, version_for(&x->info));
         enc_timestamp(e, x->info.time);
@@ -63,16 +94,15 @@ errint_t index_encode(const struct index *x, struct enc *e) {
         if (version_for(&x->info) >= 2) {
                 enc_u64(e, x->info.tree);
                 enc_u64(e, x->info.adopted);
-                bool named = owners_count(x->owners) > 0;
-                enc_u8(e, (uint8_t)((x->info.stale ? FLAG_STALE : 0) | (named ? FLAG_OWNERS : 0)));
-                if (named)
+                enc_u8(e, flags);
+                if (flags & FLAG_OWNERS)
                         owners_encode(x->owners, e);
         }
         for (enum index_section s = 0; s < SECTION_COUNT; s++) {
                 enc_varint(e, x->sections[s]->len);
                 for (size_t i = 0; i < x->sections[s]->len; i++) {
                         const struct index_chunk *c = index_chunk(x, s, i);
-                        enc_raw(e, c->id.bytes, SHA256_SIZE);
+                        encode_source(e, c, sliced);
                         enc_varint(e, c->len);
                         if (s == SECTION_NAMES || s == SECTION_INODES)
                                 enc_varint(e, c->first);
@@ -83,16 +113,40 @@ errint_t index_encode(const struct index *x, struct enc *e) {
         return e->err;
 }
 
-static void decode_section(struct dec *d, struct index *x, enum index_section s) {
+static bool decode_source(struct dec *d, struct index_chunk *c, struct chunk_set *sliced) {
+        uint64_t source = sliced ? dec_varint(d) : SOURCE_WHOLE;
+        if (source >= SOURCE_KNOWN) {
+                if (source - SOURCE_KNOWN >= chunk_set_size(sliced))
+                        return false;
+                c->id = *chunk_set_at(sliced, source - SOURCE_KNOWN);
+        } else {
+                const uint8_t *id = dec_raw(d, SHA256_SIZE);
+                if (!id)
+                        return false;
+                memcpy(c->id.bytes, id, SHA256_SIZE);
+        }
+        if (source == SOURCE_WHOLE)
+                return true;
+        if (source == SOURCE_NEW && chunk_set_find(sliced, &c->id) != SIZE_MAX)
+                return false;
+        chunk_set_add(sliced, &c->id);
+        c->is_slice = true;
+        c->start = dec_varint(d);
+        return c->start < CHUNK_MAX;
+}
+
+static void decode_section(struct dec *d, struct index *x, enum index_section s,
+                           struct chunk_set *sliced) {
         struct index_chunk before = {0};
         for (uint64_t n = dec_varint(d); n > 0 && d->err == 0; n--) {
-                const uint8_t *id = dec_raw(d, SHA256_SIZE);
-                struct index_chunk c = {.len = dec_varint(d)};
+                struct index_chunk c = {0};
+                bool named = decode_source(d, &c, sliced);
+                c.len = dec_varint(d);
                 if (s == SECTION_NAMES || s == SECTION_INODES)
                         c.first = dec_varint(d);
                 if (s == SECTION_INODES)
                         c.offset = dec_varint(d);
-                if (!id || c.len == 0 || c.len > CHUNK_MAX || c.first < before.first ||
+                if (!named || c.len == 0 || c.len > CHUNK_MAX - c.start || c.first < before.first ||
                     c.offset > INT64_MAX) {
                         dec_fail(d);
                         return;
@@ -101,7 +155,6 @@ static void decode_section(struct dec *d, struct index *x, enum index_section s)
                         c.offset = x->info.bytes;
                         x->info.bytes += c.len;
                 }
-                memcpy(c.id.bytes, id, SHA256_SIZE);
                 (void)g_array_append_vals(x->sections[s], &c, 1);
                 before = c;
         }
@@ -111,6 +164,7 @@ errint_t index_decode(const void *p, size_t n, struct index **ret) {
         CLEANUP(index_freep) struct index *x = index_new();
         struct dec d;
         size_t len = 0;
+        uint8_t flags = 0;
 
         dec_init(&d, p, n);
         const uint8_t *magic = dec_raw(&d, strlen(MAGIC));
@@ -131,17 +185,16 @@ errint_t index_decode(const void *p, size_t n, struct index **ret) {
         if (version >= 2) {
                 x->info.tree = dec_u64(&d);
                 x->info.adopted = dec_u64(&d);
-                uint8_t flags = dec_u8(&d);
+                flags = dec_u8(&d);
                 x->info.stale = flags & FLAG_STALE;
                 if (flags & FLAG_OWNERS)
                         owners_decode(x->owners, &d);
-                int known = FLAG_STALE | (owners_count(x->owners) > 0 ? FLAG_OWNERS : 0);
-                if (flags & ~known || version != version_for(&x->info))
-                        return -EBADMSG;
         }
+        CLEANUP(chunk_set_freep)
+        struct chunk_set *sliced = flags & FLAG_SLICES ? chunk_set_new() : NULL;
         for (enum index_section s = 0; s < SECTION_COUNT; s++)
-                decode_section(&d, x, s);
-        if (dec_finish(&d) < 0)
+                decode_section(&d, x, s, sliced);
+        if (dec_finish(&d) < 0 || flags != flags_for(x) || version != version_for(&x->info))
                 return -EBADMSG;
         *ret = steal_pointer(&x);
         return 0;

@@ -2,6 +2,7 @@
 #include "repo/snapshot.h"
 
 #include "base/log.h"
+#include "chunk_cache.h"
 #include "items.h"
 
 #include <inttypes.h>
@@ -9,6 +10,7 @@
 
 struct snapshot {
         struct chunks *chunks;
+        struct chunk_cache *cache; /* for slices */
         struct backup backup;
         struct index *index;
         GPtrArray *memory; /* what entries, inodes and paths point into */
@@ -22,6 +24,7 @@ void snapshot_free(struct snapshot *s) {
         if (!s)
                 return;
         index_free(s->index);
+        chunk_cache_free(s->cache);
         g_ptr_array_unref(s->memory);
         g_array_unref(s->entries);
         g_array_unref(s->inodes);
@@ -35,17 +38,18 @@ static errint_t malformed(struct snapshot *s, const char *why) {
                          s->backup.name, why);
 }
 
-/* A copy of the chunk. -ENODATA: it is bad. */
+/* A copy of the chunk or slice. -ENODATA: it is bad. */
 static errint_t read_chunk(struct snapshot *s, const struct index_chunk *c, uint8_t **ret) {
         struct chunk chunk;
         errint_t r = repo_check_interrupt(chunks_repo(s->chunks));
         if (r < 0)
                 return r;
-        if (!chunks_get(s->chunks, &c->id, &chunk))
+        if (c->is_slice ? !chunk_cache_get(s->cache, &c->id, &chunk)
+                        : !chunks_get(s->chunks, &c->id, &chunk))
                 return -ENODATA;
-        if (chunk.len != c->len)
+        if (!index_chunk_fits(c, chunk.len))
                 return malformed(s, "a chunk's length does not match the index");
-        *ret = g_memdup2(chunk.data, chunk.len);
+        *ret = g_memdup2(chunk.data + c->start, c->len);
         return 0;
 }
 
@@ -166,6 +170,7 @@ static errint_t build_paths(struct snapshot *s) {
 errint_t snapshot_load(struct chunks *c, const struct backup *b, struct snapshot **ret) {
         CLEANUP(snapshot_freep) struct snapshot *s = NEW(struct snapshot);
         s->chunks = c;
+        s->cache = chunk_cache_new(c);
         s->backup = *b;
         s->memory = g_ptr_array_new_with_free_func(g_free);
         s->entries = g_array_new(FALSE, FALSE, sizeof(struct image_entry));

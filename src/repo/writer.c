@@ -8,6 +8,7 @@ struct repo_writer {
         struct chunks *chunks;
         struct image_splitter *splitter;
         struct index *index;
+        struct previous *previous;
         struct cutter *cutters[SECTION_COUNT];
         struct enc name;
         /* The last inode. Its item is complete when its content has passed. */
@@ -39,7 +40,7 @@ static errint_t finish_inode(struct repo_writer *w) {
 
 static errint_t add_frames(void *ctx, bool trailing, const void *p, size_t n) {
         struct repo_writer *w = ctx;
-        return cutter_add_bytes(w->cutters[trailing ? SECTION_TAIL : SECTION_HEAD], p, n);
+        return cutter_add_bytes(w->cutters[trailing ? SECTION_TAIL : SECTION_HEAD], 0, 0, p, n);
 }
 
 static errint_t add_inode(void *ctx, const struct image_inode *inode) {
@@ -78,18 +79,21 @@ static errint_t add_content(void *ctx, uint64_t offset, const void *p, size_t n)
                 last->length += n;
         else
                 (void)g_array_append_vals(w->ranges, &(struct extent){offset, n, EXTENT_DATA}, 1);
+        uint64_t at = w->index->info.bytes - w->content_at;
         w->index->info.bytes += n;
-        return cutter_add_bytes(w->cutters[SECTION_CONTENT], p, n);
+        return cutter_add_bytes(w->cutters[SECTION_CONTENT], w->ino, at, p, n);
 }
 
-struct repo_writer *repo_writer_new(struct chunks *c) {
+struct repo_writer *repo_writer_new(struct chunks *c, uint64_t tree) {
         static const struct image_visitor visitor = {add_frames, add_inode, add_entry, add_content};
         struct repo_writer *w = NEW(struct repo_writer);
         w->chunks = c;
         w->splitter = image_splitter_new(&visitor, w);
         w->index = index_new();
-        for (size_t s = 0; s < SECTION_COUNT; s++)
-                w->cutters[s] = cutter_new(c, w->index->sections[s]);
+        w->index->info.tree = tree;
+        w->previous = tree != 0 ? previous_open(c, tree) : NULL; /* version 1 has no slices */
+        for (enum index_section s = 0; s < SECTION_COUNT; s++)
+                w->cutters[s] = cutter_new(c, w->previous, s, w->index->sections[s]);
         enc_init(&w->name, CHUNK_MAX / 2);
         enc_init(&w->inode, CHUNK_MAX / 2);
         w->ranges = g_array_new(FALSE, FALSE, sizeof(struct extent));
@@ -102,6 +106,7 @@ void repo_writer_free(struct repo_writer *w) {
         image_splitter_free(w->splitter);
         for (size_t s = 0; s < SECTION_COUNT; s++)
                 cutter_free(w->cutters[s]);
+        previous_free(w->previous);
         index_free(w->index);
         enc_done(&w->name);
         enc_done(&w->inode);
@@ -133,6 +138,7 @@ errint_t repo_writer_finish(struct repo_writer *w, struct index_info *info, stru
                 r = cutter_finish(w->cutters[s]);
         if (r < 0)
                 return explain(w, r);
+        info->tree = w->index->info.tree;
         info->inodes = w->index->info.inodes;
         info->bytes = w->index->info.bytes;
         w->index->info = *info;

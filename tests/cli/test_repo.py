@@ -1,8 +1,10 @@
 """`coterie repo`: backups come back whole, cost what changed, and survive damage and pruning."""
 import fcntl
+import grp
 import hashlib
 import json
 import os
+import pwd
 import random
 import re
 import shutil
@@ -297,11 +299,11 @@ def a_damaged_index_stops_prune(t):
     eq(r.ids(), [first, second])
 
 
-def three_backups(t):
+def three_backups(t, last=200_000):
     d, r = small(t, 4, 150_000)
     ids, trees = [], []
     for seed in 2, 3, 4:
-        fill(d.mnt, 2, 200_000, seed)
+        fill(d.mnt, 2, last if seed == 4 else 200_000, seed)
         ids.append(r.backup())
         trees.append(contents(d.mnt))
     return r, ids, trees
@@ -340,7 +342,7 @@ def a_cut_stream_gives_every_complete_backup(t):
 
 @test
 def a_damaged_block_costs_only_its_chunks(t):
-    r, ids, trees = three_backups(t)
+    r, ids, trees = three_backups(t, last=350_000)  # so that its index is in a later block
     r.run('export', t.dir / 'stream')
     flip(t.dir / 'stream', 6 * BLOCK + 20)  # a header, among the last backup's chunks
     copy = Repository(t.dir / 'copy')
@@ -456,3 +458,123 @@ def json_keys_are_in_the_manual(t):
     page = (DATA.parents[2] / 'docs/man/coterie.1.in').read_text()
     section = page[page.index('.Sh JSON'):].split('.It Ic repo\n')[1].split('.El')[0]
     eq(set(re.findall(r'"(\w+)":', json.dumps(outputs))) - set(re.findall(r'\w+', section)), set())
+
+
+# Small changes cost little: a backup names slices of older chunks, within bounds.
+STEP_FILES, STEP_SIZE = 1000, 2000
+
+
+def first_backup(t):
+    d = t.daemon()
+    fill(d.mnt, STEP_FILES, STEP_SIZE)
+    r = Repository(t.dir / 'repo', d)
+    return d, r, r.json('backup')
+
+
+def edit(paths, rng):
+    """Inserts a line somewhere."""
+    for path in paths:
+        data = path.read_bytes()
+        at = rng.randrange(len(data) + 1)
+        path.write_bytes(data[:at] + b'option = %d\n' % rng.getrandbits(30) + data[at:])
+
+
+def some(d, rng, count):
+    return rng.sample(sorted(d.mnt.glob('*/*')), count)
+
+
+def is_whole(t, r, made):
+    """The database is checked against the digest of the whole state."""
+    database = t.dir / f'{r.path.name}-{made["id"]}.db'
+    r.run('restore', made['id'], '--db', database)
+    eq(json.loads(run('check', database, '--json').stdout)['digest'], made['digest'])
+
+
+@test
+def scattered_edits_cost_their_files_and_need_no_other_backup(t):
+    d, r, first = first_backup(t)
+    rng = random.Random(1)
+    edit(some(d, rng, 20), rng)
+    made = r.json('backup', '--sync-level', 'file')
+    at_most(made['bytes_added'], 250_000, 'bytes for 20 files; their chunks have over 1,000,000')
+    eq(r.json('backup')['chunks_added'], 0)
+    r.run('forget', first['id'])
+    r.run('prune')
+    r.run('export', t.dir / 'stream')
+    copy = Repository(t.dir / 'copy')
+    copy.run('import', t.dir / 'stream')
+    for each in r, copy:
+        eq(each.json('verify')['damaged'], [])
+        eq(each.restored(made['id'], t.dir / f'{each.path.name}-files'), contents(d.mnt))
+        is_whole(t, each, made)
+
+
+@test
+def unused_bytes_and_slices_stay_bounded(t):
+    d, r, first = first_backup(t)
+    rng = random.Random(2)
+    fresh = r.size()
+    for step in range(15):
+        edit(some(d, rng, 40), rng)
+        holes, gone, cut = some(d, rng, 3)
+        with open(holes, 'r+b') as file:
+            file.seek(100_000)
+            file.write(b'behind a hole')
+        gone.rename(gone.with_name(f'moved-{step}'))
+        cut.write_bytes(cut.read_bytes()[:500])
+        made = r.json('backup')
+        r.run('prune', '--keep-last', 1)
+        at_most(r.size(), 1.5 * first['bytes_added'] * made['bytes'] / first['bytes'], 'bytes')
+        at_most((r.path / f'backups/{made["id"]}.index').stat().st_size, 12_000, 'index')
+        if step % 5 == 4:
+            is_whole(t, r, made)
+    for i in range(STEP_FILES):  # long runs stay, so that slices would do
+        if i % 50 >= 25:
+            (d.mnt / f'd{i % 4}/file-1-{i}').unlink(missing_ok=True)
+    made = r.json('backup')
+    r.run('prune', '--keep-last', 1)
+    at_most(r.size(), 1.5 * fresh * made['bytes'] / first['bytes'], 'bytes after deletions')
+    eq(r.restored('latest', t.dir / 'files'), contents(d.mnt))
+
+
+@test
+def a_bad_chunk_is_named_and_never_reused(t):
+    d, r, _ = first_backup(t)
+    rng = random.Random(3)
+    large = max(r.chunks(), key=lambda path: path.stat().st_size)
+    before = set(r.chunks())
+    edited = some(d, rng, 20)
+    edit(edited, rng)
+    r.backup()
+    pack = max(set(r.chunks()) - before, key=lambda path: path.stat().st_size)
+    flip(pack)
+    done = r.run('restore', 'latest', '--to', t.dir / 'part', status=1)
+    says(done, pack.name[:8])
+    part, whole = contents(t.dir / 'part'), contents(d.mnt)
+    at_least(len(whole) - len(part), 1, 'lost files')
+    eq([path for path in part if part[path] != whole[path]], [])
+    r.backup()
+    eq(r.json('verify')['damaged'], [])
+
+    flip(large)
+    r.chunks()[0].unlink()
+    edit(some(d, rng, 40), rng)
+    is_whole(t, r, r.json('backup'))
+
+
+@test(needs_fuse=False)
+def the_golden_index_with_owners_and_slices_is_read(t):
+    """Its machine had the user daemon as 4242, and the group bin as 4243."""
+    with tarfile.open(DATA / 'repository-2-slices.tar') as tar:
+        tar.extractall(t.dir)
+    r = Repository(t.dir / 'repository', init=False)
+    listed = json.loads((DATA / 'list-2-slices.json').read_text())
+    eq([{key: b[key] for key in listed[0]} for b in r.json('list')], listed)
+    eq(r.json('verify')['damaged'], [])
+    is_whole(t, r, listed[0])
+    for option, owner in ('--numeric-owner', (4242, 4243)), (
+            '--owner-names', (pwd.getpwnam('daemon').pw_uid, grp.getgrnam('bin').gr_gid)):
+        r.run('restore', 'latest', '--to', t.dir / option[2:], option)
+        path = t.dir / option[2:] / 'f100'
+        eq((path.read_text(), path.stat().st_uid, path.stat().st_gid), ('port = 8081\n', *owner))
+        eq((path.parent / 'f101').read_text(), 'port = 101\n' * 10)

@@ -13,7 +13,8 @@
 
 struct sink {
         struct repo_session *session;
-        struct repo_writer *writer;
+        const json_t *status;
+        struct repo_writer **writer;
 };
 
 static int no_backup(const struct repo_session *s) {
@@ -23,7 +24,7 @@ static int no_backup(const struct repo_session *s) {
 
 static errint_t add_bytes(void *ctx, const void *p, size_t n) {
         struct sink *sink = ctx;
-        if (repo_writer_add(sink->writer, p, n) == 0)
+        if (repo_writer_add(*sink->writer, p, n) == 0)
                 return 0;
         (void)no_backup(sink->session);
         return -ECANCELED;
@@ -45,8 +46,15 @@ static uint64_t tree_id(const char *cluster_id, const json_t *status) {
         return dec_u64(&d);
 }
 
+static errint_t begin_writer(void *ctx, const struct image_told *told) {
+        struct sink *sink = ctx;
+        *sink->writer =
+                repo_writer_new(sink->session->chunks, tree_id(told->cluster_id, sink->status));
+        return 0;
+}
+
 int repo_command_backup(struct repo_session *s) {
-        CLEANUP(repo_writer_freep) struct repo_writer *writer = repo_writer_new(s->chunks);
+        CLEANUP(repo_writer_freep) struct repo_writer *writer = NULL;
         struct backup b = {.confirmed = (enum repo_sync)arg_number(s->args, "--sync-level") !=
                                         REPO_SYNC_NONE};
         struct image_told told;
@@ -57,13 +65,13 @@ int repo_command_backup(struct repo_session *s) {
         (void)clock_gettime(CLOCK_REALTIME, &now);
         int exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
         if (exit == 0)
-                exit = image_fetch(s->cli, NULL, add_bytes, &(struct sink){s, writer}, &told);
+                exit = image_fetch(s->cli, begin_writer, add_bytes,
+                                   &(struct sink){s, status, &writer}, &told);
         if (exit != 0)
                 return exit;
         b.info = (struct index_info){.time = {.sec = now.tv_sec, .nsec = (uint32_t)now.tv_nsec},
                                      .pos = told.pos,
                                      .digest = told.digest,
-                                     .tree = tree_id(told.cluster_id, status),
                                      .adopted = told.adopted,
                                      .stale = told.stale};
         b.marks = told.stale ? 1u << MARK_STALE : 0;

@@ -21,8 +21,14 @@ START_TEST(an_index_is_read_back_and_no_part_of_it_is) {
                 x->info.adopted = seed % 3;
                 x->info.stale = seed % 5 == 0;
                 for (uint64_t i = 0; i < seed; i++) {
-                        struct index_chunk c = {repo_id_of(&rng, sizeof(rng)),
-                                                1 + next_random(&rng) % CHUNK_MAX, i << 20, i};
+                        struct index_chunk c = {
+                                .id = repo_id_of(&rng, sizeof(rng)), .first = i << 20, .offset = i};
+                        c.len = 1 + next_random(&rng) % CHUNK_MAX;
+                        c.is_slice = seed % 2 && next_random(&rng) % 3;
+                        if (c.is_slice) { /* several of one chunk */
+                                c.id = (struct repo_id){{(uint8_t)(next_random(&rng) % 4)}};
+                                c.start = next_random(&rng) % (CHUNK_MAX - c.len + 1);
+                        }
                         (void)g_array_append_vals(x->sections[next_random(&rng) % SECTION_COUNT],
                                                   &c, 1);
                 }
@@ -38,6 +44,10 @@ START_TEST(an_index_is_read_back_and_no_part_of_it_is) {
                 ck_assert_int_eq(index_encode(y, &again), 0);
                 ck_assert_uint_eq(again.len, e.len);
                 ck_assert_mem_eq(again.data, e.data, e.len);
+                for (size_t i = 0; index_nth(x, i); i++) {
+                        ck_assert(repo_id_equal(&index_nth(x, i)->id, &index_nth(y, i)->id));
+                        ck_assert_uint_eq(index_nth(x, i)->start, index_nth(y, i)->start);
+                }
                 e.data[8] = 3;
                 ck_assert_int_eq(index_decode(e.data, e.len, &y), -ENOTSUP);
         }

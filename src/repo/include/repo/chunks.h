@@ -24,12 +24,15 @@ enum repo_sync chunks_sync_level(const struct chunks *c);
 const struct chunk_counts *chunks_counts(const struct chunks *c);
 const char *chunk_path(const struct repo_id *id, char buf[CHUNK_PATH]);
 
-/* Stores the bytes unless they are there. */
+/* Stores the bytes unless they are there. id: repo_id_of them. */
+errint_t chunks_put_as(struct chunks *c, const struct repo_id *id, const void *p, size_t n);
 errint_t chunks_put(struct chunks *c, const void *p, size_t n, struct repo_id *ret);
 /* The same for the bytes of a chunk file. -EBADMSG, without a line: they are not that chunk. */
 errint_t chunks_put_file(struct chunks *c, const struct repo_id *id, const void *p, size_t n);
 /* As if the chunk had been put, if it is there and sound. Else *all_sound becomes false. */
 errint_t chunks_keep(struct chunks *c, const struct repo_id *id, bool *all_sound);
+/* As if the chunk had been put, for one that chunks_get has given. */
+errint_t chunks_reuse(struct chunks *c, const struct repo_id *id);
 /* At level `file`, syncs the directories of all that was put. */
 errint_t chunks_sync_directories(struct chunks *c);
 

@@ -26,7 +26,14 @@ struct index_chunk {
         uint64_t len;
         uint64_t first;  /* NAMES: the first entry's directory. INODES: the first inode */
         uint64_t offset; /* INODES: where that inode's content begins. CONTENT: its own offset */
+        bool is_slice; /* `len` bytes of the chunk from `start`, instead of all. Since version 2 */
+        uint64_t start;
 };
+
+/* Whether the entry can belong to a chunk of this length. */
+static inline bool index_chunk_fits(const struct index_chunk *c, size_t len) {
+        return c->is_slice ? c->start + c->len <= len : c->len == len;
+}
 
 struct index_info {
         struct timestamp time;
@@ -34,7 +41,8 @@ struct index_info {
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes; /* of content, without holes */
-        /* Since version 2. An index in which all three are zero is written as version 1. */
+        /* Since version 2. An index in which all three are zero is written as version 1, and must
+         * have no slices. */
         uint64_t tree;    /* the same for all backups of one tree; 0: not known */
         uint64_t adopted; /* the last epoch in which the node was synced */
         bool stale;       /* it was not synced at the time */
@@ -53,7 +61,7 @@ static inline const struct index_chunk *index_chunk(const struct index *x, enum 
                                                     size_t i) {
         return &g_array_index(x->sections[s], struct index_chunk, i);
 }
-/* All sections as one list. NULL after the last chunk. */
+/* All sections as one list, in which a chunk may occur several times. NULL after the last chunk. */
 const struct index_chunk *index_nth(const struct index *x, size_t i);
 /* The last chunk that begins at or before this inode number (CONTENT: offset), or else 0. */
 size_t index_find(const struct index *x, enum index_section s, uint64_t key);
