@@ -1,7 +1,7 @@
 /* images.c: the whole state at one position, given to `coterie backup` and `coterie dump` bit by bit: frozen by `image begin`, fetched by
  * `image next` until an answer is empty. One at a time: a frozen image keeps old contents in memory. It is dropped when the client says
  * `image end`, or has not asked for a while; another one may have its turn earlier, and at once if the client has died.
- * The client fetches, so a slow one fills no queue here.
+ * The client fetches, so a slow one fills no queue here. A dump of a large tree borrows the image instead (image_loans.h).
  *
  * A rescue mount refuses `image begin`, but takes `image salvage` from a client that has asked with `image damage` what the state lacks:
  * the answer is empty for a sound database, else text reason, varint count and numbers of the files without content, and texts of faults.
@@ -12,7 +12,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "base/waker.h"
-#include "repl/image.h"
+#include "image_loans.h"
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
@@ -23,6 +23,7 @@
 
 #define IMAGE_IDLE_MS  UINT64_C(60000)
 #define IMAGE_TURN_MS  UINT64_C(10000) /* who has not asked for so long gives way: it was interrupted, most likely */
+#define IMAGE_WATCH_MS 1000            /* between looks at the clients of lent images */
 #define IMAGE_PORTION  (128 * KIB)     /* of records: about 2,000 files */
 #define IMAGE_PAUSE_MS 1               /* between portions under the lock, which a writer needs several times per call */
 #define IMAGE_ANSWER   (1u * 1024u * 1024u)
@@ -33,6 +34,7 @@ struct images {
         pthread_mutex_t lock;
         struct image *image; /* protected by lock, and what follows */
         uint64_t token, used_ms;
+        struct image_loans *loans;
         struct ctl_call *beginning; /* the call that waits for the image */
         struct ctl_call *successor; /* waits until the image of a dead client is finished */
         int32_t client;             /* pid of the latest to ask; 0: in another namespace */
@@ -47,6 +49,7 @@ struct images {
 struct images *images_new(const struct images_config *config) {
         struct images *i = NEW(struct images);
         i->config = *config;
+        i->loans = image_loans_new();
         (void)pthread_mutex_init(&i->lock, NULL);
         return i;
 }
@@ -55,6 +58,7 @@ void images_free(struct images *i) {
         if (!i)
                 return;
         image_free(i->image);
+        image_loans_free(i->loans);
         image_free(i->copying);
         image_free(i->preparing);
         (void)pthread_mutex_destroy(&i->lock);
@@ -78,6 +82,8 @@ static int expire(struct images *i) {
         } else if (i->image) {
                 wait = (int)(i->used_ms + IMAGE_IDLE_MS - now);
         }
+        if (image_loans_expire(i->loans) && (wait < 0 || wait > IMAGE_WATCH_MS))
+                wait = IMAGE_WATCH_MS;
         (void)pthread_mutex_unlock(&i->lock);
         return wait;
 }
@@ -175,7 +181,7 @@ int images_tick(struct images *i) {
 
 bool images_in_use(struct images *i) {
         (void)pthread_mutex_lock(&i->lock);
-        bool in_use = i->beginning || i->image;
+        bool in_use = i->beginning || i->image || image_loans_expire(i->loans);
         (void)pthread_mutex_unlock(&i->lock);
         return in_use;
 }
@@ -250,7 +256,37 @@ static void begin(struct ctl_call *c, struct images *i, bool salvage) {
                 fs_flush_all(i->config.fs, flushed, i); /* what was written and not closed yet belongs to it */
 }
 
-/* --- image next, image end */
+/* --- image lend, image next, image files, image end */
+
+static void lend(struct ctl_call *c, struct images *i, uint64_t token) {
+        errint_t error = -ESTALE;
+
+        (void)pthread_mutex_lock(&i->lock);
+        if (i->image && i->token == token)
+                error = image_loans_add(i->loans, &i->image, token, ctl_call_peer(c).pid);
+        (void)pthread_mutex_unlock(&i->lock);
+        waker_wake(i->config.wake);
+        if (error < 0)
+                ctl_call_fail(c, CTL_FAILED, "the snapshot cannot be lent: %s", strerror(-error));
+        else
+                ctl_call_reply(c, CTL_OK, "", NULL, 0);
+}
+
+static void files(struct ctl_call *c, struct images *i, uint64_t token) {
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, IMAGE_ANSWER + IMAGE_FRAME_MAX);
+        (void)pthread_mutex_lock(&i->lock);
+        const struct image *image = image_loans_find(i->loans, token);
+        errint_t error = image ? image_loans_read(image, ctl_call_word(c, 2), ctl_call_word(c, 3), &e, IMAGE_ANSWER) : -ESTALE;
+        (void)pthread_mutex_unlock(&i->lock);
+        if (error == -ESTALE)
+                ctl_call_fail(c, CTL_FAILED, "the snapshot is no longer available: the daemon has restarted; run the command again");
+        else if (error < 0)
+                ctl_call_fail(c, CTL_FAILED, "the files cannot be read: %s", strerror(-error));
+        else
+                ctl_call_reply(c, CTL_OK, "", e.data, e.len);
+}
 
 static void next(struct ctl_call *c, struct images *i, uint64_t token, bool skip_holes) {
         CLEANUP(enc_done) struct enc e;
@@ -258,12 +294,15 @@ static void next(struct ctl_call *c, struct images *i, uint64_t token, bool skip
 
         enc_init(&e, IMAGE_ANSWER + IMAGE_FRAME_MAX);
         (void)pthread_mutex_lock(&i->lock);
+        struct image *image = image_loans_find(i->loans, token);
         if (i->image && i->token == token) {
                 i->used_ms = env_monotonic_ms(env_system());
-                if (skip_holes)
-                        image_skip_holes(i->image);
-                error = image_read(i->image, &e, IMAGE_ANSWER);
+                image = i->image;
         }
+        if (image && skip_holes)
+                image_skip_holes(image);
+        if (image)
+                error = image_read(image, &e, IMAGE_ANSWER);
         (void)pthread_mutex_unlock(&i->lock);
         if (error < 0)
                 ctl_call_fail(c, CTL_FAILED, "the snapshot is no longer available: %s",
@@ -276,6 +315,7 @@ static void end(struct ctl_call *c, struct images *i, uint64_t token) {
         (void)pthread_mutex_lock(&i->lock);
         if (i->image && i->token == token)
                 drop(i);
+        image_loans_end(i->loans, token);
         (void)pthread_mutex_unlock(&i->lock);
         ctl_call_reply(c, CTL_OK, "", NULL, 0);
 }
@@ -294,8 +334,12 @@ void images_command(struct images *i, struct ctl_call *c) {
                 next(c, i, token, false);
         else if (strcmp(what, "next-sparse") == 0 && ctl_call_count(c) == 2)
                 next(c, i, token, true);
+        else if (strcmp(what, "lend") == 0 && ctl_call_count(c) == 2)
+                lend(c, i, token);
+        else if (strcmp(what, "files") == 0 && ctl_call_count(c) == 4)
+                files(c, i, token);
         else if (strcmp(what, "end") == 0 && ctl_call_count(c) == 2)
                 end(c, i, token);
         else
-                ctl_call_fail(c, CTL_USAGE, "usage: image begin | damage | salvage | next[-sparse] TOKEN | end TOKEN");
+                ctl_call_fail(c, CTL_USAGE, "usage: image begin | damage | salvage | next[-sparse] TOKEN | lend TOKEN | files TOKEN OFFSET INODES | end TOKEN");
 }

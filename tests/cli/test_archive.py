@@ -6,9 +6,11 @@ import io
 import json
 import lzma
 import os
+import random
 import socket
 import stat
 import subprocess
+import sys
 import tarfile
 import threading
 import time
@@ -16,7 +18,8 @@ from pathlib import Path
 
 from compare_trees import compare
 from daemon import BIN, Daemon
-from harness import at_least, eq, test
+from harness import at_least, at_most, eq, test
+from repositories import fill
 
 
 def set_acl(path, *entries, default=False):
@@ -457,3 +460,105 @@ def one_at_a_time(t):
     d.stop()
     done = d.coterie('backup', t.dir / 'b.backup', check=False)
     eq(done.returncode, 3)
+
+
+# `dump` of a large tree holds one file at a time, and is in nobody's way while it waits.
+MIB = 1 << 20
+PEAK = ('import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True); '
+        'print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss, file=sys.stderr)')
+
+
+def dump_argv(d):
+    return [str(BIN / 'coterie'), '--run-dir', str(d.run_dir), 'dump', '-']
+
+
+def large_tree(t, mib=20):
+    d = t.daemon()
+    fill(d.mnt, mib, MIB + 1)
+    return d
+
+
+def whole_dump(t, d):
+    """By way of a backup file, which is read into memory."""
+    d.coterie('backup', t.dir / 'backup')
+    return run('dump', '--from', t.dir / 'backup', check=True).stdout
+
+
+def stalled(d):
+    """Nobody reads its output."""
+    dump = subprocess.Popen(dump_argv(d), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                            bufsize=0)
+    return dump, dump.stdout.read(1)
+
+
+@test
+def a_large_dump_writes_the_same_bytes(t):
+    d = large_tree(t)
+    make_tree(d.mnt)
+    fill(d.mnt, 1200, 100, seed=2)
+    rng = random.Random(1)
+    for i, (offsets, size) in enumerate([((), 5 * MIB), ((0,), 3 * MIB), ((MIB, 4 * MIB), 0)]):
+        with open(d.mnt / f'holes{i}', 'wb') as file:
+            file.truncate(size)
+            for offset in offsets:
+                file.seek(offset)
+                file.write(rng.randbytes(MIB + 5))
+        os.link(d.mnt / f'holes{i}', d.mnt / f'd0/holes{i}')
+    written = subprocess.check_output(dump_argv(d), stderr=subprocess.DEVNULL)
+    eq(written == whole_dump(t, d), True)
+
+
+@test
+def the_memory_of_a_dump_does_not_grow_with_the_content(t):
+    d = large_tree(t, 100)
+    environment = {**os.environ, 'ASAN_OPTIONS': 'quarantine_size_mb=1'}
+    done = subprocess.run([sys.executable, '-c', PEAK, *dump_argv(d)], stdout=subprocess.DEVNULL,
+                          stderr=subprocess.PIPE, check=True, env=environment)
+    at_most(int(done.stderr.split()[-1]), 64 << 10, 'KiB')
+
+
+@test
+def stalled_dumps_keep_their_moment_and_block_no_backup(t):
+    d = large_tree(t)
+    wanted = whole_dump(t, d)
+    dumps = [stalled(d) for _ in range(5)]  # the last one has to fetch everything
+    for path in d.mnt.glob('*/*'):
+        path.write_text('changed')
+    d.coterie('backup', t.dir / 'meanwhile')
+    done = d.coterie('restart', check=False)
+    eq((done.returncode, 'dump is running' in done.stderr), (1, True), done.stderr)
+    killed, _ = dumps.pop(0)
+    killed.kill()
+    killed.communicate()
+    for dump, first in dumps:
+        eq((first + dump.communicate()[0] == wanted, dump.returncode), (True, 0))
+    d.coterie('restart')
+    d.read_pid()
+
+
+@test
+def without_its_daemon_a_dump_fails_and_so_does_its_reader(t):
+    d = large_tree(t)
+    dump, first = stalled(d)
+    d.stop()
+    rest, errors = dump.communicate()
+    eq((dump.returncode, len(errors.splitlines())), (3, 1), errors)
+    done = subprocess.run(['tar', '-t'], input=first + rest, capture_output=True)
+    eq((done.returncode, b'Unexpected EOF' in done.stderr), (2, True), done.stderr)
+
+
+@test
+def bad_requests_for_files_are_refused(t):
+    d = t.daemon()
+    (d.mnt / 'file').write_text('text')
+    ino = f'{(d.mnt / "file").stat().st_ino:x}'
+    token = json.loads(d.ask('image', 'begin'))['token']
+    d.ask('image', 'lend', token)
+    eq(d.ask('image', 'files', token, '1', ino)[-4:], '\3ext')
+    for words in [('0', '0', ino), (token, '4', ino), (token, '', ino), (token, '0x', ino),
+                  *((token, '0', bad) for bad in ('', '1', '-1', f'{ino},', f'{ino};2', 'f' * 30))]:
+        try:
+            said = d.ask('image', 'files', *words)
+        except AssertionError as error:
+            said = str(error)
+        eq('status 1' in said, True, said)

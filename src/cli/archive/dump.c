@@ -1,5 +1,6 @@
 /* dump.c: `coterie dump`: the tree as a tar stream. */
 #include "commands.h"
+#include "lent_files.h"
 #include "losses.h"
 #include "image.h"
 #include "common/output.h"
@@ -31,6 +32,7 @@ void tar_print_counts(const struct cli *cli, FILE *f, const struct tar_counts *c
 static int dump(const struct cli *cli, const char *file, const char *from) {
         CLEANUP(output_done) struct io_file f = {.fd = STDOUT_FILENO};
         CLEANUP(losses_freep) struct losses *damage = NULL;
+        CLEANUP(lent_files_freep) struct lent_files *lent = NULL;
         struct tar_counts counts = {0};
         struct tree_usage usage;
         struct state state;
@@ -41,13 +43,17 @@ static int dump(const struct cli *cli, const char *file, const char *from) {
         int exit = file ? output_begin(cli, &f, file, (struct io_options){.exclusive = true}, "; choose another name, or - for standard output") : 0;
         if (exit == 0 && !from)
                 exit = losses_ask(cli, &damage);
-        if (exit != 0 || (exit = damage ? image_fetch_state(cli, true, &state) : image_get_state(cli, from, &state)) != 0)
+        if (exit == 0)
+                exit = damage ? image_fetch_state(cli, true, &state) : from ? image_get_state(cli, from, &state) : image_borrow_state(cli, &state, &lent);
+        if (exit != 0)
                 return exit;
         tar_locale();
         tree_usage(state.tree, &usage);
         progress_step(cli, "writing", usage.inodes, PROGRESS_SHARE);
-        errint_t r = tar_write(state.tree, damage, arg_given(&cli->args, "--owner-names"), f.fd, &counts, fault, sizeof(fault));
+        errint_t r = tar_write(state.tree, lent, damage, arg_given(&cli->args, "--owner-names"), f.fd, &counts, fault, sizeof(fault));
         state_done(&state);
+        if (r == -ECANCELED)
+                return lent_files_exit(lent);
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file ? file : "standard output", fault);
         if (file && (exit = output_commit(cli, &f, file)) != 0)

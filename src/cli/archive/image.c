@@ -1,12 +1,15 @@
 /* image.c: the daemon's state, frozen there and fetched bit by bit. */
 #include "image.h"
 #include "common/progress.h"
+#include "lent_files.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 /* At the first feature level, fewer bytes of holes are fetched as zeros, so that older versions can restore the backup. */
 #define SPARSE_FROM (256 * MIB)
+/* A smaller tree is fetched at once, so that its dump no longer depends on the daemon. */
+#define BORROW_FROM (16 * MIB)
 
 static bool parse_digest(const char *text, struct hash128 *ret) {
         return text && sscanf(text, "%16" SCNx64 "%16" SCNx64, &ret->hi, &ret->lo) == 2;
@@ -50,6 +53,15 @@ static int fetch(const struct cli *cli, const char *token, bool sparse, image_si
         }
 }
 
+/* exit: not 0 if the command has failed already. */
+static int fetch_and_end(const struct cli *cli, const char *token, const struct image_told *told, int exit, image_sink_fn sink, void *ctx) {
+        progress_step(cli, "fetching", told->bytes, PROGRESS_BYTES);
+        if (exit == 0)
+                exit = fetch(cli, token, told->sparse, sink, ctx);
+        int end = cli_ask(cli, 3, (const char *const[]){"image", "end", token}, NULL);
+        return exit != 0 ? exit : end;
+}
+
 static int begin_and_fetch(const struct cli *cli, const char *how, errint_t (*begin)(void *ctx, const struct image_told *told),
                            image_sink_fn sink, void *ctx, struct image_told *ret) {
         char token[32];
@@ -62,11 +74,7 @@ static int begin_and_fetch(const struct cli *cli, const char *how, errint_t (*be
         errint_t error = begin ? begin(ctx, ret) : 0;
         if (error < 0)
                 exit = cli_fail(cli, CTL_FAILED, "the file cannot be written: %s", strerror(-error));
-        progress_step(cli, "fetching", ret->bytes, PROGRESS_BYTES);
-        if (exit == 0)
-                exit = fetch(cli, token, ret->sparse, sink, ctx);
-        int end = cli_ask(cli, 3, (const char *const[]){"image", "end", token}, NULL);
-        return exit != 0 ? exit : end;
+        return fetch_and_end(cli, token, ret, exit, sink, ctx);
 }
 
 int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct image_told *told), image_sink_fn sink, void *ctx,
@@ -78,19 +86,45 @@ static errint_t build(void *ctx, const void *p, size_t n) {
         return image_builder_add(ctx, p, n);
 }
 
-int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret) {
-        struct image_told told;
+static int end_building(const struct cli *cli, struct image_builder *b, struct state *ret) {
         uint64_t adopted;
-        CLEANUP(image_builder_freep) struct image_builder *b = image_builder_new();
         char fault[256];
-        int exit = begin_and_fetch(cli, salvage ? "salvage" : "begin", NULL, build, b, &told);
 
-        if (exit != 0)
-                return exit;
         progress_step(cli, "rebuilding the tree", 0, PROGRESS_SHARE);
         return image_builder_end(b, ret, &adopted, fault, sizeof(fault)) < 0
                        ? cli_fail(cli, CTL_FAILED, "the data from the daemon is damaged: %s", fault)
                        : 0;
+}
+
+int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret) {
+        struct image_told told;
+        CLEANUP(image_builder_freep) struct image_builder *b = image_builder_new();
+        int exit = begin_and_fetch(cli, salvage ? "salvage" : "begin", NULL, build, b, &told);
+
+        return exit != 0 ? exit : end_building(cli, b, ret);
+}
+
+int image_borrow_state(const struct cli *cli, struct state *ret, struct lent_files **ret_files) {
+        CLEANUP(image_builder_freep) struct image_builder *b = image_builder_new();
+        CLEANUP(ctl_result_done) struct ctl_result loan = {.status = CTL_FAILED};
+        struct image_told told;
+        char token[32];
+
+        progress_step(cli, "requesting a snapshot", 0, PROGRESS_SHARE);
+        int exit = begin_image(cli, "begin", &told, token);
+        if (exit == 0 && told.bytes >= BORROW_FROM)
+                exit = cli_request(cli, 3, (const char *const[]){"image", "lend", token}, &loan);
+        if (exit != 0)
+                return exit;
+        if (loan.status == CTL_OK) {
+                *ret_files = lent_files_new(cli, token);
+                image_builder_skip_files(b);
+                progress_step(cli, "fetching", 0, PROGRESS_SHARE);
+                exit = fetch(cli, token, told.sparse, build, b);
+        } else {
+                exit = fetch_and_end(cli, token, &told, 0, build, b);
+        }
+        return exit != 0 ? exit : end_building(cli, b, ret);
 }
 
 int image_get_state(const struct cli *cli, const char *from, struct state *ret) {

@@ -21,6 +21,9 @@ typedef errint_t (*image_sink_fn)(void *ctx, const void *p, size_t n); /* a nega
 int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct image_told *told), image_sink_fn sink, void *ctx, struct image_told *ret);
 /* The same, put together. salvage: also of a damaged database (losses.h). */
 int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret);
+/* The same, but the files of a large tree stay with the daemon if it agrees. Free *ret_files, also after a failure; NULL: the state has them. */
+struct lent_files;
+int image_borrow_state(const struct cli *cli, struct state *ret, struct lent_files **ret_files);
 int image_get_state(const struct cli *cli, const char *from, struct state *ret); /* from a backup file; NULL: from the daemon */
 
 /* A new database from a state, which restore_database may leave empty. Both return 0, or the exit code after the line was printed. */

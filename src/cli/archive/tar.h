@@ -7,9 +7,11 @@
 struct tar_counts {
         uint64_t files, directories, symlinks, others, links /* further names */, bytes, left_out /* sockets: tar has none */;
 };
+struct lent_files;
 struct losses;
-/* Writes the whole tree to fd, but for the files that `damage` has; -errno with a line in fault. */
-errint_t tar_write(const struct tree *t, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
+/* Writes the whole tree to fd, but for the files that `damage` has; -errno with a line in fault. lent: has the content of files,
+ * or is NULL. -ECANCELED: it has failed and said why, and the archive ends inside a member, so that its reader fails too. */
+errint_t tar_write(const struct tree *t, struct lent_files *lent, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
 /* A member could not be made as it is in the archive; error is an errno, or 0. */
 typedef void (*tar_problem_fn)(void *ctx, const char *path, const char *why, int error);
 /* Extracts into the current directory. */

@@ -3,6 +3,7 @@
 #include "pax.h"
 #include "common/progress.h"
 #include "tar.h"
+#include "lent_files.h"
 #include "losses.h"
 
 #include "base/codec.h"
@@ -37,6 +38,7 @@ struct name {
 };
 struct writer {
         const struct tree *tree;
+        struct lent_files *lent; /* NULL: the tree has the content */
         const struct losses *damage;
         struct owners *owners; /* NULL: ids only */
         int fd;
@@ -163,8 +165,6 @@ static void fill(struct writer *w, struct archive_entry *entry, const struct tre
                 set_target(entry, s->content);
         if (S_ISCHR(a->mode) || S_ISBLK(a->mode))
                 archive_entry_set_rdev(entry, a->rdev);
-        if (S_ISREG(a->mode) && may_be_sparse(w))
-                add_holes(entry, s->content);
         (void)tree_xattr_each(w->tree, a->ino, add_xattr, entry); /* the inode is there */
 }
 
@@ -233,6 +233,8 @@ static void write_inode(struct writer *w, uint64_t ino) {
         struct tree_inode_state s;
         struct archive_entry *entry;
         const char *first = NULL;
+        CLEANUP(blob_unrefp) struct blob *fetched = NULL;
+        errint_t fetch_error = 0;
 
         w->err = tree_inode_state(w->tree, ino, &s);
         if (w->err < 0)
@@ -254,8 +256,17 @@ static void write_inode(struct writer *w, uint64_t ino) {
         } else {
                 count(w, &s);
         }
-        if (choose_writer(w, entry) && !failed(w, archive_write_header(w->a, entry)) && S_ISREG(s.attr.mode) && !first)
+        bool has_data = S_ISREG(s.attr.mode) && !first;
+        if (has_data && w->lent && blob_size(s.content) > 0) {
+                fetch_error = lent_files_read(w->lent, ino, s.content, &fetched);
+                s.content = fetched;
+        }
+        if (has_data && may_be_sparse(w))
+                add_holes(entry, s.content);
+        if (choose_writer(w, entry) && !failed(w, archive_write_header(w->a, entry)) && has_data)
                 write_content(w, s.content);
+        if (fetch_error < 0)
+                w->err = fetch_error;
         if (w->err == 0)
                 (void)failed(w, archive_write_finish_entry(w->a));
         if (!first && !S_ISDIR(s.attr.mode) && s.attr.nlink > 1)
@@ -294,10 +305,23 @@ static bool take_entry(void *ctx, uint64_t cookie, const char *name, size_t len,
         return false;
 }
 
-static void walk(struct writer *w) {
+static void plan_inode(struct writer *w, uint64_t ino) {
+        struct tree_inode_state s;
+
+        w->err = tree_inode_state(w->tree, ino, &s);
+        if (w->err == 0 && S_ISREG(s.attr.mode) && blob_size(s.content) > 0 &&
+            (s.attr.nlink == 1 || g_hash_table_insert(w->first, g_memdup2(&ino, sizeof(ino)), NULL)))
+                lent_files_plan(w->lent, ino);
+}
+
+static void walk(struct writer *w, void (*visit)(struct writer *w, uint64_t ino)) {
         struct level *stack = NEW(struct level);
         size_t depth = 1;
 
+        w->path_len = 1;
+        w->path[1] = '\0';
+        g_hash_table_remove_all(w->first);
+        visit(w, 1);
         stack[0] = (struct level){.dir = 1, .after = 2 /* behind "." and ".." */, .path_len = w->path_len};
         while (depth > 0 && w->err == 0) {
                 struct level *top = &stack[depth - 1];
@@ -309,7 +333,7 @@ static void walk(struct writer *w) {
                 }
                 top->after = n.cookie;
                 path_set(w, top->path_len, n.name, n.len);
-                write_inode(w, n.ino);
+                visit(w, n.ino);
                 if (S_ISDIR(n.mode)) {
                         if ((depth & (depth - 1)) == 0)
                                 stack = xrealloc(stack, 2 * depth * sizeof(*stack));
@@ -319,17 +343,28 @@ static void walk(struct writer *w) {
         free(stack);
 }
 
-errint_t tar_write(const struct tree *t, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
+/* Closing the archive would fill the member with zeros and add an end mark. */
+static void abandon(struct archive *a) {
+        if (a)
+                (void)archive_write_fail(a);
+}
+
+errint_t tar_write(const struct tree *t, struct lent_files *lent, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size) {
         CLEANUP(owners_freep) struct owners *owners = owner_names ? owners_new() : NULL;
-        struct writer w = {.tree = t, .owners = owners, .damage = damage, .fd = fd, .fault = fault, .fault_size = fault_size};
+        struct writer w = {.tree = t, .lent = lent, .owners = owners, .damage = damage, .fd = fd, .fault = fault, .fault_size = fault_size};
 
         w.first = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
         (void)snprintf(fault, fault_size, "the tree cannot be read");
         w.path = xstrdup(".");
-        w.path_len = 1;
         w.path_cap = 2;
-        write_inode(&w, 1);
-        walk(&w);
+        if (lent)
+                walk(&w, plan_inode);
+        if (w.err == 0)
+                walk(&w, write_inode);
+        if (w.err == -ECANCELED) {
+                abandon(w.text);
+                abandon(w.binary);
+        }
         if (w.err == 0)
                 (void)failed(&w, archive_write_close(w.a));
         free_archive(w.text); /* the one that is still open adds a second end mark, which readers ignore */

@@ -224,6 +224,16 @@ struct hash128 blob_digest(const struct blob *b) {
 
 /* --- making --- */
 
+struct blob *blob_stand_in(uint64_t size, struct hash128 digest) {
+        PRE(size > 0 && size <= BLOB_SIZE_MAX);
+        struct blob *b = xcalloc(1, sizeof(struct blob) + sizeof(struct outer));
+        atomic_init(&b->refs, 1);
+        b->size = (uint32_t)size;
+        struct hash128 of_size = blob_digest(b);
+        outer_set_sum(blob_outer(b), hash128_sub(digest, of_size));
+        return b;
+}
+
 /* Length without the zeros at the end. */
 static size_t trimmed(const uint8_t *p, size_t n) {
         while (n >= 8) {

@@ -16,7 +16,7 @@ struct image {
         size_t at;         /* inode */
         uint64_t offset;   /* in the object that is being given */
         struct enc object; /* BEGIN */
-        bool skip_holes;
+        bool skip_holes, skip_files;
 };
 
 struct image *image_begin(const struct state *s) {
@@ -71,6 +71,24 @@ void image_skip_holes(struct image *i) {
         i->skip_holes = true;
 }
 
+void image_skip_files(struct image *i) {
+        i->skip_files = true;
+}
+
+const struct blob *image_content(const struct image *i, uint64_t ino) {
+        const struct capture_inode *x = capture_inode(i->c, ino);
+        return x ? x->content : NULL;
+}
+
+static bool is_file(const struct capture_inode *x, struct record *ret) {
+        return record_decode(x->record, x->len, ret) == 0 && S_ISREG(ret->state.attr.mode);
+}
+
+static bool gives_content(const struct image *i, const struct capture_inode *x) {
+        struct record rec;
+        return blob_size(x->content) > 0 && !(i->skip_files && is_file(x, &rec));
+}
+
 static void frame(struct enc *e, const struct piece *p) {
         size_t at = e->len;
         enc_u32(e, 0);
@@ -115,7 +133,7 @@ static void step(struct image *i, struct enc *e) {
         case STAGE_INODE:
                 if (!x)
                         i->stage = STAGE_CLUSTERLOG;
-                else if (give(i, e, OBJECT_INODE, x->ino, x->record, x->len) && blob_size(x->content) > 0)
+                else if (give(i, e, OBJECT_INODE, x->ino, x->record, x->len) && gives_content(i, x))
                         i->stage = STAGE_CONTENT;
                 else if (i->offset == 0)
                         i->at++;
@@ -157,7 +175,7 @@ struct image_builder {
         uint64_t object_total, object_at, object_id;
         enum object_kind object_kind;
         struct sparse content; /* of the last inode, so far */
-        bool ended;
+        bool ended, skip_files;
         errint_t err; /* sticky */
 };
 
@@ -175,6 +193,20 @@ void image_builder_free(struct image_builder *b) {
         free(b->object);
         sparse_done(&b->content);
         free(b);
+}
+
+void image_builder_skip_files(struct image_builder *b) {
+        b->skip_files = true;
+}
+
+static struct blob *stand_in(const struct capture_inode *x) {
+        struct record rec;
+        struct dec digest;
+
+        if (!is_file(x, &rec) || rec.state.attr.size == 0)
+                return NULL;
+        dec_init(&digest, rec.digest.bytes, sizeof(rec.digest.bytes));
+        return blob_stand_in(rec.state.attr.size, dec_hash128(&digest));
 }
 
 static errint_t take_content(struct image_builder *b, const struct piece *p) {
@@ -207,6 +239,7 @@ static errint_t take_object(struct image_builder *b, uint8_t **bytes, size_t n) 
                 if (b->c->n_inodes > 0 && b->c->inodes[b->c->n_inodes - 1].ino >= b->object_id)
                         return -EBADMSG;
                 x.record = steal_pointer(bytes);
+                x.content = b->skip_files ? stand_in(&x) : NULL;
                 (void)capture_add(b->c, &x);
                 return 0;
         case OBJECT_CLUSTERLOG:

@@ -15,6 +15,8 @@ void blob_unref(struct blob *b);
 DEFINE_FREEP(blob_unref, struct blob)
 
 errint_t blob_from_bytes(const void *p, size_t n, struct blob **ret); /* p NULL: n zeros */
+/* Has the size and digest of content that is kept elsewhere, and reads as zeros. Not to be edited. */
+struct blob *blob_stand_in(uint64_t size, struct hash128 digest);
 uint64_t blob_size(const struct blob *b);
 uint64_t blob_allocated(const struct blob *b);                                    /* bytes in chunks, for st_blocks and quotas */
 uint64_t blob_allocated_after(const struct blob *b, uint64_t offset, uint64_t n); /* if n bytes were written there; zeros may take less */

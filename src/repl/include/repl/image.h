@@ -32,6 +32,8 @@ struct image_info {
 };
 void image_info(const struct image *i, struct image_info *ret);
 void image_skip_holes(struct image *i); /* from now on, pieces of CONTENT leave gaps for holes */
+void image_skip_files(struct image *i); /* before the first image_read: regular files have no CONTENT */
+const struct blob *image_content(const struct image *i, uint64_t ino); /* NULL: empty, or no such inode */
 /* Appends whole frames until e holds `enough` bytes or the stream ends; e->len stays what it was: the end was given before. */
 errint_t image_read(struct image *i, struct enc *e, size_t enough);
 
@@ -40,6 +42,7 @@ struct image_builder;
 struct image_builder *image_builder_new(void);
 void image_builder_free(struct image_builder *b);
 DEFINE_FREEP(image_builder_free, struct image_builder)
+void image_builder_skip_files(struct image_builder *b); /* for a stream after image_skip_files: they get a blob_stand_in */
 errint_t image_builder_add(struct image_builder *b, const void *p, size_t n);
 /* ret: not initialised; the caller's to free. */
 errint_t image_builder_end(struct image_builder *b, struct state *ret, uint64_t *ret_adopted, char *fault, size_t fault_size);
