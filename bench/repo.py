@@ -314,7 +314,8 @@ def bench_steps(repo: Command, work: Path, args: argparse.Namespace) -> None:
     header(f'{args.steps} backups', '')
     row('added by one, mean', f'{statistics.mean(added):,.0f} KiB')
     row('added by one, most', f'{max(added):,.0f} KiB')
-    row('size after a prune / size of a first backup', f'{disk_usage(aged) / disk_usage(fresh):.2f}')
+    row('size after a prune / size of a first backup',
+        f'{disk_usage(aged) / disk_usage(fresh):.2f}')
     row('`restore --db` / the same from a first backup',
         f'{trimmed_mean(times[aged]) / trimmed_mean(times[fresh]):.2f}')
 
