@@ -76,8 +76,10 @@ def start(c, node):
 
 
 def waits(pid):
+    """For a reply, or for a page that is being read ahead."""
     with open('/proc/%d/stack' % pid) as f:
-        return 'fuse' in f.read()
+        stack = f.read()
+    return 'fuse' in stack or 'filemap_read' in stack
 
 
 def waiting_calls_see_what_was_written_meanwhile(c):

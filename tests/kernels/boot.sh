@@ -65,6 +65,9 @@ mount -t devtmpfs devtmpfs /dev
 mount -t tmpfs tmpfs /run
 mkdir /dev/shm /run/tmp
 mount -t tmpfs tmpfs /dev/shm
+# The model needs user xattrs, which tmpfs has only since Linux 6.6.
+truncate -s 64G /run/tmp.img && mkfs.ext4 -q -O ^has_journal -N 100000 /run/tmp.img
+mount -o loop,discard,noinit_itable /run/tmp.img /run/tmp && chmod 1777 /run/tmp
 ln -s /proc/self/fd /dev/fd
 ip link set lo up
 echo "Linux \$(uname -r)"
