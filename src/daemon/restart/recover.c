@@ -17,7 +17,8 @@
  * - A failure after the commit ends the daemon like a crash, so that the mount is kept again.
  * - If the mount does not fit (other options, another database), or the guardian has given up, the
  *   mount is disconnected, and the daemon mounts anew.
- * - Without a quorum, or after CATCH_UP_MS, step 5 ends and the node serves the tree that it has.
+ * - Without a quorum, or if catching up stalls, step 5 ends and the node serves the tree that it
+ * has.
  */
 #include "wiring.h"
 
@@ -30,14 +31,16 @@
 #include "guardian/keeper.h"
 #include "inotify/handover.h"
 #include "rundir.h"
+#include "service.h"
 
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#define CATCH_UP_MS 10000u
-#define POLL_MS     5u
+#define CATCH_UP_MS     10000u /* without progress */
+#define CATCH_UP_MAX_MS 300000u
+#define POLL_MS         5u
 
 /* The words of CRASH_DAEMON. Its text lists the options that are tied to the mount. */
 enum { WORD_CLUSTER_LOW, WORD_CLUSTER_HIGH, WORD_LOST_INO, WORDS };
@@ -253,13 +256,15 @@ static errint_t take_mount(struct daemon *d, struct fault *f) {
         return 0;
 }
 
-static bool is_catching_up(struct daemon *d) {
+/* *ret_progress changes whenever something is received or applied. */
+static bool is_catching_up(struct daemon *d, uint64_t *ret_progress) {
         struct net_cluster_info cluster;
         struct engine_status status;
 
         if (d->options->standalone.number || atomic_load(&d->stop))
                 return false;
         engine_status(d->engine, &status);
+        *ret_progress = status.repl.seq + status.repl.progress.received;
         net_corosync_info(d->net, &cluster);
         if (status.repl.primary || status.repl.apart || status.repl.holding || status.store_failed)
                 return false;
@@ -267,10 +272,16 @@ static bool is_catching_up(struct daemon *d) {
 }
 
 static void await_catching_up(struct daemon *d) {
-        const uint64_t deadline_ms = env_now_ms() + CATCH_UP_MS;
+        const uint64_t began_ms = env_now_ms();
+        uint64_t progress_ms = began_ms;
 
-        while (is_catching_up(d)) {
-                if (env_now_ms() >= deadline_ms) {
+        for (uint64_t progress = 0, last = 0; is_catching_up(d, &progress); last = progress) {
+                const uint64_t now_ms = env_now_ms();
+                if (progress != last) {
+                        progress_ms = now_ms;
+                        service_notify("EXTEND_TIMEOUT_USEC=%u", 2 * CATCH_UP_MS * 1000u);
+                }
+                if (now_ms - progress_ms >= CATCH_UP_MS || now_ms - began_ms >= CATCH_UP_MAX_MS) {
                         log_warning("serving before this node has caught up: reads may be stale");
                         return;
                 }
