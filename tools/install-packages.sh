@@ -11,7 +11,7 @@ tests="acl attr bindfs binutils bpftrace ca-certificates corosync e2fsprogs fuse
        age btrfs-progs bzip2 fish restic rrdcached rrdtool strace xz-utils zsh"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
-nightly="cppcheck dbus haproxy lintian nginx openssh-server qemu-system-x86 spin"
+nightly="cppcheck curl dbus haproxy lintian nginx openssh-server qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in

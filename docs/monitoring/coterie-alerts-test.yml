@@ -14,6 +14,7 @@ tests:
       - {series: 'coterie_store_errors_total{instance="a"}', values: '3x180'}
       - {series: 'coterie_repairs_total{instance="a"}', values: '2x180'}
       - {series: 'coterie_scrub_failed{instance="a"}', values: '0x180'}
+      - {series: 'coterie_service_failed{instance="a",service="nginx"}', values: '0x180'}
       - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '0x180'}
       - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '600000+60x180'}
       - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
@@ -72,6 +73,7 @@ tests:
       - {series: 'coterie_store_errors_total{instance="a"}', values: '0x175 1x5'}
       - {series: 'coterie_repairs_total{instance="a"}', values: '0x170 1x10'}
       - {series: 'coterie_scrub_failed{instance="a"}', values: '1x180'}
+      - {series: 'coterie_service_failed{instance="a",service="nginx"}', values: '1x180'}
       - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '1x180'}
       - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '700000+60x180'}
       - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
@@ -119,6 +121,7 @@ tests:
           - {labels: '{alertname="CoterieStoreErrors"}', value: 1}
           - {labels: '{alertname="CoterieRepaired"}', value: 1}
           - {labels: '{alertname="CoterieScrubFailed"}', value: 1}
+          - {labels: '{alertname="CoterieServiceFailed"}', value: 1}
           - {labels: '{alertname="CoterieScrubOverdue"}', value: 1}
           - {labels: '{alertname="CoterieHistoryDamaged"}', value: 1}
           - {labels: '{alertname="CoterieDiskFull"}', value: 1}

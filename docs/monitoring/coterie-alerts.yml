@@ -51,6 +51,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the database could not be verified or repaired"
           remedy: "keep coteried running and take a backup; coterie status has the cause; fix it, then run coterie scrub"
+      - alert: CoterieServiceFailed
+        expr: coterie_service_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the last change to {{ $labels.service }} was not rolled out"
+          remedy: "coterie service status has the cause; the next change starts a new rollout"
       - alert: CoterieScrubOverdue
         expr: coterie_scrub_age_seconds > (coterie_scrub_interval_seconds > 0) + 86400
         labels: {severity: warning}

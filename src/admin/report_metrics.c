@@ -3,6 +3,7 @@
 #include "report_metrics.h"
 
 #include "admin/report.h"
+#include "service_metrics.h"
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -314,6 +315,7 @@ char *report_metrics(const struct report_sources *src) {
         print_conflicts(src, f);
         print_disk(src, f);
         print_scrub(src, f);
+        service_metrics_print(src->nodekeys, f);
         print_counters(f, src->metrics);
         print_errors(f, src->metrics);
         print_kinds(f, src->metrics);

@@ -18,13 +18,14 @@ target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl cote
 target_compile_definitions(coterie PRIVATE COTERIE_VERSION="${PROJECT_VERSION}")
 install(TARGETS coterie DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 
-foreach(unit coterie-backup.service coterie-backup.timer)
+foreach(unit coterie-backup.service coterie-backup.timer coterie-service.service)
   file(READ ${CMAKE_SOURCE_DIR}/systemd/${unit} text)
   string(REPLACE /usr/bin/ ${CMAKE_INSTALL_FULL_BINDIR}/ text "${text}")
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/systemd/${unit} CONTENT "${text}" @ONLY)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/systemd/${unit})
   install(FILES ${CMAKE_BINARY_DIR}/systemd/${unit} DESTINATION lib/systemd/system COMPONENT cli)
 endforeach()
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/services.d/ DESTINATION share/doc/coterie/examples COMPONENT cli)
 
 # Completion scripts, from the same table as --help.
 set(completions)

@@ -329,6 +329,7 @@ static void make_admin(struct daemon *d) {
                                             .conflicts = d->conflicts,
                                             .alarm = d->admin.alarm,
                                             .scrubber = d->admin.scrubber,
+                                            .nodekeys = nodekeys,
                                             .edge = &d->edge,
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,

@@ -109,6 +109,7 @@ def level_file_counts_its_flushes(t):
 @test
 def every_metric_is_documented(t):
     d = t.daemon()
+    d.coterie('node', 'set', 'coterie.service.app', '{}')
     some_of_each(d)
     os.mkdir(d.mnt / 'full')
     (d.mnt / 'full' / 'x').write_text('')

@@ -6,8 +6,8 @@ import subprocess
 from daemon import BIN
 from harness import eq, test
 
-# These would configure the machine or measure for long, if their arguments were accepted.
-NOT_RUN = {'cluster create', 'bench stream'}
+# These would configure the machine or run for long, if their arguments were accepted.
+NOT_RUN = {'cluster create', 'bench stream', 'service run'}
 REQUIRED = {'restore': ['--db', 'new.db'], 'import pmxcfs': ['--db', 'new.db'],
             'cluster join': ['--db', 'new.db'], 'show': ['--at', '1.1'], 'revert': ['--to', '1.1'],
             'repo restore': ['--to', 'out'], 'log': ['--append'], 'rule add': ['--file', 'none']}

@@ -11,7 +11,7 @@ from metrics import ROOT
 # What each command takes, so that it gets as far as asking the daemon; the others need none.
 ASK = {'status': [], 'members': [], 'nodes': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
-       'put': ['PATH'], 'apply': ['DIR'],
+       'put': ['PATH'], 'edit': ['PATH'], 'service': ['status'], 'apply': ['DIR'],
        'restart': [], 'scrub': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],
        'history': [], 'show': ['x', '--at', '1.1'], 'diff': ['x'], 'revert': ['x', '--to', '1.1']}
 ALONE = {'import', 'check', 'restore', 'doctor', 'bench', 'probe-sync', 'completion', 'version', 'repo'}

@@ -29,11 +29,14 @@ set(slow_conf a_silent_refusal_is_undone a_lost_link_is_counted a_member_of_0_2_
   the_ring_is_sound_after_50_days)
 set(slow_full newcomer_in_a_busy_cluster)
 set(slow_caches nothing_is_stale_on_old_kernels)
+set(slow_service a_node_that_dies_in_its_turn_blocks_nobody a_failure_outlasts_its_node
+  without_a_quorum_nothing_is_reloaded a_killed_runner_is_no_success
+  nginx_and_haproxy_answer_throughout)
 set(slow_locks waiting_survives)
 
 foreach(group stale_nodes upgrade conflicts both_sides rules
         net begin share feed inotify caches writers locks lock_torture faults guardian admin conf diagnosis observe badinput security messages matrix
-        history away takeover
+        history away takeover service
         mounts rounds recover heal cut votes full scrub stall open_files temp_names txn fencing)
   set(run ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${group})
   list(TRANSFORM slow_${group} PREPEND --without= OUTPUT_VARIABLE without)

@@ -16,6 +16,7 @@ from units import wait  # noqa: E402
 CERTIFICATE = ('cd /root; openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout key.pem '
                '-out fullchain.pem')
 GET = r'printf "GET / HTTP/1.0\r\n\r\n" | openssl s_client -quiet -connect 127.0.0.1:443 || true'
+SITE = 'frontend site\n mode http\n bind :8080\n timeout client 5s\n http-request return status 200'
 
 
 class Guide:
@@ -38,13 +39,40 @@ def check_site(m):
 def move_in(m, guide):
     wait_writable(m)
     m.sh('ssh-keygen -A; systemctl enable --now ssh nginx; ' + CERTIFICATE)
-    for heading in ('Move /etc/nginx in', 'Files that differ by node', 'Certificates'):
+    for heading in ('Move /etc/nginx in', 'Files that differ by node', 'Certificates',
+                    'Reload one node at a time'):
         guide.follow(m, heading)
     check_site(m)
     assert m.sh('stat -c %%a %s/tls/site.pem' % TREE) == '600\n'
     said = guide.follow(m, 'Containers')
     assert 'listen 443 ssl' in said and 'X-Node one' in said, said
     guide.follow(m, 'Keep a way in')
+
+
+# Per example: commands that set its service up, a file, a good text and a bad one.
+EXAMPLES = {
+    'nginx': ('', 'nginx/conf.d/new.conf', 'tcp_nodelay on;', 'nonsense;'),
+    'haproxy': (f'coterie apply /etc/haproxy --to {TREE}/haproxy; rm -r /etc/haproxy; '
+                'ln -s cluster.d/haproxy /etc/haproxy; '
+                f'echo "{SITE}" >/etc/haproxy/haproxy.cfg; systemctl start haproxy',
+                'haproxy/haproxy.cfg', SITE + '\n maxconn 10', SITE + '\n nonsense'),
+    'sshd': ('', 'sshd/new.conf', 'MaxAuthTries 5', 'Nonsense yes'),
+    'sudoers': (f'mkdir {TREE}/sudoers.d; echo "@includedir {TREE}/sudoers.d" >>/etc/sudoers',
+                'sudoers.d/new', 'nobody ALL=/bin/true', 'nobody nonsense')}
+
+
+def the_examples_work(m):
+    for name, (setup, _, _, _) in EXAMPLES.items():
+        m.sh(f'cp -n /usr/share/doc/coterie/examples/{name}.conf /etc/coterie/services.d; {setup}')
+    m.systemctl('restart', 'coterie-service')
+    for name, (_, path, good, bad) in EXAMPLES.items():
+        put = f'coterie put {TREE}/{path} --mode 0440'
+        m.sh(f'echo "{good}" | {put}; coterie service wait {name}')
+        assert 'check of the service' in m.sh(f'! echo "{bad}" | {put} 2>&1')
+        said = m.sh(f'echo "{bad}" | {put} --no-check; ! coterie service wait {name} 2>&1')
+        assert 'reverted to' in said and m.sh(f'cat {TREE}/{path}') == good + '\n', said
+    m.sh('echo "Port 2222" >%s/sshd/port.conf; ! coterie service wait sshd' % TREE)
+    assert login_methods(m) == '(publickey).', login_methods(m)
 
 
 def survive_crashes(m):
@@ -84,11 +112,13 @@ def the_guide_works(host):
     host.found_cluster()
     with host.booted() as m:
         move_in(m, guide)
+        the_examples_work(m)
         survive_crashes(m)
         lose_the_mount(m, guide)
     host.set_quorum(False)
     with host.booted() as m:
         check_site(m)
+        wait(lambda: 'no quorum' in m.sh('journalctl -b -u coterie-service'), 30, 'the runner')
         guide.follow(m, 'Without a quorum')
         check_site(m)
         assert 'Read-only file system' in m.inside('touch', TREE + '/new', check=False).stderr
@@ -100,5 +130,6 @@ def the_guide_works(host):
 
 
 if __name__ == '__main__':
-    PROGRAMS = {the_guide_works: ('corosync', 'nginx', 'openssl', 'ssh', 'sshd')}
+    PROGRAMS = {the_guide_works: ('corosync', 'curl', 'haproxy', 'nginx', 'openssl', 'ssh', 'sshd',
+                                  'visudo')}
     roots.exit_with(lambda: run_tests([the_guide_works], PROGRAMS))

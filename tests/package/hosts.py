@@ -28,6 +28,8 @@ class Host:
             shutil.copy(build / 'bin' / name, root / directory)
         shutil.copytree(SOURCE / 'systemd', root / 'lib/systemd/system', dirs_exist_ok=True)
         shutil.copy(SOURCE / 'systemd/coterie.tmpfiles', root / 'usr/lib/tmpfiles.d/coterie.conf')
+        shutil.copytree(SOURCE / 'docs/services.d', root / 'usr/share/doc/coterie/examples',
+                        dirs_exist_ok=True)
         self.mkdir(TREE, '/var/lib/coterie')
         self.write('etc/fstab', '')
         self.write('etc/coterie/coterie.conf', STANDALONE)

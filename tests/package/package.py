@@ -67,7 +67,7 @@ if [ -c /dev/fuse ]; then
         [ ! -e /usr/sbin/policy-rc.d.off ] || mv /usr/sbin/policy-rc.d.off /usr/sbin/policy-rc.d
 fi
 wanted=$(ls -d /etc/systemd/system/*.wants)
-systemctl --root / enable coterie coterie@other coterie-backup.timer coterie-pmxcfs
+systemctl --root / enable coterie coterie@other coterie-backup.timer coterie-pmxcfs coterie-service
 dpkg --purge coterie-pmxcfs coterie-dbgsym coteried-dbgsym coterie coteried coterie-doc
 for directory in /etc/systemd/system/*.wants; do
         grep -qxF "$directory" <<<"$wanted" || rmdir "$directory"

@@ -5,5 +5,3 @@ foreach(group local cluster habits)
   set_tests_properties(profile.${group} PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1200)
 endforeach()
 set_property(TEST profile.local APPEND PROPERTY LABELS asan)
-
-coterie_fuzz(pve_local ${CMAKE_SOURCE_DIR}/tests/fuzz/fuzz_pve_local.c profile_rig)

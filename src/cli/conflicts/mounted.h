@@ -32,6 +32,8 @@ errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entrie
 /* Walks the mount. Maps each inode number (uint64_t) to a GPtrArray of its paths. */
 GHashTable *mounted_index(int root);
 
+errint_t mounted_write_content(void *content, int fd); /* a blob, with its holes */
+
 struct mounted_change {
         const struct discarded_item *item; /* an entry or a removal */
         const char *link_to;               /* make a hard link to this path if it has that state */

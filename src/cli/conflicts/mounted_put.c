@@ -16,7 +16,7 @@ static errint_t checked(long result) {
         return result < 0 ? -errno : 0;
 }
 
-static errint_t write_content(void *content, int fd) {
+errint_t mounted_write_content(void *content, int fd) {
         uint64_t end = 0;
         errint_t r = 0;
 
@@ -56,7 +56,7 @@ static errint_t make(int parent, const char *name, const struct discarded_item *
                                   .xattrs = x->xattrs,
                                   .xattrs_len = x->xattrs_len,
                                   .target = target,
-                                  .fill = write_content,
+                                  .fill = mounted_write_content,
                                   .keep_only = "security.selinux", /* cannot be removed */
                                   .ctx = x->content};
 

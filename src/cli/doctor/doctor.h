@@ -48,6 +48,8 @@ void check_filesystem(struct doctor *d);
 void check_files(struct doctor *d);
 /* doctor_scrub.c */
 void check_scrub(struct doctor *d);
+/* doctor_services.c */
+void check_services_state(struct doctor *d);
 /* doctor_ring.c */
 void check_ring(struct doctor *d);
 /* doctor_conf.c; needs `text` */

@@ -108,9 +108,12 @@ static int refuse_ambiguous(struct session *s, const char *literal) {
 }
 
 int session_open(struct session *s, const char *argument) {
+        return session_open_as(s, argument, arg_given(&s->cli->args, "--no-follow"));
+}
+
+int session_open_as(struct session *s, const char *argument, bool literal) {
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
-        int exit = plan_locate_past(s->cli, argument, arg_given(&s->cli->args, "--no-follow"),
-                                    unfollowed, &s->root, &s->path);
+        int exit = plan_locate_past(s->cli, argument, literal, unfollowed, &s->root, &s->path);
 
         if (exit != 0)
                 return exit;

@@ -43,6 +43,7 @@ void session_done(struct session *s);
 int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT]);
 /* NULL: the root. Refuses a path that has a history of its own but now leads through a symlink. */
 int session_open(struct session *s, const char *argument);
+int session_open_as(struct session *s, const char *argument, bool literal); /* as --no-follow */
 /* NULL unless this is a read-only member of a cluster. g_free it. Ask nothing else afterwards. */
 char *session_read_only_reason(struct session *s);
 void session_warn_if_behind(struct session *s); /* after the output */

@@ -4,6 +4,7 @@
 #include "conflicts/mounted.h"
 #include "core/rule_shape.h"
 #include "plan.h"
+#include "service/check.h"
 #include "submit.h"
 
 #include <fcntl.h>
@@ -93,6 +94,12 @@ static int make_plan(const struct apply *a) {
                                                                  : exit;
 }
 
+static int check_plan(const struct apply *a) {
+        g_autoptr(GArray) entries = plan_entries(a->plan);
+
+        return check_services(a->cli, (const void *)entries->data, entries->len);
+}
+
 static int cli_apply(struct cli *cli) {
         struct apply a = {
                 .cli = cli, .source = cli->args.words[0], .to = arg_text(&cli->args, "--to")};
@@ -123,7 +130,7 @@ static int cli_apply(struct cli *cli) {
         a.rules = rules;
         exit = submit_load_rules(cli, rules); /* what a rule forces would be listed on every run */
         if (exit == 0)
-                exit = make_plan(&a);
+                exit = make_plan(&a) ?: check_plan(&a);
         if (exit == 0)
                 exit = arg_given(&cli->args, "--dry-run") ? plan_dry_run(plan) : plan_submit(plan);
         if (exit == 0)
@@ -142,7 +149,8 @@ const struct cli_command command_apply = COMMAND(
                 OPTION("--to PATH",
                        "the subtree; by default the whole tree, whose root keeps its owner and mode"),
                 OPTION("--delete", "delete what DIR does not have"),
-                OPTION("--dry-run", "list the changes, and check them against rules and limits"),
+                OPTION("--dry-run",
+                       "list the changes, and check them against rules, limits and services"),
                 OPTION("--owner USER[:GROUP]", "use this owner instead of those in DIR"),
                 OPTION("--times", "also update paths that differ only in their mtime"),
-                OPTION_JSON));
+                OPTION_NO_CHECK, OPTION_JSON));

@@ -24,22 +24,27 @@ static void note_unfollowed(void *ctx, const char *link, const char *rest) {
                 g_ptr_array_add(u->paths, g_strdup(path));
 }
 
-static int open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root) {
-        cleanup_free char *mountpoint = NULL;
+bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root) {
         cleanup_fd int root = -1;
         char why[RESOLVE_WHY];
         struct stat st;
-        int exit = cli_mountpoint(cli, &mountpoint);
 
-        if (exit != 0)
-                return exit;
         if (resolve_open(mountpoint, O_PATH | O_DIRECTORY, 0, &root, why) < 0 ||
             fstatat(root, ".coterie", &st, 0) < 0 || st.st_ino < INO_RESERVED ||
-            resolve_path(mountpoint, (struct resolve_options){0}, ret_mountpoint, why) < 0)
-                return submit_fail_path(cli, CTL_FAILED, mountpoint,
-                                        "the daemon's tree is not mounted here");
+            resolve_path(mountpoint, (struct resolve_options){0}, ret_resolved, why) < 0)
+                return false;
         *ret_root = steal_fd(&root);
-        return 0;
+        return true;
+}
+
+static int open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root) {
+        cleanup_free char *mountpoint = NULL;
+        int exit = cli_mountpoint(cli, &mountpoint);
+
+        if (exit != 0 || plan_open_mount(mountpoint, ret_mountpoint, ret_root))
+                return exit;
+        return submit_fail_path(cli, CTL_FAILED, mountpoint,
+                                "the daemon's tree is not mounted here");
 }
 
 static int locate(const struct cli *cli, const char *argument, struct resolve_options options,
@@ -89,6 +94,16 @@ int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
         const struct resolve_options options = {.past = true, .keep_last = true};
 
         return locate(cli, argument, options, literal, unfollowed, ret_root, ret_path);
+}
+
+struct txn_entry plan_put_entry(void) {
+        const mode_t mask = umask(0);
+
+        (void)umask(mask);
+        return (struct txn_entry){
+                .action = TXN_PUT,
+                .set = TXN_SET_CONTENT,
+                .node = {.mode = S_IFREG | (0666 & ~mask), .uid = geteuid(), .gid = getegid()}};
 }
 
 int plan_protect(const struct cli *cli, int root, struct txn_entry *e) {

@@ -336,7 +336,7 @@ static void keep_directory_times(struct plan *p) {
         g_ptr_array_sort(p->items, by_path);
 }
 
-static GArray *entries_of(struct plan *p) {
+GArray *plan_entries(struct plan *p) {
         GArray *all = g_array_new(false, false, sizeof(struct txn_entry));
         const struct txn_entry nothing = {.path = "/", .action = TXN_CHECK};
 
@@ -349,13 +349,13 @@ static GArray *entries_of(struct plan *p) {
 }
 
 bool plan_may_split(struct plan *p) {
-        g_autoptr(GArray) all = entries_of(p);
+        g_autoptr(GArray) all = plan_entries(p);
 
         return !batches_fit_one(all);
 }
 
 static int send_plan(struct plan *p, bool dry_run) {
-        g_autoptr(GArray) all = entries_of(p);
+        g_autoptr(GArray) all = plan_entries(p);
         const struct txn_entry *entries = (void *)all->data;
         CLEANUP(txn_builder_done) struct txn_builder b;
         errint_t r = 0;

@@ -11,6 +11,8 @@
 
 #include <glib.h>
 
+/* Opens the mount, and resolves its path. False: no tree is mounted there. Prints nothing. */
+bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root);
 /* Opens the daemon's mount and translates a path as the shell has it; NULL means the root.
  * Symlinks in directories are followed, and with `follow` also the last component. The path need
  * not exist. The caller closes *ret_root and frees *ret_path. */
@@ -22,6 +24,8 @@ int plan_locate(const struct cli *cli, const char *argument, bool follow, int *r
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
                      GPtrArray *unfollowed, int *ret_root, char **ret_path);
 
+/* Replaces a file's content. A new file gets the caller's ids and umask. Add path and content. */
+struct txn_entry plan_put_entry(void);
 /* Like fs.protected_regular, for an entry that would keep the owner of a file that it replaces:
  * refuses a file that another user has left in a sticky, world-writable directory, and makes the
  * entry fail if one appears there. */
@@ -55,7 +59,8 @@ void plan_note(struct plan *p, const char *verb, const char *from, const char *p
 size_t plan_count(const struct plan *p); /* paths that differ */
 /* One line per path that differs; with cli->json, one object: {"changes": [...]}. */
 void plan_print(struct plan *p);
-bool plan_may_split(struct plan *p); /* false: it fits one transaction */
+GArray *plan_entries(struct plan *p); /* struct txn_entry, which borrow from the plan */
+bool plan_may_split(struct plan *p);  /* false: it fits one transaction */
 /* An empty plan submits nothing, but needs a quorum. CTL_CONDITION: a path changed meanwhile. If
  * it takes several transactions, a line on standard error says so, and how far they got. */
 int plan_submit(struct plan *p);

@@ -2,6 +2,7 @@
 #include "base/io.h"
 #include "commands.h"
 #include "plan.h"
+#include "service/check.h"
 #include "submit.h"
 
 #include <glib.h>
@@ -55,17 +56,8 @@ static int read_input(const struct cli *cli, struct blob **ret) {
         return r < 0 ? cli_fail(cli, CTL_FAILED, "standard input: %s", strerror(-r)) : 0;
 }
 
-static uint32_t default_mode(void) {
-        mode_t mask = umask(0);
-
-        (void)umask(mask);
-        return S_IFREG | (0666 & ~mask);
-}
-
 static int cli_put(struct cli *cli) {
-        struct txn_entry e = {.action = TXN_PUT,
-                              .set = TXN_SET_CONTENT,
-                              .node = {.mode = default_mode(), .uid = geteuid(), .gid = getegid()}};
+        struct txn_entry e = plan_put_entry();
         CLEANUP(txn_builder_done) struct txn_builder b;
         CLEANUP(blob_unrefp) struct blob *content = NULL;
         cleanup_free char *path = NULL;
@@ -87,7 +79,7 @@ static int cli_put(struct cli *cli) {
         e.node.content = content;
         errint_t r = txn_builder_add(&b, &e);
         return r < 0 ? submit_fail_path(cli, CTL_FAILED, argument, strerror(-r))
-                     : submit_txn(cli, &b);
+                     : (check_services(cli, &e, 1) ?: submit_txn(cli, &b));
 }
 
 const struct cli_command command_put = COMMAND(
@@ -102,4 +94,5 @@ const struct cli_command command_put = COMMAND(
                 OPTION("--if-absent", "only if PATH does not exist"),
                 OPTION("--mode MODE", "permissions, in octal", .parse = parse_mode,
                        .valid = "0 to 7777, in octal"),
-                OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user")));
+                OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user"),
+                OPTION_NO_CHECK));

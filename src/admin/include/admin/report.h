@@ -21,6 +21,7 @@ struct report_sources {
         struct conflicts *conflicts;
         struct conflict_alarm *alarm;
         struct scrubber *scrubber;
+        struct nodekeys *nodekeys;
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;

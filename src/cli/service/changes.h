@@ -1,0 +1,18 @@
+/* changes.h: a runner's subscription to the change feed. It wakes the runner, and knows who made
+ * the last change. What has changed is always read from the tree, so a gap loses only the author.
+ * Main thread only. */
+#pragma once
+
+#include "cli.h"
+
+struct changes {
+        int fd;        /* -1: not subscribed */
+        json_t *paths; /* that it follows */
+        json_t *last;  /* the last event; NULL: none, or a gap */
+};
+
+/* Subscribes unless it follows these paths already; then returns true. */
+bool changes_follow(struct changes *c, const struct cli *cli, json_t *paths);
+/* Returns after an event, the daemon's end, a signal or the timeout. */
+void changes_wait(struct changes *c, int timeout_ms);
+void changes_done(struct changes *c);

@@ -1,0 +1,130 @@
+/* definition.c: see definition.h. */
+#include "definition.h"
+
+#include "base/keyfile.h"
+#include "base/log.h"
+#include "base/nearest.h"
+#include "base/text.h"
+#include "base/units.h"
+
+#include <string.h>
+
+#define DURATION_MAX_MS (3600U * 1000U)
+
+static const char *const keys[] = {"path",   "check",   "reload",    "health",
+                                   "settle", "timeout", "on_failure"};
+
+void definition_free(void *definition) {
+        struct definition *d = definition;
+
+        if (!d)
+                return;
+        g_free(d->name);
+        g_free(d->problem);
+        g_ptr_array_unref(d->paths);
+        g_free(d->check);
+        g_free(d->reload);
+        g_free(d->health);
+        free(d);
+}
+
+bool definition_name_is_valid(const char *name) {
+        const size_t n = strspn(name, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-");
+
+        return n > 0 && n <= SERVICE_NAME_MAX && !name[n];
+}
+
+static char *bad_value(const char *key, const char *value, const char *valid) {
+        char quoted[160];
+
+        return g_strdup_printf("%s: bad value %s; give %s", key,
+                               log_quote(value, strlen(value), quoted, sizeof(quoted)), valid);
+}
+
+static char *unknown_key(const char *key) {
+        struct nearest near;
+        char quoted[96];
+
+        nearest_begin(&near, key);
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+                nearest_offer(&near, key, keys[i]);
+        (void)log_quote(key, strlen(key), quoted, sizeof(quoted));
+        return near.name
+                       ? g_strdup_printf("unknown key %s; did you mean \"%s\"?", quoted, near.name)
+                       : g_strdup_printf("unknown key %s; valid: path, check, reload, health, "
+                                         "settle, timeout, on_failure",
+                                         quoted);
+}
+
+static char *take_command(char **command, const char *key, const char *value) {
+        if (*command)
+                return g_strdup_printf("%s is given twice; join the commands with &&", key);
+        if (!value[0])
+                return bad_value(key, value, "a command, or remove the line");
+        *command = g_strdup(value);
+        return NULL;
+}
+
+static char *take_path(struct definition *d, const char *value) {
+        if (value[0] != '/' || !text_is_printable(value, strlen(value)))
+                return bad_value("path", value, "an absolute path in UTF-8");
+        if (d->paths->len == SERVICE_PATHS_MAX)
+                return g_strdup_printf("more than %u paths; name a directory above them",
+                                       SERVICE_PATHS_MAX);
+        g_ptr_array_add(d->paths, g_strdup(value));
+        return NULL;
+}
+
+static char *take(struct definition *d, const char *key, const char *value) {
+        if (strcmp(key, "path") == 0)
+                return take_path(d, value);
+        if (strcmp(key, "check") == 0)
+                return take_command(&d->check, key, value);
+        if (strcmp(key, "reload") == 0)
+                return take_command(&d->reload, key, value);
+        if (strcmp(key, "health") == 0)
+                return take_command(&d->health, key, value);
+        if (strcmp(key, "settle") == 0)
+                return parse_duration_within(value, 0, DURATION_MAX_MS, &d->settle_ms) == 0
+                               ? NULL
+                               : bad_value(key, value, "0 to 1h, such as 500ms or 2s");
+        if (strcmp(key, "timeout") == 0)
+                return parse_duration_within(value, 1, DURATION_MAX_MS, &d->timeout_ms) == 0
+                               ? NULL
+                               : bad_value(key, value, "1ms to 1h, such as 30s");
+        if (strcmp(key, "on_failure") != 0)
+                return unknown_key(key);
+        d->reverts = g_ascii_strcasecmp(value, "revert") == 0;
+        return d->reverts || g_ascii_strcasecmp(value, "hold") == 0
+                       ? NULL
+                       : bad_value(key, value, "hold or revert");
+}
+
+/* Reads on after a fault: `coterie put` needs to know which paths the file is meant to protect. */
+struct definition *definition_parse(const char *name, const char *file, FILE *f) {
+        struct definition *d = NEW(struct definition);
+        struct keyfile k;
+
+        *d = (struct definition){.name = g_strdup(name),
+                                 .paths = g_ptr_array_new_with_free_func(g_free),
+                                 .settle_ms = 2000,
+                                 .timeout_ms = 30000};
+        if (!f)
+                return d;
+        for (keyfile_begin(&k, f); !k.ended;) {
+                const char *key = NULL, *value = NULL;
+                char reason[KEYFILE_REASON];
+                g_autofree char *fault = keyfile_line(&k, &key, &value, reason) < 0
+                                                 ? g_strdup(reason)
+                                         : key ? take(d, key, value)
+                                               : NULL;
+                if (fault && !d->problem)
+                        d->problem = g_strdup_printf("%s:%u: %s", file, k.line, fault);
+        }
+        if (!d->problem && ferror(f))
+                d->problem = g_strdup_printf("%s: read error", file);
+        if (!d->problem && (d->paths->len == 0 || !d->reload))
+                d->problem = g_strdup_printf("%s: add a line \"%s\"", file,
+                                             d->paths->len ? "reload = COMMAND" : "path = PATH");
+        return d;
+}

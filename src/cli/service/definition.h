@@ -1,0 +1,31 @@
+/* definition.h: the files that define services: NAME.conf in /etc/coterie/services.d, or in
+ * $COTERIE_SERVICES_DIR. They hold commands that root runs, so a file counts only if it is local
+ * and nobody else can have written it. Main thread only. */
+#pragma once
+
+#include "base/base.h"
+
+#include <glib.h>
+#include <stdio.h>
+
+#define SERVICE_NAME_MAX  48U
+#define SERVICE_PATHS_MAX 16U
+
+struct definition {
+        char *name;
+        char *problem;                 /* one line: why it cannot be used; else NULL */
+        GPtrArray *paths;              /* as written; with a problem, those that could be read */
+        char *check, *reload, *health; /* only `reload` is required */
+        uint64_t settle_ms, timeout_ms;
+        bool reverts;
+};
+
+const char *definitions_directory(void);
+/* All of them, sorted by name. A missing directory has none. NULL if it cannot be read; errno says
+ * why. */
+GPtrArray *definitions_load(void);
+
+/* `file` is the name for messages. */
+struct definition *definition_parse(const char *name, const char *file, FILE *f);
+void definition_free(void *definition);
+bool definition_name_is_valid(const char *name);

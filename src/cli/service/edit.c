@@ -1,0 +1,196 @@
+/* edit.c: `coterie edit`: an editor on a private copy, the services' checks, a compare-and-swap.
+ * The copy is removed only when the tree has its content, or when it was not changed. */
+#include "base/io.h"
+#include "check.h"
+#include "commands.h"
+#include "conflicts/mounted.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+struct edit {
+        const struct cli *cli;
+        const char *argument;
+        struct txn_entry entry; /* owns its content */
+        char *original;         /* what the tree had */
+        size_t original_len;
+        char *directory, *copy;
+};
+
+static void edit_done(struct edit *e) {
+        blob_unref(e->entry.node.content);
+        free(e->original);
+        g_free(e->directory);
+        g_free(e->copy);
+}
+
+static int fail_file(const struct edit *e, const char *path, errint_t error) {
+        return submit_fail_path(e->cli, CTL_FAILED, path, strerror(-error));
+}
+
+static int read_original(struct edit *e, int root) {
+        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        errint_t r = mounted_read(root, e->entry.path, &item);
+        struct sha256 h;
+
+        if (r < 0)
+                return fail_file(e, e->argument, r);
+        if (item.attr.mode && !S_ISREG(item.attr.mode))
+                return submit_fail_path(e->cli, CTL_FAILED, e->argument, "not a regular file");
+        e->original = xmalloc((size_t)blob_size(item.content) + 1);
+        if (item.content)
+                e->original_len = blob_read(item.content, 0, e->original, blob_size(item.content));
+        e->entry.condition = item.attr.mode ? TXN_IF_SHA256 : TXN_IF_ABSENT;
+        sha256_begin(&h);
+        sha256_add(&h, e->original, e->original_len);
+        sha256_end(&h, e->entry.sha256);
+        return 0;
+}
+
+/* In /var/tmp, a copy that could not be saved survives a reboot. It keeps the file's name, by
+ * which editors choose their mode. */
+static int make_copy(struct edit *e) {
+        const char *base = getenv("TMPDIR");
+
+        base = base && base[0] == '/' ? base : "/var/tmp";
+        e->directory = g_build_filename(base, "coterie-edit.XXXXXX", NULL);
+        if (!mkdtemp(e->directory))
+                return fail_file(e, base, -errno);
+        e->copy = g_strconcat(e->directory, strrchr(e->entry.path, '/'), NULL);
+        cleanup_fd int fd = open(e->copy, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        errint_t r = fd < 0 ? -errno : io_write_all(fd, e->original, e->original_len);
+        return r < 0 ? fail_file(e, e->copy, r) : 0;
+}
+
+/* With the editor's backup files, which may hold secrets too. */
+static void remove_copy(const struct edit *e) {
+        g_autoptr(GDir) directory = g_dir_open(e->directory, 0, NULL);
+
+        for (const char *name; directory && (name = g_dir_read_name(directory));) {
+                g_autofree char *path = g_build_filename(e->directory, name, NULL);
+                (void)unlink(path);
+        }
+        (void)rmdir(e->directory);
+}
+
+/* The editor may have options, so the shell splits it. The file's name stays one argument. */
+static bool run_editor(const struct edit *e) {
+        const char *visual = getenv("VISUAL"), *editor = getenv("EDITOR");
+        const char *chosen = visual && visual[0] ? visual : editor && editor[0] ? editor : "vi";
+        g_autofree char *script = g_strconcat(chosen, " \"$1\"", NULL);
+        int status = -1;
+
+        (void)signal(SIGCHLD, SIG_DFL);
+        const pid_t child = fork();
+        if (child == 0) {
+                (void)execl("/bin/sh", "sh", "-c", script, "sh", e->copy, (char *)NULL);
+                _exit(127);
+        }
+        const sighandler_t interrupt = signal(SIGINT, SIG_IGN), quit = signal(SIGQUIT, SIG_IGN);
+        if (child > 0)
+                (void)TEMP_FAILURE_RETRY(waitpid(child, &status, 0));
+        (void)signal(SIGINT, interrupt);
+        (void)signal(SIGQUIT, quit);
+        if (status != 0)
+                (void)submit_fail_path(e->cli, 0, chosen,
+                                       "the editor failed; $VISUAL or $EDITOR chooses it");
+        return status == 0;
+}
+
+static errint_t read_copy(struct edit *e, bool *ret_changed) {
+        cleanup_free char *text = NULL;
+        size_t len = 0;
+        errint_t r = io_read_file(AT_FDCWD, e->copy, LIMIT_TXN_CONTENT, &text, &len);
+
+        *ret_changed = r < 0 || len != e->original_len || memcmp(text, e->original, len) != 0;
+        g_clear_pointer(&e->entry.node.content, blob_unref);
+        return r ?: blob_from_bytes(text, len, &e->entry.node.content);
+}
+
+/* Asks before the editor too, so that nobody types a change that cannot be saved. */
+static int send(const struct edit *e, int (*submit)(const struct cli *cli, struct txn_builder *b),
+                const struct txn_entry *entry) {
+        CLEANUP(txn_builder_done) struct txn_builder b;
+
+        txn_builder_init(&b);
+        errint_t r = txn_builder_add(&b, entry);
+        return r < 0 ? fail_file(e, e->argument, r) : submit(e->cli, &b);
+}
+
+static bool edits_again(const struct edit *e) {
+        cleanup_free char *copy = cli_shown(e->copy);
+        char answer[64];
+
+        (void)fprintf(stderr, "Edit %s again? [Y/n] ", copy);
+        const bool answered = fgets(answer, sizeof(answer), stdin);
+        if (!answered || !isatty(STDIN_FILENO))
+                (void)fputc('\n', stderr);
+        return answered && (answer[0] == '\n' || g_ascii_tolower(answer[0]) == 'y');
+}
+
+static int keep_copy(const struct edit *e, int exit) {
+        g_autofree char *base = g_build_filename(e->directory, ".coterie-original", NULL);
+        cleanup_free char *copy = cli_shown(e->copy);
+
+        if (exit != CTL_CONDITION ||
+            io_replace(AT_FDCWD, base, e->original, e->original_len, (struct io_options){0}) < 0)
+                return cli_fail(e->cli, exit, "your version is kept in %s", copy);
+        g_autofree char *mine = g_shell_quote(copy), *older = g_shell_quote(base);
+        cleanup_free char *argument = cli_shown(e->argument);
+        g_autofree char *theirs = g_shell_quote(argument);
+        return cli_fail(e->cli, exit,
+                        "your version is kept in %s; this prints both edits merged: diff3 -m %s %s "
+                        "%s",
+                        copy, mine, older, theirs);
+}
+
+static int edit(struct edit *e) {
+        bool changed = false;
+        int exit = 0;
+
+        do {
+                const bool succeeded = run_editor(e);
+                errint_t r = read_copy(e, &changed);
+                if (!changed) {
+                        remove_copy(e);
+                        return succeeded ? cli_done(e->cli, "No changes.") : CTL_FAILED;
+                }
+                if (r < 0 || !succeeded)
+                        return keep_copy(e, r < 0 ? fail_file(e, e->copy, r) : CTL_FAILED);
+                exit = check_services(e->cli, &e->entry, 1);
+        } while (exit == CTL_FAILED && edits_again(e));
+        exit = exit ?: send(e, submit_txn, &e->entry);
+        if (exit != 0)
+                return keep_copy(e, exit);
+        remove_copy(e);
+        return 0;
+}
+
+static int cli_edit(struct cli *cli) {
+        CLEANUP(edit_done)
+        struct edit e = {.cli = cli, .argument = cli->args.words[0], .entry = plan_put_entry()};
+        cleanup_free char *path = NULL;
+        cleanup_fd int root = -1;
+        int exit = plan_locate(cli, e.argument, true, &root, &path);
+
+        if (exit != 0 || !path)
+                return exit;
+        e.entry.path = path;
+        exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
+        exit = exit ?: send(&e, submit_txn, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
+        exit = exit ?: send(&e, submit_dry_run, &e.entry) ?: make_copy(&e);
+        return exit ?: edit(&e);
+}
+
+const struct cli_command command_edit = COMMAND(
+        "edit", "PATH", cli_edit, "edit a copy of a file, check it, and save it",
+        .help = "Runs $VISUAL or $EDITOR on a private copy. If the check of a service that uses "
+                "the file fails, it offers to edit again. If somebody else has changed the file "
+                "meanwhile, their version stays, yours is kept in the copy, and the exit status "
+                "is 5.",
+        .examples = "coterie edit /mnt/coterie/nginx/nginx.conf",
+        .options = OPTIONS(OPTION_NO_CHECK));

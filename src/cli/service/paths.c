@@ -1,0 +1,156 @@
+/* paths.c: see paths.h. */
+#include "paths.h"
+
+#include "base/resolve.h"
+#include "conflicts/mounted.h"
+#include "core/feed.h"
+#include "txn/plan.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#define PATHS_TEXT_MAX 700U /* a report holds two lists and a command's output */
+
+struct resolution {
+        const char *mountpoint;
+        json_t *paths;
+};
+
+static bool covers(const char *directory, const char *path) {
+        return strcmp(directory, path) == 0 || path_is_below(path, directory);
+}
+
+static const char *path_at(const json_t *paths, size_t i) {
+        return json_string_value(json_array_get(paths, i)) ?: "";
+}
+
+bool paths_overlap(const json_t *paths, const char *path) {
+        for (size_t i = 0; i < json_array_size(paths); i++)
+                if (covers(path_at(paths, i), path) || covers(path, path_at(paths, i)))
+                        return true;
+        return false;
+}
+
+static bool add_path(const struct resolution *r, const char *resolved) {
+        const char *path = resolve_below(r->mountpoint, resolved);
+
+        if (!path || txn_path_check(path) < 0)
+                return false;
+        for (size_t i = json_array_size(r->paths); i-- > 0;) {
+                if (covers(path_at(r->paths, i), path))
+                        return true;
+                if (covers(path, path_at(r->paths, i)))
+                        (void)json_array_remove(r->paths, i);
+        }
+        return json_array_append_new(r->paths, json_string(path)) == 0;
+}
+
+static void add_symlink(void *resolution, const char *symlink, const char *rest) {
+        (void)rest;
+        (void)add_path(resolution, symlink); /* it may be outside the tree, or virtual */
+}
+
+static char *resolve_one(struct resolution *r, const char *path) {
+        const struct resolve_options options = {
+                .missing = true, .on_symlink = add_symlink, .ctx = r};
+        cleanup_free char *resolved = NULL;
+        char why[RESOLVE_WHY];
+
+        if (resolve_path(path, options, &resolved, why) < 0)
+                return g_strdup_printf("path %s: %s", path, why);
+        if (add_path(r, resolved))
+                return NULL;
+        cleanup_free char *mountpoint = cli_shown(r->mountpoint);
+        return g_strdup_printf("path %s is outside the tree, which is mounted at %s", path,
+                               mountpoint);
+}
+
+char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret) {
+        struct resolution r = {.mountpoint = mountpoint, .paths = json_array()};
+        char *problem = NULL;
+
+        for (guint i = 0; i < d->paths->len; i++) {
+                g_autofree char *fault = resolve_one(&r, d->paths->pdata[i]);
+                problem = problem ?: g_steal_pointer(&fault);
+        }
+        *ret = r.paths;
+        if (!problem && (json_array_size(r.paths) > FEED_FILTERS_MAX ||
+                         json_dumpb(r.paths, NULL, 0, JSON_COMPACT) > PATHS_TEXT_MAX))
+                problem = g_strdup_printf("its paths are longer than %u bytes together; name a "
+                                          "directory above them",
+                                          PATHS_TEXT_MAX);
+        return problem;
+}
+
+/* A directory's times are left out: a temporary file changes them on its own node only. */
+static errint_t add_inode(struct sha256 *h, int root, const char *path, bool contents,
+                          bool *ret_directory) {
+        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        struct stat st = {0};
+        errint_t r = mounted_parent(root, path, &parent, &name);
+
+        if (r == 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+                r = -errno;
+        if (r == 0 && (contents || S_ISDIR(st.st_mode)))
+                r = mounted_read_at(parent, name, path, &item);
+        *ret_directory = r == 0 && S_ISDIR(item.attr.mode);
+        if (r == -ENOENT || r == -ENOTDIR)
+                return 0;
+        if (r < 0 && r != -EXDEV) /* else a local mount, which is not the cluster's business */
+                return r;
+        const struct txn_node node = plan_node(&item);
+        const struct hash128 state = txn_node_state(&node);
+        const uint64_t words[] = {GUINT64_TO_LE(st.st_ino),
+                                  GUINT64_TO_LE((uint64_t)st.st_ctim.tv_sec),
+                                  GUINT64_TO_LE((uint64_t)st.st_ctim.tv_nsec)};
+        sha256_add(h, path, strlen(path) + 1);
+        sha256_add(h, &state, sizeof(state));
+        if (r == 0 && !contents && !S_ISDIR(st.st_mode))
+                sha256_add(h, words, sizeof(words));
+        return 0;
+}
+
+static int by_name(const void *a, const void *b) {
+        return strcmp((*(struct mounted_entry *const *)a)->name,
+                      (*(struct mounted_entry *const *)b)->name);
+}
+
+static errint_t walk(int root, const json_t *paths, bool contents, char ret[STATE_TEXT]) {
+        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
+        uint8_t digest[SHA256_SIZE];
+        struct sha256 h;
+
+        ret[0] = '\0';
+        sha256_begin(&h);
+        for (size_t i = 0; i < json_array_size(paths); i++)
+                g_ptr_array_add(todo, g_strdup(path_at(paths, i)));
+        for (guint i = 0; i < todo->len; i++) {
+                g_autoptr(GPtrArray) entries = NULL;
+                bool is_directory = false;
+                errint_t r = add_inode(&h, root, todo->pdata[i], contents, &is_directory);
+                if (is_directory)
+                        r = mounted_list(root, todo->pdata[i], &entries);
+                if (r < 0 && r != -ENOENT)
+                        return r;
+                if (entries)
+                        g_ptr_array_sort(entries, by_name);
+                for (guint k = 0; entries && k < entries->len; k++) {
+                        const struct mounted_entry *e = entries->pdata[k];
+                        g_ptr_array_add(todo, g_build_filename(todo->pdata[i], e->name, NULL));
+                }
+        }
+        sha256_end(&h, digest);
+        for (size_t i = 0; i < STATE_TEXT / 2; i++)
+                (void)snprintf(ret + 2 * i, 3, "%02x", digest[i]);
+        return 0;
+}
+
+errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]) {
+        return walk(root, paths, false, ret);
+}
+
+errint_t paths_state(int root, const json_t *paths, char ret[STATE_TEXT]) {
+        return walk(root, paths, true, ret);
+}

@@ -1,0 +1,23 @@
+/* paths.h: which paths of the tree belong to a service, and names for what they hold.
+ *
+ * A *state* is a digest of types, contents, modes, owners and xattrs: equal states need no reload.
+ * A *change* is a digest of inode numbers and change times. It is cheap to compute, is the same on
+ * all nodes, and differs when a file is written a second time. Neither compares clocks.
+ * Main thread only. */
+#pragma once
+
+#include "definition.h"
+
+#include <jansson.h>
+
+#define STATE_TEXT 17 /* hexadecimal, with the NUL */
+
+/* Resolves the definition's paths to a JSON array of paths of the tree, none below another. A
+ * symlink of the tree that lies on the way is one of them. Returns NULL, or a problem to g_free;
+ * *ret then has the other paths. `mountpoint` is resolved. */
+char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret);
+bool paths_overlap(const json_t *paths, const char *path); /* it is at, above or below one */
+
+/* `root` is the mount. A missing path is no error. After an error, ret is "". */
+errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]);
+errint_t paths_state(int root, const json_t *paths, char ret[STATE_TEXT]);

@@ -1,0 +1,195 @@
+/* preview.c: see preview.h.
+ *
+ * A tmpfs covers the mount point. It gets the directories on the way to each changed path, with
+ * copies of their files. Every other directory is a bind mount from the tree. */
+#include "preview.h"
+
+#include "base/io.h"
+#include "conflicts/mounted.h"
+#include "repo/inode_writer.h"
+#include "txn/plan.h"
+
+#include <sched.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+struct preview {
+        int tree, copy;
+        GTree *paths;       /* that the copy may have -> their entry, or NULL */
+        GHashTable *opened; /* the changed paths and their ancestors */
+};
+
+static errint_t write_proc(const char *path, const char *text) {
+        cleanup_fd int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+        return fd < 0 ? -errno : io_write_all(fd, text, strlen(text));
+}
+
+/* A daemon's own user needs a user namespace for it. */
+static errint_t unshare_mounts(void) {
+        g_autofree char *uid = g_strdup_printf("%u %u 1", geteuid(), geteuid());
+        g_autofree char *gid = g_strdup_printf("%u %u 1", getegid(), getegid());
+        errint_t r = 0;
+
+        if (unshare(CLONE_NEWNS | (geteuid() == 0 ? 0 : CLONE_NEWUSER)) < 0)
+                return -errno;
+        if (uid[0] != '0')
+                r = write_proc("/proc/self/uid_map", uid)
+                            ?: write_proc("/proc/self/setgroups", "deny")
+                                       ?: write_proc("/proc/self/gid_map", gid);
+        return r == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ? -errno : r;
+}
+
+static errint_t open_directory(struct preview *p, const char *path) {
+        g_autoptr(GPtrArray) entries = NULL;
+        errint_t r =
+                S_ISDIR(mounted_type(p->tree, path)) ? mounted_list(p->tree, path, &entries) : 0;
+
+        for (guint i = 0; entries && i < entries->len; i++) {
+                const struct mounted_entry *e = entries->pdata[i];
+                g_autofree char *child = g_build_filename(path, e->name, NULL);
+                if (!g_tree_lookup_node(p->paths, child))
+                        g_tree_insert(p->paths, g_steal_pointer(&child), NULL);
+        }
+        return r;
+}
+
+static errint_t add_entry(struct preview *p, const struct txn_entry *e) {
+        errint_t r = 0;
+
+        g_tree_insert(p->paths, g_strdup(e->path), (void *)(uintptr_t)e);
+        for (char *path = g_strdup(e->path); r == 0; path = g_path_get_dirname(path)) {
+                if (g_hash_table_contains(p->opened, path)) {
+                        g_free(path);
+                        break;
+                }
+                g_hash_table_add(p->opened, path);
+                r = open_directory(p, path);
+                if (r < 0)
+                        break;
+        }
+        return r;
+}
+
+static struct txn_node node_after(struct txn_node old, const struct txn_entry *e) {
+        if (!e || e->action == TXN_CHECK)
+                return old;
+        struct txn_node node = e->action == TXN_PUT ? e->node : (struct txn_node){0};
+        if ((old.mode & S_IFMT) != (node.mode & S_IFMT))
+                return node;
+        node.mode = e->set & TXN_SET_MODE ? node.mode : old.mode;
+        node.uid = e->set & TXN_SET_UID ? node.uid : old.uid;
+        node.gid = e->set & TXN_SET_GID ? node.gid : old.gid;
+        node.content = e->set & TXN_SET_CONTENT ? node.content : old.content;
+        if (!(e->set & TXN_SET_XATTRS)) {
+                node.xattrs = old.xattrs;
+                node.xattrs_len = old.xattrs_len;
+        }
+        return node;
+}
+
+/* tmpfs lacks some xattrs, and a user namespace lacks other owners. */
+static errint_t go_on(void *ctx, enum inode_step step, const char *xattr, errint_t error) {
+        (void)ctx;
+        (void)xattr;
+        return step == INODE_XATTR || (step == INODE_OWNER && geteuid() != 0) ? 0 : error;
+}
+
+static errint_t create(int parent, const char *name, const struct txn_node *node) {
+        char target[LIMIT_PATH + 1] = "";
+        struct inode_id id = INODE_ANY;
+        const struct timestamp mtime =
+                node->mtime.sec ? node->mtime : (struct timestamp){.nsec = UTIME_OMIT};
+        const struct inode_spec spec = {.attr = {.mode = node->mode,
+                                                 .uid = node->uid,
+                                                 .gid = node->gid,
+                                                 .rdev = node->rdev,
+                                                 .atime = mtime,
+                                                 .mtime = mtime},
+                                        .xattrs = node->xattrs,
+                                        .xattrs_len = node->xattrs_len,
+                                        .target = target,
+                                        .fill = mounted_write_content,
+                                        .refused = go_on,
+                                        .ctx = node->content};
+
+        if (S_ISLNK(node->mode))
+                target[blob_read(node->content, 0, target, LIMIT_PATH)] = '\0';
+        errint_t r = strcmp(name, ".") == 0 ? 0 : inode_create(parent, name, &spec, &id);
+        return r == 0 && S_ISDIR(node->mode) ? inode_update(parent, name, id, &spec) : r;
+}
+
+static errint_t bind(int from, int to, const char *name) {
+        cleanup_fd int source = openat(from, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        char source_path[32], target_path[32];
+        struct stat st;
+
+        if (source < 0 || fstat(source, &st) < 0 ||
+            (S_ISDIR(st.st_mode) ? mkdirat(to, name, 0700) : mknodat(to, name, S_IFREG, 0)) < 0)
+                return -errno;
+        cleanup_fd int target = openat(to, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        return target < 0 || mount(fd_path(source, source_path), fd_path(target, target_path), NULL,
+                                   MS_BIND | MS_REC, NULL) < 0
+                       ? -errno
+                       : 0;
+}
+
+static errint_t show(const struct preview *p, const char *path, const struct txn_entry *e) {
+        CLEANUP(conflict_item_done) struct discarded_item old = {0};
+        cleanup_fd int parent = -1, tree_parent = -1;
+        const char *name = "";
+        errint_t r = mounted_read(p->tree, path, &old);
+        const struct txn_node node = node_after(plan_node(&old), e);
+        const bool binds =
+                r == -EXDEV || (S_ISDIR(node.mode) && !g_hash_table_contains(p->opened, path));
+
+        if (!binds && (r < 0 || !node.mode))
+                return r;
+        r = mounted_parent(p->copy, path, &parent, &name);
+        if (r == -ENOENT || r == -ENOTDIR)
+                return 0; /* the transaction will be refused, with a better message */
+        if (r < 0 || !binds)
+                return r ?: create(parent, name, &node);
+        r = mounted_parent(p->tree, path, &tree_parent, &name);
+        return r ?: bind(tree_parent, parent, name);
+}
+
+static int by_path(const void *a, const void *b, void *unused) {
+        (void)unused;
+        return txn_path_cmp(a, b);
+}
+
+static errint_t cover(const char *mountpoint, int *ret_tree, int *ret_copy) {
+        errint_t r = unshare_mounts();
+
+        if (r < 0)
+                return r;
+        return (*ret_tree = open(mountpoint, O_PATH | O_CLOEXEC)) < 0 ||
+                               mount("preview", mountpoint, "tmpfs", MS_NOSUID | MS_NODEV, NULL) <
+                                       0 ||
+                               (*ret_copy = open(mountpoint, O_PATH | O_CLOEXEC)) < 0
+                       ? -errno
+                       : 0;
+}
+
+char *preview_enter(const char *mountpoint, const struct txn_entry *entries, size_t n) {
+        g_autoptr(GTree) paths = g_tree_new_full(by_path, NULL, g_free, NULL);
+        g_autoptr(GHashTable) opened = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        cleanup_fd int tree = -1, copy = -1;
+        errint_t r = cover(mountpoint, &tree, &copy);
+        struct preview p = {.tree = tree, .copy = copy, .paths = paths, .opened = opened};
+        const char *path = "/";
+
+        if (r < 0)
+                return g_strdup_printf("cannot make a private mount namespace: %s", strerror(-r));
+        g_tree_insert(paths, g_strdup("/"), NULL);
+        for (size_t i = 0; r == 0 && i < n; i++)
+                r = add_entry(&p, &entries[i]);
+        for (GTreeNode *at = g_tree_node_first(paths); r == 0 && at; at = g_tree_node_next(at))
+                r = show(&p, path = g_tree_node_key(at), g_tree_node_value(at));
+        r = r ?: bind(tree, copy, ".coterie");
+        return r == 0 ? NULL
+                      : g_strdup_printf("cannot show the proposed state of %s: %s", path,
+                                        inode_strerror(r));
+}

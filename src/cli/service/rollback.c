@@ -1,0 +1,100 @@
+/* rollback.c: see rollback.h. Unlike `coterie revert`, it makes no renames, so that no node sees a
+ * state in between. */
+#include "rollback.h"
+
+#include "base/io.h"
+#include "history/restoration.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
+
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+struct rollback {
+        const struct view *view;
+        const char *good;
+        const struct rule_shaper *rules;
+        struct plan *plan;
+        struct restoration *current; /* of the path that is being planned */
+};
+
+static bool keeps(void *rollback, const char *path, bool is_directory) {
+        return restoration_keeps(((struct rollback *)rollback)->current, path, is_directory);
+}
+
+static int plan_restoration(struct rollback *r) {
+        const struct restoration *x = r->current;
+        g_autofree char *shortfall = restoration_shortfall(x, false);
+        int exit = shortfall ? cli_fail(r->view->cli, CTL_FAILED, "%s", shortfall) : 0;
+
+        for (guint i = 0; exit == 0 && i < x->paths->len; i++) {
+                const struct restored *path = &g_array_index(x->paths, struct restored, i);
+                if (!path->implied)
+                        exit = plan_want(r->plan, path->path, &path->node);
+        }
+        return exit;
+}
+
+static int plan_path(struct rollback *r, const char *path) {
+        SESSION(s, r->view->cli);
+        CLEANUP(restoration_done)
+        struct restoration x = {
+                .session = &s, .rules = r->rules, .when = r->good, .no_renames = true};
+        g_autofree char *whole = g_strconcat(r->view->mountpoint, path, NULL);
+        g_autoptr(GTree) changes = NULL;
+        int exit = session_open_as(&s, whole, true);
+
+        if (exit != 0 || (exit = session_compare(&s, r->good, "", &changes)) != 0)
+                return exit;
+        x.changes = changes;
+        restoration_skip_locks(&x);
+        r->current = &x;
+        exit = restoration_make(&x) ?: plan_restoration(r);
+        r->current = NULL;
+        return exit;
+}
+
+/* The plan has a condition on each path as it read it. The last look shows that this was still the
+ * state that failed. */
+static int revert(const struct view *v, const json_t *failure, const char *good) {
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        struct rollback r = {.view = v, .good = good, .rules = rules};
+        CLEANUP(plan_freep)
+        struct plan *plan =
+                plan_new(v->cli, v->root, (struct plan_options){.keeps = keeps, .ctx = &r});
+        const json_t *paths = json_object_get(failure, "paths");
+        char change[STATE_TEXT];
+        int exit = submit_load_rules(v->cli, rules);
+
+        r.plan = plan;
+        for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++)
+                exit = plan_path(&r, json_string_value(json_array_get(paths, i)));
+        if (exit != 0)
+                return exit;
+        (void)paths_change(v->root, paths, change); /* "" after an error */
+        if (strcmp(change, cli_text(failure, "change")) != 0)
+                return cli_fail(v->cli, CTL_CONDITION, "the paths have changed again");
+        if (plan_count(plan) == 0)
+                return cli_fail(v->cli, CTL_FAILED, "the paths are as in the last good state");
+        return plan_submit(plan);
+}
+
+/* The history's and the plan's functions print their errors, and the report needs the text. */
+char *rollback(const struct view *v, const json_t *failure, const char *good) {
+        cleanup_fd int saved = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
+        cleanup_fd int errors = memfd_create("errors", MFD_CLOEXEC);
+        char text[400] = "";
+        size_t n = 0;
+
+        if (!good[0])
+                return g_strdup("no earlier state is known to be good");
+        if (saved < 0 || errors < 0 || dup2(errors, STDERR_FILENO) < 0)
+                return g_strdup(strerror(errno));
+        const int exit = revert(v, failure, good);
+        (void)dup2(saved, STDERR_FILENO);
+        (void)io_pread_all(errors, text, sizeof(text) - 1, 0, &n); /* or no text */
+        text[strcspn(text, "\n")] = '\0';
+        const char *colon = strstr(text, ": "); /* after the program's name */
+        return exit == 0 ? NULL : g_utf8_make_valid(colon ? colon + 2 : text, -1);
+}

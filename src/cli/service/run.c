@@ -1,0 +1,156 @@
+/* run.c: `coterie service run`: one process per service, so that none can hold up another. */
+#include "common/interrupt.h"
+#include "runner.h"
+#include "service.h"
+#include "view.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define LOOK_MS    500
+#define LOCK_TRIES 6 /* for the processes of a killed runner to end */
+
+struct run {
+        const struct cli *cli;
+        GPtrArray *definitions;
+        pid_t *runners; /* per definition; 0: not running */
+        int lock;
+};
+
+static json_t *ask(const struct run *r, const char *command, const char *first,
+                   const char *second) {
+        return cli_ask_quietly(r->cli, r->cli->timeout_ms, second ? 3 : 2,
+                               (const char *const[]){command, first, second});
+}
+
+/* A runner is meant to be started before the daemon, too. Returns this node's status values. */
+static json_t *await_daemon(const struct run *r) {
+        for (bool told = false; !interrupted(); told = true) {
+                json_t *self = ask(r, "node", "get", "self");
+                if (self)
+                        return self;
+                if (!told)
+                        (void)cli_fail(r->cli, 0, "waiting for coteried (run directory %s)",
+                                       r->cli->run_dir);
+                (void)poll(NULL, 0, LOOK_MS);
+        }
+        return NULL;
+}
+
+static int lock(struct run *r) {
+        g_autofree char *path = g_build_filename(r->cli->run_dir, "service.lock", NULL);
+
+        r->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+        if (r->lock < 0)
+                return cli_fail(r->cli, CTL_FAILED, "%s: %s", path, strerror(errno));
+        for (int i = 0; i < LOCK_TRIES; i++, (void)poll(NULL, 0, LOOK_MS))
+                if (flock(r->lock, LOCK_EX | LOCK_NB) == 0)
+                        return 0;
+        return cli_fail(r->cli, CTL_FAILED,
+                        "it is already running on this node; restart coterie-service.service");
+}
+
+static gboolean has_name(const void *definition, const void *name) {
+        return strcmp(((const struct definition *)definition)->name, name) == 0;
+}
+
+static int withdraw_undefined(const struct run *r, const json_t *self) {
+        g_autoptr(GPtrArray) names = report_names(self);
+        int exit = 0;
+
+        for (guint i = 0; exit == 0 && i < names->len; i++) {
+                g_autofree char *key = g_strconcat(SERVICE_KEY, names->pdata[i], NULL);
+                if (!g_ptr_array_find_with_equal_func(r->definitions, names->pdata[i], has_name,
+                                                      NULL))
+                        exit = cli_ask(r->cli, 3, (const char *const[]){"node", "unset", key},
+                                       NULL);
+        }
+        return exit;
+}
+
+static void report_problems(const struct run *r) {
+        json_auto_t *history = ask(r, "get", "history", NULL);
+        const bool off = history && cli_number(json_array_get(history, 0), "value") == 0;
+
+        if (r->definitions->len == 0)
+                (void)cli_fail(r->cli, 0, "%s has no NAME.conf, so there is nothing to do",
+                               definitions_directory());
+        for (guint i = 0; i < r->definitions->len; i++) {
+                const struct definition *d = r->definitions->pdata[i];
+                if (d->problem)
+                        (void)cli_fail(r->cli, 0, "%s", d->problem);
+                else if (d->reverts && off)
+                        (void)cli_fail(r->cli, 0,
+                                       "%s: the history is off, so a failed change cannot be "
+                                       "reverted; run `coterie set history=yes`",
+                                       d->name);
+        }
+}
+
+static pid_t start(const struct run *r, const struct definition *d) {
+        const pid_t parent = getpid();
+        const pid_t child = fork();
+
+        if (child != 0)
+                return MAX_OF(child, 0);
+        char label[sizeof("service ") + SERVICE_NAME_MAX];
+        struct cli cli = *r->cli;
+        (void)snprintf(label, sizeof(label), "service %s", d->name);
+        cli.command = label;
+        (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+        if (getppid() == parent)
+                runner_run(&cli, d);
+        _exit(0);
+}
+
+static void supervise(const struct run *r) {
+        const guint n = r->definitions->len;
+
+        while (!interrupted()) {
+                for (guint i = 0; i < n; i++) {
+                        const struct definition *d = r->definitions->pdata[i];
+                        if (r->runners[i] && waitpid(r->runners[i], NULL, WNOHANG) != 0) {
+                                (void)cli_fail(r->cli, 0, "%s: its process has ended", d->name);
+                                r->runners[i] = 0;
+                        } else if (!r->runners[i] && definition_name_is_valid(d->name)) {
+                                r->runners[i] = start(r, d);
+                        }
+                }
+                (void)poll(NULL, 0, LOOK_MS * 2);
+        }
+        for (guint i = 0; i < n; i++)
+                if (r->runners[i])
+                        (void)kill(r->runners[i], SIGTERM);
+        while (wait(NULL) > 0 || errno == EINTR)
+                ;
+}
+
+int service_run(struct cli *cli) {
+        g_autoptr(GPtrArray) definitions = definitions_load();
+        struct run r = {.cli = cli, .definitions = definitions, .lock = -1};
+
+        if (!definitions)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", definitions_directory(),
+                                strerror(errno));
+        cli->json = true;               /* no progress */
+        (void)signal(SIGTERM, SIG_DFL); /* the runners end by it, also if the caller ignored it */
+        interrupt_catch();
+        json_auto_t *self = await_daemon(&r);
+        if (!self)
+                return 0;
+        g_autofree pid_t *runners = g_new0(pid_t, definitions->len);
+        r.runners = runners;
+        int exit = lock(&r) ?: withdraw_undefined(&r, self);
+        if (exit == 0)
+                report_problems(&r);
+        if (exit == 0 && definitions->len > 0)
+                supervise(&r);
+        cleanup_fdp_(&r.lock);
+        return exit;
+}

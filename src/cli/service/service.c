@@ -1,0 +1,24 @@
+/* service.c: the table of `coterie service`. */
+#include "service.h"
+
+#include "commands.h"
+
+const struct cli_command command_service = COMMAND(
+        "service", NULL, NULL, "check changes, and reload services one node at a time",
+        .help = "A file /etc/coterie/services.d/NAME.conf (or in $COTERIE_SERVICES_DIR) defines a "
+                "service. Its keys are path (may be repeated), check, reload, health, timeout "
+                "(30s), settle (2s) and on_failure (hold or revert). When changes to the paths "
+                "have settled, the nodes take turns: check, reload, health. A failure ends the "
+                "rollout.",
+        .examples = "coterie service status\n"
+                    "coterie service wait nginx --timeout 5min",
+        .options = OPTIONS(OPTION_JSON),
+        .subcommands = SUBCOMMANDS(
+                COMMAND("run", NULL, service_run,
+                        "follow the changes, as coterie-service.service does"),
+                COMMAND("status", "[NAME]", service_status,
+                        "show what each node has loaded, and failures"),
+                COMMAND("wait", "NAME", service_wait,
+                        "wait for the rollout; the exit status is 1 if it fails",
+                        .options = OPTIONS(OPTION("--timeout DURATION", "fail after this long",
+                                                  DURATION(1, 86400000, "1ms to 24h"))))));

@@ -1,0 +1,196 @@
+"""`coterie service` on three nodes: turns, failures, reverts, and nodes that die or are away."""
+import contextlib
+import json
+import shutil
+
+import web_servers
+from harness import eq
+from rollout import ALL, Rollout
+
+# Each step appends "NODE STEP CONTENT" to the log. It fails if the content is "STEP-fails" or
+# "STEP-fails-on-NODE", and waits while there is a file "pause-STEP-NODE".
+STEP = '''#!/bin/sh
+content=$(cat /mnt/app/conf)
+echo "$1 $2 $content" >>{dir}/log
+while [ -e {dir}/pause-$2-$1 ]; do sleep 0.05; done
+case $content in "$2-fails"*-on-[!$1]) ;; "$2-fails"*) echo "output of $2"; exit 1 ;; esac
+'''
+
+
+class App(Rollout):
+    def __init__(self, c, extra='', health=False, settle='200ms'):
+        super().__init__(c)
+        (self.dir / 'step').write_text(STEP.format(dir=self.dir))
+        (self.dir / 'step').chmod(0o755)
+        shutil.rmtree(c.mnt(1) / 'app', ignore_errors=True)
+        (c.mnt(1) / 'app').mkdir()
+        self.change('start')
+        for n in ALL:
+            steps = ('check', 'reload', 'health')[:2 + health]
+            self.define(n, 'app', f'path = /mnt/app\nsettle = {settle}\n{extra}\n' +
+                        ''.join(f'{step} = {self.dir}/step {n} {step}\n' for step in steps))
+
+    def __enter__(self):
+        super().__enter__()
+        self.wait('app')
+        self.take_log()
+        return self
+
+    def change(self, text, node=1):
+        self.c.write(node, 'app/next', text)
+        (self.c.mnt(node) / 'app/next').rename(self.c.mnt(node) / 'app/conf')
+
+    def log(self):
+        with contextlib.suppress(FileNotFoundError):
+            return [tuple(line.split()) for line in (self.dir / 'log').read_text().splitlines()]
+        return []
+
+    def take_log(self, step=None):
+        log = self.log()
+        (self.dir / 'log').write_text('')
+        return [(int(n), text) if step else (int(n), s) for n, s, text in log if step in (s, None)]
+
+    def pause_first(self, step, text):
+        """Returns the node that is first to reach that step, and waits there."""
+        pauses = {n: self.dir / f'pause-{step}-{n}' for n in ALL}
+        for path in pauses.values():
+            path.touch()
+        self.change(text)
+        self.c.wait(lambda: step in [s for _, s, _ in self.log()], 30, 'a node is at ' + step)
+        node = int(self.log()[-1][0])
+        for n in set(ALL) - {node}:
+            pauses[n].unlink()
+        return node, pauses[node].unlink
+
+    def phases(self, node):
+        service, = json.loads(self.coterie(node, 'service', 'status', '--json').stdout)
+        return {n['node']: (n['phase'], n['loaded'] is not None) for n in service['nodes']}
+
+
+def nodes_take_turns_and_a_failure_ends_the_rollout(c):
+    with App(c, health=True) as app:
+        app.change('good', 2)
+        app.wait('app', node=3)
+        log = app.take_log()
+        order = [n for n, _ in log[::3]]
+        eq((sorted(order), log),
+           (list(ALL), [(n, step) for n in order for step in ('check', 'reload', 'health')]))
+        app.change('check-fails', 2)
+        said = app.wait('app', 1)
+        eq(('output of check' in said, 'changed by root on' in said), (True, True), said)
+        eq(len(app.take_log()), 1)
+        app.change('reload-fails')
+        app.wait('app', 1)
+        (broken, _), = app.take_log('reload')
+        eq(app.phases(1), {n: ('failed', False) if n == broken else ('held', True) for n in ALL})
+        app.change('reload-fails-too', 3)
+        app.wait('app', 1)
+        eq(app.take_log('reload'), [(broken, 'reload-fails-too')])
+        app.change('good')
+        app.wait('app')
+        eq(app.take_log('reload'), [(broken, 'good')])  # the others still run it
+
+
+def a_revert_returns_to_what_all_nodes_ran(c):
+    with App(c, 'on_failure = revert') as app:
+        for failing in ALL:
+            app.change('reload-fails-on-%d' % failing)
+            eq('reverted to' in app.wait('app', 1, failing % 3 + 1), True)
+            log = app.take_log('reload')
+            reached = [n for n, text in log if text != 'start']
+            back = [n for n, text in log[len(reached):] if text == 'start']
+            eq((reached[-1], back[0], sorted(back)), (failing, failing, sorted(reached)), log)
+            eq(c.read(2, 'app/conf'), 'start')
+            app.wait('app')
+
+
+def a_burst_is_one_rollout_and_one_reload_catches_up(c):
+    with App(c, settle='2s') as app:
+        app.kill(3)
+        for number in range(10):
+            app.change('v%d' % number, number % 3 + 1)
+        c.wait(lambda: app.phases(1) == {1: ('current', True), 2: ('current', True),
+                                         3: ('behind', True)}, 30, lambda: str(app.phases(1)))
+        app.start(3)
+        app.wait('app')
+        eq(sorted(app.take_log('reload')), [(n, 'v9') for n in ALL])
+
+
+def a_killed_runner_is_no_success(c):
+    with App(c, 'on_failure = revert') as app:
+        victim, resume = app.pause_first('reload', 'good')
+        app.kill(victim)
+        resume()
+        eq('its runner is silent' in app.wait('app', 1), True)
+        eq(app.phases(1),
+           {n: ('running', False) if n == victim else ('current', True) for n in ALL})
+        app.change('check-fails')
+        c.wait(lambda: c.read(1, 'app/conf') == 'good', 30, 'the revert keeps the good change')
+        app.take_log()
+        app.start(victim)
+        c.wait(lambda: set(app.phases(1).values()) == {('current', True)}, 30, 'all are current')
+        eq(app.take_log('reload'), [(victim, 'good')])
+
+
+def a_node_that_dies_in_its_turn_blocks_nobody(c):
+    with App(c) as app:
+        victim, resume = app.pause_first('reload', 'good')
+        others = [n for n in ALL if n != victim]
+        c.script('kill', victim, 'corosync')
+        app.kill(victim)
+        c.script('kill', victim, 'daemon')
+        resume()
+        app.wait('app', node=others[0])
+        eq(app.phases(others[0]), dict.fromkeys(others, ('current', True)))
+        eq(sorted(app.take_log('reload')), [(n, 'good') for n in ALL])
+        c.script('start', victim, 'corosync')
+        c.script('start', victim, 'daemon')
+        app.start(victim)
+        c.wait(lambda: len(app.phases(others[0])) == 3, 30, 'it reports')
+        app.wait('app', node=others[0])
+        eq(app.take_log('reload'), [(victim, 'good')])
+
+
+def a_failure_outlasts_its_node(c):
+    with App(c) as app:
+        app.change('reload-fails')
+        app.wait('app', 1)
+        (broken, _), = app.take_log('reload')
+        other = broken % 3 + 1
+        app.kill(broken)
+        c.shutdown(broken)
+        c.wait_primary([other], 30, synced=2)
+        eq('output of reload' in app.wait('app', 1, other), True)
+        c.boot(broken)
+        c.wait_primary(ALL, 30, synced=3)
+        app.start(broken)
+        c.wait(lambda: app.phases(other).get(broken) == ('failed', False), 30, 'it learns of it')
+        eq(app.take_log(), [])
+        app.change('good')
+        app.wait('app')
+        eq(app.take_log('reload')[0], (broken, 'good'))
+
+
+def without_a_quorum_nothing_is_reloaded(c):
+    for text, final in (('good', 'good'), ('check-fails', 'start')):
+        with App(c, 'on_failure = revert') as app:
+            node, resume = app.pause_first('check', text)
+            c.script('partition', 1, 2, 3)
+            for n in ALL:
+                c.wait_not_primary(n, 30)
+            resume()
+            eq('no quorum' in app.wait('app', 1, node, '--timeout=4s'), True)
+            eq((app.take_log('reload'), c.read(node, 'app/conf')), ([], text))
+            c.script('heal')
+            c.wait_primary(ALL, 60, synced=3)
+            c.wait(lambda: set(app.phases(1).values()) == {('current', True)} and
+                   c.read(1, 'app/conf') == final, 60, lambda: str(app.phases(1)))
+            eq(sorted(app.take_log('reload')), [(n, 'good') for n in ALL if text == 'good'])
+
+
+TESTS = [(nodes_take_turns_and_a_failure_ends_the_rollout, 120),
+         (a_revert_returns_to_what_all_nodes_ran, 120),
+         (a_burst_is_one_rollout_and_one_reload_catches_up, 120),
+         (a_killed_runner_is_no_success, 120), (a_node_that_dies_in_its_turn_blocks_nobody, 180),
+         (a_failure_outlasts_its_node, 180), (without_a_quorum_nothing_is_reloaded, 240),
+         (web_servers.nginx_and_haproxy_answer_throughout, 900)]
