@@ -95,6 +95,7 @@ def risky_keys_are_named(c):
             (with_totem(text, 'link_mode: rr'), ['totem.link_mode']),
             (with_quorum(text, 'wait_for_all: 1'), ['quorum.wait_for_all']),
             (with_quorum(text, 'expected_votes: 7'), ['3 of 7 votes']),
+            (with_quorum(text, 'two_node: 1'), ['a quorum by itself']),
             (with_totem(text, 'tokn: 5000'), ['totem.tokn is unknown']),
             (text + 'loging {\ndebug: on\n}\n', ['loging.debug is unknown']),
             (text.replace('name: node3', 'name: node2'), ['2 and 3', 'name node2'])):

@@ -20,7 +20,8 @@
 #define POLL_US    50000u
 #define OPEN_TRIES 3
 
-static const char silent[] = "no answer; version 0.1.0 needs `conf put`, `install` and `reload`";
+static const char silent[] = "no answer; its daemon is stopped or hung, or is version 0.1.0, which "
+                             "needs `conf put`, `install` and `reload`";
 
 struct rollout {
         const struct cli *cli;

@@ -78,6 +78,19 @@ static int check_quorum(const struct cli *cli, const struct where *w, const stru
                         present, counted(expected, "vote", "votes").text);
 }
 
+static bool can_split(const struct conf *c) {
+        return c->n > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
+}
+
+static int check_two_node(const struct cli *cli, const struct conf *was, const struct conf *c) {
+        if (!can_split(c) || (was && can_split(was)))
+                return 0;
+        return cli_fail(cli, CTL_FAILED,
+                        "with two_node, each of the %zu nodes would have a quorum by itself; set "
+                        "`two_node: 0`, or give --force",
+                        c->n);
+}
+
 static int check_keys(const struct cli *cli, const struct conf *was, const struct conf *c,
                       bool force) {
         json_auto_t *running = running_conf_read();
@@ -146,7 +159,8 @@ int conf_guard(const struct cli *cli, const struct where *w, const struct conf_c
         const struct conf *was = copies->installed ? &copies->installed->conf : NULL;
         int exit = check_membership(cli, w, &draft->conf);
         if (exit == 0 && !force)
-                exit = check_quorum(cli, w, was, &draft->conf);
+                exit = check_quorum(cli, w, was, &draft->conf)
+                               ?: check_two_node(cli, was, &draft->conf);
         if (exit == 0 && was)
                 exit = check_reloadable(cli, was, &draft->conf);
         if (exit == 0)

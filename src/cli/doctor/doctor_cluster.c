@@ -170,7 +170,7 @@ void check_timeouts(struct doctor *d) {
                       "token %" PRIu64 " ms %s: writes block longer than that when a node fails", token, of);
         else if (effective)
                 found(d, LEVEL_OK, "time-outs", "", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", token, consensus);
-        if (token > 0 && consensus > 0 && 10 * consensus < CONSENSUS_TENTHS * token)
+        if (token > 0 && consensus > 0 && consensus < CONSENSUS_TENTHS * token / 10) /* corosync rounds down */
                 found(d, LEVEL_FAULT, "time-outs", "remove consensus; the default is 1.2 times the token",
                       "consensus %" PRIu64 " ms is less than 1.2 times the token, %" PRIu64 " ms, %s: rings may never form", consensus,
                       token, of);
