@@ -298,8 +298,10 @@ void fixture_prepare(struct fixture *f) {
                 .metrics = &f->metrics,
                 .gather_ms = 1000,
                 .gather_bytes_max = 64 * MIB,
-                .backend = {submit, barrier, withdraw, reserve, release, writable, NULL, invalidate_inode, arm, realtime, monotonic_ms,
-                            program, virtual_text, f, kernel_knows},
+                .backend = {.submit = submit, .barrier = barrier, .withdraw = withdraw, .reserve = reserve, .release = release,
+                            .writable = writable, .invalidate_inode = invalidate_inode, .arm = arm, .realtime = realtime,
+                            .monotonic_ms = monotonic_ms, .program = program, .virtual_text = virtual_text, .ctx = f,
+                            .kernel_knows = kernel_knows},
         };
         f->fs = fs_new(&config);
         ck_assert_int_eq(pthread_create(&f->ticker, NULL, tick, f), 0);
