@@ -85,7 +85,7 @@ def look(path, how):
 def check(directory, _node, size, count, how):
     seen = {'reads': 0, 'torn': 0, 'missing': 0, 'backwards': 0, 'versions': 0}
     last = 0
-    while seen['reads'] < int(count) or seen['versions'] < 3:  # of a file that does not change a look says nothing
+    while seen['reads'] < int(count) or seen['versions'] < 5:  # of a file that does not change a look says nothing
         seen['reads'] += 1
         try:
             data = look(os.path.join(directory, 'replaced-' + size), how)
