@@ -65,9 +65,10 @@ foreach(pair daemon=coteried cli=coterie pmxcfs=coterie-pmxcfs doc=coterie-doc)
   install(FILES ${CMAKE_BINARY_DIR}/package/changelog.gz DESTINATION share/doc/${package} RENAME changelog.Debian.gz COMPONENT ${component})
   install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/copyright DESTINATION share/doc/${package} COMPONENT ${component})
 endforeach()
-file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md ${CMAKE_SOURCE_DIR}/docs/*.svg)
+file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md)
 install(FILES ${documents} ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/NEWS.md DESTINATION share/doc/coterie-doc COMPONENT doc)
-install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/decisions ${CMAKE_SOURCE_DIR}/docs/monitoring DESTINATION share/doc/coterie-doc COMPONENT doc)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/guide ${CMAKE_SOURCE_DIR}/docs/reference ${CMAKE_SOURCE_DIR}/docs/internals
+  ${CMAKE_SOURCE_DIR}/docs/monitoring DESTINATION share/doc/coterie-doc COMPONENT doc)
 # A configuration that is there already stays.
 install(CODE "if(NOT EXISTS \"\$ENV{DESTDIR}${CMAKE_INSTALL_FULL_SYSCONFDIR}/coterie/coterie.conf\")
   file(INSTALL DESTINATION \"${CMAKE_INSTALL_FULL_SYSCONFDIR}/coterie\" TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/cmake/package/coterie.conf\")

@@ -263,7 +263,7 @@ def parse_options() -> argparse.Namespace:
     add('--rounds', type=int, default=4, help='default: %(default)s')
     add('--seconds', type=float, default=0.4, help='per row and round (default: %(default)s)')
     add('--update-docs', action='store_true',
-        help='also put the tables into README.md and docs/MEASUREMENTS.md')
+        help='also put the tables into README.md and docs/reference/performance.md')
     options = parser.parse_args()
     options.etcd = None if options.no_etcd else shutil.which('etcd')
     try:
@@ -311,7 +311,7 @@ def main() -> None:
              **report.sections(phases)}
     print('\n\n'.join(report.marked(name, text) for name, text in texts.items()))
     if options.update_docs:
-        for document in ('README.md', 'docs/MEASUREMENTS.md'):
+        for document in ('README.md', 'docs/reference/performance.md'):
             report.update(ROOT / document, texts)
 
 

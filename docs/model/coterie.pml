@@ -1,4 +1,4 @@
-/* coterie.pml: view change and stability for three nodes, for spin. docs/PROTOCOL.md has the rules; run.sh runs this.
+/* coterie.pml: view change and stability for three nodes, for spin. docs/internals/protocol.md has the rules; run.sh runs this.
  *
  * The network is a little weaker than virtual synchrony. A view is a list of members with one order of messages. Those of its members that
  * move on to the next view together deliver one common tail first: everything up to a cut, and behind it what they sent themselves. A

@@ -82,7 +82,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: read-only"
-          remedy: "coterie status has the reason, MESSAGES.md a remedy for each"
+          remedy: "coterie status has the reason, reference/messages.md a remedy for each"
       - alert: CoterieStalled
         expr: coterie_stalled == 1 or increase(coterie_stalls_total[10m]) > 0
         labels: {severity: critical}

@@ -7,7 +7,7 @@
 /* Takes the name if it can stand in a path, else the node's number. */
 void member_set_name(struct fs_member *m, const char *name);
 
-/* The file PATH-node (docs/FORMAT.md). */
+/* The file PATH-node (docs/internals/format.md). */
 struct fs_member own_name_load(const char *db);
 errint_t own_name_save(const char *db, const struct fs_member *self);
 

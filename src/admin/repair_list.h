@@ -1,6 +1,6 @@
-/* repair_list.h: the repairs of a database, in memory and in PATH-repairs (docs/FORMAT.md). The
- * file is written only after a repair, and is for people: one that cannot be read counts as empty.
- * The caller serializes the calls. */
+/* repair_list.h: the repairs of a database, in memory and in PATH-repairs
+ * (docs/internals/format.md). The file is written only after a repair, and is for people: one that
+ * cannot be read counts as empty. The caller serializes the calls. */
 #pragma once
 
 #include "engine/scrub.h"

@@ -1,4 +1,4 @@
-/* healer.h: the daemon's part in healing a damaged member (docs/decisions/0003).
+/* healer.h: the daemon's part in healing a damaged member (docs/internals/decisions/0003).
  *
  * The ordinary path:
  * 1. The database opens for rescue, and the mount serves what could be read.

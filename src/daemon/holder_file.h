@@ -1,6 +1,6 @@
 /* holder_file.h: the file `lock-holders` in a member's run directory. It lists the processes that
  * believe they hold a lock. Their locks end with the daemon, but they may not, and the next daemon
- * has to fence them. The file is never flushed; docs/FORMAT.md has its bytes.
+ * has to fence them. The file is never flushed; docs/internals/format.md has its bytes.
  *
  * The caller serializes the calls. All functions accept NULL for the file. */
 #pragma once

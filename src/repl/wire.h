@@ -1,4 +1,4 @@
-/* wire.h (private to repl): what travels between members, byte by byte. docs/PROTOCOL.md has the same for readers; tests/data/wire pins it.
+/* wire.h (private to repl): what travels between members, byte by byte. docs/internals/protocol.md has the same for readers; tests/data/wire pins it.
  *
  * A message is a header of WIRE_HEADER bytes and a body of at most WIRE_BODY_MAX; integers are little-endian, `varint` is LEB128.
  *

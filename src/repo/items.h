@@ -1,4 +1,5 @@
-/* items.h: reads the items in a chunk of names or inodes (docs/FORMAT.md). Private to repo. Pure.
+/* items.h: reads the items in a chunk of names or inodes (docs/internals/format.md). Private to
+ * repo. Pure.
  */
 #pragma once
 

@@ -3,7 +3,7 @@
  * Inline, a content is written to the log, then to a row, and when it is replaced, to SQLite's
  * journal. In the content file it is written once, but the next barrier then has a second file to
  * flush. That pays for a small content only if many share the barrier.
- * See docs/decisions/0025-packed-contents.md. */
+ * See docs/internals/decisions/0025-packed-contents.md. */
 #pragma once
 
 #include "base/base.h"

@@ -356,7 +356,7 @@ static errint_t replay(struct opening *o, struct state *state, struct replayed *
         if (x->damage[0]) {
                 char why[384];
                 (void)snprintf(why, sizeof(why),
-                               "synced data is damaged: %s. Nothing was changed; see \"Damaged database\" in OPERATIONS.md to recover",
+                               "synced data is damaged: %s. Nothing was changed; see \"Damaged database\" in guide/recover.md to recover",
                                x->damage); /* fits */
                 if (o->faults > 0)
                         say(o, s->log_path, why);

@@ -1,4 +1,4 @@
-"""Messages that the daemon logs, or refuses to start with, as they stand in src; and what docs/MESSAGES.md says of them."""
+"""Messages that the daemon logs, or refuses to start with, as they stand in src; and what docs/reference/messages.md says of them."""
 import re
 from pathlib import Path
 
@@ -54,9 +54,9 @@ def all_strings():
 
 
 def documented():
-    """What stands in the first column of the tables of docs/MESSAGES.md."""
+    """What stands in the first column of the tables of docs/reference/messages.md."""
     found = []
-    for line in (ROOT / 'docs/MESSAGES.md').read_text().splitlines():
+    for line in (ROOT / 'docs/reference/messages.md').read_text().splitlines():
         if line.startswith('| `'):
             found += re.findall(r'`((?:[^`]|`[\w .-]+`(?! \|))+?)`(?=, `| \|)', line.split(' | ')[0][2:] + ' |')
     return found

@@ -1,4 +1,4 @@
-"""Writes version 1 conflict records as docs/FORMAT.md describes them."""
+"""Writes version 1 conflict records as docs/internals/format.md describes them."""
 import struct
 
 from daemon import varint

@@ -33,7 +33,7 @@ def directory_of(d):
 
 
 def save(d, *items, when=1):
-    """Writes a file as docs/FORMAT.md describes it."""
+    """Writes a file as docs/internals/format.md describes it."""
     def checksum(data):
         return struct.pack('<I', crc32c(data))
 

@@ -1,4 +1,4 @@
-"""conflicts: version 1 records as docs/FORMAT.md has them, listed, shown, compared, done again, dropped."""
+"""conflicts: version 1 records as docs/internals/format.md has them, listed, shown, compared, done again, dropped."""
 import json
 import os
 import stat

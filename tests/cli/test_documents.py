@@ -185,7 +185,8 @@ def shown(lines):
 
 def manual():
     """package.guide runs every block of the page that is left out here."""
-    return [ROOT / 'README.md', *sorted(set((ROOT / 'docs').glob('*.md')) - {ROOT / 'docs/SERVICE-CONFIG.md'})]
+    pages = {*ROOT.glob('docs/*.md'), *ROOT.glob('docs/*/*.md')}
+    return [ROOT / 'README.md', *sorted(pages - {ROOT / 'docs/guide/services.md'})]
 
 
 def all_shown():
@@ -407,7 +408,7 @@ def every_command_shown_is_run(t):
 
 @test(needs_fuse=False)
 def every_message_has_an_entry(t):
-    """docs/MESSAGES.md says what each line of the log, and each refusal to start, means; and shows none that is not in the sources."""
+    """docs/reference/messages.md says what each line of the log, and each refusal to start, means; and shows none that is not in the sources."""
     entries, said, strings = messages.documented(), messages.in_source(), messages.all_strings()
     eq(len(said) > 100, True, 'messages found in src')
     eq(sorted('%s: %s' % (file, message) for message, file in said.items() if message not in entries), [], 'without an entry')

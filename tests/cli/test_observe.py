@@ -120,7 +120,7 @@ def every_metric_is_documented(t):
     families, _ = parse(d.coterie('metrics').stdout)
     rows = documented()
     alone = {name: row for name, row in rows.items() if CLUSTER_ONLY not in row[2]}
-    eq(sorted(set(families) - set(rows)), [], 'not in docs/METRICS.md')
+    eq(sorted(set(families) - set(rows)), [], 'not in docs/reference/metrics.md')
     eq(sorted(set(alone) - set(families)), [], 'not told by the daemon')
     eq([(n, rows[n][0], f['type']) for n, f in families.items() if rows[n][0] != f['type']], [])
     eq([(n, rows[n][1], f['labels']) for n, f in families.items() if set(rows[n][1]) != f['labels']], [])
@@ -143,7 +143,7 @@ def probes():
 @test(needs_fuse=False)
 def probes_are_documented(t):
     found = probes()
-    text = (ROOT / 'docs' / 'MONITORING.md').read_text()
+    text = (ROOT / 'docs' / 'guide/monitoring.md').read_text()
     rows = re.findall(r'^\| `(\w+)\(([^)]*)\)` \|', text[text.index('provider `coterie`'):].split('\n\n')[0], re.M)
     eq({name: len(arguments.split(', ')) for name, arguments in rows}, found)
 

@@ -1,4 +1,4 @@
-"""What a history of clients must satisfy (docs/GUARANTEES.md): nothing acknowledged is lost, nothing refused has happened, and what a member of the
+"""What a history of clients must satisfy (docs/reference/guarantees.md): nothing acknowledged is lost, nothing refused has happened, and what a member of the
 synced set shows is not older than what had been acknowledged before the read began. Checks return the first violations as text.
 
 A call that ended with EROFS surely did not happen. Any other error leaves it open."""
@@ -245,7 +245,7 @@ def chain_of(final, sections):
 
 def check_locks(calls, tree):
     """Each section found what the one before it had left, and two were never in at the same time. A section that a view change met may have written
-    too late (docs/GUARANTEES.md: what a call was waiting to write): it may have overwritten those that were in meanwhile, and nothing else."""
+    too late (docs/reference/guarantees.md: what a call was waiting to write): it may have overwritten those that were in meanwhile, and nothing else."""
     for name in sorted({c.name for c in calls}):
         sections = [c for c in calls if c.what == 'section' and c.name == name]
         chain, wrong = chain_of(''.join((tree.content(name) or '').split()[-1:]), sections)

@@ -291,7 +291,7 @@ def own_files_follow_a_rename(c):
 
 
 def overlayfs_misses_changes_that_a_bind_mount_shows(c):
-    """As docs/SERVICE-CONFIG.md says."""
+    """As docs/guide/services.md says."""
     def look(directory):
         return c.inside(3, 'sh', '-c', 'cd $0; ls; cat conf added', directory, check=False).stdout
     top = c.mnt(1) / 'layer'

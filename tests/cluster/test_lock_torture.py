@@ -9,7 +9,7 @@ from harness import at_least, eq
 ALL = (1, 2, 3)
 WORKERS = 2  # on each node
 ROUNDS = int(os.environ.get('COTERIE_ROUNDS', '1'))
-TTL = '6s'  # a machine that stands still for longer may have two holders (docs/GUARANTEES.md)
+TTL = '6s'  # a machine that stands still for longer may have two holders (docs/reference/guarantees.md)
 
 # Who is in says so in a log that all nodes see, outside of the tree, and has a lock of the machine's kernel meanwhile: if that is
 # another's, there are two. It ends with the processes that have it, however they end. `stay-N`: node N's holder does not leave by itself,

@@ -28,7 +28,7 @@ TOKEN_MS = 20000
 # Losing a node takes token and consensus, which is more than the default stall_timeout here.
 OPTIONS = ('--ack-timeout=%ds' % HANGS, '--stall-timeout=%ds' % (3 * HANGS))
 KERNELS = {2: '--epoch=no', 3: '--expire=no'}
-# LIMITS.md allows ESTALE only to a call that loses two races in a row while a directory moves.
+# limits.md allows ESTALE only to a call that loses two races in a row while a directory moves.
 # On a loaded machine that is 4 % of the renames of one directory by all nodes at once, and at most
 # 0.4 % of other calls. The slack keeps chance from failing a short run.
 STALE_RATE_RACING, STALE_RATE, STALE_SLACK = 0.12, 0.01, 5

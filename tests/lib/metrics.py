@@ -1,4 +1,4 @@
-"""The text that Prometheus reads, and the table of docs/METRICS.md."""
+"""The text that Prometheus reads, and the table of docs/reference/metrics.md."""
 import re
 from pathlib import Path
 
@@ -26,7 +26,7 @@ def parse(text):
 def documented(daemon_only=True):
     """Rows of the table: name: type, labels, meaning."""
     rows = {}
-    for line in (ROOT / 'docs' / 'METRICS.md').read_text().split('\n'):
+    for line in (ROOT / 'docs' / 'reference/metrics.md').read_text().split('\n'):
         match = re.fullmatch(r'\| `(coterie_\w+)` \| (\w+) \| (.*?) \| (.*) \|', line)
         if match and not (daemon_only and '`coterie repo metrics`' in line):
             rows[match.group(1)] = (match.group(2), tuple(re.findall(r'`(\w+)`', match.group(3))), match.group(4))

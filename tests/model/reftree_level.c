@@ -1,4 +1,5 @@
-/* reftree_level.c: the feature level that an operation needs (docs/PROTOCOL.md, rule 18). */
+/* reftree_level.c: the feature level that an operation needs (docs/internals/protocol.md, rule
+ * 18). */
 #include "reftree.h"
 
 #include <string.h>

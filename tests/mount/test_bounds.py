@@ -1,4 +1,4 @@
-"""One user cannot starve the node: the per-user bounds of docs/LIMITS.md."""
+"""One user cannot starve the node: the per-user bounds of docs/reference/limits.md."""
 import contextlib
 import errno
 import fcntl

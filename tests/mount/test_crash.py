@@ -413,9 +413,9 @@ def plain_sqlite_reads_the_home(t):
 
 @test
 def plain_sqlite_reads_small_files_wherever_they_are(t):
-    """With the query that FORMAT.md shows."""
+    """With the query that internals/format.md shows."""
     need_program('sqlite3', 'zstd')
-    query = re.search(r'SELECT form, writefile.*?;', (Path(__file__).parents[2] / 'docs/FORMAT.md').read_text(), re.S)[0]
+    query = re.search(r'SELECT form, writefile.*?;', (Path(__file__).parents[2] / 'docs/internals/format.md').read_text(), re.S)[0]
     d = t.daemon()
     generator = random.Random(1)
     files = {}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs every command of docs/SERVICE-CONFIG.md, with nginx and sshd under a real systemd.
+"""Runs every command of docs/guide/services.md, with nginx and sshd under a real systemd.
 
 usage: guide.py BUILD      exit status 77: nothing to test with
 """
@@ -21,7 +21,7 @@ SITE = 'frontend site\n mode http\n bind :8080\n timeout client 5s\n http-reques
 
 class Guide:
     def __init__(self):
-        sections = (SOURCE / 'docs/SERVICE-CONFIG.md').read_text().split('\n## ')[1:]
+        sections = (SOURCE / 'docs/guide/services.md').read_text().split('\n## ')[1:]
         self.left = {text.partition('\n')[0]: re.findall(r'```sh\n(.*?)```', text, re.S)
                      for text in sections}
 

@@ -1,8 +1,9 @@
-"""The procedures of docs/OPERATIONS.md, read from that page, and which test runs each."""
+"""The procedures of docs/guide, read from its pages, and which test runs each."""
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / 'docs/OPERATIONS.md'
+GUIDE = Path(__file__).resolve().parents[2] / 'docs/guide'
+PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md')
 BLOCK = re.compile(r'^ *```(\w*)\n(.*?)^ *```$', re.M | re.S)
 NOT_COMMANDS = {'text', 'ini'}
 CLAIMS = {}  # heading: how many blocks of commands the tests expect there
@@ -45,8 +46,12 @@ def fill(command, values):
     return re.sub(r'\b([A-Z]+)\b(\.\.\.)?', lambda m: values.get(m[1], m[0]), command)
 
 
+def read():
+    return '\n'.join((GUIDE / page).read_text() for page in PAGES)
+
+
 def sections(text=None):
-    parts = re.split(r'^#+ (.*)\n', PAGE.read_text() if text is None else text, flags=re.M)
+    parts = re.split(r'^#+ (.*)\n', read() if text is None else text, flags=re.M)
     found = {heading: Section(heading, body) for heading, body in zip(parts[1::2], parts[2::2])}
     assert len(found) == len(parts) // 2, 'two sections have the same heading'
     return found

@@ -23,7 +23,7 @@ def every_procedure_has_a_test():
 
 
 def a_new_procedure_is_noticed():
-    page, block = manual.PAGE.read_text(), '\n```sh\ncoterie stop\n```\n'
+    page, block = manual.read(), '\n```sh\ncoterie stop\n```\n'
     for text, wanted in ((page + '\n## New\n' + block, 'no test runs "New"'),
                          (page + '\n## New\n\n1. Run `coterie stop`.\n', 'no test runs "New"'),
                          (page.replace('## Quotas\n', '## Quotas\n' + block), 'has 2 blocks'),

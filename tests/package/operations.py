@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the procedures of docs/OPERATIONS.md as printed, on machines with systemd and sshd.
+"""Runs the procedures of docs/guide as printed, on machines with systemd and sshd.
 
 A test returns the nodes that its procedure leaves. They must be a whole and writable cluster,
 before and after all of them reboot. The next test takes that cluster over if it is like a new one.

@@ -25,7 +25,7 @@ done
 # Each place is the one that its kind of file has.
 for file in /usr/sbin/coteried /usr/sbin/mount.coterie /usr/bin/coterie /lib/systemd/system-generators/coterie-generator /lib/systemd/system/coterie-early@.target \
         /lib/systemd/system/coterie-shutdown.service /lib/systemd/system/coterie@.service /usr/lib/tmpfiles.d/coterie.conf /usr/lib/sysusers.d/coterie.conf \
-        /usr/share/bash-completion/completions/coterie /usr/share/doc/coterie-doc/OPERATIONS.md /usr/share/doc/coteried/copyright /etc/coterie/coterie.conf; do
+        /usr/share/bash-completion/completions/coterie /usr/share/doc/coterie-doc/guide/recover.md /usr/share/doc/coteried/copyright /etc/coterie/coterie.conf; do
         [ -f $file ] || { echo "no $file"; exit 1; }
 done
 ls -d /usr/lib/debug/.build-id/*/*.debug >/dev/null

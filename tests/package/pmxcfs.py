@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The unit of the pmxcfs profile under a real systemd, with the commands of docs/PMXCFS.md. A unit
-that only sleeps stands in for pmxcfs.
+"""The unit of the pmxcfs profile under a real systemd, with the commands of
+docs/guide/pmxcfs.md. A unit that only sleeps stands in for pmxcfs.
 
 usage: pmxcfs.py PACKAGES      exit status 77: nothing to test with
 """
@@ -20,7 +20,8 @@ ALIAS = 'pve-cluster.service'
 
 
 def follow(m, heading):
-    text = (ROOT / 'docs/PMXCFS.md').read_text().split('\n## %s\n' % heading)[1].split('\n## ')[0]
+    text = (ROOT / 'docs/guide/pmxcfs.md').read_text()
+    text = text.split('\n## %s\n' % heading)[1].split('\n## ')[0]
     m.sh(''.join(re.findall(r'```sh\n(.*?) *```', text, re.S)), timeout=300)
 
 

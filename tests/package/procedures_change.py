@@ -1,4 +1,4 @@
-"""OPERATIONS: changing the cluster. See operations.py."""
+"""The guide: changing the cluster. See operations.py."""
 import json
 
 from manual import follows

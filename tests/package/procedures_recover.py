@@ -1,4 +1,4 @@
-"""OPERATIONS: lost nodes, lost files and damaged databases. See operations.py."""
+"""The guide: lost nodes, lost files and damaged databases. See operations.py."""
 import os
 
 from manual import follows

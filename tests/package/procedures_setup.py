@@ -1,4 +1,4 @@
-"""OPERATIONS: setting up, settings and restarts. See operations.py."""
+"""The guide: setting up, settings and restarts. See operations.py."""
 import re
 import textwrap
 

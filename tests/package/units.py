@@ -48,7 +48,7 @@ nodelist {
 '''
 
 # As the document shows it.
-PATH_UNIT = re.search(r'watched\.path`:\n\n```ini\n(.*?)```', (HERE.parents[1] / 'docs/SERVICES.md').read_text(), re.S).group(1)
+PATH_UNIT = re.search(r'watched\.path`:\n\n```ini\n(.*?)```', (HERE.parents[1] / 'docs/reference/daemon.md').read_text(), re.S).group(1)
 
 
 def wait(condition, seconds, what, pause=0.01):

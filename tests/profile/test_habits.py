@@ -60,7 +60,7 @@ def pmxcfs_in_the_cluster_ends_the_quorum(t):
     eq(alder.status()['reason'], reason)
     eq(reason in ' '.join(alder.coterie('status', check=False).stdout.split()), True)
     done = alder.coterie('doctor', '--json', check=False)
-    eq((done.returncode, reason in done.stdout, 'PMXCFS.md' in done.stdout), (1, True, True),
+    eq((done.returncode, reason in done.stdout, 'guide/pmxcfs.md' in done.stdout), (1, True, True),
        done.stdout)
     birch.stop()  # now the daemon has a reason of its own
     wait_until(lambda: alder.status()['reason'].endswith('; ' + reason), PATIENCE, 'both reasons')

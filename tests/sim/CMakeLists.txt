@@ -15,7 +15,7 @@ target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store co
 target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
 set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVISION=\"${revision}\"")
 
-# Tests: docs/SIMULATION.md says what each tier runs.
+# Tests: docs/internals/simulation.md says what each tier runs.
 add_test(NAME sim.quick COMMAND coterie-sim --plan mem:6,sqlite:2,script:16,cluster:30 --seed 1 --jobs 2 --keep-going)
 set_tests_properties(sim.quick PROPERTIES LABELS "quick;asan" TIMEOUT 600)
 add_test(NAME sim.same-hash COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same-hash.sh $<TARGET_FILE:coterie-sim>)

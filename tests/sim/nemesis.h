@@ -1,4 +1,4 @@
-/* nemesis.h: what goes wrong, and when. It knows nothing of the checkers; it only keeps to what docs/PROTOCOL.md covers: below level
+/* nemesis.h: what goes wrong, and when. It knows nothing of the checkers; it only keeps to what docs/internals/protocol.md covers: below level
  * `file` one node at a time may forget, until it has been in the synced set again; a disk is replaced only while all others are there. */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* sim.h: the simulator: the machine, the store and the request layer as they ship, in a world that one seed decides: virtual time, a group
  * communication that promises what net.h does and no better, disks that forget, and clients.
  *
- * One thread; no clock, no randomness but the seed's. Time is in microseconds. docs/SIMULATION.md is the manual. */
+ * One thread; no clock, no randomness but the seed's. Time is in microseconds. docs/internals/simulation.md is the manual. */
 #pragma once
 
 #include "base/base.h"

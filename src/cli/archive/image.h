@@ -30,7 +30,7 @@ int image_get_state(const struct cli *cli, const char *from, struct state *ret);
 int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);
 
-/* --- backup files (docs/FORMAT.md) */
+/* --- backup files (docs/internals/format.md) */
 struct backup_writer {
         int fd; /* of an empty file; the rest starts zeroed */
         uint64_t total;

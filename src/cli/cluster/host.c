@@ -29,7 +29,8 @@ static char *check_programs(void) {
                 return g_strdup("corosync is not installed; run `apt install corosync`");
         g_autofree char *manager = SYSTEMCTL("show", "--property=Version");
         if (manager)
-                return g_strdup("systemd is not running; see \"Without systemd\" in OPERATIONS");
+                return g_strdup(
+                        "systemd is not running; see \"Without systemd\" in guide/cluster.md");
         g_autofree char *unit = SYSTEMCTL("cat", "coterie.service");
         return unit ? g_strdup("coterie.service is missing; install the package coteried") : NULL;
 }

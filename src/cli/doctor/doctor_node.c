@@ -70,10 +70,10 @@ static const char *read_only_remedy(const struct doctor *d) {
         if (c && !cli_flag(c, "connected"))
                 return "see the corosync check below";
         if (strstr(cli_text(d->status, "reason"), "pmxcfs runs on "))
-                return "follow \"Switch\" in PMXCFS.md on that node";
+                return "follow \"Switch\" in guide/pmxcfs.md on that node";
         if (c && !cli_flag(c, "quorate"))
                 return "see the members and quorum checks below";
-        return cli_text(d->status, "reason")[0] ? "look up the reason in MESSAGES.md" : "start coteried without the option read_only";
+        return cli_text(d->status, "reason")[0] ? "look up the reason in reference/messages.md" : "start coteried without the option read_only";
 }
 
 void check_writable(struct doctor *d) {
@@ -89,7 +89,7 @@ void check_writable(struct doctor *d) {
                 found(d, LEVEL_FAULT, "database", "it heals by itself as soon as that is possible; check the disk",
                       "the database is damaged: %s", reason);
         else if (cli_flag(store, "damaged"))
-                found(d, LEVEL_FAULT, "database", "check the disk, then see \"Damaged database\" in OPERATIONS.md",
+                found(d, LEVEL_FAULT, "database", "check the disk, then see \"Damaged database\" in guide/recover.md",
                       "the database is damaged: %s", reason);
         else if (cli_flag(store, "failed"))
                 found(d, LEVEL_FAULT, "database", "free space or replace the disk, then restart coteried",
@@ -195,7 +195,7 @@ void check_kernel(struct doctor *d) {
         const json_t *has = json_object_get(d->status, "kernel");
         bool prunes = has ? cli_flag(has, "prune") : major * 1000 + minor >= PRUNE_KERNEL;
         if (json_is_false(json_object_get(has, "expire")) && !d->standalone)
-                found(d, LEVEL_ADVICE, "kernel", "install the current kernel update; see Platform in LIMITS.md",
+                found(d, LEVEL_ADVICE, "kernel", "install the current kernel update; see Platform in reference/limits.md",
                       "Linux %s cannot expire cached names: a directory that another node renames loses its mounts if the herald cannot move it",
                       u.release);
         else if (!prunes && !d->standalone)

@@ -110,7 +110,7 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         else if (offline && !writable && !cli_flag(s, "stalled"))
                 add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
                             "missing. If they are gone for good, see \"The majority is gone\" in "
-                            "OPERATIONS.md");
+                            "guide/recover.md");
         else if (!writable || cli_flag(s, "stalled") ||
                  cli_flag(json_object_get(s, "store"), "waiting"))
                 add(advice, "run `coterie doctor` for the cause and its remedy");

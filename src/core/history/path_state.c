@@ -1,4 +1,5 @@
-/* path_state.c: the codec of struct path_state (core/versions.h). docs/FORMAT.md has the layout. */
+/* path_state.c: the codec of struct path_state (core/versions.h). docs/internals/format.md has the
+ * layout. */
 #include "core/limits.h"
 #include "core/versions.h"
 

@@ -2,9 +2,9 @@
  *
  *   "CoterieH" · u32 version · sections: u32 tag · u64 length · body
  *
- * Each module encodes its own section; docs/FORMAT.md has the layouts. A reader skips tags that it
- * does not know, so a section can be added without a new version if it is safe to ignore. Any
- * other change raises the version, and the new program goes on reading the old one.
+ * Each module encodes its own section; docs/internals/format.md has the layouts. A reader skips
+ * tags that it does not know, so a section can be added without a new version if it is safe to
+ * ignore. Any other change raises the version, and the new program goes on reading the old one.
  *
  * Main thread only. */
 #pragma once

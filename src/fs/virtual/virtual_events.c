@@ -1,5 +1,5 @@
 /* virtual_events.c: .coterie/events: the change feed as a file without end. Each open has a cursor of its own, at what is new when it is
- * opened; what is read are lines of JSON (docs/FEED.md). A read that finds nothing is answered later by the thread that serves the feed, so
+ * opened; what is read are lines of JSON (docs/reference/feed.md). A read that finds nothing is answered later by the thread that serves the feed, so
  * no thread of the kernel's edge waits. Only root may read it: it names what lies in directories that are closed to others.
  *
  * One lock guards all streams: nothing that changes the tree ever takes it. */

@@ -25,8 +25,8 @@
  *   If the herald does not do so in time, the name is invalidated anyway.
  * - When the table is full, the oldest names other than directories are invalidated and evicted.
  *
- * docs/decisions/0015-name-cache.md has the argument. Private to src/fuse. Any thread; under the
- * lock, only the crash table's is taken. */
+ * docs/internals/decisions/0015-name-cache.md has the argument. Private to src/fuse. Any thread;
+ * under the lock, only the crash table's is taken. */
 #pragma once
 
 #include "base/codec.h"

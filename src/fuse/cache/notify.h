@@ -10,7 +10,7 @@
  * - after NOTIFY_ROUNDABOUT_NS, if such a request holds any lock, because a chain of locks cannot be seen;
  * - when patience ends (NOTIFY_PATIENCE_NS, or less), and then without waiting for NOTIFY_VEXED_NS;
  * - at once for a moved directory, whose names stay as they are until a replay has moved it in the kernel, with its mounts.
- * docs/decisions/0015-name-cache.md has the argument.
+ * docs/internals/decisions/0015-name-cache.md has the argument.
  *
  * An answer that the kernel keeps takes three steps: it is built from the tree, written, and put into the kernel's caches by the
  * process that asked, when it runs again. A change between the first and the last is notified of an inode that the kernel does not

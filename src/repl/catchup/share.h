@@ -1,5 +1,5 @@
 /* share.h (private to repl): throttles writers, so that nodes that catch up get a share of the ring
- * (PROTOCOL, rule 21).
+ * (protocol.md, rule 21).
  *
  * ASK and GIVE are multicast, so every member can follow every transfer without further messages.
  * During a newcomer's throttling period, a member begins an operation only if its token bucket is

@@ -24,7 +24,8 @@ void election_encode_info(const struct repl *r, struct enc *e);
 const struct election_info *election_take_info(struct election *s, size_t member, const void *p,
                                                size_t n);
 
-/* A machine that carries on for its predecessor after a restart (docs/PROTOCOL.md, rule 20). */
+/* A machine that carries on for its predecessor after a restart (docs/internals/protocol.md, rule
+ * 20). */
 void continuation_start(struct repl *r);
 void continuation_moved(struct repl *r, enum phase to);
 /* True while the epoch has to wait for the JOINED of a member that has just restarted. */

@@ -1,6 +1,6 @@
 /* election_info.h (private to repl): what protocol version 2 appends to STATE, so that a round can
  * choose well where two quorums need not share a node; and the part of it that a node keeps over a
- * restart. docs/PROTOCOL.md and docs/FORMAT.md have the bytes. Pure. */
+ * restart. docs/internals/protocol.md and docs/internals/format.md have the bytes. Pure. */
 #pragma once
 
 #include "repl/repl.h"

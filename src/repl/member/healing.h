@@ -1,5 +1,5 @@
 /* healing.h (private to repl): how a member with a damaged database takes part in rounds until it
- * has taken over a sound state (docs/PROTOCOL.md, rule 22).
+ * has taken over a sound state (docs/internals/protocol.md, rule 22).
  *
  * Its state must never be chosen, and its vote must not make a quorum for a state that is not a
  * sound source. Older versions know nothing of damage, so it announces one of two STATEs whose

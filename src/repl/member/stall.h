@@ -1,4 +1,4 @@
-/* stall.h (private to repl): detects that the cluster makes no progress (PROTOCOL, rule 19).
+/* stall.h (private to repl): detects that the cluster makes no progress (protocol.md, rule 19).
  *
  * Two deadlines run on a clock that skips the time in which this node did not run. One expires if
  * none of our messages comes back; an idle member sends probes, so that it notices too. The other

@@ -1,5 +1,6 @@
 /* history_format.h (private to store): the values in the history's tables. Pure.
- * docs/FORMAT.md has the layouts. Each value begins with a CRC of the rest and of its key. */
+ * docs/internals/format.md has the layouts. Each value begins with a CRC of the rest and of its
+ * key. */
 #pragma once
 
 #include "oplog/oplog.h"

@@ -1,5 +1,5 @@
 /* home.h (private to store): the SQLite home: one connection, exclusive, through a VFS over disk.h. Tables for inodes, entries, small
- * contents, edits, the extent map, settings, the cluster log, sessions and one row of meta; the schema stands in home_schema.c and docs/FORMAT.md. Opened
+ * contents, edits, the extent map, settings, the cluster log, sessions and one row of meta; the schema stands in home_schema.c and docs/internals/format.md. Opened
  * with pragmas that are read back. Every row carries a CRC-32C over all that it says, its key included; meta keeps the tree's digest.
  *
  * Threads: one at a time (store_sqlite.c holds a lock around all of it). */
@@ -11,7 +11,7 @@
 #define HOME_SCHEMA_OF(feature_level) ((feature_level) + 1u)
 #define HOME_SCHEMA HOME_SCHEMA_OF(FEATURE_LEVEL_FIRST) /* what older databases are migrated to */
 #define HOME_SCHEMA_MAX HOME_SCHEMA_OF(FEATURE_LEVEL_NEWEST)
-#define HOME_PAGE_SIZE 2048u /* docs/decisions/0001-home-journal-and-page-size.md */
+#define HOME_PAGE_SIZE 2048u /* docs/internals/decisions/0001-home-journal-and-page-size.md */
 
 /* A content as the home keeps it: a base piece that replaces everything, then edits in order. */
 struct piece {

@@ -8,7 +8,7 @@
  *
  * Record kinds: an operation with its payload inline; an operation whose payload lies in extents (list + CRC); adopted epoch; promised
  * epoch; restart (inside). At most OPLOG_RECORD_MAX bytes. Levels none and filesystem append through the page cache; `file` appends whole
- * sectors with O_DIRECT|O_DSYNC or what the method says, one write for everything pending. The bytes: oplog_format.h, docs/FORMAT.md.
+ * sectors with O_DIRECT|O_DSYNC or what the method says, one write for everything pending. The bytes: oplog_format.h, docs/internals/format.md.
  *
  * Threads: append by the executor; write_out and flush by whichever thread, serialised inside; appends go on while either is at the
  * disk, and write_out goes on while a flush is. oplog_start by the executor, also while a flush or write_out runs (what is pending in the

@@ -1,4 +1,4 @@
-/* oplog_format.h (private to store): the bytes of PATH-oplog. Pure: memory in, memory out. docs/FORMAT.md says the same in words.
+/* oplog_format.h (private to store): the bytes of PATH-oplog. Pure: memory in, memory out. docs/internals/format.md says the same in words.
  *
  * File: one header page, then half 0, then half 1, each (size / 2) bytes.
  *   header   "CoterieO"  u32 version (1)  16 bytes id  u64 size of both halves  u32 CRC-32C of what is before it; zeros to 4096

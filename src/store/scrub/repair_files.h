@@ -1,5 +1,5 @@
 /* repair_files.h (private to store): the names that a repair uses, and the switch from the old
- * files to the new ones (docs/FORMAT.md).
+ * files to the new ones (docs/internals/format.md).
  *
  *   PATH-damaged            empty; a repair has begun, so the old files may lack something
  *   PATH-repair[-oplog...]  the new files, while they are written

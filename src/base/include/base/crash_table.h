@@ -8,8 +8,8 @@
  *   "CoterieC" · u32 version · u32 incomplete · records, up to one of size 0 or the end
  *   record: u8 kind · u8 words · u16 text length · u32 size · u64 words · text · padding to 8
  *
- * docs/FORMAT.md has the words of each kind. A reader skips kinds that it does not know, and reads
- * missing words as 0.
+ * docs/internals/format.md has the words of each kind. A reader skips kinds that it does not know,
+ * and reads missing words as 0.
  *
  * Any thread; the lock is a leaf. The writing functions accept NULL for the table and the record,
  * and do nothing then. */

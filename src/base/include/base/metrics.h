@@ -1,6 +1,6 @@
 /* metrics.h: counters and histograms of one instance (a daemon, a simulated node). Adding is one relaxed atomic, two for a histogram; no
  * lock on hot paths. The lists are tables. The names are those of `coterie status --json` and, with the prefix coterie_, of the
- * Prometheus metrics (docs/METRICS.md). Counters only grow; gauges are rendered by their owners. Any thread. */
+ * Prometheus metrics (docs/reference/metrics.md). Counters only grow; gauges are rendered by their owners. Any thread. */
 #pragma once
 
 #include "base/base.h"

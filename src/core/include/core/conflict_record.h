@@ -7,7 +7,7 @@
  *   contents per record, for each run of data: varint offset · bytes data
  *   index    per record: bytes entry · u32 CRC of the entry
  *
- * docs/FORMAT.md lists the fields of an entry. Pure, any thread. */
+ * docs/internals/format.md lists the fields of an entry. Pure, any thread. */
 #pragma once
 
 #include "core/discarded.h"

@@ -64,7 +64,7 @@ bool feed_event_matches(const struct feed_event *ev, const struct feed_text *fil
 /* A path of the tree, as a filter: absolute, without "." and "..", no slash at the end. -EINVAL */
 errint_t feed_filter_check(const char *path, size_t len);
 
-/* One JSON object and a newline. docs/FEED.md has the members. */
+/* One JSON object and a newline. docs/reference/feed.md has the members. */
 void feed_event_json(const struct feed_event *ev, struct enc *e);
 
 #define POSITION_TEXT 48u

@@ -7,7 +7,7 @@
  * they apply each process's operations in order and without gaps.
  *
  * The lineage is derived from the operations and is not part of the digest, so nodes that keep none
- * can share a cluster with nodes that do. docs/FORMAT.md has the encoding. Pure. */
+ * can share a cluster with nodes that do. docs/internals/format.md has the encoding. Pure. */
 #pragma once
 
 #include "core/touches.h"

@@ -71,5 +71,5 @@ void locks_usage(const struct locks *l, struct locks_usage *ret);
 struct hash128 locks_digest(const struct locks *l); /* rolling; zero if there is nothing */
 struct hash128 locks_digest_recompute(const struct locks *l);
 bool locks_empty(const struct locks *l);
-errint_t locks_encode(const struct locks *l, struct enc *e); /* appends; layout in docs/FORMAT.md */
+errint_t locks_encode(const struct locks *l, struct enc *e); /* appends; layout in docs/internals/format.md */
 errint_t locks_decode(const void *p, size_t n, struct locks **ret); /* *ret is the caller's; -EBADMSG */

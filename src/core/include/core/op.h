@@ -1,7 +1,7 @@
 /* op.h: everything that changes the tree, as plain data.
  *
  * An operation is a head (encoded here, at most OP_HEAD_MAX bytes) and, for content, a payload that travels, is logged and is
- * stored as it is. Encoding is explicit little-endian with varints; docs/FORMAT.md has the layout and tests/data the golden bytes.
+ * stored as it is. Encoding is explicit little-endian with varints; docs/internals/format.md has the layout and tests/data the golden bytes.
  * Pure, any thread. */
 #pragma once
 

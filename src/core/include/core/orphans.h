@@ -1,5 +1,6 @@
 /* orphans.h: encodes a tree's orphans (tree.h), which no store holds, so that they survive a
- * restart of the daemon. docs/FORMAT.md has the layout. Pure; the caller locks as for tree.h. */
+ * restart of the daemon. docs/internals/format.md has the layout. Pure; the caller locks as for
+ * tree.h. */
 #pragma once
 
 #include "core/tree.h"

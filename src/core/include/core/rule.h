@@ -1,4 +1,5 @@
-/* rule.h: path rules: forced owners and modes, unique names, lock directories (docs/RULES.md).
+/* rule.h: path rules: forced owners and modes, unique names, lock directories
+ * (docs/guide/rules.md).
  *
  * A rule is a name and lines of text. It is kept as the reserved extended attribute
  * coterie.rule.NAME of the root, so it is stored, digested, transferred and backed up like any

@@ -2,7 +2,7 @@
  * written. It outlasts the daemon but not the boot, and is a witness for repl/vouch.h.
  *
  * The file is mapped, so keeping it current costs no system call. Each field is a lower bound of
- * its own, so a kill between two updates does no harm. docs/FORMAT.md has the bytes.
+ * its own, so a kill between two updates does no harm. docs/internals/format.md has the bytes.
  *
  * Any thread may call. All functions accept NULL for the file. */
 #pragma once

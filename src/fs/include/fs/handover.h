@@ -1,5 +1,6 @@
 /* handover.h: what the request layer passes to the next daemon in a restart: orphans, open files,
- * lock owners and waits, and the inode numbers of lost histories. docs/FORMAT.md has the layout.
+ * lock owners and waits, and the inode numbers of lost histories. docs/internals/format.md has the
+ * layout.
  *
  * For the thread that carries out the restart. */
 #pragma once

@@ -1,5 +1,5 @@
-/* handover.h: passes a mounted FUSE connection to the next daemon. docs/FORMAT.md has the layout.
- * For the one thread that carries out the restart (src/daemon/restart/restart.c). */
+/* handover.h: passes a mounted FUSE connection to the next daemon. docs/internals/format.md has the
+ * layout. For the one thread that carries out the restart (src/daemon/restart/restart.c). */
 #pragma once
 
 #include "fuse/fuse.h"

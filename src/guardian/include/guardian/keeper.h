@@ -3,8 +3,8 @@
  * The guardian listens on KEEPER_SOCKET in the run directory. It sends each client the FUSE
  * connection, the crash table (base/crash_table.h) and the requests that have come since the crash.
  * It remains responsible for the mount until the client commits. So a daemon that fails to start
- * leaves the mount to the next one. This is an interface between versions; docs/FORMAT.md has the
- * messages.
+ * leaves the mount to the next one. This is an interface between versions; docs/internals/format.md
+ * has the messages.
  *
  * For the main thread of a daemon that holds the run directory's lock. */
 #pragma once

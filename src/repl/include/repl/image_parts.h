@@ -4,7 +4,7 @@
 
 #include "repl/image.h"
 
-/* The record of an inode (docs/PROTOCOL.md) without its directory entries. */
+/* The record of an inode (docs/internals/protocol.md) without its directory entries. */
 struct image_inode {
         struct attr attr;
         const uint8_t *xattrs; /* pairs of name and value, each as enc_bytes writes it */

@@ -2,7 +2,7 @@
  * inside events. Only the daemon's executor and the simulator's node drive repl_step, one call at a time, holding the state's
  * write lock (reads of the state elsewhere take the read lock). Standalone is the same machine over a transport with one member.
  *
- * The rules are in docs/PROTOCOL.md; src/repl/wire.h has the messages.
+ * The rules are in docs/internals/protocol.md; src/repl/wire.h has the messages.
  *
  * What the driver owes (all under the state's write lock, effects executed in order):
  * - After repl_step, execute the effects; while `more` is set, call repl_step again with REPL_MORE before any other event. The data of a

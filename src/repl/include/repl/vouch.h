@@ -1,5 +1,5 @@
-/* vouch.h: whether a starting member may vouch for what it has acknowledged (docs/PROTOCOL.md,
- * rule 5).
+/* vouch.h: whether a starting member may vouch for what it has acknowledged
+ * (docs/internals/protocol.md, rule 5).
  *
  * A database cannot tell that it lacks its own end: an older copy, or a log without its last
  * record, is consistent. So a member vouches only if the witnesses that are kept apart from the

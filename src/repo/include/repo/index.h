@@ -1,5 +1,5 @@
 /* index.h: the index of one backup: when and where it was made, and its chunks. Pure.
- * docs/FORMAT.md has the bytes. */
+ * docs/internals/format.md has the bytes. */
 #pragma once
 
 #include "base/codec.h"

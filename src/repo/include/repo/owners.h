@@ -16,6 +16,6 @@ const char *owners_learn(struct owners *o, bool group, uint32_t id);
 uint32_t owners_translate(struct owners *o, bool group, uint32_t id);
 size_t owners_count(const struct owners *o); /* of ids that have a name */
 
-/* docs/FORMAT.md has the bytes. Decoding fails `d` if they are malformed. */
+/* docs/internals/format.md has the bytes. Decoding fails `d` if they are malformed. */
 void owners_encode(const struct owners *o, struct enc *e);
 void owners_decode(struct owners *o, struct dec *d);

@@ -1,5 +1,5 @@
 /* repo.h: the directory of a backup repository: its format marker, its lock, and files that appear
- * in it whole or not at all. docs/FORMAT.md has the layout.
+ * in it whole or not at all. docs/internals/format.md has the layout.
  *
  * A function of this library that fails leaves one line for the user in repo_error(), unless its
  * header says otherwise. One thread per repository. */

@@ -1,5 +1,5 @@
 /* stream.h: records in a sequential stream of fixed-size blocks, for tape or a pipe. Every write(2)
- * is one whole block, and nothing seeks. docs/FORMAT.md has the bytes.
+ * is one whole block, and nothing seeks. docs/internals/format.md has the bytes.
  *
  * Errors are plain errno values. One thread per object. */
 #pragma once

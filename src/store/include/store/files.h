@@ -1,4 +1,4 @@
-/* files.h: the files that belong to the database PATH (docs/FORMAT.md). Any thread. */
+/* files.h: the files that belong to the database PATH (docs/internals/format.md). Any thread. */
 #pragma once
 
 #include "base/io.h"

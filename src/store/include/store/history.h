@@ -1,4 +1,4 @@
-/* history.h: the old versions that a node keeps on its disk (docs/HISTORY.md).
+/* history.h: the old versions that a node keeps on its disk (docs/guide/undo.md).
  *
  * The SQLite store owns the history and records into it; history/history.c has an overview. Any
  * thread may read; a read waits for a running checkpoint, so the caller must not hold the state's

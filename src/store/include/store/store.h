@@ -1,5 +1,5 @@
 /* store.h: what keeps a node's state over restarts: an operation log in front of an SQLite home, large content written once into extents
- * of a content file (docs/FORMAT.md). One contract, two implementations: store_open_sqlite, and one in memory (tests/memstore).
+ * of a content file (docs/internals/format.md). One contract, two implementations: store_open_sqlite, and one in memory (tests/memstore).
  *
  * Threads: append, write_out and checkpoint_prepare are called by one thread at a time (the executor, which holds the state); barrier,
  * checkpoint_run and write_out at level `file` may run on another thread meanwhile. The store starts no threads. Nothing here

@@ -32,7 +32,7 @@ struct timeline *timeline_copy(const struct timeline *t);
 void timeline_free(struct timeline *t);
 DEFINE_FREEP(timeline_free, struct timeline)
 
-/* docs/FORMAT.md has the layout. -EBADMSG, or -ENOTSUP for a newer format. */
+/* docs/internals/format.md has the layout. -EBADMSG, or -ENOTSUP for a newer format. */
 void timeline_encode(const struct timeline *t, struct enc *e);
 errint_t timeline_decode(struct dec *d, struct timeline **ret);
 
