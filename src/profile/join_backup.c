@@ -18,10 +18,20 @@ void join_backup_prepare(void) {
                 log_error("cannot create the link %s: %s", LINK, strerror(errno));
 }
 
+static char *unused_name(long long seconds) {
+        for (;; seconds++) {
+                g_autofree char *name = g_strdup_printf(SITE_BACKUP_DIR "/config-%lld.db", seconds);
+                if (access(name, F_OK) < 0)
+                        return steal_pointer(&name);
+        }
+}
+
+/* The link moves last, and its ctime is the time of the join. So the start after an interrupted one
+ * chooses the same name, and the files stay together. */
 errint_t join_backup_collect(void) {
-        g_autofree char *to =
-                g_strdup_printf(SITE_BACKUP_DIR "/config-%lld.db", (long long)time(NULL));
-        bool linked = access(LINK, F_OK) == 0;
+        struct stat st;
+        bool linked = stat(LINK, &st) == 0;
+        g_autofree char *to = unused_name(linked ? st.st_ctime : time(NULL));
 
         if (mkdir(SITE_BACKUP_DIR, 0700) < 0 && errno != EEXIST)
                 return -errno;
