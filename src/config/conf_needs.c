@@ -67,18 +67,27 @@ static char *unmet(const char *what, const char *path, mode_t type, off_t size_m
                                what, shown, problem);
 }
 
+/* corosync opens every logfile, also that of a subsystem, and even without to_logfile. */
+static void check_log(void *ctx, const char *section, const char *key, const char *value) {
+        char **problem = ctx;
+
+        if (*problem || !g_str_has_prefix(section, "logging") || strcmp(key, "logfile") != 0 ||
+            strcmp(section, "logging.logging_daemon") == 0) /* may be another program's */
+                return;
+        g_autofree char *directory = g_path_get_dirname(value);
+        *problem = g_file_test(value, G_FILE_TEST_IS_DIR)
+                           ? unmet("logfile", value, S_IFREG, 0)
+                           : unmet("log directory", directory, S_IFDIR, 0);
+}
+
 char *conf_unmet_need(const struct conf *c) {
         g_autofree char *key = conf_key_path(c);
         g_autofree char *state = conf_value(c, "system", "state_dir", NULL);
-        g_autofree char *log = conf_value(c, "logging", "logfile", NULL);
         char *problem = key ? unmet("key", key, S_IFREG, KEY_BYTES_MIN) : NULL;
 
         if (!problem && state)
                 problem = unmet("state_dir", state, S_IFDIR, 0);
-        if (!problem && log && has(c, "logging", "to_logfile", "yes")) {
-                g_autofree char *directory = g_path_get_dirname(log);
-                problem = unmet("log directory", directory, S_IFDIR, 0);
-        }
+        conf_each(c, check_log, &problem);
         return problem;
 }
 

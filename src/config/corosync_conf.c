@@ -204,6 +204,8 @@ errint_t conf_parse(const char *text, size_t len, struct conf *ret, char *ret_re
         const char *zero = len > 0 ? memchr(text, '\0', len) : NULL;
         if (zero)
                 return refuse(&s, "the file contains a NUL byte; save it as UTF-8", (struct conf_span){(size_t)(zero - text), 0});
+        if (len > 0 && memchr(text, '\r', len) && !memchr(text, '\n', len))
+                return refuse(&s, "the lines end with CR; save the file with Unix line endings", (struct conf_span){0, 0});
         errint_t e = scan_all(&s);
         if (e < 0)
                 return e;

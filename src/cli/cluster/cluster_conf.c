@@ -10,6 +10,7 @@
 #include "config/options.h"
 #include "config/corosync_check.h"
 #include "node_dirs.h"
+#include "running_conf.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -23,7 +24,8 @@ static int put(const struct cli *cli, const struct where *w, const struct conf_c
 
         if (exit || (exit = node_dirs_follow(cli, w, copies, &next->conf, false)) || (exit = conf_put(cli, w, next)))
                 return exit;
-        g_autofree char *mistake = conf_keys_mistake(copies->installed ? &copies->installed->conf : NULL, &next->conf);
+        json_auto_t *running = running_conf_read();
+        g_autofree char *mistake = conf_keys_mistake(running, &next->conf);
         if (mistake)
                 (void)cli_fail(cli, 0, "warning: %s", mistake);
         (void)printf("%s%s has version %" PRIu64 " now; `coterie cluster conf apply` installs and reloads it\n", change, w->tree, next->conf.version);
@@ -121,8 +123,8 @@ int cluster_conf_reload(struct cli *cli) {
         return cli_done(cli, "reloaded version %" PRIu64 " of corosync.conf", file->conf.version);
 }
 
-/* name NULL: the node is removed. */
-static int edit(const struct cli *cli, const char *node, const char *name) {
+int cluster_rename(struct cli *cli) {
+        const char *node = cli->args.words[0], *name = cli->args.words[1];
         CLEANUP(where_done) struct where w = {0};
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
         int exit = where_find(cli, &w);
@@ -133,27 +135,14 @@ static int edit(const struct cli *cli, const char *node, const char *name) {
         const struct conf_node *found = conf_node_by(c, node);
         if (!found)
                 return cli_fail(cli, CTL_FAILED, "no node has the id or the name %s; `coterie members` lists them", node);
-        if (name && !conf_name_is_plain(name))
+        if (!conf_name_is_plain(name))
                 return cli_fail(cli, CTL_USAGE, "a node's name may contain only letters, digits, dots, dashes and underscores");
-        const struct conf_node *named = name ? conf_node_by(c, name) : NULL;
+        const struct conf_node *named = conf_node_by(c, name);
         if (named && named != found)
                 return cli_fail(cli, CTL_FAILED, "%s is node %u already; choose another name", name, named->id);
-        if (!name && (where_member(&w, found->id) || found->id == w.node || c->n == 1))
-                return cli_fail(cli, CTL_FAILED, "node %u is still a member: stop coteried and corosync there first (coterie cluster leave)",
-                                found->id);
-        CLEANUP(conf_file_freep) struct conf_file *draft = conf_file_of(name ? conf_renamed(c, found, name) : conf_without(c, found));
-        g_autofree char *change = name ? g_strdup_printf("renamed node %u to %s: ", found->id, name) : g_strdup_printf("removed node %u: ", found->id);
+        CLEANUP(conf_file_freep) struct conf_file *draft = conf_file_of(conf_renamed(c, found, name));
+        g_autofree char *change = g_strdup_printf("renamed node %u to %s: ", found->id, name);
         return put(cli, &w, &copies, draft, change);
-}
-
-int cluster_remove(struct cli *cli) {
-        const struct arguments *a = &cli->args;
-        return edit(cli, a->words[0], NULL);
-}
-
-int cluster_rename(struct cli *cli) {
-        const struct arguments *a = &cli->args;
-        return edit(cli, a->words[0], a->words[1]);
 }
 
 static int leave(struct cli *cli, const struct where *w, bool force) {

@@ -7,7 +7,6 @@ int cluster_conf_apply(struct cli *cli);
 int cluster_conf_put(struct cli *cli);
 int cluster_conf_install(struct cli *cli);
 int cluster_conf_reload(struct cli *cli);
-int cluster_remove(struct cli *cli);
 int cluster_rename(struct cli *cli);
 int cluster_leave(struct cli *cli);
 

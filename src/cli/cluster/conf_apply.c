@@ -7,6 +7,7 @@
 #include "conf_guard.h"
 #include "config/conf_needs.h"
 #include "config/conf_rollout.h"
+#include "config/options.h"
 #include "node_dirs.h"
 #include "running_conf.h"
 
@@ -27,8 +28,9 @@ struct rollout {
         const struct cli *cli;
         const struct where *where;
         const struct conf_file *file;
-        char pending[PATH_MAX + 16]; /* its path */
-        int fd;                      /* of the pending file, locked */
+        const struct conf_copies *copies; /* for node_dirs_follow; NULL when going back */
+        char pending[PATH_MAX + 16];      /* its path */
+        int fd;                           /* of the pending file, locked */
         uint64_t ino;
         bool new_key;   /* it names another key file, and --force was not given */
         bool must_undo; /* some member may have installed it, and not all run it */
@@ -202,6 +204,8 @@ static int roll_out(struct rollout *r, bool dry_run) {
                 exit = run_step(r, ROLLOUT_CHECK, "nothing was changed");
         if (exit == 0)
                 exit = compare_keys(r);
+        if (exit == 0 && r->copies)
+                exit = node_dirs_follow(r->cli, r->where, r->copies, &r->file->conf, dry_run);
         r->must_undo = exit == 0 && !dry_run;
         if (r->must_undo)
                 exit = run_step(r, ROLLOUT_INSTALL, "nothing was reloaded");
@@ -239,20 +243,33 @@ static bool names_new_key(const struct conf_file *previous, const struct conf_fi
         return previous && g_strcmp0(before, after) != 0;
 }
 
-/* A file that corosync does not take must not wait on the disks for its next start. */
-static void roll_back(struct rollout r, const struct conf_file *previous) {
-        CLEANUP(conf_file_freep) struct conf_file *restored = NULL;
+static bool is_same_but_for_version(const struct conf_file *a, const struct conf_file *b) {
+        g_autofree char *text = conf_with_version(&a->conf, b->conf.version);
 
-        if (previous)
-                restored =
-                        conf_file_of(conf_with_version(&previous->conf, r.file->conf.version + 1));
+        return strcmp(text, b->text) == 0;
+}
+
+/* A file that corosync does not take must not wait on the disks for its next start. But installing
+ * the same one again would overwrite corosync.conf.old, which may be the last good copy. */
+static const char *roll_back(struct rollout r, const struct conf_file *previous) {
+        if (!previous || is_same_but_for_version(previous, r.file))
+                return "this node has no previous file to go back to; before any corosync "
+                       "restarts, remove the cause, or run `coterie cluster conf apply "
+                       "--force " COROSYNC_CONF ".old` on another member";
+        CLEANUP(conf_file_freep)
+        struct conf_file *restored =
+                conf_file_of(conf_with_version(&previous->conf, r.file->conf.version + 1));
         r.file = restored;
+        r.copies = NULL;
         r.new_key = false;
-        (void)cli_fail(r.cli, CTL_FAILED, "%s",
-                       restored && roll_out(&r, false) == 0
-                               ? "the previous configuration was restored on all members"
-                               : "the members may now have different files: remove the cause, and "
-                                 "run the command again before any corosync restarts");
+        if (roll_out(&r, false) == 0)
+                return "the previous configuration was restored on all members";
+        if (r.fd < 0) /* the tree is not writable */
+                return "the members could not go back; if they stay read-only, stop corosync on "
+                       "all, restore " COROSYNC_CONF " from corosync.conf.old wherever it was "
+                       "replaced, start corosync, and apply that file with --force";
+        return "the members may now have different files: remove the cause, and run the command "
+               "again before any corosync restarts";
 }
 
 int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
@@ -262,17 +279,15 @@ int conf_apply(const struct cli *cli, const struct where *w, const struct conf_c
 
         if (exit == 0)
                 exit = conf_guard(cli, w, copies, draft, options.force);
-        if (exit == 0)
-                exit = node_dirs_follow(cli, w, copies, &next->conf, options.dry_run);
         if (exit != 0)
                 return exit;
         const struct conf_file *previous = file_in_effect(copies, draft);
-        struct rollout r = {.cli = cli, .where = w, .file = next};
+        struct rollout r = {.cli = cli, .where = w, .file = next, .copies = copies};
         r.new_key = !options.force && names_new_key(previous, next);
         progress_step(cli, "distributing corosync.conf", 0, PROGRESS_SHARE);
         exit = roll_out(&r, options.dry_run);
         if (r.must_undo)
-                roll_back(r, previous);
+                (void)cli_fail(cli, CTL_FAILED, "%s", roll_back(r, previous));
         progress_end();
         if (exit == 0 && options.ret_installed)
                 *options.ret_installed = conf_file_of(xstrdup(next->text));

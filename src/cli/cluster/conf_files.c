@@ -193,6 +193,10 @@ int conf_file_next(const struct cli *cli, const struct where *w, const struct co
                                "this cluster is named \"%s\", and the file names another: "
                                "cluster_name cannot be changed while it runs",
                                name);
+        else if (draft->conf.version > INT64_MAX) /* it must be able to rise */
+                (void)cli_fail(cli, CTL_FAILED,
+                               "config_version is negative or too large; remove that line, and "
+                               "the file gets the next version");
         else if ((complaint = corosync_check(draft->text, NULL)))
                 (void)cli_fail(cli, CTL_FAILED,
                                "`corosync -t` refuses the new file: %s; nothing was changed",

@@ -1,8 +1,10 @@
-/* conf_guard.c: see conf_guard.h. */
+/* conf_guard.c: see conf_guard.h. A change is measured against what corosync runs: the installed
+ * file may be the new one already, edited in place or left by `conf install`. */
 #include "conf_guard.h"
 
 #include "conf_keys.h"
 #include "config/conf_needs.h"
+#include "doctor/ring_stats.h"
 #include "running_conf.h"
 
 #include <glib.h>
@@ -56,6 +58,19 @@ static uint64_t votes_present(const struct where *w, const struct conf *c) {
         return votes;
 }
 
+/* Of a list of tie breakers, only the first is sure to decide. */
+static bool wins_tie(const struct where *w, const struct conf *c) {
+        g_autofree char *rule = conf_value(c, "quorum", "auto_tie_breaker_node", "lowest");
+        const bool highest = strcmp(rule, "highest") == 0;
+        uint32_t id = c->nodes[0].id;
+
+        for (size_t i = 1; i < c->n; i++)
+                if (highest ? c->nodes[i].id > id : c->nodes[i].id < id)
+                        id = c->nodes[i].id;
+        return number_of(c, "quorum", "auto_tie_breaker") &&
+               where_member(w, (uint32_t)g_ascii_strtoull(rule, NULL, 10) ?: id);
+}
+
 /* By the rules of votequorum(5). A device counts only if it votes already. */
 static int check_quorum(const struct cli *cli, const struct where *w, const struct conf *was,
                         const struct conf *c) {
@@ -69,7 +84,7 @@ static int check_quorum(const struct cli *cli, const struct where *w, const stru
         expected = MAX_OF(expected, number_of(c, "quorum", "expected_votes"));
         const bool half_suffices =
                 (number_of(c, "quorum", "two_node") && c->n <= 2 && device_votes(c) == 0) ||
-                number_of(c, "quorum", "auto_tie_breaker");
+                wins_tie(w, c);
         if (2 * present + half_suffices > expected)
                 return 0;
         return cli_fail(cli, CTL_FAILED,
@@ -82,8 +97,12 @@ static bool can_split(const struct conf *c) {
         return c->n > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
 }
 
-static int check_two_node(const struct cli *cli, const struct conf *was, const struct conf *c) {
-        if (!can_split(c) || (was && can_split(was)))
+static int check_two_node(const struct cli *cli, const json_t *running, const struct conf *c) {
+        const bool could_split = strcmp(cli_text(running, "quorum.two_node"), "1") == 0 &&
+                                 json_object_get(running, "nodelist.node.2.nodeid") &&
+                                 !json_object_get(running, "quorum.device.model");
+
+        if (!can_split(c) || could_split)
                 return 0;
         return cli_fail(cli, CTL_FAILED,
                         "with two_node, each of the %zu nodes would have a quorum by itself; set "
@@ -91,11 +110,55 @@ static int check_two_node(const struct cli *cli, const struct conf *was, const s
                         c->n);
 }
 
-static int check_keys(const struct cli *cli, const struct conf *was, const struct conf *c,
-                      bool force) {
-        json_auto_t *running = running_conf_read();
-        g_autofree char *mistake = conf_keys_mistake(was, c);
-        g_autofree char *key = was ? conf_keys_needing_restart(was, running, c) : NULL;
+static bool is_linked(const struct ring_stats *stats, const struct conf_node *node) {
+        for (size_t i = 0; i < stats->n_peers; i++) {
+                const struct ring_peer *peer = &stats->peers[i];
+                if (peer->node == node->id && peer->connected && node->address[peer->link].len > 0)
+                        return true;
+        }
+        return false;
+}
+
+/* Members that no longer hear each other cannot be told to go back. */
+static int check_links(const struct cli *cli, const struct where *w, const json_t *running,
+                       const struct conf *c) {
+        g_autofree struct ring_stats *stats = NEW(struct ring_stats);
+        unsigned link = 0;
+
+        while (link < CONF_LINKS_MAX &&
+               (c->nodes[0].address[link].len > 0 || !running_conf_address(running, w->node, link)))
+                link++;
+        if (link == CONF_LINKS_MAX)
+                return 0;
+        (void)ring_stats_read(stats); /* after a failure, no link counts as up */
+        for (const struct conf_node *node = c->nodes; node < c->nodes + c->n; node++)
+                if (node->id != w->node && where_member(w, node->id) && !is_linked(stats, node))
+                        return cli_fail(cli, CTL_FAILED,
+                                        "the new file removes link %u, and no other link to node "
+                                        "%u is up; first add one and check it with `coterie "
+                                        "doctor`, or give --force",
+                                        link, node->id);
+        return 0;
+}
+
+static void warn_of_plain_text(const struct cli *cli, const json_t *running, const struct conf *c) {
+        g_autofree char *secauth = conf_value(c, "totem", "secauth", "off");
+        g_autofree char *cipher = conf_value(c, "totem", "crypto_cipher",
+                                             strcmp(secauth, "on") == 0 ? "aes256" : "none");
+        const char *before = cli_text(running, "totem.crypto_cipher");
+        const bool encrypts = before[0] ? strcmp(before, "none") != 0
+                                        : strcmp(cli_text(running, "totem.secauth"), "on") == 0;
+
+        if (encrypts && strcmp(cipher, "none") == 0)
+                (void)cli_fail(cli, 0,
+                               "warning: the new file turns encryption off, so the tree can be "
+                               "read on the network; set crypto_cipher to keep it on");
+}
+
+static int check_keys(const struct cli *cli, const struct conf *was, json_t *running,
+                      const struct conf *c, bool force) {
+        g_autofree char *mistake = conf_keys_mistake(running, c);
+        g_autofree char *key = conf_keys_needing_restart(was, running, c);
 
         if (mistake && !force)
                 return cli_fail(cli, CTL_FAILED, "in the new file, %s; correct it, or give --force",
@@ -108,27 +171,27 @@ static int check_keys(const struct cli *cli, const struct conf *was, const struc
         if (key)
                 (void)cli_fail(cli, 0,
                                "warning: %s changes only when corosync restarts on all nodes", key);
+        warn_of_plain_text(cli, running, c);
         return 0;
 }
 
-static int check_reloadable(const struct cli *cli, const struct conf *was, const struct conf *c) {
-        g_autofree char *old_transport = conf_value(was, "totem", "transport", "knet");
+static int check_reloadable(const struct cli *cli, const json_t *running, const struct conf *c) {
+        const char *old_transport =
+                json_string_value(json_object_get(running, "totem.transport")) ?: "knet";
         g_autofree char *transport = conf_value(c, "totem", "transport", "knet");
 
         if (strcmp(old_transport, transport) != 0)
                 return cli_fail(cli, CTL_FAILED,
                                 "the new file changes the transport, " NEEDS_RESTART);
-        for (size_t i = 0; i < was->n; i++) {
-                g_autofree char *id = g_strdup_printf("%u", was->nodes[i].id);
-                const struct conf_node *node = conf_node_by(c, id);
-                for (unsigned link = 0; node && link < CONF_LINKS_MAX; link++) {
-                        g_autofree char *address = conf_span_text(was, was->nodes[i].address[link]);
-                        if (address[0] && node->address[link].len > 0 &&
+        for (const struct conf_node *node = c->nodes; node < c->nodes + c->n; node++) {
+                for (unsigned link = 0; link < CONF_LINKS_MAX; link++) {
+                        const char *address = running_conf_address(running, node->id, link);
+                        if (address && node->address[link].len > 0 &&
                             !conf_span_is(c, node->address[link], address))
                                 return cli_fail(
                                         cli, CTL_FAILED,
-                                        "the new file changes ring%u_addr of node %s, " NEEDS_RESTART,
-                                        link, id);
+                                        "the new file changes ring%u_addr of node %u, " NEEDS_RESTART,
+                                        link, node->id);
                 }
         }
         return 0;
@@ -158,12 +221,19 @@ int conf_guard(const struct cli *cli, const struct where *w, const struct conf_c
                         "the new file needs `provider: corosync_votequorum` in its quorum section");
         const struct conf *was = copies->installed ? &copies->installed->conf : NULL;
         int exit = check_membership(cli, w, &draft->conf);
-        if (exit == 0 && !force)
-                exit = check_quorum(cli, w, was, &draft->conf)
-                               ?: check_two_node(cli, was, &draft->conf);
-        if (exit == 0 && was)
-                exit = check_reloadable(cli, was, &draft->conf);
-        if (exit == 0)
-                exit = check_keys(cli, was, &draft->conf, force);
+        if (exit != 0)
+                return exit;
+        json_auto_t *running = running_conf_read();
+        if (!running)
+                return cli_fail(cli, CTL_FAILED,
+                                "cannot read the configuration that corosync runs; run `coterie "
+                                "doctor` as root");
+        if (!force) {
+                exit = check_quorum(cli, w, was, &draft->conf);
+                exit = exit ?: check_two_node(cli, running, &draft->conf);
+                exit = exit ?: check_links(cli, w, running, &draft->conf);
+        }
+        exit = exit ?: check_reloadable(cli, running, &draft->conf);
+        exit = exit ?: check_keys(cli, was, running, &draft->conf, force);
         return exit != 0 || force ? exit : check_age(cli, w, copies->newest, &draft->conf);
 }

@@ -2,11 +2,15 @@
  * corosync-qdevice(8). */
 #include "conf_keys.h"
 
+#include "config/conf_needs.h"
+#include "running_conf.h"
+
 #include <glib.h>
 #include <stdio.h>
 #include <string.h>
 
 #define FIRST_PORT 5405u
+#define MTU_MIN    576u /* RFC 791; where its headers do not fit, knet loses large messages */
 #define INTERFACE  "totem.interface"
 #define LOG_KEYS                                                                                   \
         "timestamp fileline function_name blackbox to_stderr to_logfile to_syslog logfile "        \
@@ -135,17 +139,34 @@ static char *shared_by(const struct conf *c, const struct conf_node *a, const st
         return NULL;
 }
 
-char *conf_keys_mistake(const struct conf *was, const struct conf *c) {
-        json_auto_t *before = keys_of(was, KEY_UNKNOWN);
+/* In cmap, the keys of a repeated section have its number or name before their last part. */
+static bool is_running(json_t *running, const char *name) {
+        const char *last = strrchr(name, '.');
+        const char *key = NULL;
+        json_t *value = NULL;
+
+        json_object_foreach(running, key, value) {
+                if (last && strncmp(key, name, (size_t)(last - name) + 1) == 0 &&
+                    g_str_has_suffix(key, last))
+                        return true;
+        }
+        return json_object_get(running, name) != NULL;
+}
+
+char *conf_keys_mistake(json_t *running, const struct conf *c) {
+        g_autofree char *mtu_text = conf_value(c, "totem", "knet_mtu", "0");
+        const uint64_t mtu = g_ascii_strtoull(mtu_text, NULL, 10);
         json_auto_t *unknown = keys_of(c, KEY_UNKNOWN);
         const char *key = NULL;
         json_t *value = NULL;
         char *mistake = NULL;
 
         json_object_foreach(unknown, key, value) {
-                if (!json_object_get(before, key))
+                if (!is_running(running, key))
                         return g_strdup_printf("the key %s is unknown", key);
         }
+        if (mtu > 0 && mtu < MTU_MIN)
+                return g_strdup_printf("totem.knet_mtu is below %u", MTU_MIN);
         for (size_t i = 0; i < c->n; i++)
                 for (size_t j = i + 1; j < c->n && !mistake; j++)
                         mistake = shared_by(c, &c->nodes[i], &c->nodes[j]);
@@ -184,25 +205,45 @@ static bool differs(const json_t *a, const json_t *b, const char *key) {
         return strcmp(x, y) != 0;
 }
 
-char *conf_keys_needing_restart(const struct conf *was, const json_t *running,
-                                const struct conf *c) {
-        json_auto_t *before = keys_of(was, KEY_FIXED);
-        json_auto_t *after = keys_of(c, KEY_FIXED);
-        json_auto_t *all = json_copy(before);
+/* corosync rewrites the other keys, or adds them by itself. */
+static bool is_comparable(const char *key) {
+        return is_among(key, "totem.* quorum.* system.*") &&
+               !is_among(key, "*addr *.broadcast totem.nodeid");
+}
+
+static json_t *fixed_keys_running(json_t *running) {
+        json_t *keys = json_object();
         const char *key = NULL;
         json_t *value = NULL;
 
-        (void)json_object_update(all, after); /* both are objects */
+        json_object_foreach(running, key, value) {
+                const char *last = strrchr(key, '.');
+                if (!last || !is_comparable(key))
+                        continue;
+                g_autofree char *section = g_strndup(key, (size_t)(last - key));
+                if (kind_of(link_of(key) >= 0 ? INTERFACE : section, last + 1) == KEY_FIXED)
+                        (void)json_object_set(keys, key, value); /* both are valid */
+        }
+        return keys;
+}
+
+char *conf_keys_needing_restart(const struct conf *was, json_t *running, const struct conf *c) {
+        json_auto_t *before = keys_of(was ?: c, KEY_FIXED);
+        json_auto_t *after = keys_of(c, KEY_FIXED);
+        json_auto_t *all = fixed_keys_running(running);
+        const char *key = NULL;
+        json_t *value = NULL;
+
+        (void)json_object_update(all, before); /* all three are objects */
+        (void)json_object_update(all, after);
         json_object_foreach(all, key, value) {
                 const int link = link_of(key);
                 if (link >= 0 &&
-                    (!was->nodes[0].address[link].len || !c->nodes[0].address[link].len))
+                    (!running_conf_address(running, RUNNING_ANY_NODE, (unsigned)link) ||
+                     !c->nodes[0].address[link].len))
                         continue; /* a whole link can be added or removed */
-                /* The installed file may have been edited in place. corosync rewrites the others.
-                 */
-                const bool comparable = running && is_among(key, "totem.* quorum.* system.*") &&
-                                        !is_among(key, "*addr *.broadcast totem.nodeid");
-                if (differs(before, after, key) || (comparable && differs(running, after, key)))
+                if (differs(before, after, key) ||
+                    (is_comparable(key) && differs(running, after, key)))
                         return g_strdup(key);
         }
         return NULL;

@@ -6,11 +6,10 @@
 
 #include <jansson.h>
 
-/* NULL, or a sentence about the first mistake that `corosync -t` lets pass: an unknown key, or two
- * nodes with one name or address. Unknown keys that `was` (may be NULL) has already do not count.
- */
-char *conf_keys_mistake(const struct conf *was, const struct conf *c);
+/* NULL, or a sentence about the first mistake that `corosync -t` lets pass: an unknown key, an
+ * impossible MTU, or two nodes with one name or address. Unknown keys that `running`
+ * (running_conf.h; may be NULL) has already do not count. */
+char *conf_keys_mistake(json_t *running, const struct conf *c);
 /* NULL, or the first key that corosync is not known to reload, and whose value in `c` differs from
- * that in `was` or in `running` (running_conf.h; may be NULL). */
-char *conf_keys_needing_restart(const struct conf *was, const json_t *running,
-                                const struct conf *c);
+ * that in `running` or in the installed file `was` (may be NULL). */
+char *conf_keys_needing_restart(const struct conf *was, json_t *running, const struct conf *c);

@@ -124,6 +124,21 @@ static bool has_online_leaver(const struct removal *r) {
         return false;
 }
 
+/* Retiring cannot be undone, so whatever would stop the removal afterwards must stop it before. */
+static int check_rest(const struct removal *r, const struct conf_file *rest) {
+        CLEANUP(conf_file_freep) struct conf_file *next = NULL;
+
+        for (size_t i = 0; i < rest->conf.n && has_online_leaver(r); i++) {
+                const json_t *member = where_member(&r->where, rest->conf.nodes[i].id);
+                if (member && !cli_flag(member, "synced"))
+                        return cli_fail(r->cli, CTL_FAILED,
+                                        "node %u would remain, but is not synced; run `coterie "
+                                        "doctor`; nothing was changed",
+                                        rest->conf.nodes[i].id);
+        }
+        return conf_file_next(r->cli, &r->where, &r->copies, rest, &next);
+}
+
 static int plan(struct removal *r) {
         int exit = refresh(r) ?: read_copies(r);
 
@@ -138,7 +153,7 @@ static int plan(struct removal *r) {
                                 cli_text(r->where.status, "reason"));
         CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
         if (!has_online_leaver(r) || quorum_holds_under(&r->where, &rest->conf))
-                return 0;
+                return check_rest(r, rest);
         g_autofree char *absent = quorum_absent_nodes(&r->where, &rest->conf);
         return cli_fail(r->cli, CTL_FAILED,
                         "the remaining members would have no quorum%s%s; nothing was changed",

@@ -32,23 +32,21 @@ static json_t *value_of(cmap_handle_t map, const char *key, cmap_value_types_t t
 
 /* The connection ends with the child process. */
 static bool dump(int fd) {
-        static const char *const prefixes[] = {"totem.", "quorum.", "system.", "runtime.members."};
         json_auto_t *keys = json_object();
+        char key[CMAP_KEYNAME_MAXLEN + 1];
+        cmap_value_types_t type = CMAP_VALUETYPE_BINARY;
+        cmap_iter_handle_t iter = 0;
         cmap_handle_t map = 0;
 
         if (cmap_initialize(&map) != CS_OK)
                 return false;
-        for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {
-                char key[CMAP_KEYNAME_MAXLEN + 1];
-                cmap_value_types_t type = CMAP_VALUETYPE_BINARY;
-                cmap_iter_handle_t iter = 0;
-                cs_error_t code = cmap_iter_init(map, prefixes[i], &iter);
-                while (code == CS_OK &&
-                       (code = cmap_iter_next(map, iter, key, NULL, &type)) == CS_OK)
-                        (void)json_object_set_new(keys, key, value_of(map, key, type)); /* or not */
-                if (code != CS_ERR_NO_SECTIONS)
-                        return false;
-        }
+        cs_error_t code = cmap_iter_init(map, NULL, &iter);
+        while (code == CS_OK && (code = cmap_iter_next(map, iter, key, NULL, &type)) == CS_OK)
+                if (!g_str_has_prefix(key, "runtime.") || g_str_has_prefix(key, "runtime.members."))
+                        (void)json_object_set_new(keys, key, /* fails unless it is UTF-8 */
+                                                  value_of(map, key, type) ?: json_null());
+        if (code != CS_ERR_NO_SECTIONS)
+                return false;
         return json_dumpfd(keys, fd, 0) == 0;
 }
 
@@ -86,4 +84,16 @@ bool running_conf_version_of(const json_t *running, uint64_t node, uint64_t *ret
         g_autofree char *key = g_strdup_printf("runtime.members.%" PRIu64 ".config_version", node);
 
         return number_of(running, key, ret);
+}
+
+const char *running_conf_address(const json_t *running, uint32_t node, unsigned link) {
+        for (unsigned i = 0;; i++) {
+                g_autofree char *id_key = g_strdup_printf("nodelist.node.%u.nodeid", i);
+                g_autofree char *key = g_strdup_printf("nodelist.node.%u.ring%u_addr", i, link);
+                uint64_t id = 0;
+                if (!number_of(running, id_key, &id))
+                        return NULL;
+                if (id == node || node == RUNNING_ANY_NODE)
+                        return json_string_value(json_object_get(running, key));
+        }
 }

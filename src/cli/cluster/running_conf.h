@@ -13,3 +13,7 @@ json_t *running_conf_read(void);
 uint64_t running_conf_version(const json_t *running);
 /* The version that `node` runs, or ran when it was last seen. False if it has not been seen. */
 bool running_conf_version_of(const json_t *running, uint64_t node, uint64_t *ret);
+
+#define RUNNING_ANY_NODE 0u /* all nodes have the same links */
+/* NULL if there is no such node or link. The string belongs to `running`. */
+const char *running_conf_address(const json_t *running, uint32_t node, unsigned link);
