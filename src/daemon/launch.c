@@ -60,7 +60,7 @@ static void run(struct daemon *d, int signals) {
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
-                status_text_update(&status, &d->cluster);
+                status_text_update(&status, &d->cluster, d->fs);
                 int n = poll(fds, ARRAY_LEN(fds), sooner(due_ms, liveness_beat(&d->liveness)));
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);

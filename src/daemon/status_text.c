@@ -1,6 +1,7 @@
 /* status_text.c: see status_text.h. */
 #include "status_text.h"
 
+#include "fs/extension.h"
 #include "service.h"
 
 #include <glib.h>
@@ -31,17 +32,21 @@ static void append_missing(GString *line, const struct cluster *cluster,
         }
 }
 
-void status_text_update(struct status_text *text, const struct cluster *cluster) {
+void status_text_update(struct status_text *text, const struct cluster *cluster, struct fs *fs) {
         struct engine_status s;
         char reason[512];
+        char restriction[512];
 
         if (service_manager() == 0)
                 return;
         engine_status(cluster->engine, &s);
         cluster_reason(cluster, &s, reason, sizeof(reason));
+        fs_restriction(fs, restriction, sizeof(restriction));
         g_autoptr(GString) line = g_string_new("writable");
-        if (!s.repl.primary || s.store_failed)
+        if (!s.repl.primary || s.store_failed || restriction[0])
                 g_string_printf(line, "read-only%s%s", reason[0] ? ": " : "", reason);
+        if (restriction[0])
+                g_string_append_printf(line, "%s%s", reason[0] ? "; " : ": ", restriction);
         append_missing(line, cluster, &s.repl);
         g_string_truncate(line, sizeof(text->sent) - 1);
         if (strcmp(line->str, text->sent) == 0)

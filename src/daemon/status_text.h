@@ -4,9 +4,11 @@
 
 #include "admin/cluster.h"
 
+struct fs;
+
 struct status_text {
         char sent[1024];
 };
 
 /* Sends the line to the service manager, if there is one and the line has changed. */
-void status_text_update(struct status_text *text, const struct cluster *cluster);
+void status_text_update(struct status_text *text, const struct cluster *cluster, struct fs *fs);

@@ -52,6 +52,8 @@ def faulty_files_change_nothing(c):
         for draft, words in (
                 (re.sub(r'(token: \d+)', r'\1 # ms', text), ['corosync -t', 'line 7', '# ms']),
                 (text.replace('aes256', 'aes265'), ['corosync -t', 'line 5', 'cipher']),
+                (text.replace('\n', '\r'), ['line endings']),
+                (with_totem(text, 'config_version: -1'), ['config_version is negative']),
                 ('\ufeff' + text, ['line 1', 'byte order mark']),
                 (re.sub(r'\s*nodeid: 2', '', text), ['line ', 'without nodeid']),
                 (text.replace('nodeid: 3', 'nodeid: 2'), ['line ', 'same id'])):
@@ -96,6 +98,7 @@ def risky_keys_are_named(c):
             (with_quorum(text, 'wait_for_all: 1'), ['quorum.wait_for_all']),
             (with_quorum(text, 'expected_votes: 7'), ['3 of 7 votes']),
             (with_quorum(text, 'two_node: 1'), ['a quorum by itself']),
+            (with_totem(text, 'knet_mtu: 150'), ['knet_mtu is below']),
             (with_totem(text, 'tokn: 5000'), ['totem.tokn is unknown']),
             (text + 'loging {\ndebug: on\n}\n', ['loging.debug is unknown']),
             (text.replace('name: node3', 'name: node2'), ['2 and 3', 'name node2'])):
@@ -109,6 +112,26 @@ def risky_keys_are_named(c):
     eq(installed(c), before)
 
 
+def an_edit_in_place_is_checked_too(c):
+    c.wait_primary(ALL, 30, synced=3)
+    text = path(c, 1).read_text()
+    absent = text.replace('nodelist {\n', 'nodelist {\nnode {\nnodeid: 4\nquorum_votes: 3\n'
+                                          'ring0_addr: 10.77.0.4\n}\n')
+    for draft, words in (
+            (with_totem(text, 'tokn: 5000'), 'totem.tokn is unknown'),
+            (with_quorum(text, 'two_node: 1'), 'a quorum by itself'),
+            (with_quorum(absent, 'auto_tie_breaker: 1\nauto_tie_breaker_node: highest'), '3 of 6'),
+            (text.replace('10.77.0.3', '10.77.0.9'), 'ring0_addr of node 3'),
+            (text.replace('ring0_addr', 'ring1_addr'), 'removes link 0'),
+            (text.replace('sched_rr: no\n', ''), 'system.sched_rr')):
+        path(c, 1).write_text(draft)
+        refused(run(c, '', 'apply', '--dry-run'), words)
+    path(c, 1).write_text(re.sub(r'.*crypto.*', '', text))
+    done = run(c, '', 'apply', '--dry-run')
+    eq((done.returncode, 'turns encryption off' in done.stderr), (0, True), done.stderr)
+    path(c, 1).write_text(text)
+
+
 def every_member_checks_the_named_files(c):
     before = installed(c)
     draft = with_totem(before[0], 'keyfile: /etc/corosync/newkey')
@@ -120,8 +143,12 @@ def every_member_checks_the_named_files(c):
     path(c, 3, 'newkey').write_bytes(b'a' * 256)
     eq(run(c, draft, 'apply', DRAFT, '--dry-run').stderr, '')
     path(c, 1, 'logs').mkdir()
-    draft = before[0] + 'logging {\nto_logfile: yes\nlogfile: /etc/corosync/logs/log\n}\n'
-    refused(run(c, draft, 'apply', DRAFT), 'node 2 (node2)', 'log directory')
+    for section in ('to_logfile: yes\n%s', 'to_logfile: no\n%s',
+                    'logger_subsys {\nsubsys: QUORUM\n%s\n}'):
+        draft = before[0] + 'logging {\n%s\n}\n' % section % 'logfile: /etc/corosync/logs/log'
+        refused(run(c, draft, 'apply', DRAFT), 'node 2 (node2)', 'log directory')
+    path(c, 2, 'logs/log').mkdir(parents=True)
+    refused(run(c, draft, 'apply', DRAFT), 'node 2 (node2)', 'not a regular file')
     eq(installed(c), before)
 
 
@@ -129,7 +156,11 @@ def no_node_gets_the_host_name_of_another(c):
     """corosync finds its node by the host name, and would start as the other one."""
     before = installed(c)
     draft = before[0].replace('name: node2', 'name: second').replace('name: node3', 'name: node2')
+    (c.mnt(1) / 'nodes/node3').mkdir(parents=True)
     refused(run(c, draft, 'apply', DRAFT), 'node 2 (node2): ', 'would start as node 3')
+    eq(os.listdir(c.mnt(1) / 'nodes'), ['node3'])
+    for name in ('nodes/node3', 'nodes'):
+        (c.mnt(1) / name).rmdir()
     eq(installed(c), before)
 
 
@@ -222,6 +253,82 @@ def a_lost_link_is_counted(c):
     for verb, wanted in (('del', [1, 1, 2]), ('add', [0, 0, 0])):
         c.inside(3, 'ip', 'address', verb, '10.76.0.3/24', 'dev', 'eth0')
         c.wait(lambda: [down(n) for n in ALL] == wanted, 60, 'links down: %s' % wanted)
+        done = run(c, re.sub('ring0_addr.*', '', path(c, 1).read_text()), 'apply', DRAFT)
+        if verb == 'del':
+            refused(done, 'removes link 0', 'to node 3')
+    eq((done.returncode, done.stderr), (0, ''))
+    c.write(3, 'over-link-1', 'x')
+    c.down()
+    c.up()
+
+
+def a_refused_edit_in_place_spares_the_old_file(c):
+    """The tree has no copy yet, so only the other members have the file that runs."""
+    c.wait_primary(ALL, 30, synced=3)
+    (c.mnt(1) / 'corosync.conf').unlink(missing_ok=True)
+    before = path(c, 2).read_text()
+    path(c, 1).write_text(with_totem(before, 'interface {\nlinknumber: 0\nknet_transport: sctp\n}'))
+    done = run(c, '', 'apply', '--force')
+    eq((done.returncode, path(c, 2, 'corosync.conf.old').read_text()), (1, before), done.stderr)
+    c.coterie(2, '--timeout', 60, *re.search('`coterie (.*)` on another', done.stderr)[1].split())
+    eq(['sctp' in text for text in installed(c)], [False] * 3)
+
+
+def members_that_lost_each_other_go_back_by_hand(c):
+    c.wait_primary(ALL, 30, synced=3)
+    draft = path(c, 1).read_text().replace('ring0_addr: 10.77', 'ring1_addr: 10.75')
+    done = run(c, draft, 'apply', DRAFT, '--force')
+    eq((done.returncode, 'from corosync.conf.old' in done.stderr), (1, True), done.stderr)
+    c.shutdown(*ALL)
+    for node in ALL:
+        path(c, node).write_text(path(c, node, 'corosync.conf.old').read_text())
+    c.boot(*ALL)
+    c.wait_primary(ALL, 90, synced=3)
+    eq(run(c, path(c, 1).read_text(), 'apply', DRAFT, '--force').stderr, '')
+    eq(findings(c, 2, 'corosync'), '')
+
+
+def a_forced_unknown_key_is_accepted_afterwards(c):
+    c.wait_primary(ALL, 30, synced=3)
+    draft = with_totem(path(c, 1).read_text(), 'new: 1').replace('nodeid: 2', 'nodeid: 2\nrack: b')
+    eq(run(c, draft + 'site {\nroom: 4\n}\n', 'apply', DRAFT, '--force').returncode, 0)
+    eq(run(c, '', 'apply').stderr, '')
+
+
+def a_removal_that_cannot_finish_retires_nobody(c):
+    def remove(*words):
+        refused(c.coterie(1, 'cluster', 'remove', 3, '--ssh', 'sh -c ">/etc/corosync/called"',
+                          check=False), 'nothing was changed', *words)
+        eq(path(c, 1, 'called').exists(), False)
+
+    c.wait_primary(ALL, 30, synced=3)
+    text = path(c, 1).read_text()
+    path(c, 1).write_text(text.replace('aes256', 'aes265'))
+    remove('corosync -t')
+    path(c, 1).write_text(text)
+    pid = c.status(2)['pid']
+    c.inside(2, 'kill', '-STOP', pid)
+    c.write(1, 'expels', 'node 2')
+    c.wait_primary((1, 3), 60, synced=2)
+    remove('node 2 would remain')
+    c.inside(2, 'kill', '-CONT', pid)
+
+
+def a_survivor_gets_advice_that_works(c):
+    c.wait_primary(ALL, 60, synced=3)
+    c.shutdown(2, 3)
+    c.wait(lambda: c.status(1)['cluster']['votes'] == 1, 60, 'node 1 is alone')
+    c.coterie(1, '--timeout', 60, 'cluster', 'force-quorum')
+    said = findings(c, 1, 'quorum')
+    eq(('cluster remove' in said, 'reload' in said), (True, False), said)
+    eq(c.coterie(1, 'get').stderr, '')
+    c.coterie(1, 'stop')
+    c.inside(1, 'sh', '-c', 'rm -r /var/lib/coterie/tree.db*')
+    c.shutdown(1)
+    c.boot(1)
+    c.wait(lambda: 'restore a backup' in c.coterie(1, 'status', check=False).stdout, 30, 'advice')
+    eq(['shows defaults' in c.coterie(1, 'get', name).stderr
+        for name in ('file_size_max', 'sync_level')], [True, False])
     c.down()
     c.up()
 
@@ -391,11 +498,13 @@ def a_new_vote_interrupts_no_writer(c):
 
 TESTS = [(test, 120) for test in (
     faulty_files_change_nothing, risky_keys_are_named, every_member_checks_the_named_files,
-    no_node_gets_the_host_name_of_another,
+    an_edit_in_place_is_checked_too, no_node_gets_the_host_name_of_another,
     the_installed_file_is_read_once, applied_everywhere, a_file_in_the_tree_is_no_request,
     newer_files_are_not_reverted, a_failed_reload_is_undone, a_users_copy_does_not_count,
     root_changes_the_file_among_users, a_new_node_gets_no_users_copy, absent_nodes_are_named,
     a_new_vote_interrupts_no_writer)]
 TESTS += [(test, 600) for test in (
     a_silent_refusal_is_undone, a_lost_link_is_counted, a_member_of_0_2_0_takes_part,
-    the_ring_is_sound_after_50_days)]
+    a_refused_edit_in_place_spares_the_old_file, members_that_lost_each_other_go_back_by_hand,
+    a_forced_unknown_key_is_accepted_afterwards, a_removal_that_cannot_finish_retires_nobody,
+    a_survivor_gets_advice_that_works, the_ring_is_sound_after_50_days)]

@@ -3,9 +3,11 @@ import contextlib
 import errno
 import os
 import resource
+import socket
 import sqlite3
 import subprocess
 import sys
+import time
 
 import client
 import daemon
@@ -64,7 +66,13 @@ def pmxcfs_in_the_cluster_ends_the_quorum(t):
        done.stdout)
     birch.stop()  # now the daemon has a reason of its own
     wait_until(lambda: alder.status()['reason'].endswith('; ' + reason), PATIENCE, 'both reasons')
-    birch.start()
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(birch.path('/run/notify')))
+        systemd.settimeout(PATIENCE)
+        birch.run('env', 'NOTIFY_SOCKET=/run/notify', 'sh', '-c', '$0 -f >/dev/null 2>&1 &',
+                  daemon.BIN / 'coteried-pmxcfs')
+        while 'STATUS=read-only: ' + reason not in (line := systemd.recv(4096).decode()):
+            eq('STATUS=writable' in line, False, line)
     alder.coterie('restart')
     eq(alder.is_quorate(), False)
     member.kill()
@@ -134,6 +142,8 @@ def a_damaged_record_of_local_mode_is_refused(t):
     # The remedy that the message gives.
     host.start('-l')
     eq((host.tree / 'user.cfg').read_text(), 'local on alder')
+    for command in 'status', 'doctor':
+        eq('local mode: ' in host.coterie(command, check=False).stdout, True, command)
     host.coterie('backup', '/run/saved')
     host.stop()
     eq(record.read_bytes(), flipped)
@@ -163,6 +173,10 @@ def the_tree_from_before_a_join_is_kept(t):
     host.write('storage.cfg', text)
     host.stop()
     host.path(DATABASE).unlink()
+    host.run('mount', '--bind', DATABASE + '-link', DATABASE + '-link')  # its rename fails
+    eq(host.start(check=False).returncode, 1)
+    host.run('umount', DATABASE + '-link')
+    time.sleep(1)  # names have the time in seconds
     host.start()
     eq((host.tree / 'storage.cfg').exists(), False)
     host.stop()

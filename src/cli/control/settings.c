@@ -80,6 +80,15 @@ static void print_settings(const json_t *list, bool verbose) {
         table_free(t);
 }
 
+/* The cluster's settings are part of the tree, and come first in the list. */
+static void warn_without_tree(const struct cli *cli, const json_t *list) {
+        if (strcmp(cli_text(json_array_get(list, 0), "scope"), "cluster") != 0)
+                return;
+        json_auto_t *status = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+        if (json_is_false(json_object_get(status, "has_tree")))
+                (void)cli_fail(cli, 0, "warning: this node has no tree yet, and shows defaults instead of the cluster's settings; use another node");
+}
+
 static int cli_get(struct cli *cli) {
         json_auto_t *list = NULL;
         const bool verbose = arg_given(&cli->args, "--verbose");
@@ -88,6 +97,7 @@ static int cli_get(struct cli *cli) {
         int exit = cli_ask_json(cli, n + 1, (const char *const[]){"get", cli->args.words[0]}, &list);
         if (exit != 0)
                 return exit;
+        warn_without_tree(cli, list);
         if (cli->json) {
                 cli_print_json(list);
         } else if (n == 1 && !verbose) {

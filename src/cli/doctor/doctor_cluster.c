@@ -3,6 +3,7 @@
 #include "base/io.h"
 #include "cluster/addresses.h"
 #include "config/options.h"
+#include "observe/overview.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -44,6 +45,10 @@ static bool runs(const char *program) {
 void check_corosync(struct doctor *d) {
         const json_t *c = cluster_of(d);
 
+        if (overview_is_local_mode(d->status)) {
+                found(d, LEVEL_ADVICE, "cluster", LOCAL_MODE_REMEDY, LOCAL_MODE_FINDING);
+                return;
+        }
         if (d->standalone) {
                 found(d, LEVEL_OK, "cluster", "", "standalone");
                 return;
@@ -137,6 +142,11 @@ void check_quorum(struct doctor *d) {
                       cli_number(c, "votes"), counted(expected, "vote", "votes").text);
         else
                 found(d, LEVEL_OK, "quorum", "", "all votes present (%" PRIu64 ")", expected);
+        if (strstr(cli_text(c, "weak_quorum"), "forced quorum")) { /* a reload would end it */
+                found(d, LEVEL_ADVICE, "quorum", "bring the missing nodes back, replace them with `coterie cluster add`, or `coterie cluster remove` them",
+                      "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
+                return;
+        }
         if (cli_text(c, "weak_quorum")[0])
                 found(d, LEVEL_ADVICE, "quorum", "use an odd number of votes and no special quorum modes; add a third node",
                       "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
@@ -146,7 +156,7 @@ void check_quorum(struct doctor *d) {
                 found(d, LEVEL_ADVICE, "quorum", "use an odd number of votes", "%" PRIu64 " votes tolerate no more failures than one vote "
                                                                            "fewer",
                       expected);
-        if (d->text && listed_votes(d) > expected && expected > 0)
+        if (d->text && listed_votes(d) > expected && expected > 0 && 2 * cli_number(c, "votes") > listed_votes(d))
                 found(d, LEVEL_ADVICE, "quorum", "reload the file with corosync-cfgtool -R",
                       "%s has %" PRIu64 " votes, corosync expects %" PRIu64, d->corosync, listed_votes(d), expected);
 }

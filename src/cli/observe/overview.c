@@ -42,6 +42,13 @@ const char *overview_member_state(const json_t *member, bool quorate) {
         return quorate ? "joining" : "no-quorum";
 }
 
+bool overview_is_local_mode(const json_t *status) {
+        g_autofree char *record = g_strconcat(cli_text(status, "database"), "-local", NULL);
+
+        return strcmp(cli_text(status, "mode"), "standalone") == 0 &&
+               g_file_test(record, G_FILE_TEST_EXISTS);
+}
+
 static void state_row(struct table *t, const json_t *s) {
         const char *reason = cli_text(s, "reason");
         const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
@@ -107,6 +114,9 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
                 add(advice, "check corosync on this node: `systemctl status corosync`");
         else if (json_object_get(s, "catching_up"))
                 add(advice, "wait until this node has caught up");
+        else if (offline && json_is_false(json_object_get(s, "has_tree")))
+                add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
+                            "missing. If no node has the tree any more, restore a backup");
         else if (offline && !writable && !cli_flag(s, "stalled"))
                 add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
                             "missing. If they are gone for good, see \"The majority is gone\" in "
@@ -171,6 +181,8 @@ void overview_print(const json_t *status) {
         size_t lagging = json_object_get(status, "cluster") ? missing_rows(t, status) : 0;
         conflict_rows(&conflicts, status);
         advise_on_nodes(&advice, status, lagging);
+        if (overview_is_local_mode(status))
+                add(&advice, LOCAL_MODE_FINDING "; " LOCAL_MODE_REMEDY);
         if (conflicts.n > 0)
                 add(&advice, "apply or drop the discarded changes");
         advise_on_tree(&advice, status);
