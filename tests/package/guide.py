@@ -71,8 +71,10 @@ def the_examples_work(m):
         assert 'check of the service' in m.sh(f'! echo "{bad}" | {put} 2>&1')
         said = m.sh(f'echo "{bad}" | {put} --no-check; ! coterie service wait {name} 2>&1')
         assert 'reverted to' in said and m.sh(f'cat {TREE}/{path}') == good + '\n', said
-    m.sh('echo "Port 2222" >%s/sshd/port.conf; ! coterie service wait sshd' % TREE)
-    assert login_methods(m) == '(publickey).', login_methods(m)
+    # Both pass the check. nginx has port 80, so sshd exits, and must be started again.
+    for line in ('Port 2222', 'Port 80'):
+        said = m.sh(f'echo "{line}" >{TREE}/sshd/port.conf; ! coterie service wait sshd 2>&1')
+        assert login_methods(m) == '(publickey).', (said, login_methods(m))
 
 
 def survive_crashes(m):
