@@ -130,7 +130,11 @@ def boots_without_the_tree(host):
     for line in ('nonsense', 'db = /var/lib/coterie/damaged.db', 'db = /missing/tree.db',
                  'db = /srv/gone/tree.db', 'log_file = /etc/hangs'):
         host.write('etc/coterie/coterie.conf', STANDALONE + line + '\n')
-        with host.booted() as m:
+        # systemd says "starting" while it has any job, which may be the daemon's second start.
+        with host.booted(120) as m:
+            began, ended = (int(m.show(unit, 'ActiveEnterTimestampMonotonic'))
+                            for unit in ('local-fs.target', 'multi-user.target'))
+            assert 0 < ended - began < 60e6, 'the boot waited for a second start: ' + line
             assert m.show('coterie', 'ActiveState') != 'active', line
             assert seen(m, 'needy') is None, line
             assert 'publickey' in login_methods(m), line
