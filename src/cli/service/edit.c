@@ -77,11 +77,12 @@ static void remove_copy(const struct edit *e) {
         (void)rmdir(e->directory);
 }
 
-/* The editor may have options, so the shell splits it. The file's name stays one argument. */
+/* The editor may have options, so the shell splits it. The file's name stays one argument. The
+ * terminal's signals are for the editor alone. */
 static bool run_editor(const struct edit *e) {
         const char *visual = getenv("VISUAL"), *editor = getenv("EDITOR");
         const char *chosen = visual && visual[0] ? visual : editor && editor[0] ? editor : "vi";
-        g_autofree char *script = g_strconcat(chosen, " \"$1\"", NULL);
+        g_autofree char *script = g_strconcat("trap : INT QUIT; ", chosen, " \"$1\"", NULL);
         int status = -1;
 
         (void)signal(SIGCHLD, SIG_DFL);
@@ -148,6 +149,19 @@ static int keep_copy(const struct edit *e, int exit) {
                         copy, mine, older, theirs);
 }
 
+/* An editor that dies leaves unsaved work beside the copy, in a swap or recovery file. */
+static int give_up(const struct edit *e) {
+        cleanup_free char *directory = cli_shown(e->directory);
+        g_autoptr(GDir) files = g_dir_open(e->directory, 0, NULL);
+
+        for (const char *name; files && (name = g_dir_read_name(files));)
+                if (strcmp(name, strrchr(e->copy, '/') + 1) != 0)
+                        return cli_fail(e->cli, CTL_FAILED, "the editor's files are kept in %s",
+                                        directory);
+        remove_copy(e);
+        return CTL_FAILED;
+}
+
 static int edit(struct edit *e) {
         bool changed = false;
         int exit = 0;
@@ -155,12 +169,16 @@ static int edit(struct edit *e) {
         do {
                 const bool succeeded = run_editor(e);
                 errint_t r = read_copy(e, &changed);
+                if (r < 0)
+                        (void)fail_file(e, e->copy, r);
+                if (r == -ENOENT || (!changed && !succeeded))
+                        return give_up(e);
                 if (!changed) {
                         remove_copy(e);
-                        return succeeded ? cli_done(e->cli, "No changes.") : CTL_FAILED;
+                        return cli_done(e->cli, "No changes.");
                 }
                 if (r < 0 || !succeeded)
-                        return keep_copy(e, r < 0 ? fail_file(e, e->copy, r) : CTL_FAILED);
+                        return keep_copy(e, CTL_FAILED);
                 exit = check_services(e->cli, &e->entry, 1);
         } while (exit == CTL_FAILED && edits_again(e));
         exit = exit ?: send(e, submit_txn, &e->entry);
