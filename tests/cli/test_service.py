@@ -191,6 +191,17 @@ def bad_definitions_stop_no_other_service(t):
 
 
 @test
+def a_missing_path_is_pointed_out(t):
+    s = Stage(t)
+    s.define('app', f'path = {s.app}  # a comment\npath = {s.app}s\nsettle = 0\nreload = true\n')
+    with s.runner():
+        for argv in (['service', 'wait', 'app'], ['doctor', '--json']):
+            eq(f'{s.app}s does not exist' in s.run(*argv), True, argv)
+        (s.d.mnt / 'apps').mkdir()
+        eq('not exist' in s.run('service', 'wait', 'app'), False)
+
+
+@test
 def the_runner_outlasts_the_daemon(t):
     s = Stage(t)
     with s.runner():
@@ -279,3 +290,16 @@ def edit_checks_and_loses_nothing(t):
     for wrong in (s.app, s.app / 'none/file'):
         s.run('edit', wrong, EDITOR=f'touch {t.dir}/ran', status=1)
     eq((t.dir / 'ran').exists(), False)
+
+
+@test
+def edit_outlasts_signals_to_the_editor(t):
+    s = Stage(t)
+    conf = s.app / 'conf'
+    # The terminal sends them also to the shell that has started the editor.
+    s.run('edit', conf, EDITOR='kill -INT $$; kill -QUIT $$; echo two >')
+    eq(conf.read_text(), 'two\n')
+    eq('is kept' in s.run('edit', conf, EDITOR='rm', status=1), False)
+    eq(list(t.dir.glob('coterie-edit.*')), [])
+    said = s.run('edit', conf, EDITOR='echo unsaved >"$1.save"; false', status=1)  # as nano does
+    eq((copies(t).get('conf.save'), 'coterie-edit.' in said), ('unsaved\n', True), said)

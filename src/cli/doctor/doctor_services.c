@@ -8,6 +8,7 @@
 static void check_report(struct doctor *d, struct view *v, const struct view_node *self) {
         const json_t *failure = json_object_get(self->report, "failure");
         g_autofree char *text = failure ? failure_text(failure) : NULL;
+        cleanup_free char *missing = view_missing_path(v, self->report);
 
         if (report_is(self->report, PHASE_INVALID))
                 found(d, LEVEL_FAULT, "service", "correct it, then " RESTART, "%s: %s", v->service,
@@ -19,6 +20,9 @@ static void check_report(struct doctor *d, struct view *v, const struct view_nod
         else if (self->behind)
                 found(d, LEVEL_ADVICE, "service", "run `coterie service wait` for it",
                       "%s does not run the current state yet", v->service);
+        else if (missing)
+                found(d, LEVEL_ADVICE, "service", "create it, or correct `path` and " RESTART,
+                      "%s: %s does not exist", v->service, missing);
         else
                 found(d, LEVEL_OK, "service", "", "%s runs the current state", v->service);
 }

@@ -3,6 +3,8 @@
 #include "rollback.h"
 
 #include "base/io.h"
+#include "base/resolve.h"
+#include "conflicts/mounted.h"
 #include "history/restoration.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -55,6 +57,40 @@ static int plan_path(struct rollback *r, const char *path) {
         return exit;
 }
 
+/* Where a symlink of the tree leads, as a path of the tree to g_free; else NULL. */
+static char *target_of(const struct view *v, const char *path) {
+        g_autofree char *whole = g_strconcat(v->mountpoint, path, NULL);
+        cleanup_free char *resolved = NULL;
+        char why[RESOLVE_WHY];
+
+        if (!S_ISLNK(mounted_type(v->root, path)) ||
+            resolve_path(whole, (struct resolve_options){.missing = true}, &resolved, why) < 0)
+                return NULL;
+        return g_strdup(resolve_below(v->mountpoint, resolved));
+}
+
+static gboolean holds(const void *directory, const void *path) {
+        return directory && resolve_below(directory, path);
+}
+
+/* A symlink comes before its target. If the symlink is taken back, that target, such as a new
+ * release, was no part of the good state, and stays. Should the service still fail, the next revert
+ * restores what the symlink leads to then. */
+static int plan_paths(struct rollback *r, const json_t *paths) {
+        g_autoptr(GPtrArray) spared = g_ptr_array_new_with_free_func(g_free);
+        int exit = 0;
+
+        for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++) {
+                const char *path = json_string_value(json_array_get(paths, i));
+                const size_t planned = plan_count(r->plan);
+                if (!g_ptr_array_find_with_equal_func(spared, path, holds, NULL))
+                        exit = plan_path(r, path);
+                if (plan_count(r->plan) > planned)
+                        g_ptr_array_add(spared, target_of(r->view, path));
+        }
+        return exit;
+}
+
 /* The plan has a condition on each path as it read it. The last look shows that this was still the
  * state that failed. */
 static int revert(const struct view *v, const json_t *failure, const char *good) {
@@ -68,8 +104,7 @@ static int revert(const struct view *v, const json_t *failure, const char *good)
         int exit = submit_load_rules(v->cli, rules);
 
         r.plan = plan;
-        for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++)
-                exit = plan_path(&r, json_string_value(json_array_get(paths, i)));
+        exit = exit ?: plan_paths(&r, paths);
         if (exit != 0)
                 return exit;
         (void)paths_change(v->root, paths, change); /* "" after an error */

@@ -1,5 +1,6 @@
 /* run.c: `coterie service run`: one process per service, so that none can hold up another. */
 #include "common/interrupt.h"
+#include "roster.h"
 #include "runner.h"
 #include "service.h"
 #include "view.h"
@@ -146,7 +147,7 @@ int service_run(struct cli *cli) {
                 return 0;
         g_autofree pid_t *runners = g_new0(pid_t, definitions->len);
         r.runners = runners;
-        int exit = lock(&r) ?: withdraw_undefined(&r, self);
+        int exit = lock(&r) ?: withdraw_undefined(&r, self) ?: roster_publish(cli, definitions);
         if (exit == 0)
                 report_problems(&r);
         if (exit == 0 && definitions->len > 0)

@@ -25,6 +25,7 @@
 #include "core/feed.h"
 #include "core/nodestatus.h"
 #include "rollback.h"
+#include "roster.h"
 #include "turn.h"
 
 #include <inttypes.h>
@@ -48,7 +49,7 @@ struct runner {
 
         json_t *report;    /* as it is to be published */
         json_t *published; /* as the daemon has it */
-        uint64_t beat_ms, changed_ms;
+        uint64_t beat_ms, changed_ms, good_ms;
         bool confirmed;              /* the change was the same at two looks */
         char state[STATE_TEXT];      /* of the change; "" until it has settled */
         char good[STATE_TEXT];       /* the change that was last seen to be good */
@@ -210,23 +211,28 @@ static bool yields(const struct runner *r) {
 }
 
 static void update_good(struct runner *r) {
-        if (strcmp(r->good, get(r, "change")) == 0 || !r->view.writable)
+        const bool known = strcmp(r->good, get(r, "change")) == 0;
+
+        if (!r->view.writable || (known && env_now_ms() - r->good_ms < IDLE_MS))
                 return;
         FOR_NODES (n, &r->view)
                 if (is_awaited(n) || (!n->self && !n->behind && report_is(n->report, PHASE_HELD)))
                         return;
+        r->good_ms = env_now_ms();
+        if (!known)
+                set_position(r, "good", r->view.position);
+        set_position(r, "still_good", r->view.position);
         (void)g_strlcpy(r->good, get(r, "change"), sizeof(r->good));
-        set_position(r, "good", r->view.position);
 }
 
-static const char *last_good(const struct runner *r) {
-        const char *best = get(r, "good");
+static const char *latest(const struct runner *r, const char *key) {
+        const char *best = get(r, key);
 
         FOR_NODES (n, &r->view) {
                 struct position ours, theirs;
-                if (position_parse(cli_text(n->report, "good"), &theirs) == 0 &&
+                if (position_parse(cli_text(n->report, key), &theirs) == 0 &&
                     (position_parse(best, &ours) < 0 || position_cmp(theirs, ours) > 0))
-                        best = cli_text(n->report, "good");
+                        best = cli_text(n->report, key);
         }
         return best;
 }
@@ -323,7 +329,8 @@ static const char *run_steps(struct runner *r, struct command_result *ret) {
         return d->health && !is_healthy(r, ret) ? "health" : NULL;
 }
 
-/* The commands read the tree itself, so their results count only if it has not changed. */
+/* The commands read the tree itself, so their results count only if it has not changed. A crash of
+ * the daemon makes their calls fail; it also ends the turn, and that failure does not count. */
 static void load(struct runner *r) {
         struct command_result result = {0};
 
@@ -333,6 +340,9 @@ static void load(struct runner *r) {
         const char *step = run_steps(r, &result);
         if (!is_unchanged(r)) {
                 (void)cli_fail(r->cli, 0, "the paths changed during the turn; starting over");
+        } else if (step && !interrupted() && turn_is_lost(&r->turn)) {
+                (void)cli_fail(r->cli, 0, "the turn was lost during the %s step; starting over",
+                               step);
         } else if (step && result.end == COMMAND_FAILED) {
                 fail(r, step, &result);
         } else if (!step) {
@@ -343,10 +353,24 @@ static void load(struct runner *r) {
         }
 }
 
+/* Paths that were left alone for long became good before the history begins. `still_good` comes
+ * second, because the per-node files of an absent node may have changed before it. */
+static char *roll_back(struct runner *r, const char **ret_good) {
+        const char *good = latest(r, "good"), *later = latest(r, "still_good");
+        char *problem = rollback(&r->view, failure_of(r->report), good);
+
+        *ret_good = good;
+        if (!problem || !later[0] || strcmp(good, later) == 0)
+                return problem;
+        g_free(problem);
+        *ret_good = later;
+        return rollback(&r->view, failure_of(r->report), later);
+}
+
 static void take_back(struct runner *r) {
         json_t *failure = failure_of(r->report);
-        const char *good = last_good(r);
-        g_autofree char *problem = rollback(&r->view, failure, good);
+        const char *good = "";
+        g_autofree char *problem = roll_back(r, &good);
         g_autofree char *outcome = problem ? g_strconcat("not reverted: ", problem, NULL)
                                            : g_strconcat("reverted to ", good, NULL);
         char after[STATE_TEXT];
@@ -443,6 +467,7 @@ static int look(struct runner *r) {
                 return RETRY_MS;
         }
         recall(r);
+        roster_update(&r->view, r->report);
         g_autofree char *problem =
                 d->problem ? g_strdup(d->problem) : paths_resolve(d, r->view.mountpoint, &paths);
         if (problem) {

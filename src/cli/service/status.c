@@ -1,6 +1,7 @@
 /* status.c: `coterie service status` and `coterie service wait`. */
 #include "base/env.h"
 #include "common/progress.h"
+#include "roster.h"
 #include "service.h"
 #include "view.h"
 
@@ -124,6 +125,7 @@ int service_status(struct cli *cli) {
                 if (obstacle)
                         return cli_fail(cli, CTL_FAILED, "%s", obstacle);
                 writable = v.writable;
+                roster_add_unreported(&v);
                 (void)json_array_append_new(services, describe(&v));
         }
         if (exit != 0 || (only && json_array_size(services) == 0))
@@ -162,6 +164,7 @@ static bool observe(struct wait *w) {
         const bool reverted = failure && strcmp(change, cli_text(failure, "after")) == 0;
         bool pending = false;
 
+        roster_add_unreported(v);
         FOR_NODES (n, v)
                 pending = pending || (n->behind && n->quiet_ms < PATIENCE_MS);
         if (!w->looked && reverted && !pending)
@@ -172,6 +175,18 @@ static bool observe(struct wait *w) {
                 w->failure = json_incref(failure);
         }
         return pending;
+}
+
+static void note_missing_path(const struct view *v) {
+        FOR_NODES (n, v) {
+                cleanup_free char *path = view_missing_path(v, n->report);
+                if (path) {
+                        (void)cli_fail(v->cli, 0,
+                                       "note that %s does not exist; check %s.conf on %s", path,
+                                       v->service, n->name);
+                        return;
+                }
+        }
 }
 
 static int conclude(struct wait *w, bool timed_out) {
@@ -192,7 +207,7 @@ static int conclude(struct wait *w, bool timed_out) {
                 else if (n->behind && n->quiet_ms >= PATIENCE_MS)
                         exit = cli_fail(w->cli, CTL_FAILED,
                                         "%s does not run the current state, and its runner is "
-                                        "silent; start coterie-service.service there",
+                                        "silent; restart coterie-service.service there",
                                         n->name);
                 else if (n->behind && timed_out)
                         exit = cli_fail(w->cli, CTL_FAILED, "timed out: %s is still %s", n->name,
@@ -205,6 +220,7 @@ static int conclude(struct wait *w, bool timed_out) {
         if (w->earlier && json_equal(w->earlier, failure_in(&w->view)))
                 print_failure(stderr, "coterie service: note that the last change failed",
                               w->earlier);
+        note_missing_path(v);
         return cli_done(w->cli, "%s is current on %s", v->service,
                         counted(v->nodes->len, "node", "nodes").text);
 }

@@ -51,3 +51,8 @@ bool turn_keep(struct turn *t) {
 bool turn_confirm(struct turn *t) {
         return renew(t) == CTL_OK && t->fd >= 0;
 }
+
+bool turn_is_lost(struct turn *t) {
+        (void)renew(t); /* a missing quorum alone does not end it */
+        return t->fd < 0;
+}

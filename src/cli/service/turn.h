@@ -16,3 +16,4 @@ bool turn_keep(struct turn *t);
 /* Renews it now, which also proves that this node has a quorum. */
 bool turn_confirm(struct turn *t);
 void turn_release(struct turn *t);
+bool turn_is_lost(struct turn *t); /* asks the daemon now */

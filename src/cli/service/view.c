@@ -2,6 +2,7 @@
 #include "view.h"
 
 #include "base/env.h"
+#include "conflicts/mounted.h"
 #include "txn/plan.h"
 
 #include <string.h>
@@ -90,24 +91,30 @@ static uint64_t quiet_for(struct view *v, const struct view_node *n) {
         return env_now_ms() - q->since_ms;
 }
 
-static void add_node(struct view *v, const json_t *member) {
-        const json_t *item = json_array_get(json_object_get(member, "keys"), 0);
-        struct view_node n = {.id = cli_number(member, "node"),
-                              .name = cli_text(member, "name"),
-                              .self = cli_flag(member, "self"),
-                              .report = json_loads(cli_text(item, "value"), 0, NULL)};
-
-        if (!n.report)
-                return;
-        n.behind = is_behind(v, n.report);
-        n.quiet_ms = quiet_for(v, &n);
-        g_array_append_val(v->nodes, n);
-}
-
 static int by_id(const void *a, const void *b) {
         const uint64_t x = ((const struct view_node *)a)->id, y = ((const struct view_node *)b)->id;
 
         return (x > y) - (x < y);
+}
+
+void view_add(struct view *v, const json_t *member, json_t *report) {
+        struct view_node n = {.id = cli_number(member, "node"),
+                              .name = cli_text(member, "name"),
+                              .self = cli_flag(member, "self"),
+                              .report = report,
+                              .behind = is_behind(v, report)};
+
+        n.quiet_ms = quiet_for(v, &n);
+        g_array_append_val(v->nodes, n);
+        g_array_sort(v->nodes, by_id);
+}
+
+static void add_node(struct view *v, const json_t *member) {
+        const json_t *item = json_array_get(json_object_get(member, "keys"), 0);
+        json_t *report = json_loads(cli_text(item, "value"), 0, NULL);
+
+        if (report)
+                view_add(v, member, report);
 }
 
 const char *view_refresh(struct view *v) {
@@ -134,7 +141,6 @@ const char *view_refresh(struct view *v) {
                                         cli_number(v->status, "sequence")};
         for (size_t i = 0; i < json_array_size(v->members); i++)
                 add_node(v, json_array_get(v->members, i));
-        g_array_sort(v->nodes, by_id);
         return NULL;
 }
 
@@ -142,6 +148,19 @@ const char *view_node_name(const struct view *v, uint64_t id) {
         for (size_t i = 0; i < json_array_size(v->members); i++)
                 if (cli_number(json_array_get(v->members, i), "node") == id)
                         return cli_text(json_array_get(v->members, i), "name");
+        return NULL;
+}
+
+char *view_missing_path(const struct view *v, const json_t *report) {
+        const json_t *paths = json_object_get(report, "paths");
+
+        for (size_t i = 0; i < json_array_size(paths); i++) {
+                const char *path = json_string_value(json_array_get(paths, i));
+                if (path && mounted_type(v->root, path) == 0) {
+                        g_autofree char *whole = g_strconcat(v->mountpoint, path, NULL);
+                        return cli_shown(whole);
+                }
+        }
         return NULL;
 }
 

@@ -35,6 +35,7 @@ struct view {
 
 /* Replaces the last look. Returns NULL, or why there is none. Prints nothing. */
 const char *view_refresh(struct view *v);
+void view_add(struct view *v, const json_t *member, json_t *report); /* takes the report */
 void view_close(struct view *v); /* lets go of the mount, so that it can be unmounted */
 void view_done(struct view *v);
 
@@ -44,6 +45,8 @@ const char *view_change(struct view *v, const json_t *paths);
  * `failure` may be NULL. */
 bool view_blocks(struct view *v, const json_t *failure);
 const char *view_node_name(const struct view *v, uint64_t id); /* NULL: it is absent */
+/* A path of the report that the tree lacks, which may be a typo; or NULL. For display; free it. */
+char *view_missing_path(const struct view *v, const json_t *report);
 
 bool report_is(const json_t *report, const char *phase);
 /* The names of the services that any present node has, sorted; `members` is from `node get`. */

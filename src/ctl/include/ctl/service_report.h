@@ -7,6 +7,8 @@
  *   loaded    the state that the service runs, or "" if that is not known
  *   position  at which it was loaded
  *   good      the last position whose state all nodes were seen to run, or ""
+ *   still_good  a later position with that state, for when the history has lost `good`
+ *   nodes     the ids of the nodes that have the service (cli/service/roster.h)
  *   first     true: the service may be broken, so the other nodes let this one go first
  *   beat      grows every second while the runner has work, to show that it is alive
  *   problem   PHASE_INVALID: why
@@ -15,7 +17,8 @@
  *             change that this made (`after`) */
 #pragma once
 
-#define SERVICE_KEY "coterie.service."
+#define SERVICE_KEY       "coterie.service."
+#define SERVICE_NAMES_KEY "coterie.services" /* all of this node's, with spaces between them */
 
 #define PHASE_CURRENT "current"
 #define PHASE_WAITING "waiting" /* for the changes to settle, a quorum or its turn */
