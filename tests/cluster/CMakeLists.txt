@@ -33,7 +33,7 @@ set(slow_full newcomer_in_a_busy_cluster)
 set(slow_caches nothing_is_stale_on_old_kernels)
 set(slow_service a_node_that_dies_in_its_turn_blocks_nobody a_failure_outlasts_its_node
   without_a_quorum_nothing_is_reloaded a_killed_runner_is_no_success
-  nginx_and_haproxy_answer_throughout)
+  a_node_without_a_report_is_no_success nginx_and_haproxy_answer_throughout)
 set(slow_locks waiting_survives)
 
 foreach(group stale_nodes upgrade conflicts both_sides rules

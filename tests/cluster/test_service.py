@@ -151,6 +151,33 @@ def a_node_that_dies_in_its_turn_blocks_nobody(c):
         eq(app.take_log('reload'), [(victim, 'good')])
 
 
+def a_node_without_a_report_is_no_success(c):
+    with App(c) as app:
+        app.kill(3)
+        c.shutdown(3)
+        c.boot(3)
+        c.wait_primary(ALL, 30, synced=3)
+        app.change('good')
+        eq('node3 does not run the current state' in app.wait('app', 1), True)
+        eq(app.phases(1)[3], ('behind', False))
+        app.start(3)
+        app.wait('app')
+        eq(sorted(app.take_log('reload')), [(n, 'good') for n in ALL])
+
+        app.kill(3)
+        definition = app.dir / '3/app.conf'
+        definition.rename(app.dir / 'removed')
+        app.coterie(3, 'service', 'run')
+        app.change('better')
+        app.wait('app')
+        c.shutdown(3)
+        c.boot(3)
+        c.wait_primary(ALL, 30, synced=3)
+        app.wait('app')
+        (app.dir / 'removed').rename(definition)
+        eq('node3 is still behind' in app.wait('app', 1, 3, '--timeout=2s'), True)
+
+
 def a_failure_outlasts_its_node(c):
     with App(c) as app:
         app.change('reload-fails')
@@ -193,4 +220,5 @@ TESTS = [(nodes_take_turns_and_a_failure_ends_the_rollout, 120),
          (a_burst_is_one_rollout_and_one_reload_catches_up, 120),
          (a_killed_runner_is_no_success, 120), (a_node_that_dies_in_its_turn_blocks_nobody, 180),
          (a_failure_outlasts_its_node, 180), (without_a_quorum_nothing_is_reloaded, 240),
+         (a_node_without_a_report_is_no_success, 180),
          (web_servers.nginx_and_haproxy_answer_throughout, 900)]
