@@ -39,11 +39,14 @@ def check_site(m):
 def move_in(m, guide):
     wait_writable(m)
     m.sh('ssh-keygen -A; systemctl enable --now ssh nginx; ' + CERTIFICATE)
+    renewal = re.search(r'.*fullchain.*', guide.left['Certificates'][0]).group()
     for heading in ('Move /etc/nginx in', 'Files that differ by node', 'Certificates',
                     'Reload one node at a time'):
         guide.follow(m, heading)
     check_site(m)
     assert m.sh('stat -c %%a %s/tls/site.pem' % TREE) == '600\n'
+    m.sh(f'cd /root; cp {TREE}/tls/site.pem .; rm fullchain.pem; ({renewal} --no-check) || true; '
+         f'cmp site.pem {TREE}/tls/site.pem')
     said = guide.follow(m, 'Containers')
     assert 'listen 443 ssl' in said and 'X-Node one' in said, said
     guide.follow(m, 'Keep a way in')
