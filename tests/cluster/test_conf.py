@@ -496,13 +496,27 @@ def a_new_vote_interrupts_no_writer(c):
         writer.result()
 
 
+@on(Layout(2, votes=(1, 0)))
+def two_node_ends_at_the_third_vote(c):
+    c.wait_primary((1, 2), 30, synced=2)
+    plain = path(c, 1).read_text().replace('quorum_votes: 0', '')
+    eq(run(c, with_quorum(plain, 'two_node: 1'), 'apply', DRAFT).stderr, '')
+    c.wait(lambda: 'two_node' in c.status(1)['cluster']['weak_quorum'], 20, 'two_node')
+    c.wait_primary((1, 2), 30, synced=2)
+    third = 'nodelist {\nnode {\nnodeid: 3\nring0_addr: 10.77.0.3\nquorum_votes: %d\n}\n'
+    joining, voting = (path(c, 1).read_text().replace('nodelist {\n', third % n) for n in (0, 1))
+    refused(run(c, voting, 'apply', DRAFT), 'a quorum by itself')
+    for draft in joining, voting.replace('two_node: 1', ''):
+        eq(run(c, draft, 'apply', DRAFT, '--dry-run').returncode, 0)
+
+
 TESTS = [(test, 120) for test in (
     faulty_files_change_nothing, risky_keys_are_named, every_member_checks_the_named_files,
     an_edit_in_place_is_checked_too, no_node_gets_the_host_name_of_another,
     the_installed_file_is_read_once, applied_everywhere, a_file_in_the_tree_is_no_request,
     newer_files_are_not_reverted, a_failed_reload_is_undone, a_users_copy_does_not_count,
     root_changes_the_file_among_users, a_new_node_gets_no_users_copy, absent_nodes_are_named,
-    a_new_vote_interrupts_no_writer)]
+    a_new_vote_interrupts_no_writer, two_node_ends_at_the_third_vote)]
 TESTS += [(test, 600) for test in (
     a_silent_refusal_is_undone, a_lost_link_is_counted, a_member_of_0_2_0_takes_part,
     a_refused_edit_in_place_spares_the_old_file, members_that_lost_each_other_go_back_by_hand,

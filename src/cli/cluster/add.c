@@ -331,8 +331,7 @@ static int start(struct adding *a) {
         return exit != 0 ? exit : cli_done(a->cli, "started corosync and coteried on %s", a->name);
 }
 
-/* Among three nodes, two_node would give each a quorum when it is alone. The key is set to 0, not
- * deleted: a reload keeps the value of a missing key. */
+/* Among three nodes, two_node would give each a quorum when it is alone. */
 static char *without_two_node(const char *text) {
         g_autoptr(GRegex) line =
                 g_regex_new("(?m)^([ \\t]*two_node[ \\t]*:[ \\t]*)\\d+", G_REGEX_RAW, 0, NULL);

@@ -93,14 +93,20 @@ static int check_quorum(const struct cli *cli, const struct where *w, const stru
                         present, counted(expected, "vote", "votes").text);
 }
 
+/* `cluster add` lists the third node without a vote at first. */
 static bool can_split(const struct conf *c) {
-        return c->n > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
+        size_t voters = 0;
+
+        for (size_t i = 0; i < c->n; i++)
+                voters += c->nodes[i].votes > 0;
+        return voters > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
 }
 
-static int check_two_node(const struct cli *cli, const json_t *running, const struct conf *c) {
-        const bool could_split = strcmp(cli_text(running, "quorum.two_node"), "1") == 0 &&
-                                 json_object_get(running, "nodelist.node.2.nodeid") &&
-                                 !json_object_get(running, "quorum.device.model");
+static int check_two_node(const struct cli *cli, const struct where *w, const struct conf *c) {
+        const bool is_on = g_str_has_prefix(
+                json_string_value(where_cluster(w, "weak_quorum")) ?: "", "two_node");
+        const bool could_split =
+                is_on && json_integer_value(where_cluster(w, "votes_expected")) > 2;
 
         if (!can_split(c) || could_split)
                 return 0;
@@ -230,7 +236,7 @@ int conf_guard(const struct cli *cli, const struct where *w, const struct conf_c
                                 "doctor` as root");
         if (!force) {
                 exit = check_quorum(cli, w, was, &draft->conf);
-                exit = exit ?: check_two_node(cli, running, &draft->conf);
+                exit = exit ?: check_two_node(cli, w, &draft->conf);
                 exit = exit ?: check_links(cli, w, running, &draft->conf);
         }
         exit = exit ?: check_reloadable(cli, running, &draft->conf);
