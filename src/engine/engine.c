@@ -209,6 +209,7 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         ev.request.head_len = e->head.len;
         ev.request.payload = op->payload;
         ev.request.fence = q->fence;
+        ev.request.synced = q->synced;
         g_hash_table_insert(e->requests, &q->token, q);
         engine_step(e, &ev);
 }
@@ -219,6 +220,7 @@ static void step_request(struct engine *e, struct request *q) {
                         return;
                 struct repl_event ev = {
                         .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = REQUEST_BARRIER, .token = q->token}};
+                ev.request.upto = q->upto;
                 g_hash_table_insert(e->requests, &q->token, q);
                 if (q->from_backend && e->hooks.barrier_placed)
                         e->hooks.barrier_placed(e->hooks.ctx, q->ctx, e->shared->pos);
@@ -481,16 +483,15 @@ void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *f
         submit(e, q, op);
 }
 
-static void post_barrier(struct engine *e, void (*done)(void *ctx, const struct op_result *result), void *ctx, bool from_backend) {
+static void post_barrier(struct engine *e, struct request *q) {
         struct event *ev = event_new(EVENT_REQUEST, 0);
         engine_check_files(e);
-        ev->request = request_new(e, REQUEST_BARRIER, done, ctx);
-        ev->request->from_backend = from_backend;
+        ev->request = q;
         engine_post(e, ev, false);
 }
 
 void engine_barrier(struct engine *e, void (*done)(void *ctx, const struct op_result *result), void *ctx) {
-        post_barrier(e, done, ctx, false);
+        post_barrier(e, request_new(e, REQUEST_BARRIER, done, ctx));
 }
 
 /* While everything waits for the disk, replication learns of no withdrawal. The callers are answered all the same, as it would have done:
@@ -548,18 +549,23 @@ errint_t engine_writable(const struct engine *e) {
 
 /* --- the request layer's backend */
 
-static void backend_submit(void *ctx, struct op *op, struct fence *fence, void (*done)(void *, const struct op_result *), void *done_ctx,
-                           uint64_t *ret_token) {
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, bool synced, void (*done)(void *, const struct op_result *),
+                           void *done_ctx, uint64_t *ret_token) {
         struct request *q = request_new(ctx, REQUEST_OPERATION, done, done_ctx);
 
         q->from_backend = true;
+        q->synced = synced;
         q->fence = fence_ref(fence);
         if (ret_token)
                 *ret_token = q->token;
         submit(ctx, q, op);
 }
-static void backend_barrier(void *ctx, void (*done)(void *, const struct op_result *), void *done_ctx) {
-        post_barrier(ctx, done, done_ctx, true);
+static void backend_barrier(void *ctx, struct position upto, void (*done)(void *, const struct op_result *), void *done_ctx) {
+        struct request *q = request_new(ctx, REQUEST_BARRIER, done, done_ctx);
+
+        q->from_backend = true;
+        q->upto = upto;
+        post_barrier(ctx, q);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {
         engine_withdraw(ctx, token);

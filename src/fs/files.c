@@ -309,6 +309,12 @@ void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         gate_pass(g);
 }
 
+static void finish_fsync(struct gate *g, errint_t error) {
+        (void)atomic_fetch_sub(&g->handle->node->fsyncs, 1);
+        finish_gate(g, error);
+}
+
+/* The operation with the gathered writes has the members flush. The barrier that follows it then finds that done, and sends nothing. */
 void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs_reply *r) {
         struct handle *h = handle_of(fh);
         (void)ino;
@@ -317,10 +323,12 @@ void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs
                 r->ops->err(r, 0);
                 return;
         }
-        struct gate *g = gate_new(fs, r, finish_gate);
+        struct gate *g = gate_new(fs, r, finish_fsync);
+        (void)atomic_fetch_add(&h->node->fsyncs, 1);
         bool temporary = temp_publish(fs, h->node->ino, g);
         const struct state *s = shared_state_read(fs->config.state);
         bool orphan = tree_is_orphan(s->tree, h->node->ino);
+        g->began = s->pos;
         shared_state_done_read(fs->config.state);
         g->handle = handle_ref(h);
         g->barrier = temporary || !orphan; /* an unlinked file lives in memory alone */

@@ -86,6 +86,8 @@ struct node {
         bool tmpfile;     /* O_TMPFILE, not linked yet */
         _Atomic bool gone; /* its number may be another file's: written under both locks, and under the state's. -ESTALE for whoever has it */
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
+        _Atomic unsigned fsyncs;      /* under way; needs no lock, nor does: */
+        _Atomic uint64_t applied_seq; /* of its last flight */
         struct holders holders;
         _Atomic(const struct handle *) withdrawn; /* whose held truncation was withdrawn, until the next local change; only compared */
         GSList *opening; /* see redirect.h */
@@ -262,6 +264,7 @@ struct gate {
         _Atomic unsigned count; /* fences, and one for whoever sets it up */
         _Atomic int error;
         bool barrier; /* ask for one when open */
+        struct position began; /* fsync of a file: its barrier covers this and the file's own flights */
         struct handle *handle; /* whose error it reports; a reference; NULL: any */
         uint64_t ino;
         void (*finish)(struct gate *g, errint_t error);

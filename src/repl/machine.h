@@ -76,6 +76,7 @@ struct request {
         uint64_t withdrawn_at; /* now, when its caller was interrupted; 0: was not */
         bool abandoned;        /* FATE_SENT, and its caller has gone with an answer: given up when it comes back or the round ends */
         bool unsure;           /* absent when an epoch began, but until that epoch has lasted a history that has it may still win */
+        bool synced;           /* sent with TRAFFIC_BARRIER_HERE */
         struct opbuf *op;
         struct blob *source;                   /* of its payload; see op.h */
         struct fence *fence;
@@ -286,6 +287,7 @@ struct repl {
         struct dec work; /* operations of a TRAFFIC message that are still to be applied */
         size_t work_member;
         bool work_traffic, work_replay, work_late;
+        bool work_synced; /* the message of work_traffic ends in a barrier */
         struct change_set changes;
         struct state old; /* what EFFECT_REPLACE replaced, until the next step */
         bool has_old;
@@ -399,7 +401,7 @@ void stable_written(struct repl *r, uint64_t seq);
 void stable_flushed(struct repl *r, uint64_t seq);
 void stable_invalidated(struct repl *r, uint64_t seq);
 void stable_begin(struct repl *r); /* the epoch was adopted: acknowledge */
-void stable_request_barrier(struct repl *r, uint64_t token);
+void stable_request_barrier(struct repl *r, uint64_t token, struct position upto);
 void stable_move_barriers(struct repl *r); /* another history was taken over */
 void stable_refuse_barriers(struct repl *r, int error);
 

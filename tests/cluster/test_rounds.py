@@ -13,9 +13,15 @@ BACKGROUND = 5  # operations of the daemons themselves: lines of the cluster log
 ACK_IDLE_SECONDS = 0.009  # REPL_ACK_IDLE_MS, less the clock's resolution
 
 
-def overwrite(path):
+def counters(c):
+    return {n: c.status(n)['counters'] for n in ALL}
+
+
+def overwrite(path, sync=False):
     fd = os.open(path, os.O_WRONLY | os.O_CREAT)
     os.write(fd, os.urandom(1024))
+    if sync:
+        os.fsync(fd)
     os.close(fd)
 
 
@@ -27,19 +33,16 @@ def replace(path):
 
 def check_rounds(c, write, rounds):
     """Each round is one message from the writer and one from every other member."""
-    def counters():
-        return {n: c.status(n)['counters'] for n in ALL}
-
     c.wait_primary(ALL, 30, synced=3)
     path = c.mnt(1) / 'target'
     overwrite(path)
-    before, began = counters(), time.monotonic()
+    before, began = counters(c), time.monotonic()
     for _ in range(COUNT):
         write(path)
         for n in ALL:
             eq((c.mnt(n) / 'target').read_bytes(), path.read_bytes())
     pauses = (time.monotonic() - began) // ACK_IDLE_SECONDS
-    after = counters()
+    after = counters(c)
     least = rounds * COUNT
     for n in ALL:
         # The writer acknowledges separately only after a pause.
@@ -51,6 +54,25 @@ def check_rounds(c, write, rounds):
 
 def an_overwrite_is_one_round(c):
     check_rounds(c, overwrite, 1)
+
+
+def an_overwrite_with_fsync_is_one_round(c):
+    """A member whose flush takes long acknowledges before and after it, and is asked again."""
+    c.wait_primary(ALL, 30, synced=3)
+    overwrite(c.mnt(1) / 'target')
+    before, moments = counters(c), [time.monotonic()]
+    for _ in range(COUNT):
+        overwrite(c.mnt(1) / 'target', sync=True)
+        moments.append(time.monotonic())
+    after = counters(c)
+    slow = sum(b - a >= ACK_IDLE_SECONDS for a, b in zip(moments, moments[1:]))
+    for n in ALL:
+        more = {'operations': 0, 'barriers': 0, 'messages_sent': (3 if n == 1 else 1) * slow}
+        for name, extra in more.items():
+            count = after[n][name] - before[n][name]
+            at_least(count, COUNT, f'{name} of node {n}')
+            at_most(count, COUNT + extra + 2 * BACKGROUND, f'{name} of node {n}')
+    c.notes.append(f'{slow} of {COUNT} were slow')
 
 
 def a_replace_is_three_rounds(c):
@@ -71,4 +93,5 @@ def a_replace_through_a_temporary_name_is_one_round(c):
 
 
 TESTS = [(an_overwrite_is_one_round, 90), (a_replace_is_three_rounds, 90),
+         (an_overwrite_with_fsync_is_one_round, 90),
          (a_put_is_one_round, 180), (a_replace_through_a_temporary_name_is_one_round, 90)]

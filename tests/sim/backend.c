@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-static void submit_copy(struct node *x, enum repl_request_kind kind, const struct op *op, struct fence *fence, bool from_fs,
-                        void (*done)(void *, const struct op_result *), void *ctx, uint64_t *ret_token, uint64_t *ret_number) {
+static void submit_copy(struct node *x, struct request how, const struct op *op, void (*done)(void *, const struct op_result *), void *ctx,
+                        uint64_t *ret_token) {
         struct request *q;
         struct pending_event *ev;
 
@@ -16,13 +16,11 @@ static void submit_copy(struct node *x, enum repl_request_kind kind, const struc
                 return;
         }
         q = NEW(struct request);
+        *q = how;
         q->token = ++x->next_token;
-        q->kind = kind;
         q->done = done;
         q->ctx = ctx;
-        q->from_fs = from_fs;
-        q->fence = fence_ref(fence);
-        q->ret_number = ret_number;
+        q->fence = fence_ref(how.fence);
         q->begun = x->sim->now;
         q->frontier = history_frontier(x->sim);
         if (ret_token)
@@ -50,7 +48,7 @@ static void submit_copy(struct node *x, enum repl_request_kind kind, const struc
 
 void driver_submit(struct node *x, const struct op *op, void (*done)(void *ctx, const struct op_result *result), void *ctx,
                    uint64_t *ret_number) {
-        submit_copy(x, REQUEST_OPERATION, op, NULL, false, done, ctx, NULL, ret_number);
+        submit_copy(x, (struct request){.kind = REQUEST_OPERATION, .ret_number = ret_number}, op, done, ctx, NULL);
 }
 
 /* The request layer is linked as it ships, so its broken variants change what it submits. */
@@ -64,15 +62,16 @@ static void break_adoption(struct op *op) {
         }
 }
 
-static void backend_submit(void *ctx, struct op *op, struct fence *fence, void (*done)(void *, const struct op_result *), void *done_ctx,
-                           uint64_t *ret_token) {
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, bool synced, void (*done)(void *, const struct op_result *),
+                           void *done_ctx, uint64_t *ret_token) {
         if (op->kind == OP_ADOPT)
                 break_adoption(op);
-        submit_copy(ctx, REQUEST_OPERATION, op, fence, true, done, done_ctx, ret_token, NULL);
+        submit_copy(ctx, (struct request){.kind = REQUEST_OPERATION, .from_fs = true, .fence = fence, .synced = synced}, op, done, done_ctx,
+                    ret_token);
 }
-static void backend_barrier(void *ctx, void (*done)(void *, const struct op_result *), void *done_ctx) {
+static void backend_barrier(void *ctx, struct position upto, void (*done)(void *, const struct op_result *), void *done_ctx) {
         sim_probe(((struct node *)ctx)->sim, PROBE_BARRIER);
-        submit_copy(ctx, REQUEST_BARRIER, NULL, NULL, true, done, done_ctx, NULL, NULL);
+        submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .upto = upto}, NULL, done, done_ctx, NULL);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {
         struct pending_event *ev = driver_event(REPL_WITHDRAW, 0);

@@ -340,7 +340,9 @@ static void step_request(struct node *x, struct request *q) {
                 if (op.payload.len > 60 * 1024)
                         sim_probe(x->sim, PROBE_FRAGMENTED);
         }
-        q->applied = x->state->pos.seq;
+        ev.request.synced = q->synced;
+        ev.request.upto = q->upto;
+        q->applied = q->upto.epoch == x->state->pos.epoch ? MIN_OF(q->upto.seq, x->state->pos.seq) : x->state->pos.seq;
         g_hash_table_insert(x->requests, &q->token, q);
         step(x, &ev);
 }

@@ -20,6 +20,8 @@ struct request {
         enum repl_request_kind kind;
         bool from_fs;
         struct fence *fence;
+        bool synced;
+        struct position upto;
         bool overtaken; /* its node discarded changes while it waited */
         void (*done)(void *ctx, const struct op_result *result);
         void *ctx;

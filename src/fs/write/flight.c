@@ -238,7 +238,8 @@ static void launch_to_backend(struct flight *f) {
                 return;
         }
         uint64_t token = 0;
-        b->submit(b->ctx, &op, fence_of(f), flight_done, f, &token);
+        bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
+        b->submit(b->ctx, &op, fence_of(f), synced, flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
 }
@@ -330,6 +331,8 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
                 r = f->orphan_result;
         else if (f->sequences)
                 f->number = fs_last_request(f->fs, s);
+        if (f->node)
+                atomic_store(&f->node->applied_seq, s->pos.seq);
         mark_applied(f, r.error);
         if (f->orphaned)
                 unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);

@@ -178,8 +178,11 @@ void gate_pass(struct gate *g) {
         const struct fs_backend *b = backend_of(g->fs);
         if (atomic_fetch_sub(&g->count, 1) != 1)
                 return;
+        struct position upto = g->began;
+        if (g->handle)
+                upto.seq = MAX_OF(upto.seq, atomic_load(&g->handle->node->applied_seq));
         if (g->barrier && atomic_load(&g->error) == 0)
-                b->barrier(b->ctx, gate_barrier_done, g);
+                b->barrier(b->ctx, upto, gate_barrier_done, g);
         else
                 gate_open(g);
 }

@@ -75,8 +75,8 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
                 r->effects[r->n_effects - 1].kind = EFFECT_INVALIDATE;
         }
         /* Our own operations are waited for here alone; but one may end a wait for a lock elsewhere. Another member's message is
-         * acknowledged as a whole. */
-        bool ends_message = !r->work_traffic || dec_left(&r->work) == 0;
+         * acknowledged as a whole, and after its barrier if it ends in one. */
+        bool ends_message = !r->work_traffic || (dec_left(&r->work) == 0 && !r->work_synced);
         bool awaited = (!q && ends_message) || r->changes.n_locks > 0;
         stable_push(r, b, changed, ends_our_wait(r), awaited, state_digest(r->state));
         donor_applied(r);
@@ -212,6 +212,15 @@ static bool of_epoch(const struct repl *r, uint64_t epoch, size_t from) {
         return r->epoch_active && epoch == r->choice.epoch && r->members[from].synced;
 }
 
+static void deliver_barrier(struct repl *r, size_t from, uint64_t seq) {
+        if (!repl_in_s(r))
+                return;
+        if (from == r->self)
+                stable_barrier(r, seq);
+        else if (!repl_variant(VARIANT_FSYNC_ORIGIN))
+                stable_foreign_barrier(r, seq);
+}
+
 void order_traffic(struct repl *r, size_t from, const struct wire_header *h, const void *body, size_t len) {
         struct wire_traffic t;
         struct dec d;
@@ -221,10 +230,14 @@ void order_traffic(struct repl *r, size_t from, const struct wire_header *h, con
                 return;
         if (t.flags & TRAFFIC_ACK)
                 stable_ack(r, from, &t);
-        if (t.flags & TRAFFIC_BARRIER && repl_in_s(r) && !repl_variant(VARIANT_FSYNC_ORIGIN) && from != r->self)
-                stable_foreign_barrier(r, t.barrier);
-        if (dec_left(&d) == 0)
+        r->work_synced = t.flags & TRAFFIC_BARRIER && t.barrier == TRAFFIC_BARRIER_HERE;
+        if (t.flags & TRAFFIC_BARRIER && !r->work_synced && from != r->self)
+                deliver_barrier(r, from, t.barrier);
+        if (dec_left(&d) == 0) {
+                if (r->work_synced)
+                        deliver_barrier(r, from, r->state->pos.seq);
                 return;
+        }
         r->work = d;
         r->work_member = from;
         r->work_traffic = true;
@@ -240,8 +253,11 @@ void order_more(struct repl *r) {
                         repl_log(r, 3, "node %u sent a malformed list of operations", r->members[r->work_member].id.node);
                         r->work_traffic = false;
                 }
-                if (dec_left(&r->work) == 0)
-                        r->work_traffic = false;
+                if (dec_left(&r->work) > 0)
+                        return;
+                if (r->work_traffic && r->work_synced)
+                        deliver_barrier(r, r->work_member, r->state->pos.seq);
+                r->work_traffic = false;
                 return;
         }
         bool *work = r->work_replay ? &r->work_replay : &r->work_late;

@@ -151,7 +151,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 return;
         }
         if (ev->request.kind == REQUEST_BARRIER) {
-                stable_request_barrier(r, ev->request.token);
+                stable_request_barrier(r, ev->request.token, ev->request.upto);
                 return;
         }
         PRE(ev->request.head_len <= OP_HEAD_MAX && ev->request.payload.len <= OP_PAYLOAD_MAX);
@@ -161,6 +161,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .token = ev->request.token,
                 .number = r->next_number - 1, /* repl_next_origin gave it out just before */
                 .fate = FATE_QUEUED,
+                .synced = ev->request.synced && r->n_members > 1,
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
                 .fence = fence_ref(ev->request.fence),

@@ -52,6 +52,14 @@ static void mark_begun(struct repl *r, struct request *q, uint32_t number) {
         share_charge(r, q->op->len);
 }
 
+static void send_barrier_here(struct repl *r) {
+        CLEANUP(enc_done) struct enc e;
+        enc_init(&e, WIRE_TRAFFIC_MAX);
+        wire_traffic_encode(&(struct wire_traffic){.epoch = r->choice.epoch, .flags = TRAFFIC_BARRIER, .barrier = TRAFFIC_BARRIER_HERE}, &e);
+        PRE(!e.err);
+        send_message(r, WIRE_TRAFFIC, e.data, e.len, NULL, 0);
+}
+
 /* Pieces point into the operation itself: nothing is copied before the transport. */
 static void pump_parts(struct repl *r, struct request *q) {
         if (q->sent == 0)
@@ -67,17 +75,22 @@ static void pump_parts(struct repl *r, struct request *q) {
                 send_message(r, WIRE_PART, e.data, e.len, q->op->bytes + q->sent, n);
                 q->sent += n;
         }
-        if (q->sent == q->op->len)
-                mark_sent(r, q, r->own_number);
+        if (q->sent < q->op->len)
+                return;
+        mark_sent(r, q, r->own_number);
+        if (q->synced)
+                send_barrier_here(r);
 }
 
+/* Synced operations share no message with others, whose acknowledgement would then wait for the flush. */
 static void pump_small(struct repl *r, struct wire_traffic *t) {
+        bool synced = t->flags & TRAFFIC_BARRIER && t->barrier == TRAFFIC_BARRIER_HERE;
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, WIRE_BODY_MAX);
         wire_traffic_encode(t, &e);
         uint32_t number = r->own_number + 1;
         struct request *q = r->next_send;
-        while (q && !request_is_fenced(q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
+        while (q && q->synced == synced && !request_is_fenced(q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
                 mark_begun(r, q, number);
                 mark_sent(r, q, number);
                 enc_raw(&e, q->op->bytes, q->op->len);
@@ -110,7 +123,10 @@ static bool take_due(struct repl *r, bool riding, struct wire_traffic *t) {
                 memmove(r->ack_numbers + 1, r->ack_numbers, sizeof(r->ack_numbers) - sizeof(*r->ack_numbers));
                 r->ack_numbers[0] = r->own_number + 1;
         }
-        if (r->barrier_due > r->barrier_told) {
+        if (riding && r->next_send->synced) {
+                t->flags |= TRAFFIC_BARRIER;
+                t->barrier = TRAFFIC_BARRIER_HERE;
+        } else if (r->barrier_due > r->barrier_told) {
                 t->flags |= TRAFFIC_BARRIER;
                 t->barrier = r->barrier_told = r->barrier_due;
         }

@@ -277,14 +277,23 @@ void stable_foreign_barrier(struct repl *r, uint64_t seq) {
         stable_update(r);
 }
 
-void stable_request_barrier(struct repl *r, uint64_t token) {
+static bool others_have_flushed(const struct repl *r, uint64_t seq) {
+        for (size_t i = 0; i < r->n_members; i++)
+                if (i != r->self && r->members[i].synced && r->members[i].medium < seq)
+                        return false;
+        return true;
+}
+
+void stable_request_barrier(struct repl *r, uint64_t token, struct position upto) {
         ARRAY_GROW(r->barriers, r->n_barriers, r->cap_barriers, 8);
         uint64_t seq = r->state->pos.seq;
+        if (repl_phase(r) == PHASE_ACTIVE && upto.epoch == r->choice.epoch)
+                seq = MIN_OF(seq, upto.seq);
         r->barriers[r->n_barriers++] = (struct barrier){.token = token, .seq = seq, .since_ms = r->now};
         if (repl_phase(r) != PHASE_ACTIVE)
                 return;
         stable_barrier(r, seq);
-        if (r->n_members > 1 && synced_min(r, true) < seq)
+        if (!others_have_flushed(r, seq))
                 r->barrier_due = MAX_OF(r->barrier_due, seq);
         stable_update(r);
 }

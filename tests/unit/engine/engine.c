@@ -244,14 +244,14 @@ START_TEST(hooks_in_order) {
                 struct mkdir_op m;
                 uint64_t token = 0;
                 mkdir_op(&m, 0, i);
-                backend.submit(backend.ctx, &m.op, NULL, answered, &a, &token);
+                backend.submit(backend.ctx, &m.op, NULL, false, answered, &a, &token);
                 ck_assert_uint_ne(token, 0);
                 ck_assert_int_eq(wait_answer(&a), 0);
                 backend.withdraw(backend.ctx, token); /* too late: ignored */
         }
         ck_assert_int_eq(do_mkdir(1, 0), 0); /* not the request layer's: it is not asked */
         struct answer b = ANSWER;
-        backend.barrier(backend.ctx, answered, &b);
+        backend.barrier(backend.ctx, (struct position){0}, answered, &b);
         ck_assert_int_eq(wait_answer(&b), 0);
         ck_assert_int_eq(do_barrier(), 0);
         ck_assert_uint_eq(placed, 1);

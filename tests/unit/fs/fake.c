@@ -210,10 +210,11 @@ static void hand_over(struct fake *k, struct fake_item *i) {
         (void)pthread_mutex_unlock(&k->lock);
 }
 
-static void b_submit(void *ctx, struct op *op, struct fence *fence, void (*done)(void *done_ctx, const struct op_result *result),
-                     void *done_ctx, uint64_t *ret_token) {
+static void b_submit(void *ctx, struct op *op, struct fence *fence, bool synced,
+                     void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token) {
         struct fake *k = ctx;
         (void)pthread_mutex_lock(&k->lock);
+        k->synced += synced;
         struct fake_item *i = item_new(k, op);
         i->done = done;
         i->ctx = done_ctx;
@@ -228,7 +229,7 @@ static void b_submit(void *ctx, struct op *op, struct fence *fence, void (*done)
         if (i)
                 hand_over(k, i);
 }
-static void b_barrier(void *ctx, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
+static void b_barrier(void *ctx, struct position upto, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         struct fake *k = ctx;
         struct fake_item *i = NEW(struct fake_item);
         i->barrier = true;
@@ -236,6 +237,7 @@ static void b_barrier(void *ctx, void (*done)(void *done_ctx, const struct op_re
         i->ctx = done_ctx;
         (void)pthread_mutex_lock(&k->lock);
         k->barriers++;
+        k->barrier_upto = upto;
         (void)pthread_mutex_unlock(&k->lock);
         hand_over(k, i);
 }

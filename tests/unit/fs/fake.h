@@ -29,7 +29,8 @@ struct fake {
         pthread_t threads[2];
         uint64_t numbers, tokens, remote_numbers;
         /* what was asked for */
-        unsigned submits, kinds[OP_KIND_COUNT], barriers, withdrawn, invalidated;
+        unsigned submits, kinds[OP_KIND_COUNT], synced, barriers, withdrawn, invalidated;
+        struct position barrier_upto;
         uint64_t payload_raw, payload_stored, last_invalidated;
         struct { uint32_t flags; uint64_t keep, size; size_t n_extents; struct extent first; enum content_form form; uint64_t raw_len; struct timestamp time; } last_write;
         struct op_caller last_caller;

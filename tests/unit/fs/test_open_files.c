@@ -210,11 +210,41 @@ START_TEST(a_file_that_another_node_has_locked_cannot_be_mapped) {
 }
 END_TEST
 
+START_TEST(fsync_covers_what_came_before_it_and_its_own_write) {
+        uint64_t f = 0;
+        struct answer a;
+        struct fake *k = cluster_with_file("2", &f);
+        uint64_t fh = do_open(k, f, O_WRONLY);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "new"), 3);
+        k->mode = FAKE_BY_HAND;
+        answer_init(k, &a);
+        fs_fsync(k->fs, f, fh, false, &a.reply);
+        fake_remote_append(k, f, "before");
+        fake_apply(k);
+        uint64_t written = fake_seq(k);
+        fake_remote_append(k, f, "after");
+        fake_all(k);
+        ck_assert(answer_there(&a) && a.error == 0);
+        ck_assert_uint_eq(k->barrier_upto.seq, written);
+
+        k->mode = FAKE_AT_ONCE;
+        ck_assert_int_eq(do_fsync(k, f, fh), 0);
+        ck_assert_uint_eq(k->barrier_upto.seq, written + 1);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "one"), 3);
+        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        ck_assert_uint_eq(k->synced, 1);
+        answer_done(&a);
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
 static Suite *suite_open_files(void) {
         const TTest *const tests[] = {a_silent_generator_is_held_for_a_minute,
                                       the_next_writer_does_not_hide_a_close,
                                       a_direct_write_waits_for_the_page_cache,
                                       a_saved_handle_keeps_the_claim,
+                                      fsync_covers_what_came_before_it_and_its_own_write,
                                       a_first_page_keeps_a_write_that_is_under_way,
                                       a_write_that_the_first_store_overtakes_fails,
                                       a_file_that_another_node_has_locked_cannot_be_mapped};

@@ -98,10 +98,11 @@ static void held_done(struct held *h) {
         free(h->payload);
 }
 
-static void submit(void *ctx, struct op *op, struct fence *fence,
+static void submit(void *ctx, struct op *op, struct fence *fence, bool synced,
                            void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx,
                    uint64_t *ret_token) {
         (void)fence; /* no lock is lost here */
+        (void)synced;
         struct fixture *f = ctx;
         struct held h = held_of(f, op);
         h.done = done;
@@ -127,8 +128,9 @@ static void submit(void *ctx, struct op *op, struct fence *fence,
         done(done_ctx, &r);
 }
 
-static void barrier(void *ctx, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
+static void barrier(void *ctx, struct position upto, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         (void)ctx;
+        (void)upto;
         struct op_result r = {0};
         done(done_ctx, &r);
 }

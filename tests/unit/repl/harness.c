@@ -450,6 +450,7 @@ uint64_t hc_submit(struct hcluster *c, size_t i, struct op *op, struct op_payloa
         struct repl_event ev = {
                 .kind = REPL_REQUEST,
                 .request = {.kind = REQUEST_OPERATION, .token = c->next_token++, .head = e.data, .head_len = e.len, .payload = payload}};
+        ev.request.synced = c->synced;
         hc_step(c, i, &ev);
         return ev.request.token;
 }
@@ -474,7 +475,7 @@ uint64_t hc_write(struct hcluster *c, size_t i, uint64_t ino, const void *p, siz
 }
 
 uint64_t hc_barrier(struct hcluster *c, size_t i) {
-        struct repl_event ev = {.kind = REPL_REQUEST, .request = {.kind = REQUEST_BARRIER, .token = c->next_token++}};
+        struct repl_event ev = {.kind = REPL_REQUEST, .request = {.kind = REQUEST_BARRIER, .token = c->next_token++, .upto = c->upto}};
         hc_step(c, i, &ev);
         return ev.request.token;
 }

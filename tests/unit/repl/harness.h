@@ -84,6 +84,8 @@ struct hcluster {
         struct hnode nodes[HNODES];
         struct hview *views;
         uint64_t now, ring, next_token, next_incarnation;
+        bool synced;          /* of the next operations */
+        struct position upto; /* of the next barriers */
         struct hhooks hooks;
         void (*votes)(size_t i, struct repl_event *notice); /* other rules than a plain majority */
         bool (*drop)(struct hcluster *c, size_t from, size_t to, const struct wire_header *h); /* a message thrown away for one member */

@@ -99,6 +99,49 @@ START_TEST(barrier_is_on_every_medium) {
 }
 END_TEST
 
+START_TEST(a_synced_operation_carries_its_barrier) {
+        struct hcluster c;
+        hc_three(&c);
+        for (size_t i = 0; i < 3; i++)
+                c.nodes[i].n_sends = 0;
+        c.synced = true;
+        hc_work(&c, 0, 1, "x");
+        hc_ok(&c, 0, hc_barrier(&c, 0));
+        for (size_t i = 0; i < 3; i++) {
+                ck_assert_uint_eq(c.nodes[i].n_sends, 1);
+                ck_assert_uint_eq(c.nodes[i].n_flushes, 1);
+        }
+
+        c.synced = false; /* another writer gets in between */
+        c.upto = c.nodes[0].state.pos;
+        hc_work(&c, 1, 1, "y");
+        hc_ok(&c, 0, hc_barrier(&c, 0));
+        c.upto.epoch++; /* a position of another epoch says nothing */
+        ck_assert_ptr_null(hc_reply(&c, 0, hc_barrier(&c, 0)));
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(a_slow_flush_delays_only_the_barrier) {
+        struct hcluster c;
+        hc_three(&c);
+        c.nodes[_i].hold_flushed = c.synced = true;
+        uint64_t synced = hc_mkdir(&c, 0, "x");
+        c.synced = false;
+        uint64_t plain = hc_mkdir(&c, 0, "y");
+        hc_settle(&c);
+        hc_ok(&c, 0, plain);
+        c.upto = hc_reply(&c, 0, synced)->pos;
+        uint64_t barrier = hc_barrier(&c, 0);
+        hc_settle(&c);
+        ck_assert_ptr_null(hc_reply(&c, 0, barrier));
+        hc_step(&c, (size_t)_i, &(struct repl_event){.kind = REPL_FLUSHED, .seq = {c.upto.seq}});
+        hc_settle(&c);
+        hc_ok(&c, 0, barrier);
+        hc_done(&c);
+}
+END_TEST
+
 START_TEST(large_operation_on_three) {
         struct hcluster c;
         hc_three(&c);
@@ -365,6 +408,8 @@ Suite *suite_cluster(void) {
         tcase_add_test(t, whom_others_wait_for_acknowledges_at_once);
         tcase_add_test(t, kernel_caches_count);
         tcase_add_test(t, barrier_is_on_every_medium);
+        tcase_add_test(t, a_synced_operation_carries_its_barrier);
+        tcase_add_loop_test(t, a_slow_flush_delays_only_the_barrier, 0, 3);
         tcase_add_test(t, large_operation_on_three);
         tcase_add_test(t, silent_member_is_expelled_and_comes_back);
         tcase_add_test(t, time_that_nobody_ran_makes_nobody_late);

@@ -122,9 +122,11 @@ struct fs_backend {
          * returns). token names it for withdraw, which knows only those that wait and ignores others. Calls in order are applied in
          * order. submit reserves the room in the store that the operation needs by itself; what the request layer reserved for gathered
          * writes is released right before. When the operation has been applied, and before done, fs_applied is called with done_ctx.
-         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent. */
-        void (*submit)(void *ctx, struct op *op, struct fence *fence, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
-        void (*barrier)(void *ctx, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
+         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent. synced: a barrier will follow, so the members
+         * may flush at once. */
+        void (*submit)(void *ctx, struct op *op, struct fence *fence, bool synced, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
+        /* For the operations up to `upto` if its epoch is still the current one, otherwise for all that have been applied. */
+        void (*barrier)(void *ctx, struct position upto, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
         void (*withdraw)(void *ctx, uint64_t token);
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);

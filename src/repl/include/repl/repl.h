@@ -85,6 +85,8 @@ struct repl_event {
                                   device_votes /* of a quorum device, counted in total_votes now */; } quorum;
                 struct { enum repl_request_kind kind; uint64_t token; /* the driver's, comes back in the reply */
                          const void *head; size_t head_len; struct op_payload payload;
+                         bool synced;          /* OPERATION: a barrier will follow, so it carries one */
+                         struct position upto; /* BARRIER: if this is of the current epoch, later operations are not waited for */
                          struct fence *fence; /* once it is closed: -ENOLCK, or -EIO if the operation may have happened */ } request; /* head: encoded by op_encode_head; its origin is filled in by repl_origin */
                 struct { uint64_t token; } withdraw;
                 struct { uint64_t seq; } seq; /* WRITTEN, FLUSHED, INVALIDATED */
