@@ -127,6 +127,7 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
                 fs_locks_stalled(d->fs);
         if (primary) {
                 daemon_record_lost_ino(d, UINT64_MAX);
+                fs_release_idle_claims(d->fs); /* a node that returns may still have the files mapped */
                 conflict_alarm_set_unsaved(d->admin.alarm, 0); /* saved, or its own history goes on */
         }
         waker_wake(d->wake); /* the main loop announces conflict records, and the state to systemd */
@@ -136,7 +137,9 @@ static void hook_locks_stable(void *ctx, uint64_t seq) {
 }
 static void hook_close_notice(void *ctx, const struct close_notice *notice) {
         struct daemon *d = ctx;
-        if (notice->closed)
+        if (notice->closed && notice->seq == CLOSE_NOTICE_RELEASING)
+                fs_claim_releasing(d->fs, notice->ino);
+        else if (notice->closed)
                 herald_closed(atomic_load(&d->herald), notice);
         else
                 fs_close_asked(d->fs, notice);

@@ -1,5 +1,6 @@
 /* fs.c: the request layer as a whole: start, timer, end, and what it is told of changes. */
 #include "internal.h"
+#include "lock/idle_claims.h"
 #include "lock/rule_locks.h"
 
 #include "base/log.h"
@@ -28,6 +29,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
         fs->rule_locks = rule_locks_new();
+        fs->idle_claims = idle_claims_new();
         past_init(fs);
         history_init(fs);
         events_init(fs);
@@ -135,6 +137,7 @@ void fs_free(struct fs *fs) {
         grants_free(fs->grants);
         unlinked_free(fs->unlinked);
         rule_locks_free(fs->rule_locks);
+        idle_claims_free(fs->idle_claims);
         lock_budget_free(fs->lock_budget);
         budget_free(fs->budget);
         (void)pthread_mutex_destroy(&fs->dirty_lock);

@@ -92,6 +92,7 @@ static bool has_only_truncation(const struct node *n) {
 
 void fs_flush_gathered(struct fs *fs) {
         temp_publish_all(fs, NULL);
+        fs_release_idle_claims(fs); /* a successor would not know them */
         if (atomic_load(&fs->overlays) == 0)
                 return;
         GPtrArray *all = node_all(fs);

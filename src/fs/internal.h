@@ -226,7 +226,7 @@ struct flight {
         struct handle *handle; /* create, tmpfile: made when applied */
         struct handle *lost;   /* made by an earlier application, in a history that is gone: by lost_next */
         int flags;             /* open(2)'s */
-        struct { enum open_kind kind; unsigned tries; } opening; /* waits for a mapping's claim */
+        struct { enum open_kind kind; unsigned tries, notices; } opening; /* waits for a mapping's claim */
         uint64_t ino;
         bool with_size;        /* a SETATTR that a truncation came with */
         errint_t failed;       /* by applied_fn */
@@ -365,6 +365,7 @@ struct fs {
         struct temps *temps;
         struct rule_locks *rule_locks;
         struct mapping_log mapping_log;
+        struct idle_claims *idle_claims;
         pthread_mutex_t past_lock;   /* a leaf */
         GHashTable *pasts;           /* ino -> queue of struct past, in order of seq; protected by past_lock */
         _Atomic unsigned n_pasts;    /* of inodes: 0 is the usual case */

@@ -1,4 +1,5 @@
 """What a write costs on a real ring, in operations and messages."""
+import mmap
 import os
 import time
 
@@ -75,6 +76,19 @@ def an_overwrite_with_fsync_is_one_round(c):
     c.notes.append(f'{slow} of {COUNT} were slow')
 
 
+def opening_again_costs_nothing(c):
+    """Each node in turn gets the claim, although the last one has kept it."""
+    c.wait_primary(ALL, 30, synced=3)
+    overwrite(c.mnt(1) / 'shared')
+    for n in (*ALL, 1):
+        with open(c.mnt(n) / 'shared', 'r+b') as f:
+            mmap.mmap(f.fileno(), 0).close()
+        before = c.status(n)['counters']['operations']
+        for _ in range(COUNT):
+            os.close(os.open(c.mnt(n) / 'shared', os.O_RDWR))
+        at_most(c.status(n)['counters']['operations'] - before, BACKGROUND, f'node {n}')
+
+
 def a_replace_is_three_rounds(c):
     check_rounds(c, replace, 3)
 
@@ -93,5 +107,5 @@ def a_replace_through_a_temporary_name_is_one_round(c):
 
 
 TESTS = [(an_overwrite_is_one_round, 90), (a_replace_is_three_rounds, 90),
-         (an_overwrite_with_fsync_is_one_round, 90),
+         (an_overwrite_with_fsync_is_one_round, 90), (opening_again_costs_nothing, 90),
          (a_put_is_one_round, 180), (a_replace_through_a_temporary_name_is_one_round, 90)]

@@ -1,5 +1,6 @@
 /* lock.c: what operations do to locks; see core/lock.h. Each decides first and changes then. */
 #include "lock_internal.h"
+#include "core/mapping_claim.h"
 
 #define DEADLOCK_OWNERS 256u /* beyond it the search gives up and the request waits */
 
@@ -192,6 +193,8 @@ static errint_t lock_or_wait(struct lock_apply *a, struct place *p, struct claim
         bool held = held_against(p, c) != NULL;
         c->polite = wait && !holds_any(a->l, c);
         if (held || (c->polite && waits_before(p, c, p->waits.n))) {
+                if (a->op->lock.owner == MAPPING_OWNER)
+                        a->changes->refused_claim = a->op->lock.ino;
                 if (!wait)
                         return -EAGAIN;
                 if (held && !c->flock && deadlock(a->l, p, c))

@@ -1,9 +1,8 @@
 /* mapping.c: see mapping.h. */
 #include "mapping.h"
 
-#include "base/hash.h"
-#include "base/log.h"
 #include "core/mapping_claim.h"
+#include "idle_claims.h"
 #include "internal.h"
 
 #include <fcntl.h>
@@ -12,68 +11,6 @@
  * holder's acknowledgement, which gives its release time to arrive. */
 #define CLAIM_TRIES    3u
 #define PROBED_UNLOCKS 8u /* so many unlocks look for stores, then only each power of two */
-
-/* --- logging refusals --- */
-
-#define LOG_INTERVAL_MS 60000u
-
-enum mapping_refusal {
-        REFUSED_MMAP,
-        REFUSED_LOCKED,
-        REFUSED_ACCESS,
-        REFUSED_NO_CLAIM,
-        REFUSED_LOST,
-        REFUSED_BLOCKED
-};
-
-static bool logged_lately(struct fs *fs, uint64_t ino, enum mapping_refusal why) {
-        uint64_t period = backend_of(fs)->monotonic_ms(backend_of(fs)->ctx) / LOG_INTERVAL_MS;
-        const uint64_t event[] = {ino, why, period};
-        uint64_t key = hash128_of(event, sizeof(event)).lo;
-        size_t slot = key % ARRAY_LEN(fs->mapping_log.recent);
-        return atomic_exchange(&fs->mapping_log.recent[slot], key) == key;
-}
-
-/* About once a minute per file and reason. holder: the other node, if the reason has one. */
-static void log_refusal(struct fs *fs, uint64_t ino, enum mapping_refusal why, uint32_t holder) {
-        char name[FS_LOG_NAME];
-        if (logged_lately(fs, ino, why))
-                return;
-        (void)fs_log_name(shared_state_read(fs->config.state)->tree, ino, name);
-        shared_state_done_read(fs->config.state);
-        switch (why) {
-        case REFUSED_MMAP:
-                log_notice("%s is open for reading and writing on node %u: shared mappings of it "
-                           "fail here with ENODEV; use mmap or SQLite's WAL mode on one node only",
-                           name, holder);
-                break;
-        case REFUSED_LOCKED:
-                log_notice("%s is locked on node %u: shared mappings of it fail here with ENODEV; "
-                           "use mmap or SQLite's WAL mode on one node only",
-                           name, holder);
-                break;
-        case REFUSED_ACCESS:
-                log_warning("%s has a shared writable mapping on node %u: writes and locks are "
-                            "refused here; use mmap or SQLite's WAL mode on one node only",
-                            name, holder);
-                break;
-        case REFUSED_NO_CLAIM:
-                log_warning("%s could not be claimed for shared mappings, which fail with ENODEV: "
-                            "check the quorum and locks_max, then open it again",
-                            name);
-                break;
-        case REFUSED_LOST:
-                log_warning("%s is mapped here, but this node has lost its claim on it: stores and "
-                            "locks are refused until every process here has closed it",
-                            name);
-                break;
-        case REFUSED_BLOCKED:
-                log_warning("%s was mapped on a node that has left: it cannot be opened for "
-                            "writing until the processes here that were refused have closed it",
-                            name);
-                break;
-        }
-}
 
 /* --- the lock table --- */
 
@@ -188,12 +125,63 @@ static void released(struct flight *f, const struct op_result *r) {
         }
 }
 
-/* The release is queued under the node's lock, so that the next claim comes behind it. */
+/* Queue it under the node's lock, so that the next claim comes behind it. */
+static struct flight *release_flight(struct node *n) {
+        struct flight *f = claim_flight(n, OP_UNLOCK, MAPPING_STORED, 0, NULL);
+        f->finish = released;
+        return f;
+}
+
+/* Releases the claim now if it is idle, or else at the last close. True: a release is under way. */
+static bool give_way(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_get(fs, ino);
+        struct flight *f = release_flight(n);
+        bool releasing = false;
+
+        (void)pthread_mutex_lock(&n->lock);
+        n->mapping.wanted = n->mapping.claimed > 0;
+        if (idle_claims_take(fs->idle_claims, ino))
+                flight_queue(n, steal_pointer(&f));
+        for (const struct flight *queued = n->queue; queued; queued = queued->next)
+                releasing = releasing || queued->finish == released;
+        (void)pthread_mutex_unlock(&n->lock);
+        flight_unref(f);
+        node_pump(n);
+        return releasing;
+}
+
+static void trim_idle_claims(struct fs *fs, size_t keep) {
+        for (uint64_t ino; (ino = idle_claims_surplus(fs->idle_claims, keep)) != 0;)
+                (void)give_way(fs, ino);
+}
+
+void fs_release_idle_claims(struct fs *fs) {
+        trim_idle_claims(fs, 0);
+}
+
+/* The release may wait behind large writes, for longer than the other node would try. The notice
+ * does not. */
+static void claim_refused(struct fs *fs, uint64_t ino) {
+        struct claim c = claim_of(fs, ino);
+        struct close_notice notice = {
+                .closed = true, .node = c.holder, .ino = ino, .seq = CLOSE_NOTICE_RELEASING};
+        if (c.ours && give_way(fs, ino))
+                backend_of(fs)->close_notice(backend_of(fs)->ctx, &notice);
+}
+
+void fs_claim_releasing(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
+        if (!n)
+                return;
+        (void)pthread_mutex_lock(&n->lock);
+        n->mapping.notices++;
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
 static void set_mode(struct handle *h, enum mapping_mode mode) {
         struct node *n = h->node;
         struct mapping *m = &n->mapping;
-        struct flight *f = claim_flight(n, OP_UNLOCK, MAPPING_STORED, 0, NULL);
-        f->finish = released;
+        struct flight *f = release_flight(n);
 
         (void)pthread_mutex_lock(&n->lock);
         m->claimed -= h->mapping == MAPPING_MODE_CLAIMED;
@@ -203,8 +191,12 @@ static void set_mode(struct handle *h, enum mapping_mode mode) {
         m->direct += mode == MAPPING_MODE_DIRECT;
         if (m->direct == 0)
                 m->saw_stores = m->blocked = false;
+        if (m->claimed > 0 && idle_claims_take(n->fs->idle_claims, n->ino))
+                m->may_hold = m->resumed = true;
         if (m->claimed == 0 && !m->blocked) {
-                if (m->may_hold)
+                if (m->granted && !m->stored && !m->wanted)
+                        idle_claims_add(n->fs->idle_claims, n->ino);
+                else if (m->may_hold)
                         flight_queue(n, steal_pointer(&f));
                 *m = (struct mapping){.direct = m->direct, .saw_stores = m->saw_stores};
         }
@@ -219,10 +211,18 @@ void mapping_released(struct handle *h) {
         if (mapping_of(h->node).stored) /* the next holder must find all stores */
                 (void)node_flush(h->node);
         set_mode(h, MAPPING_MODE_NONE);
+        struct fs *fs = h->node->fs;
+        uint64_t locks_max = tree_settings(shared_state_read(fs->config.state)->tree)->locks_max;
+        shared_state_done_read(fs->config.state);
+        trim_idle_claims(fs, MIN_OF(locks_max / IDLE_CLAIMS_SHARE, IDLE_CLAIMS_MAX));
 }
 
 bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner) {
-        CLEANUP(node_unrefp) struct node *n = owner == MAPPING_OWNER ? node_find(fs, ino) : NULL;
+        if (owner != MAPPING_OWNER)
+                return false;
+        if (give_way(fs, ino)) /* an idle claim must leave the list together with its release */
+                return true;
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
         struct mapping m = n ? mapping_of(n) : (struct mapping){0};
         return m.claimed > 0 || m.blocked;
 }
@@ -259,7 +259,7 @@ static void reply_opened(struct handle *h, enum open_kind kind, errint_t error,
                          struct fs_reply *r) {
         struct fs_entry entry = {0};
         if (error == 0 && handle_writes(h) && mapping_of(h->node).blocked) {
-                log_refusal(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
+                mapping_log(h->node->fs, h->node->ino, REFUSED_BLOCKED, 0);
                 error = -EBUSY;
         }
         if (error == 0 && kind != OPEN_PLAIN)
@@ -285,11 +285,11 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
 static errint_t open_unclaimed(struct handle *h, struct claim c) {
         struct node *n = h->node;
         if (is_foreign(c) && c.stored) {
-                log_refusal(n->fs, n->ino, REFUSED_ACCESS, c.holder);
+                mapping_log(n->fs, n->ino, REFUSED_ACCESS, c.holder);
                 return -EBUSY;
         }
         if (h->mapping == MAPPING_MODE_CLAIMED) {
-                log_refusal(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
+                mapping_log(n->fs, n->ino, is_foreign(c) ? REFUSED_MMAP : REFUSED_NO_CLAIM,
                             c.holder);
                 set_mode(h, MAPPING_MODE_DIRECT);
         }
@@ -306,6 +306,8 @@ static void open_decided(struct flight *f, const struct op_result *r) {
 
         if (claims)
                 recount(f);
+        if (f->opening.notices != mapping_of(n).notices)
+                f->opening.tries = 0;
         bool in_use = claims ? error == -EAGAIN : error == 0 && is_foreign(c) && c.stored;
         if (in_use && (f->opening.tries < CLAIM_TRIES ||
                        (!is_foreign(c) && f->opening.tries < 2 * CLAIM_TRIES))) {
@@ -321,7 +323,7 @@ static void open_decided(struct flight *f, const struct op_result *r) {
                 n->mapping.trusted = n->mapping.trusted || n->mapping.granted;
                 (void)pthread_mutex_unlock(&n->lock);
                 if (locker != 0) {
-                        log_refusal(f->fs, n->ino, REFUSED_LOCKED, locker);
+                        mapping_log(f->fs, n->ino, REFUSED_LOCKED, locker);
                         set_mode(h, MAPPING_MODE_DIRECT);
                 }
         } else if (claims && error == -ENOENT) { /* unlinked: no other node shares its content */
@@ -341,6 +343,7 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
         f->handle = h;
         f->opening.kind = kind;
         f->opening.tries = tries;
+        f->opening.notices = mapping_of(h->node).notices;
         f->prepare = claims ? charge : NULL;
         f->finish = open_decided;
         flight_go(f);
@@ -353,8 +356,10 @@ static void background_claim_done(struct flight *f, const struct op_result *r) {
         m->trusted = m->trusted || (r->error == 0 && m->claimed > 0);
         if (f->op.lock.end == MAPPING_STORED) {
                 m->announcing = false;
-                if (r->error < 0 && r->error != -EAGAIN) /* the next page tries again */
+                if (r->error < 0 && r->error != -EAGAIN) { /* the next page tries again */
                         m->stored = false;
+                        m->wanted = true; /* other nodes may see it as stored all the same */
+                }
         }
         (void)pthread_mutex_unlock(&f->node->lock);
 }
@@ -382,6 +387,19 @@ static void claim_without_waiting(struct handle *h) {
         node_pump(n);
 }
 
+/* A claim that was idle counts as newly granted, under the same condition. */
+static bool is_granted(struct node *n) {
+        if (mapping_of(n).resumed) {
+                bool usable = claim_of(n->fs, n->ino).ours && foreign_locker(n->fs, n->ino) == 0;
+                (void)pthread_mutex_lock(&n->lock);
+                n->mapping.resumed = false;
+                if (usable)
+                        n->mapping.granted = n->mapping.trusted = true;
+                (void)pthread_mutex_unlock(&n->lock);
+        }
+        return mapping_of(n).granted;
+}
+
 void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r) {
         struct node *n = h->node;
         struct claim c = handle_writes(h) ? claim_of(n->fs, n->ino) : (struct claim){0};
@@ -402,7 +420,7 @@ void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r) {
                 bool temporary = kind == OPEN_CREATED && (h->flags & O_EXCL);
                 if (temporary)
                         claim_without_waiting(h);
-                decided = temporary || (c.ours && mapping_of(n).granted);
+                decided = temporary || (is_granted(n) && c.ours);
         }
         if (decided)
                 reply_opened(h, kind, 0, r);
@@ -441,7 +459,7 @@ errint_t mapping_write_back(struct handle *h) {
         node_pump(n);
         if (!is_lost(n))
                 return 0;
-        log_refusal(n->fs, n->ino, REFUSED_LOST, 0);
+        mapping_log(n->fs, n->ino, REFUSED_LOST, 0);
         return -EIO;
 }
 
@@ -457,7 +475,7 @@ static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {
         struct claim c = claim_of(fs, ino);
         if (!is_foreign(c) || !c.stored)
                 return false;
-        log_refusal(fs, ino, REFUSED_ACCESS, c.holder);
+        mapping_log(fs, ino, REFUSED_ACCESS, c.holder);
         return true;
 }
 
@@ -499,7 +517,7 @@ errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
         bool blocked = n && mapping_of(n).blocked;
         if (!blocked && !(n && is_lost(n)))
                 return 0;
-        log_refusal(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
+        mapping_log(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
         return -ENOLCK;
 }
 
@@ -599,6 +617,8 @@ static void record_stores(struct node *n) {
 void mapping_changed(struct fs *fs, const struct change_set *changes) {
         if (!fs->config.clustered)
                 return;
+        if (changes->refused_claim != 0)
+                claim_refused(fs, changes->refused_claim);
         for (size_t i = 0; i < changes->n; i++) {
                 const struct change *c = &changes->items[i];
                 CLEANUP(node_unrefp)

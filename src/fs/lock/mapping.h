@@ -9,10 +9,14 @@
  * nodes may not write it, because a page written back would undo their bytes. Nor may they take
  * record locks on it, by which programs decide whether the shared memory is valid.
  *
+ * A claim without stores outlasts the last close (idle_claims.h). The holder releases it when it
+ * applies another node's refused claim; that node tries again, and gets it.
+ *
  * Private to fs. Any thread, with no lock held unless stated. */
 #pragma once
 
 #include "fs/fs.h"
+#include "mapping_log.h"
 
 struct flight;
 struct fs;
@@ -31,6 +35,9 @@ struct mapping {
         unsigned unlocks;         /* of record locks, since the claim began */
         bool may_hold;            /* a claim was granted, or the answer is still pending */
         bool granted;             /* further opens need not ask */
+        bool resumed;             /* the claim was idle, and is not checked yet */
+        bool wanted;              /* it is released at the last close */
+        unsigned notices;         /* that the holder is releasing its claim */
         bool trusted;             /* dirty pages may stem from a time under the claim */
         bool stored;              /* a page was written back under this claim */
         bool announcing;          /* MAPPING_STORED is being taken */
@@ -46,7 +53,7 @@ enum open_kind {
 /* Answers an open or a create, now or once the claim is decided. Takes over the handle. */
 void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r);
 void mapping_released(struct handle *h);
-/* Whether this owner's lock is a claim that is still in use. */
+/* Whether this owner's lock is a claim that this module will release itself. */
 bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner);
 
 /* The kernel writes a mapped page back. -EIO: the claim was lost. */
@@ -74,8 +81,3 @@ uint8_t mapping_save(const struct handle *h);
 void mapping_load(struct handle *h, uint8_t saved);
 /* Another node's operation, or the end of a member, was applied. */
 void mapping_changed(struct fs *fs, const struct change_set *changes);
-
-/* Remembers what was logged lately. */
-struct mapping_log {
-        _Atomic uint64_t recent[32];
-};

@@ -3,7 +3,9 @@
 #include "unit.h"
 
 #include "core/mapping_claim.h"
+#include "fs/handover.h"
 #include "internal.h"
+#include "lock/idle_claims.h"
 
 static struct close_notice last_notice;
 static unsigned n_notices;
@@ -50,10 +52,14 @@ static struct fake *cluster_with_file(const char *level, uint64_t *ret_ino) {
         return k;
 }
 
-static void claim_elsewhere(struct fake *k, uint64_t ino, uint64_t end) {
+static int try_claim_elsewhere(struct fake *k, uint64_t ino, uint64_t end) {
         struct op op = {.kind = OP_LOCK,
                         .lock = {ino, MAPPING_OWNER, LOCK_EXCLUSIVE, MAPPING_CLAIMED, end}};
-        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+        return fake_remote(k, &op).error;
+}
+
+static void claim_elsewhere(struct fake *k, uint64_t ino, uint64_t end) {
+        ck_assert_int_eq(try_claim_elsewhere(k, ino, end), 0);
 }
 
 START_TEST(a_silent_generator_is_held_for_a_minute) {
@@ -99,7 +105,7 @@ START_TEST(the_next_writer_does_not_hide_a_close) {
 }
 END_TEST
 
-START_TEST(a_claim_costs_two_operations_from_level_two_on) {
+START_TEST(a_claim_costs_one_operation_from_level_two_on) {
         uint64_t f = 0;
         struct fake *k = cluster_with_file(_i == 0 ? "1" : "2", &f);
         unsigned before = k->submits;
@@ -109,8 +115,66 @@ START_TEST(a_claim_costs_two_operations_from_level_two_on) {
         uint64_t fh = do_open(k, f, O_RDWR);
         do_release(k, f, do_open(k, f, O_RDWR));
         do_release(k, f, fh);
-        ck_assert_uint_eq(k->submits - before, _i == 0 ? 0 : 2);
+        do_release(k, f, do_open(k, f, O_RDWR));
+        ck_assert_uint_eq(k->submits - before, _i == 0 ? 0 : 1);
+        ck_assert_int_eq(try_claim_elsewhere(k, f, MAPPING_CLAIMED), _i == 0 ? 0 : -EAGAIN);
+        ck_assert_uint_eq(n_notices, _i == 0 ? 0 : 1);
         claim_elsewhere(k, f, MAPPING_CLAIMED);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_claim_that_another_node_wants_ends_with_the_last_close) {
+        uint64_t f = 0;
+        struct fake *k = cluster_with_file("2", &f);
+        do_release(k, f, do_open(k, f, O_RDWR));
+        uint64_t fh = do_open(k, f, O_RDWR);
+        for (unsigned i = 0; i < 2; i++)
+                ck_assert_int_eq(try_claim_elsewhere(k, f, MAPPING_CLAIMED), -EAGAIN);
+        ck_assert_uint_eq(n_notices, 0);
+        do_release(k, f, fh);
+        claim_elsewhere(k, f, MAPPING_CLAIMED);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(an_open_waits_for_a_slow_release) {
+        uint64_t f = 0;
+        struct answer a;
+        struct fake *k = cluster_with_file("2", &f);
+        claim_elsewhere(k, f, MAPPING_CLAIMED);
+        k->mode = FAKE_BY_HAND;
+        answer_init(k, &a);
+        fs_open(k->fs, &root_caller, f, O_RDWR, false, &a.reply);
+        for (unsigned i = 0; i < 20; i++) {
+                fake_apply(k);
+                fake_answer(k);
+                fs_claim_releasing(k->fs, f);
+                ck_assert(!answer_there(&a));
+        }
+        struct op op = {.kind = OP_UNLOCK, .lock = {f, MAPPING_OWNER, .end = MAPPING_STORED}};
+        ck_assert_int_eq(fake_remote(k, &op).error, 0);
+        fake_all(k);
+        ck_assert(a.kind == ANSWER_OPEN && !a.open.direct_io);
+        k->mode = FAKE_AT_ONCE;
+        do_release(k, f, a.open.fh);
+        answer_done(&a);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(idle_claims_are_few_and_end_before_a_restart) {
+        uint64_t f = 0, fh = 0;
+        struct fake *k = cluster_with_file("2", &f);
+        for (unsigned i = 0; i < 2 * IDLE_CLAIMS_MAX; i++) {
+                g_autofree char *name = g_strdup_printf("%u", i);
+                f = do_create(k, INO_ROOT, name, 0600, &fh);
+                do_release(k, f, fh);
+                do_release(k, f, do_open(k, f, O_RDWR));
+        }
+        ck_assert_uint_eq(k->kinds[OP_LOCK] - k->kinds[OP_UNLOCK], IDLE_CLAIMS_MAX);
+        fs_flush_gathered(k->fs);
+        ck_assert_uint_eq(k->kinds[OP_LOCK], k->kinds[OP_UNLOCK]);
         fake_free(k);
 }
 END_TEST
@@ -142,6 +206,7 @@ START_TEST(a_saved_handle_keeps_the_claim) {
         uint64_t successor = do_open(k, f, O_WRONLY);
         mapping_load(handle_of(successor), mapping_save(handle_of(old)));
         do_release(k, f, old);
+        ck_assert_int_eq(try_claim_elsewhere(k, f, MAPPING_CLAIMED), -EAGAIN);
         ck_assert_uint_eq(k->kinds[OP_UNLOCK], 0);
         do_release(k, f, successor);
         ck_assert_uint_eq(k->kinds[OP_UNLOCK], 1);
@@ -194,6 +259,8 @@ END_TEST
 START_TEST(a_file_that_another_node_has_locked_cannot_be_mapped) {
         uint64_t f = 0;
         struct fake *k = cluster_with_file("2", &f);
+        if (_i == 1) /* with an idle claim */
+                do_release(k, f, do_open(k, f, O_RDWR));
         struct op op = {.kind = OP_LOCK, .lock = {.ino = f, .owner = 50, .start = 128, .end = 128}};
         ck_assert_int_eq(fake_remote(k, &op).error, 0);
         uint64_t refused = do_open(k, f, O_RDWR);
@@ -215,7 +282,7 @@ START_TEST(fsync_covers_what_came_before_it_and_its_own_write) {
         struct answer a;
         struct fake *k = cluster_with_file("2", &f);
         uint64_t fh = do_open(k, f, O_WRONLY);
-        ck_assert_int_eq(do_text(k, f, fh, 0, "new"), 3);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "new"), 0);
         k->mode = FAKE_BY_HAND;
         answer_init(k, &a);
         fs_fsync(k->fs, f, fh, false, &a.reply);
@@ -230,7 +297,7 @@ START_TEST(fsync_covers_what_came_before_it_and_its_own_write) {
         k->mode = FAKE_AT_ONCE;
         ck_assert_int_eq(do_fsync(k, f, fh), 0);
         ck_assert_uint_eq(k->barrier_upto.seq, written + 1);
-        ck_assert_int_eq(do_text(k, f, fh, 0, "one"), 3);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "one"), 0);
         ck_assert_int_eq(do_flush(k, f, fh), 0);
         ck_assert_uint_eq(k->synced, 1);
         answer_done(&a);
@@ -247,11 +314,14 @@ static Suite *suite_open_files(void) {
                                       fsync_covers_what_came_before_it_and_its_own_write,
                                       a_first_page_keeps_a_write_that_is_under_way,
                                       a_write_that_the_first_store_overtakes_fails,
-                                      a_file_that_another_node_has_locked_cannot_be_mapped};
+                                      a_claim_that_another_node_wants_ends_with_the_last_close,
+                                      an_open_waits_for_a_slow_release,
+                                      idle_claims_are_few_and_end_before_a_restart};
         Suite *s = suite_of("open_files", tests, ARRAY_LEN(tests));
         TCase *levels = tcase_create("levels");
         tcase_set_timeout(levels, 60);
-        tcase_add_loop_test(levels, a_claim_costs_two_operations_from_level_two_on, 0, 2);
+        tcase_add_loop_test(levels, a_claim_costs_one_operation_from_level_two_on, 0, 2);
+        tcase_add_loop_test(levels, a_file_that_another_node_has_locked_cannot_be_mapped, 0, 2);
         suite_add_tcase(s, levels);
         return s;
 }

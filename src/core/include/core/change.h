@@ -75,6 +75,7 @@ struct change_set {
         size_t n_steps;
         uint32_t origin; /* the node whose operation it was */
         const char *limit; /* the setting that refused the operation, or NULL */
+        uint64_t refused_claim; /* the inode whose mapping claim it did not get, or 0 */
         struct version_list versions; /* for the history; the store empties it */
         /* private */
         size_t cap_, cap_locks_, cap_steps_;

@@ -9,6 +9,8 @@
 #include "base/codec.h"
 
 #define CLOSE_NOTICE_LEVEL 2u /* the feature level and protocol version that it needs */
+/* As an answer's seq: the node is releasing the file's mapping claim, so keep asking for that. */
+#define CLOSE_NOTICE_RELEASING 0u
 
 struct close_notice {
         bool closed;   /* false: the question */

@@ -216,6 +216,8 @@ bool fs_told(struct fs *fs, uint64_t ino, uint64_t seq, bool last);
 
 /* Another node asks whether a file that was written here has been closed. Without locks. */
 void fs_close_asked(struct fs *fs, const struct close_notice *question);
+void fs_claim_releasing(struct fs *fs, uint64_t ino); /* a notice with CLOSE_NOTICE_RELEASING has come */
+void fs_release_idle_claims(struct fs *fs);           /* the mapping claims of files that are closed here */
 
 /* All up to seq is stable, and it holds locks that were waited for, or this node has become primary. Without locks. */
 void fs_locks_stable(struct fs *fs, uint64_t seq);
