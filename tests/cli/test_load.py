@@ -242,6 +242,54 @@ def an_interrupted_load_keeps_the_old_file(t):
         eq(((d.mnt / 'old').read_text()[:20], len(os.listdir(d.mnt))), ('precious', names))
 
 
+def operations_of_load(d, data):
+    before = d.status()['counters']['operations']
+    load(d, data, 0)
+    return d.status()['counters']['operations'] - before
+
+
+@test
+def small_files_travel_in_transactions(t):
+    d = t.daemon()
+    (t.dir / 'plain').mkdir()
+    for version in (b'new', b'merged'):
+        members = []
+        for k in range(50):
+            members += [member(f'{k}', type=tarfile.DIRTYPE, mode=0o2750, uid=k, mtime=k),
+                        member(f'{k}/link', type=tarfile.SYMTYPE, linkname=version.decode())]
+            members += [member(f'{k}/{i}', version * i, mode=0o4640, uid=i, gid=k, mtime=i)
+                        for i in range(20)]
+        eq(operations_of_load(d, archive(*members)), 2)
+        d.coterie('load', '--merge', d.base / 'in.tar', '--into', t.dir / 'plain')
+        same(snapshot(d.mnt), snapshot(t.dir / 'plain'))
+    eq(operations_of_load(d, archive(*(member(f'a/{i}/f') for i in range(20)))), 1)
+    eq(operations_of_load(d, archive(member('read', pax_headers={'atime': '7'}))), 2)
+    eq((d.mnt / 'read').stat().st_atime, 7)
+
+
+@test
+def a_refused_transaction_loses_only_the_member_at_fault(t):
+    d = t.daemon()
+    d.coterie('set', 'file_size_max=64K')
+    errors = load(d, archive(member('d/a', b'a'), member('d/large', b'x' * 70000),
+                             member('d/z', b'z')), 1)
+    eq('d/large' in errors and '1 problem' in errors, True, errors)
+    eq({p.name: p.read_text() for p in (d.mnt / 'd').iterdir()}, {'a': 'a', 'z': 'z'})
+
+
+@test
+def a_transaction_does_not_write_beneath_a_mount(t):
+    d = t.daemon()
+    for name in ('covered', 'source'):
+        (d.mnt / name).mkdir()
+    subprocess.run(['mount', '--bind', d.mnt / 'source', d.mnt / 'covered'], check=True)
+    try:
+        load(d, archive(member('covered/f')), 0)
+    finally:
+        subprocess.run(['umount', d.mnt / 'covered'], check=True)
+    eq([os.listdir(d.mnt / name) for name in ('covered', 'source')], [[], ['f']])
+
+
 @test
 def every_type_replaces_every_other(t):
     d = t.daemon()

@@ -10,13 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static void problem(void *ctx, const char *path, const char *why, int error) {
+static void problem(struct cli *cli, const char *path, const char *why, int error) {
         char quoted[1024];
-        (void)cli_fail(ctx, CTL_FAILED, "%s: %s",
+        (void)cli_fail(cli, CTL_FAILED, "%s: %s",
                        log_quote(path, strlen(path), quoted, sizeof(quoted)), why);
         if (error == EFBIG)
                 (void)cli_fail(
-                        ctx, CTL_FAILED,
+                        cli, CTL_FAILED,
                         "that file was not loaded; raise the limit with `coterie set file_size_max=SIZE`");
 }
 
@@ -49,7 +49,7 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
                 }
         }
         progress_step(cli, "unpacking", size, PROGRESS_BYTES);
-        errint_t r = tar_extract(fd, arg_given(&cli->args, "--numeric-owner"), problem, cli,
+        errint_t r = tar_extract(cli, fd, arg_given(&cli->args, "--numeric-owner"), problem,
                                  &counts, &problems, fault, sizeof(fault));
         progress_end();
         if (r < 0)
@@ -94,7 +94,7 @@ const struct cli_command command_load = COMMAND(
         "load", "[FILE]", cli_load, "extract a tar archive into the tree",
         .help = "Extracts FILE or standard input, which may be compressed, into the mounted tree "
                 "or another directory. The target must be empty unless --merge is given. Loading "
-                "is not atomic: other processes see the files appear one by one.",
+                "is not atomic: other processes see the files appear in batches.",
         .examples = "coterie load /var/backups/tree.tar\n"
                     "coterie load tree.tar.zst --into /mnt/coterie/old",
         .options = OPTIONS(

@@ -2,9 +2,13 @@
  *
  * A member whose name is taken is built under a temporary name and renamed once it is complete.
  * libarchive's own extraction cannot be used: it also installs files that it wrote only in part.
- * Paths are resolved one component at a time, and never through a symlink. */
+ * Paths are resolved one component at a time, and never through a symlink.
+ *
+ * In the daemon's tree, most members are deferred to a transaction (tar_batch.h). If that is
+ * refused, they are written one by one after all. */
 #include "common/interrupt.h"
 #include "tar.h"
+#include "tar_batch.h"
 #include "tar_reader.h"
 
 #include "base/env.h"
@@ -20,7 +24,9 @@
 struct extraction {
         struct tar_reader *reader;
         tar_problem_fn problem;
-        void *ctx;
+        struct cli *cli;
+        struct tar_batch *batch; /* may be NULL */
+        GPtrArray *deferred;     /* struct deferred: the members in the batch, in order */
         struct tar_counts counts;
         uint64_t problems;
         GTree *directories; /* path -> entry, children first; their attributes are set last */
@@ -38,7 +44,7 @@ static bool report(struct extraction *x, struct archive_entry *entry, const char
         g_autofree char *why = g_strconcat(what, error ? ": " : NULL, cause, NULL);
 
         x->problems++;
-        x->problem(x->ctx, archive_entry_pathname(entry), why, error);
+        x->problem(x->cli, archive_entry_pathname(entry), why, error);
         return false;
 }
 
@@ -99,6 +105,12 @@ static int open_parent(const struct extraction *x, const char *path, bool create
         return fd;
 }
 
+static int open_path(void *ctx, const char *path) {
+        cleanup_fd int parent = open_parent(ctx, path, false);
+
+        return parent < 0 ? parent : inode_open(parent, last_name(path), O_PATH, id_at(ctx, path));
+}
+
 /* --- members: each leaves nothing behind if it fails */
 
 struct member {
@@ -110,6 +122,8 @@ struct member {
         const char *failure; /* what to say if inode_create fails */
         struct inode_id id;
         uint64_t bytes;
+        bool buffered; /* its content has been read into: */
+        struct blob *content;
 };
 
 static void member_done(struct member *m) {
@@ -117,18 +131,18 @@ static void member_done(struct member *m) {
         enc_done(&m->xattrs);
 }
 
-static errint_t write_content(void *member, int fd) {
-        struct member *m = member;
+/* Into the buffer if there is one, otherwise into the file. */
+static errint_t read_content(struct member *m, int fd, uint8_t *buffer) {
         int64_t size = archive_entry_size(m->entry), end = 0;
         struct tar_block b;
         int more;
 
-        interrupt_removes_at(m->dir, m->name);
-        m->failure = "Write failed";
         while ((more = tar_reader_data(m->x->reader, &b)) > 0) {
                 if (b.offset < 0 || b.offset > size || b.len > (uint64_t)(size - b.offset))
                         break;
-                errint_t r = io_pwrite_all(fd, b.data, b.len, (uint64_t)b.offset);
+                if (buffer && b.len > 0)
+                        memcpy(buffer + b.offset, b.data, b.len);
+                errint_t r = buffer ? 0 : io_pwrite_all(fd, b.data, b.len, (uint64_t)b.offset);
                 if (r < 0)
                         return r;
                 end = b.len > 0 ? b.offset + (int64_t)b.len : end;
@@ -139,7 +153,21 @@ static errint_t write_content(void *member, int fd) {
                                       : "not loaded: its content is incomplete";
                 return -ECANCELED;
         }
-        return end < size && ftruncate(fd, size) < 0 ? -errno : 0;
+        return !buffer && end < size && ftruncate(fd, size) < 0 ? -errno : 0;
+}
+
+static errint_t write_content(void *member, int fd) {
+        struct member *m = member;
+        const uint8_t *p = NULL;
+        errint_t r = 0;
+
+        interrupt_removes_at(m->dir, m->name);
+        m->failure = "Write failed";
+        if (!m->buffered)
+                return read_content(m, fd, NULL);
+        for (size_t n; r == 0 && (n = blob_span(m->content, m->bytes, &p)) > 0; m->bytes += n)
+                r = io_pwrite_all(fd, p, n, m->bytes);
+        return r;
 }
 
 static errint_t refused(void *member, enum inode_step step, const char *xattr, errint_t error) {
@@ -283,30 +311,162 @@ static uint64_t *counter_of(struct tar_counts *c, struct archive_entry *entry) {
         }
 }
 
-static bool extract(struct extraction *x, const struct tar_member *m, const char *path) {
-        if (m->problem[0])
-                report(x, m->entry, m->problem, 0);
-        if (m->unusable)
-                return false;
-        CLEANUP(member_done)
-        struct member made = {.x = x, .entry = m->entry, .dir = open_parent(x, path, true)};
-        if (made.dir == -ENOTDIR)
+static bool write_member(struct member *m, const char *path) {
+        struct extraction *x = m->x;
+
+        m->dir = open_parent(x, path, true);
+        if (m->dir == -ENOTDIR)
                 return report(x, m->entry, "its path leads through a symlink or a file", 0);
-        if (made.dir < 0)
-                return report(x, m->entry, "cannot enter its directory", -made.dir);
+        if (m->dir < 0)
+                return report(x, m->entry, "cannot enter its directory", -m->dir);
         x->exact_acls |= archive_entry_acl_count(m->entry, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT) > 0;
-        bool good = install(&made, last_name(path));
-        if (good || made.id.ino == INODE_NONE.ino)
-                g_hash_table_insert(x->ids, g_strdup(path), g_memdup2(&made.id, sizeof(made.id)));
-        if (!good)
-                return false;
-        x->counts.bytes += made.bytes;
+        return install(m, last_name(path));
+}
+
+static void record(const struct member *m, const char *path, bool good) {
+        struct extraction *x = m->x;
+
+        if (good || m->id.ino == INODE_NONE.ino)
+                g_hash_table_insert(x->ids, g_strdup(path), g_memdup2(&m->id, sizeof(m->id)));
+        if (!good) {
+                g_hash_table_add(x->failed, g_strdup(path));
+                return;
+        }
+        g_hash_table_remove(x->failed, path);
+        x->counts.bytes += m->bytes;
         ++*counter_of(&x->counts, m->entry);
         if (is_directory(m->entry))
                 g_tree_replace(x->directories, g_strdup(path), archive_entry_clone(m->entry));
         else
                 g_tree_remove(x->directories, path);
+}
+
+/* --- members that are deferred to a transaction */
+
+struct deferred {
+        char *path;
+        struct archive_entry *entry;
+        struct blob *content;
+};
+
+static void deferred_free(void *p) {
+        struct deferred *d = p;
+
+        g_free(d->path);
+        archive_entry_free(d->entry);
+        blob_unref(d->content);
+        g_free(d);
+}
+
+static bool defer(struct member *m, const char *path) {
+        struct deferred d = {0};
+        errint_t r = 0;
+
+        m->failure = "cannot be created";
+        if (archive_entry_filetype(m->entry) == AE_IFREG) {
+                size_t size = (size_t)archive_entry_size(m->entry);
+                cleanup_free uint8_t *buffer = xcalloc(size + 1, 1);
+                r = read_content(m, -1, buffer) ?: blob_from_bytes(buffer, size, &d.content);
+        } else if (!is_directory(m->entry)) {
+                const char *target = archive_entry_symlink(m->entry);
+                r = blob_from_bytes(target, strlen(target), &d.content);
+        }
+        if (r < 0)
+                return report(m->x, m->entry, m->failure, r == -ECANCELED ? 0 : -r);
+        d.path = g_strdup(path);
+        d.entry = archive_entry_clone(m->entry);
+        tar_batch_add(m->x->batch, path, d.entry, d.content);
+        g_ptr_array_add(m->x->deferred, g_memdup2(&d, sizeof(d)));
         return true;
+}
+
+/* A transaction cannot. */
+static void set_atime(struct extraction *x, const char *path, struct archive_entry *e) {
+        const struct timespec times[] = {{archive_entry_atime(e), archive_entry_atime_nsec(e)},
+                                         {.tv_nsec = UTIME_OMIT}};
+
+        if (!archive_entry_atime_is_set(e))
+                return;
+        cleanup_fd int fd = open_path(x, path);
+        if (fd < 0 || utimensat(fd, "", times, AT_EMPTY_PATH) < 0)
+                report(x, e, "cannot set the times", fd < 0 ? -fd : errno);
+}
+
+/* Identifies the inode that the transaction has made for a member. */
+static bool find_committed(struct member *m, const char *path) {
+        const bool directory = is_directory(m->entry);
+        struct stat st;
+
+        m->id = INODE_NONE;
+        m->dir = open_parent(m->x, path, false);
+        if (m->dir < 0 || fstatat(m->dir, last_name(path), &st, AT_SYMLINK_NOFOLLOW) < 0)
+                return report(m->x, m->entry, "cannot be created", m->dir < 0 ? -m->dir : errno);
+        if (st.st_uid != (directory ? 0 : archive_entry_uid(m->entry)) ||
+            (st.st_mode & S_IFMT) != archive_entry_filetype(m->entry) ||
+            (directory && st.st_mode & (S_IRWXG | S_IRWXO)))
+                return report(m->x, m->entry, "cannot be created", -INODE_REPLACED);
+        m->id = (struct inode_id){.ino = st.st_ino, .uid = st.st_uid};
+        m->bytes = S_ISREG(st.st_mode) ? blob_size(m->content) : 0;
+        return true;
+}
+
+static void commit_members(struct extraction *x) {
+        bool applied = x->batch && tar_batch_commit(x->batch);
+
+        for (guint i = 0; i < x->deferred->len; i++) {
+                const struct deferred *d = g_ptr_array_index(x->deferred, i);
+                CLEANUP(member_done)
+                struct member m = {.x = x,
+                                   .entry = d->entry,
+                                   .dir = -1,
+                                   .buffered = true,
+                                   .content = d->content};
+                bool good = applied ? find_committed(&m, d->path) : write_member(&m, d->path);
+                record(&m, d->path, good);
+                if (applied && good && !is_directory(d->entry))
+                        set_atime(x, d->path, d->entry);
+        }
+        g_ptr_array_set_size(x->deferred, 0);
+}
+
+/* Finishes as many directories as one transaction takes. False: none. */
+static bool commit_directories(struct extraction *x) {
+        g_autoptr(GSList) paths = NULL; /* parents first */
+
+        for (GTreeNode *n = g_tree_node_first(x->directories); n && !tar_batch_is_full(x->batch);
+             n = g_tree_node_next(n))
+                if (tar_batch_update(x->batch, g_tree_node_key(n), g_tree_node_value(n)))
+                        paths = g_slist_prepend(paths, g_tree_node_key(n));
+        if (!paths || !tar_batch_commit(x->batch))
+                return false;
+        for (const GSList *l = paths; l; l = l->next) {
+                struct archive_entry *entry = g_tree_lookup(x->directories, l->data);
+                struct inode_id *id = g_hash_table_lookup(x->ids, l->data);
+                id->uid = (uid_t)archive_entry_uid(entry);
+                set_atime(x, l->data, entry);
+                g_tree_remove(x->directories, l->data);
+        }
+        return true;
+}
+
+/* --- the archive */
+
+static void take_member(struct extraction *x, const struct tar_member *from, const char *path) {
+        CLEANUP(member_done) struct member m = {.x = x, .entry = from->entry, .dir = -1};
+        enum tar_admission admission = x->batch && !from->unusable
+                                               ? tar_batch_admit(x->batch, path, m.entry)
+                                               : TAR_REFUSED;
+
+        if (admission == TAR_REFUSED)
+                commit_members(x);
+        if (from->problem[0])
+                report(x, m.entry, from->problem, 0);
+        if (admission != TAR_ADMITTED)
+                record(&m, path, !from->unusable && write_member(&m, path));
+        else if (!defer(&m, path))
+                record(&m, path, false);
+        else if (tar_batch_is_full(x->batch))
+                commit_members(x);
 }
 
 static int children_first(const void *a, const void *b, void *ctx) {
@@ -318,23 +478,26 @@ static void free_entry(void *entry) {
         archive_entry_free(entry);
 }
 
-errint_t tar_extract(int fd, bool numeric_owner, tar_problem_fn problem, void *ctx,
+errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn problem,
                      struct tar_counts *ret, uint64_t *ret_problems, char *fault,
                      size_t fault_size) {
         CLEANUP(tar_reader_freep) struct tar_reader *reader = tar_reader_new(fd, numeric_owner);
         g_autoptr(GTree) directories = g_tree_new_full(children_first, NULL, g_free, free_entry);
         g_autoptr(GHashTable) failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         g_autoptr(GHashTable) ids = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        g_autoptr(GPtrArray) deferred = g_ptr_array_new_with_free_func(deferred_free);
         struct extraction x = {.reader = reader,
-
                                .problem = problem,
-                               .ctx = ctx,
+                               .cli = cli,
+                               .deferred = deferred,
                                .directories = directories,
                                .failed = failed,
                                .ids = ids};
+        CLEANUP(tar_batch_freep) struct tar_batch *batch = tar_batch_new(cli, open_path, &x);
         const struct tar_member *m;
         int more;
 
+        x.batch = batch;
         (void)snprintf(x.temporary, sizeof(x.temporary), ".load-%016" PRIx64,
                        env_random64(env_system()));
         while ((more = tar_reader_next(reader, &m)) > 0) {
@@ -342,11 +505,12 @@ errint_t tar_extract(int fd, bool numeric_owner, tar_problem_fn problem, void *c
 
                 if (!path)
                         report(&x, m->entry, "its path contains '..'", 0);
-                else if (extract(&x, m, path))
-                        g_hash_table_remove(failed, path);
                 else
-                        g_hash_table_add(failed, g_strdup(path));
+                        take_member(&x, m, path);
         }
+        commit_members(&x);
+        while (batch && commit_directories(&x))
+                continue;
         g_tree_foreach(directories, finish_directory, &x);
         (void)snprintf(fault, fault_size, "%s", tar_reader_fault(reader));
         *ret = x.counts;

@@ -86,6 +86,12 @@ int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_n
         return *ret_no_room ? 0 : report(cli, &result);
 }
 
+bool submit_attempt(const struct cli *cli, struct txn_builder *b) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+
+        return request(cli, b, false, &result) == 0 && result.status == CTL_OK;
+}
+
 int submit_dry_run(const struct cli *cli, struct txn_builder *b) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
         int exit = request(cli, b, true, &result);

@@ -11,6 +11,8 @@ int submit_txn(const struct cli *cli, struct txn_builder *b);
 /* With *ret_no_room, it returns 0 and prints nothing: the transaction was refused for lack of space
  * or of a unique name, which deleting other paths might give. NULL: that is a failure too. */
 int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_no_room);
+/* For a caller that has another way: a refusal is not printed. True: it was applied. */
+bool submit_attempt(const struct cli *cli, struct txn_builder *b);
 /* Fails as the transaction would on this node's tree, and changes nothing. */
 int submit_dry_run(const struct cli *cli, struct txn_builder *b);
 /* Parses --owner into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
