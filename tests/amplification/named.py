@@ -96,6 +96,22 @@ def isolated(directory, fs='ext4', size=KIB, n=15, pause=6, files=10):
                        files=files)
 
 
+def heartbeat(directory, n, pause, warm=0, **place_options):
+    """One file of 1 KiB is replaced every few seconds, as a cluster manager does it. `warm` updates come before the measurement.
+    The final checkpoint is charged as in isolated()."""
+    contents = Contents('random', KIB)
+    with Place(directory, **place_options) as place:
+        def update(i):
+            write_file(place, 'status.new', contents[i], os.O_CREAT)
+            os.rename('status.new', 'status', src_dir_fd=place.fd, dst_dir_fd=place.fd)
+            time.sleep(pause)
+
+        def prepare():
+            for i in range(warm):
+                update(n + i)
+        return measure(place, 'heartbeat, one per %g s' % pause, n, KIB, update, prepare, last_n=max(n, MANY_ISOLATED), fs='ext4')
+
+
 def dd(directory, fs='ext4', n=20):
     with Place(directory, fs=fs) as place:
         def update(i):

@@ -173,6 +173,17 @@ def a_frozen_daemon_does_not_freeze_doctor(t):
 
 
 @test(timeout=120)
+def lazytime_is_advised_where_it_helps(t):
+    for name, image, advised in (('plain', {}, True), ('lazy', {'mount_options': 'lazytime'}, False),
+                                 ('no-journal', {'mkfs_options': ('-O', '^has_journal')}, False)):
+        directory = t.image(name, size=256 << 20, **image).directory
+        (t.dir / 'coterie.conf').write_text('db = %s/tree.db\n' % directory)
+        eq([(level, 'lazytime' in what, '4 KiB' in what) for level, what in of(ask(t)[1], 'disk writes')], [('advice', True, True)] * advised, name)
+        probe = json.loads(subprocess.check_output([BIN / 'coterie', 'probe-sync', directory, '--seconds', '1', '--json']))
+        eq((any('lazytime' in text for text in probe['warnings']), 'lazytime' in probe['options']), (advised, name == 'lazy'), name)
+
+
+@test
 def how_the_disk_is_mounted(t):
     image = t.image(size=128 << 20)
     d = t.daemon(db=os.path.join(image.directory, 'tree.db'))

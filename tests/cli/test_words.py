@@ -60,6 +60,20 @@ def reports_are_plain(t):
 
 
 @test
+def status_shows_the_bytes_of_a_day(t):
+    def written(status):
+        return sum(status['counters'][part + '_bytes'] for part in ('log', 'content', 'home'))
+    d = t.daemon()
+    before = written(d.status())
+    (d.mnt / 'file').write_bytes(os.urandom(1 << 20))
+    status = d.status()
+    rate, seconds = status['written_bytes_per_day'] / 86400, status['uptime_seconds']
+    eq(rate * seconds <= written(status), True, status)
+    eq(rate * (seconds + 2) >= written(status) - before >= 1 << 20, True, status)
+    eq('GiB per day' in d.coterie('status').stdout, True)
+
+
+@test
 def status_leads_with_the_state_and_advice(t):
     d = t.daemon()
     head = 'state   writable\nadvice  nothing to do\n\n'

@@ -6,6 +6,7 @@
 #include "common/progress.h"
 #include "conf_apply.h"
 #include "host.h"
+#include "store/disk.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -119,6 +120,9 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
 
         if (problem)
                 return cli_fail(h->cli, CTL_FAILED, "%s; nothing was changed", problem);
+        if (disk_journals_times(h->options.db.text))
+                (void)cli_done(h->cli, "advice for %s: " LAZYTIME_FINDING "; " LAZYTIME_REMEDY,
+                               h->options.db.text);
         if (dry_run) {
                 describe(h, conf);
                 return 0;

@@ -3,6 +3,7 @@
 
 #include "base/mounts.h"
 #include "core/limits.h"
+#include "store/disk.h"
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
@@ -129,6 +130,8 @@ void check_filesystem(struct doctor *d) {
         bool type = check_type(d, &p), options = check_options(d, &p);
         if (!type && !options)
                 found(d, LEVEL_OK, "filesystem", "", "%s on %s", p.type, p.source_escaped);
+        if (disk_journals_times(directory))
+                found(d, LEVEL_ADVICE, "disk writes", LAZYTIME_REMEDY, "%s: " LAZYTIME_FINDING, p.source_escaped);
 }
 
 /* It has every file of the tree in it, whatever their modes. */

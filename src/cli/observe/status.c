@@ -26,13 +26,17 @@ static void usage_lines(struct table *t, const json_t *usage) {
              cli_number(usage, "inodes_max"));
 }
 
-static void written_line(struct table *t, const json_t *counters) {
-        char log[32], content[32], home[32];
+static void written_line(struct table *t, const json_t *s) {
+        const json_t *counters = json_object_get(s, "counters");
+        char log[32], content[32], home[32], daily[32];
 
         cli_bytes(cli_number(counters, "log_bytes"), log, sizeof(log));
         cli_bytes(cli_number(counters, "content_bytes"), content, sizeof(content));
         cli_bytes(cli_number(counters, "home_bytes"), home, sizeof(home));
         line(t, "written", "log %s, content %s, database %s", log, content, home);
+        cli_bytes(cli_number(s, "written_bytes_per_day"), daily, sizeof(daily));
+        if (json_object_get(s, "written_bytes_per_day")) /* an older daemon has none */
+                line(t, "write rate", "%s per day (mean since the daemon started, without the filesystem's journal)", daily);
         line(t, "operations", "%" PRIu64 " (%" PRIu64 " refused), %s, %s",
              cli_number(counters, "operations"), cli_number(counters, "operations_refused"),
              counted(cli_number(counters, "barriers"), "barrier", "barriers").text,
@@ -101,7 +105,7 @@ static void print_status(const json_t *s) {
         line(t, "sync level", "%s (%s, at least every %s or %s)", cli_text(s, "sync_level"), cli_text(s, "sync_method"),
              cli_text(s, "commit_interval"), cli_text(s, "commit_bytes"));
         usage_lines(t, json_object_get(s, "usage"));
-        written_line(t, json_object_get(s, "counters"));
+        written_line(t, s);
         scrub_lines(t, json_object_get(s, "scrub"));
         if (cli_text(s, "control_group")[0])
                 line(t, "read access", "group %s", cli_text(s, "control_group"));

@@ -1,8 +1,10 @@
 /* disk.c: disk_system(): the kernel's files behind disk.h. Every call completes short transfers and hides EINTR and EAGAIN; nothing
- * else is retried, a failed flush least of all. Thread-safe as the kernel's calls are; the objects hold no state but the descriptor. */
+ * else is retried, a failed flush least of all. Thread-safe as the kernel's calls are. */
 #include "disk_private.h"
 
+#include "base/env.h"
 #include "base/resolve.h"
+#include "disk_mapped.h"
 #include <fcntl.h>
 #include <glib.h>
 #include <limits.h>
@@ -15,6 +17,7 @@ struct system_file {
         struct disk_file base;
         int fd;
         bool read_only, untimed, drop_cache;
+        struct disk_mapped *mapped; /* may be NULL */
 };
 
 /* Most bytes the kernel takes in one call (MAX_RW_COUNT), rounded down so that O_DIRECT stays aligned. */
@@ -71,6 +74,7 @@ static errint_t system_info(struct disk *d, const char *path, struct disk_info *
 
 static void system_close(struct disk_file *f) {
         struct system_file *sf = CONTAINER_OF(f, struct system_file, base);
+        disk_mapped_free(sf->mapped);
         /* Whatever was written, by a predecessor that was killed too: backups that go by the times shall see a change. */
         if (sf->untimed)
                 (void)futimens(sf->fd, (const struct timespec[2]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}}); /* only a hint */
@@ -150,8 +154,16 @@ static errint_t system_pwritev(struct disk_file *f, const struct iovec *iov, int
         return 0;
 }
 
+static bool system_write_mapped(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end) {
+        struct disk_mapped *mapped = CONTAINER_OF(f, struct system_file, base)->mapped;
+        return mapped && disk_mapped_write(mapped, p, n, offset, unused_end, env_now_ms());
+}
+
 static errint_t system_sync(struct disk_file *f, enum sync_method method) {
+        struct disk_mapped *mapped = CONTAINER_OF(f, struct system_file, base)->mapped;
         int fd = fd_of(f), r;
+        if (mapped)
+                disk_mapped_flushing(mapped, env_now_ms());
         switch (method) {
         case SYNC_FDATASYNC:
                 r = fdatasync(fd);
@@ -262,6 +274,7 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
         struct system_file *sf = NEW(struct system_file);
         sf->drop_cache = flags & DISK_DROP_CACHE;
         sf->untimed = untimed;
+        sf->mapped = (flags & DISK_LOG) && disk_journals_times(path) ? disk_mapped_new(fd) : NULL;
         sf->base.ops = &system_ops;
         sf->fd = steal_fd(&fd);
         sf->read_only = flags & DISK_READ_ONLY;
@@ -286,6 +299,7 @@ static const struct disk_ops system_ops = {
         .size = system_size,
         .allocated = system_allocated,
         .lock = system_lock,
+        .write_mapped = system_write_mapped,
 };
 
 errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max) {

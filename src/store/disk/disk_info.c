@@ -120,6 +120,21 @@ static void fs_type_of(const char *path, char *ret, size_t size) {
         (void)snprintf(ret, size, "unknown");
 }
 
+/* ext4 can be made without one. True if that cannot be told. */
+static bool has_journal(const char *path) {
+        char device[DISK_SYS_PATH], queue[DISK_SYS_PATH], task[32];
+        cleanup_free char *resolved = disk_block_of(path, device, queue) == 0 ? realpath(device, NULL) : NULL;
+        g_autofree char *dir = resolved ? g_strconcat("/sys/fs/ext4", strrchr(resolved, '/'), NULL) : NULL;
+        return !dir || disk_sys_read(dir, "journal_task", task, sizeof task) < 0 || strcmp(task, "<none>") != 0;
+}
+
+bool disk_journals_times(const char *path) {
+        char at[PATH_MAX];
+        struct disk_mount m;
+        return existing_path(path, at) == 0 && disk_mount_of(at, &m) == 0 && strcmp(m.fs_type, "ext4") == 0 &&
+               !mounts_has_option(m.options, "lazytime") && !mounts_has_option(m.options, "data=journal") && has_journal(at);
+}
+
 /* May this process use the blocks that a filesystem keeps for the administrator? */
 static bool may_use_reserve(void) {
         struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};

@@ -220,7 +220,7 @@ static errint_t write_inflight(struct oplog *l) {
         stamp_padding(l, s, end);
         errint_t r = failpoint("store.log.write");
         if (r == 0)
-                r = disk_pwrite(l->writer, s->data, end - s->base, oplog_half_at(l, s->half) + s->base);
+                r = disk_write_log(l->writer, s->data, end - s->base, oplog_half_at(l, s->half) + s->base, oplog_half_at(l, s->half + 1));
         if (r < 0)
                 oplog_count(l, METRIC_STORE_ERRORS, 1);
         if (end > counted)

@@ -28,6 +28,7 @@ static const struct {
         {PROBE_WARN_BUSY, "other processes wrote to the device during the measurement: bytes and flushes include theirs"},
         {PROBE_WARN_SHARED_BLOCK,
          "logical sectors are smaller than physical ones: padding=4096 if a torn physical block must not harm the record before"},
+        {PROBE_WARN_LAZYTIME, LAZYTIME_FINDING "; " LAZYTIME_REMEDY},
 };
 static_assert(ARRAY_LEN(warnings) == PROBE_WARN_COUNT, "each warning has its text");
 
@@ -46,6 +47,7 @@ const char *probe_state_text(enum probe_state s) {
 void probe_facts(const char *dir, struct probe_report *r) {
         struct disk_mount mount;
         char device[DISK_SYS_PATH], queue[DISK_SYS_PATH], text[32];
+        r->warnings |= disk_journals_times(dir) ? PROBE_WARN_LAZYTIME : 0;
         if (disk_mount_of(dir, &mount) == 0) {
                 (void)snprintf(r->source, sizeof r->source, "%s", mount.source);    /* same sizes */
                 (void)snprintf(r->options, sizeof r->options, "%s", mount.options); /* same sizes */

@@ -26,11 +26,13 @@ struct report_sources {
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;
         uint64_t started_ms; /* monotonic clock */
+        uint64_t written_at_start; /* report_written_bytes, once the store is open */
         bool looks;          /* the store is read-only by request, not because it failed */
 };
 
 /* Whether the mount takes all changes, at least after a wait. */
 bool report_writable(const struct report_sources *src);
+uint64_t report_written_bytes(const struct metrics *m); /* to the files of the store */
 char *report_status(const struct report_sources *src);  /* JSON */
 char *report_metrics(const struct report_sources *src); /* Prometheus text format */
 char *report_usage(struct shared_state *shared);        /* JSON, per user */

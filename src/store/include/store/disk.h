@@ -25,6 +25,7 @@ enum {
          * walks all buffers of a folio at each write to it. */
         DISK_NO_READAHEAD = 128,
         DISK_DROP_CACHE = 256, /* at close */
+        DISK_LOG = 1024,       /* disk_write_log may go through a mapping */
         DISK_UNCACHED = 512 /* for verifying: opening drops the clean pages of the cache, and reads leave the access time alone */
 };
 struct disk_info {
@@ -54,6 +55,7 @@ struct disk_ops {
         errint_t (*size)(struct disk_file *f, uint64_t *ret);
         errint_t (*allocated)(struct disk_file *f, uint64_t *ret); /* bytes that the file occupies on disk */
         errint_t (*lock)(struct disk_file *f); /* exclusive, whole file, not waiting; -EBUSY: another process has it; held until close */
+        bool (*write_mapped)(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end); /* may be NULL */
 };
 /* Implementations embed these as their first member. */
 struct disk {
@@ -63,6 +65,11 @@ struct disk_file {
         const struct disk_ops *ops;
 };
 struct disk *disk_system(void);
+
+/* Does a new mtime cost a commit of the journal here? It does on ext4 without lazytime. `path` or its directory must exist. */
+bool disk_journals_times(const char *path);
+#define LAZYTIME_FINDING "without lazytime, ext4 journals the log's modification time: an isolated small write costs 16 KiB instead of 4 KiB"
+#define LAZYTIME_REMEDY  "add lazytime to that filesystem's options in /etc/fstab, and remount it"
 
 /* allocate, with one call and so one extent for each `extent_max` bytes; 0: with a single call. */
 errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max);
@@ -78,6 +85,10 @@ static inline errint_t disk_pread(struct disk_file *f, void *buf, size_t n, uint
 static inline errint_t disk_pwritev(struct disk_file *f, const struct iovec *iov, int n, uint64_t off) { return f->ops->pwritev(f, iov, n, off); }
 static inline errint_t disk_pwrite(struct disk_file *f, const void *p, size_t n, uint64_t off) {
         return f->ops->pwritev(f, &(struct iovec){.iov_base = (void *)(uintptr_t)p, .iov_len = n}, 1, off);
+}
+/* For a log that grows towards `unused_end`: the pages up to there hold nothing yet. */
+static inline errint_t disk_write_log(struct disk_file *f, const void *p, size_t n, uint64_t off, uint64_t unused_end) {
+        return f->ops->write_mapped && f->ops->write_mapped(f, p, n, off, unused_end) ? 0 : disk_pwrite(f, p, n, off);
 }
 static inline errint_t disk_sync(struct disk_file *f, enum sync_method m) { return f->ops->sync(f, m); }
 /* For data that the caller writes and flushes again before relying on it: a full disk is no error yet. */

@@ -49,8 +49,9 @@ enum probe_warning { /* bits of warnings */
         PROBE_WARN_FLUSHES_UNSEEN = 256, /* no method showed a flush: the device does not count them, or ignores them */
         PROBE_WARN_BUSY = 512,     /* others write to the device meanwhile */
         PROBE_WARN_SHARED_BLOCK = 1024, /* logical sectors are smaller than physical ones */
+        PROBE_WARN_LAZYTIME = 2048,
 };
-#define PROBE_WARN_COUNT 11u
+#define PROBE_WARN_COUNT 12u
 /* The warning of one bit as a sentence with its remedy; NULL for no such bit. */
 const char *probe_warning_text(unsigned bit);
 

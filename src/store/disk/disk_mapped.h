@@ -1,0 +1,28 @@
+/* disk_mapped.h (private to store): writes a slowly growing log through a mapping.
+ *
+ * Every write(2) changes the file's mtime, and ext4 commits that to its journal within five
+ * seconds, which costs 12 KiB. A mapped page changes the mtime only when it becomes dirty. So where
+ * flushes are rare, a write dirties the next pages too, and the following ones cost no commit. The
+ * bytes are in the page cache either way, and survive the process.
+ *
+ * Only the kernel touches the mapping. A full disk, a read error or a truncated file therefore
+ * raises no SIGBUS: the call returns false, and the caller uses write(2).
+ *
+ * Any thread. Times are monotonic. */
+#pragma once
+
+#include "base/base.h"
+
+#define DISK_MAPPED_RARE_MS 10000u /* flushes are rare if a write has waited this long for one */
+
+struct disk_mapped;
+/* Borrows fd, whose size must stay as it is. NULL if pages are larger than the log's. */
+struct disk_mapped *disk_mapped_new(int fd);
+void disk_mapped_free(struct disk_mapped *m);
+
+/* Whole pages. Those up to `unused_end` hold nothing, so they may be written back unchanged.
+ * False: it is not worth it, or has failed. */
+bool disk_mapped_write(struct disk_mapped *m, const void *p, size_t n, uint64_t offset,
+                       uint64_t unused_end, uint64_t now_ms);
+/* Call it before each flush. */
+void disk_mapped_flushing(struct disk_mapped *m, uint64_t now_ms);
