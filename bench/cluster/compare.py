@@ -26,11 +26,12 @@ ROOT = HERE.parent.parent
 sys.path += [str(ROOT / 'tests' / 'cluster'), str(ROOT / 'tests' / 'lib')]
 sys.dont_write_bytecode = True
 
+import idle_day  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from contenders import (Contender, Coterie, Etcd, Failure, Filesystem, Floor,  # noqa: E402
-                        Pmxcfs, cpu_seconds, enter, memory_mib, wait_for, wakeups)
+from contenders import (FILESYSTEMS, Contender, Coterie, Etcd, Failure, Filesystem,  # noqa: E402
+                        Floor, Pmxcfs, cpu_seconds, enter, memory_mib, wait_for, wakeups)
 from rows import Phase, Result, Row  # noqa: E402
 
 DISK_CONTENT_MIN = 2 << 20
@@ -59,6 +60,8 @@ class Bench:
         if o.temp_names:
             found.append(Coterie(report.TEMP, o.bin, o.daemon_option,
                                  [f'temp_names={o.temp_names}']))
+        if nodes > 1 and self.chosen([rows.FSYNC]):
+            found.append(Coterie(report.LEVEL_FILE, o.bin, [*o.daemon_option, '--sync-level=file']))
         if o.baseline:
             found.append(Coterie(report.BASELINE, o.baseline))
         if o.pmxcfs:
@@ -80,6 +83,8 @@ class Bench:
             return needed + self.chosen(rows.ETCD)  # a get needs a put before it
         if isinstance(contender, Floor):
             return self.chosen(rows.FLOORS)
+        if contender.name == report.LEVEL_FILE:
+            return [rows.OVERWRITE]
         chosen = self.chosen(rows.ALONE if len(contender.boxes) == 1 else rows.CLUSTER)
         return [row for row in chosen
                 if contender.name != report.TEMP or row.operation == 'replace']
@@ -185,8 +190,26 @@ class Bench:
                     result = phase.results.setdefault((ping, report.COROSYNC), Result())
                     self.measure_corosync(ping, result)
 
+    def measure_idle_day(self) -> dict[tuple[str, str], float]:
+        o = self.options
+        print(f'the idle day: {o.idle_minutes} minutes', file=sys.stderr)
+        contenders: list[Filesystem] = [
+            Coterie(report.COTERIE, o.bin, o.daemon_option),
+            Coterie(report.MINUTE, o.bin, [*o.daemon_option, '--commit-interval=60s'])]
+        if o.pmxcfs:
+            contenders.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
+        with ExitStack() as stack:
+            for contender in contenders:
+                stack.enter_context(contender).start(self.init_pids, self.work, list(FILESYSTEMS))
+                contender.prepare()
+            return idle_day.measure(contenders, o.idle_minutes)
+
     def phase(self, nodes: int) -> Phase:
         phase = Phase(nodes)
+        if nodes > 1 and self.options.idle_minutes > 0 and self.chosen([rows.IDLE_DAY]):
+            phase.idle_day = self.measure_idle_day()
+        if not self.chosen((*rows.CLUSTER, *rows.ETCD, *rows.CPG)):
+            return phase
         with ExitStack() as stack:
             contenders = [stack.enter_context(contender) for contender in self.contenders(nodes)]
             for contender in contenders:
@@ -262,13 +285,15 @@ def parse_options() -> argparse.Namespace:
     add('--only', default='', metavar='REGEX', help='measure only the rows whose name matches')
     add('--rounds', type=int, default=4, help='default: %(default)s')
     add('--seconds', type=float, default=0.4, help='per row and round (default: %(default)s)')
+    add('--idle-minutes', type=int, default=5,
+        help='for the row "idle day"; 0 leaves it out (default: %(default)s)')
     add('--update-docs', action='store_true',
         help='also put the tables into README.md and docs/reference/performance.md')
     options = parser.parse_args()
     options.etcd = None if options.no_etcd else shutil.which('etcd')
     try:
         matches = any(re.search(options.only, row.name)
-                      for row in (*rows.CLUSTER, *rows.ETCD, *rows.CPG))
+                      for row in (*rows.CLUSTER, *rows.ETCD, *rows.CPG, rows.IDLE_DAY))
     except re.error as error:
         parser.error(f'--only: {error}')
     if not matches:
@@ -276,8 +301,8 @@ def parse_options() -> argparse.Namespace:
     if options.rounds < 1 or not options.seconds > 0:
         parser.error('--rounds and --seconds must be above 0')
     if options.update_docs and (options.only or options.nodes or not (
-            options.pmxcfs and options.etcd and options.baseline and options.temp_names)):
-        parser.error('--update-docs needs a complete run: with --pmxcfs, --baseline, etcd and '
+            options.pmxcfs and options.etcd and options.idle_minutes > 0 and options.temp_names)):
+        parser.error('--update-docs needs a complete run: with --pmxcfs, the idle day, etcd and '
                      'temp_names, without --only and --nodes')
     if os.geteuid() != 0:
         parser.error('namespaces need root: run it with sudo')

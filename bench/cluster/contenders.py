@@ -1,7 +1,7 @@
 """The programs that compare.py measures, and how each is started on the nodes of a test cluster.
 
 On every node, each contender gets a mount namespace with its own /etc, /run and /var/lib, the last
-on an ext4 of its own. So all of them run with their default paths, side by side on one ring, and
+on a disk of its own. So all of them run with their default paths, side by side on one ring, and
 none touches the machine's files."""
 import json
 import os
@@ -10,12 +10,17 @@ import subprocess
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import cycle
 from pathlib import Path
 
 FILES = 1000  # as in fsclient.c
 DISK_BYTES = 2 << 30
+EXT4 = ('mkfs.ext4', '-q', '-E', 'lazy_itable_init=0')
+FILESYSTEMS: dict[str, tuple[Sequence[str], str]] = {  # how each is made and mounted
+    'ext4': (EXT4, 'loop'), 'ext4 with `lazytime`': (EXT4, 'loop,lazytime'),
+    'XFS': (('mkfs.xfs', '-q'), 'loop')}
 ISOLATE = """
-mount -o loop "$1" /var/lib
+mount -o "$3" "$1" /var/lib
 mount -t tmpfs tmpfs /run
 mkdir /run/etc
 cp -rL /etc/passwd /etc/group /etc/nsswitch.conf /etc/ld.so.cache /etc/corosync /run/etc
@@ -77,14 +82,16 @@ def memory_mib(pids: Sequence[int], key: str) -> float:
 class Sandbox:
     """A contender's mount namespace on one node."""
 
-    def __init__(self, node: int, init_pid: int, image: Path) -> None:
+    def __init__(self, node: int, init_pid: int, image: Path, filesystem: str) -> None:
         self.node, self.image, self.log = node, image, image.with_suffix('.log')
         self.daemons: list[subprocess.Popen[bytes]] = []
         with image.open('wb') as file:
             file.truncate(DISK_BYTES)
-        subprocess.run(['mkfs.ext4', '-q', '-E', 'lazy_itable_init=0', image], check=True)
+        mkfs, options = FILESYSTEMS[filesystem]
+        subprocess.run([*mkfs, image], check=True)
         self.holder = subprocess.Popen(
-            [*enter(init_pid), 'unshare', '-m', 'sh', '-ec', ISOLATE, '-', image, address(node)],
+            [*enter(init_pid), 'unshare', '-m', 'sh', '-ec', ISOLATE, '-', image, address(node),
+             options],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
         assert self.holder.stdout
         if not self.holder.stdout.readline():
@@ -154,9 +161,10 @@ class Contender:
         while self.boxes:
             self.boxes.pop().close()
 
-    def start(self, init_pids: Sequence[int], work: Path) -> None:
-        for node, pid in enumerate(init_pids, 1):
-            self.boxes.append(Sandbox(node, pid, work / f'{self.name}-{node}.img'))
+    def start(self, init_pids: Sequence[int], work: Path,
+              filesystems: Sequence[str] = ('ext4',)) -> None:
+        for node, (pid, filesystem) in enumerate(zip(init_pids, cycle(filesystems)), 1):
+            self.boxes.append(Sandbox(node, pid, work / f'{self.name}-{node}.img', filesystem))
         for box in self.boxes:
             self.launch(box)
 
@@ -168,6 +176,10 @@ class Contender:
 
     def checkpoint(self) -> None:
         """Makes the contender do the disk writes that it has put off."""
+
+    def checkpoints_due(self) -> float:
+        """How many of those its writes so far amount to."""
+        return 0
 
     def pids(self) -> list[int]:
         return [pid for box in self.boxes for pid in box.pids()]
@@ -211,6 +223,7 @@ class Filesystem(Contender):
 class Coterie(Filesystem):
     mountpoint = '/etc/coterie'
     DATABASE = '/var/lib/coterie/tree.db'
+    LOG_HALF = 8 << 20  # of the default log_size
 
     def __init__(self, name: str, binaries: Path, options: Sequence[str] = (),
                  settings: Sequence[str] = ()) -> None:
@@ -235,9 +248,13 @@ class Coterie(Filesystem):
         for box in self.boxes:
             box.run(self.binaries / 'coterie', 'sync', '--checkpoint')
 
-    def messages_sent(self) -> int:
+    def checkpoints_due(self) -> float:
+        return self.counter('log_bytes') / len(self.boxes) / self.LOG_HALF
+
+    def counter(self, name: str) -> int:
+        """The sum over all nodes."""
         reports = [box.run(self.binaries / 'coterie', 'status', '--json') for box in self.boxes]
-        return sum(json.loads(report)['counters']['messages_sent'] for report in reports)
+        return sum(json.loads(report)['counters'][name] for report in reports)
 
 
 class Pmxcfs(Filesystem):

@@ -4,15 +4,15 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import rows
+from contenders import FILESYSTEMS
 from rows import Phase, Result, Row
 
 COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
     'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
-FLOOR, TEMP_FLOOR = 'floor', 'temp_floor'
-TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', BASELINE: 'baseline', PMXCFS: 'pmxcfs'}
-HEADLINES = {1: (rows.READ, rows.REPLACE, rows.REPLACE_LARGE),
-             3: (rows.READ, rows.REPLACE, rows.cached(rows.REPLACE), rows.SPREAD, rows.CROWD,
-                 rows.SHARED, rows.REPLACE_LARGE, rows.OVERWRITE, rows.MKDIR)}
+FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
+TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', PMXCFS: 'pmxcfs'}
+HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC)
+ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
 FEW_SAMPLES = 200
 Cells = dict[str, str]  # one line of a table, by column
 
@@ -84,10 +84,10 @@ def baseline_table(phases: Sequence[Phase]) -> str:
     return table(map(line, rows.CLUSTER))
 
 
-def cost_lines(phase: Phase) -> Iterable[Cells]:
+def cost_lines(phase: Phase, titles: dict[str, str]) -> Iterable[Cells]:
     def line(label: str, cells: Cells) -> Cells:
         return {'nodes': str(phase.nodes), 'per node': label,
-                **{title: cells.get(name, '') for name, title in TITLES.items()}}
+                **{title: cells.get(name, '') for name, title in titles.items()}}
 
     def cpu(result: Result) -> str:
         parts = [result.daemon_seconds] + [result.corosync_seconds] * (phase.nodes > 1)
@@ -137,34 +137,59 @@ def etcd_table(phase: Phase) -> str:
     return table(lines, labels=2)
 
 
-def headline_table(phases: Sequence[Phase]) -> str:
-    def line(phase: Phase, row: Row) -> Cells:
-        ours, temp, theirs = (phase.results.get((row, name)) for name in (COTERIE, TEMP, PMXCFS))
-        return {'nodes': str(phase.nodes), 'operations per second': row.name,
-                'pmxcfs': rate(theirs), 'Coterie': rate(ours), 'ratio': ratio(ours, theirs),
-                'with `temp_names`': rate(temp), 'its ratio': ratio(temp, theirs)}
-    return table((line(phase, row) for phase in phases for row in HEADLINES[phase.nodes]), labels=2)
+def fsync_table(phase: Phase) -> str:
+    floor = phase.results.get((rows.OVERWRITE, LEVEL_FILE))
+    results = {'with fsync': phase.results.get((rows.FSYNC, COTERIE)),
+               'at sync level `file`': floor}
+    return table({'overwrite 1 KiB': name, 'ops/s': rate_and_range(result),
+                  'p50 / p99, µs': latency(result), 'time': f'{floor.rate / result.rate:.2f}'}
+                 for name, result in results.items() if result and floor)
 
 
-def headline_disk_table(phase: Phase) -> str:
-    def kib(row: Row, name: str) -> str:
-        result = phase.results.get((row, name))
-        return number(result.disk_bytes / rows.KIB) if result else ''
-    return table({f'KiB to disk per node, of {phase.nodes}': row.name,
-                  'pmxcfs': kib(row, PMXCFS), 'Coterie': kib(row, COTERIE)} for row in rows.COSTS)
+def daily(phase: Phase, filesystem: str, name: str) -> str:
+    mib = phase.idle_day.get((filesystem, name))
+    return '' if mib is None else number(mib)
+
+
+def idle_day_table(phase: Phase) -> str:
+    return table({'MiB per node and day': fs, 'Coterie': daily(phase, fs, COTERIE),
+                  'with `commit_interval=60s`': daily(phase, fs, MINUTE),
+                  'pmxcfs': daily(phase, fs, PMXCFS)} for fs in FILESYSTEMS)
+
+
+def headline_table(phase: Phase) -> str:
+    """The best figure of each line is bold."""
+    def line(label: str, values: Sequence[float | None], less_is_better: bool) -> Cells:
+        known = [value for value in values if value is not None]
+        best = sorted(known, reverse=not less_is_better)[:1]
+        cells = ['' if v is None else f'**{number(v)}**' if v in best else number(v)
+                 for v in values]
+        return {f'{phase.nodes} node' + 's' * (phase.nodes > 1): label,
+                **dict(zip(('Coterie', 'pmxcfs', 'etcd'), cells))}
+
+    def rates(row: Row) -> list[float | None]:
+        keys = ((row, COTERIE), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
+        return [phase.results[key].rate if key in phase.results else None for key in keys]
+
+    days = [line(f'idle HA cluster on {fs}: MiB to disk per node and day',
+                 [phase.idle_day.get((fs, name)) for name in (COTERIE, PMXCFS, ETCD)], True)
+            for fs in FILESYSTEMS]
+    return table(days + [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES])
 
 
 def sections(phases: Sequence[Phase]) -> dict[str, str]:
     """The tables by the names that mark their places in the documents."""
-    tables = {'headline': headline_table(phases), 'headline-disk': headline_disk_table(phases[-1])}
+    tables = {'headline': headline_table(phases[-1]), 'idle-day': idle_day_table(phases[-1])}
     for phase in phases:
         prefix = 'one-node' if phase.nodes == 1 else 'three-nodes'
         tables[prefix] = speed_table(phase, COTERIE)
         tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
     tables['corosync'] = corosync_table(phases[-1])
     tables['floor'] = floor_table(phases[-1])
+    tables['fsync'] = fsync_table(phases[-1])
     tables['etcd'] = etcd_table(phases[-1])
-    tables['costs'] = table((line for phase in phases for line in cost_lines(phase)), labels=2)
+    for name, titles in (('costs', TITLES), ('baseline-costs', {BASELINE: 'baseline'})):
+        tables[name] = table((line for p in phases for line in cost_lines(p, titles)), labels=2)
     tables['baseline'] = baseline_table(phases)
     return {name: text for name, text in tables.items() if text}
 

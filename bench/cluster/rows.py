@@ -47,6 +47,7 @@ CLUSTER = (*ALONE, SHARED,
            *map(cached, (REPLACE, OVERWRITE, CROWD, SPREAD, SHARED)), FSYNC)
 COSTS = (REPLACE, REPLACE_MEDIUM, REPLACE_LARGE)  # their processor time and disk writes count
 FLOORS = (REPLACE, CROWD, SPREAD, SHARED)
+IDLE_DAY = Row('idle day', 'replace')  # see idle_day.py
 
 PUT = Row('put 1 KiB', 'put', 'key{n}')
 PUTS = Row('put 1 KiB, 8 clients', 'put', 'key{n}', clients=8)
@@ -83,4 +84,5 @@ class Phase:
     """Everything that was measured on one node, or on three."""
     nodes: int
     results: dict[tuple[Row, str], Result] = field(default_factory=dict)
+    idle_day: dict[tuple[str, str], float] = field(default_factory=dict)  # see idle_day.measure
     footprint: dict[str, dict[str, tuple[float, float]]] = field(default_factory=dict)

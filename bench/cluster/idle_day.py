@@ -1,0 +1,60 @@
+"""Bytes to disk in a day of an idle three-node HA cluster, extrapolated from a few minutes.
+
+Every 5 s, each node replaces its status file and renews its lock. The manager on the first node
+does the same every 10 s. Every node stores all of that, so each gets another filesystem."""
+import os
+import time
+from collections.abc import Sequence
+
+from contenders import FILESYSTEMS, Filesystem
+from rows import KIB
+
+PERIOD = 10
+WARM_UP = 40  # until the filesystems have written back what the preparation changed
+DAY = 24 * 3600
+# (second of the period, node, writer). The writers of a real cluster are not in step.
+BEATS = sorted([(3.0, 0, 'manager'), *((half + node * 5 / 3, node, f'agent{node}')
+                                       for half in (0, 5) for node in range(3))])
+
+
+def beat(contender: Filesystem, node: int, writer: str) -> None:
+    top = contender.mount(contender.boxes[node])
+    lock, new = top / 'priv/lock' / writer, top / writer / 'status.tmp.1'
+    if not lock.exists():
+        lock.mkdir()
+        new.parent.mkdir()
+    os.utime(lock, (0, int(time.time())))
+    new.write_bytes(os.urandom(KIB))
+    new.rename(new.with_name('status'))
+
+
+def run(contenders: Sequence[Filesystem], seconds: int) -> None:
+    began = time.monotonic()
+    for period in range(0, seconds, PERIOD):
+        for second, node, writer in BEATS:
+            time.sleep(max(0, began + period + second - time.monotonic()))
+            for contender in contenders:
+                beat(contender, node, writer)
+    time.sleep(max(0, began + seconds - time.monotonic()))
+
+
+def measure(contenders: Sequence[Filesystem], minutes: int) -> dict[tuple[str, str], float]:
+    """MiB per node and day, by filesystem and contender.
+
+    The checkpoint after the run is charged by the share of it that the run has made necessary."""
+    def written(contender: Filesystem) -> list[int]:
+        return [box.disk_bytes() for box in contender.boxes]
+
+    for contender in contenders:
+        contender.checkpoint()
+    run(contenders, WARM_UP)
+    before = [(written(c), c.checkpoints_due()) for c in contenders]
+    run(contenders, minutes * 60)
+    after = [(written(c), c.checkpoints_due()) for c in contenders]
+    result = {}
+    for contender, (first, due_first), (last, due_last) in zip(contenders, before, after):
+        contender.checkpoint()
+        for name, start, end, final in zip(FILESYSTEMS, first, last, written(contender)):
+            total = end - start + (final - end) * (due_last - due_first)
+            result[name, contender.name] = total * DAY / (minutes * 60) / KIB / KIB
+    return result
