@@ -190,7 +190,7 @@ class Bench:
                     result = phase.results.setdefault((ping, report.COROSYNC), Result())
                     self.measure_corosync(ping, result)
 
-    def measure_idle_day(self) -> dict[tuple[str, str], float]:
+    def measure_idle_day(self, phase: Phase) -> None:
         o = self.options
         print(f'the idle day: {o.idle_minutes} minutes', file=sys.stderr)
         contenders: list[Filesystem] = [
@@ -202,12 +202,12 @@ class Bench:
             for contender in contenders:
                 stack.enter_context(contender).start(self.init_pids, self.work, list(FILESYSTEMS))
                 contender.prepare()
-            return idle_day.measure(contenders, o.idle_minutes)
+            phase.idle_day = idle_day.measure(contenders, o.idle_minutes)
 
     def phase(self, nodes: int) -> Phase:
         phase = Phase(nodes)
         if nodes > 1 and self.options.idle_minutes > 0 and self.chosen([rows.IDLE_DAY]):
-            phase.idle_day = self.measure_idle_day()
+            self.measure_idle_day(phase)
         if not self.chosen((*rows.CLUSTER, *rows.ETCD, *rows.CPG)):
             return phase
         with ExitStack() as stack:

@@ -2,6 +2,7 @@
 import contextlib
 import fcntl
 import json
+import mmap
 import os
 import subprocess
 import threading
@@ -264,6 +265,26 @@ def version_0_2_0_hands_its_mounts_over(c):
                 client.verify(tree)
 
 
+def version_0_2_0_flushes_and_gets_claims(c):
+    """It knows neither the barrier that a write carries nor claims that outlast the close."""
+    with released(c, build_release(c, '0.2.0')):
+        c.down()
+        c.up('--commit-interval=3600s')
+    for node in (1, 2):
+        restart(c, node)
+        settle(c)
+    eq([c.status(n)['version'] == '0.2.0' for n in ALL], [False, False, True])
+    c.write(1, 'file', 'old')
+    for node, size in zip(ALL * 4, (1, 200000) * 6):
+        with open(c.mnt(node) / 'file', 'r+b', 0) as f:
+            mmap.mmap(f.fileno(), 0).close()
+            before = c.status(node)['sequence']
+            f.write(os.urandom(size))
+            os.fsync(f.fileno())
+            eq([c.status(n)['store']['flushed_sequence'] > before for n in ALL], [True] * 3)
+    settle(c)
+
+
 TESTS = [(a_new_cluster_has_the_newest_level, 600),
          (a_standalone_database_is_raised_on_request, 120),
          (a_cluster_is_upgraded_node_by_node, 240),
@@ -271,3 +292,4 @@ TESTS = [(a_new_cluster_has_the_newest_level, 600),
          (doctor_pings_no_released_node, 240)]
 if os.environ.get('COTERIE_LONG'):  # builds another release
     TESTS.append((version_0_2_0_hands_its_mounts_over, 600))
+    TESTS.append((version_0_2_0_flushes_and_gets_claims, 600))

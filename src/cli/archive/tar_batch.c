@@ -55,7 +55,7 @@ static int by_path(const void *a, const void *b, void *ctx) {
 }
 
 struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, void *ctx) {
-        cleanup_free char *here = getcwd(NULL, 0), *mountpoint = NULL;
+        cleanup_free char *here = realpath(".", NULL), *mountpoint = NULL;
         cleanup_fd int root = -1;
         struct statx st;
 

@@ -25,9 +25,9 @@ struct report_sources {
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;
-        uint64_t started_ms; /* monotonic clock */
+        uint64_t started_ms;       /* monotonic clock */
         uint64_t written_at_start; /* report_written_bytes, once the store is open */
-        bool looks;          /* the store is read-only by request, not because it failed */
+        bool looks;                /* the store is read-only by request, not because it failed */
 };
 
 /* Whether the mount takes all changes, at least after a wait. */
