@@ -21,10 +21,12 @@ enum placement placement_of(uint64_t file_size, uint64_t raw_len, uint64_t store
 /* True: so many bytes of content justify a flush. `record_max` scales with the size of the log. */
 bool placement_is_bulk(uint64_t bytes, uint64_t record_max);
 
-/* Bytes of payload since the last barrier, and in the interval before it. Zeros to start with. */
+/* Bytes of payload in this interval and the one before it. An interval ends at a barrier, or after
+ * a few seconds: a trickle is no burst, however rare barriers are. Zeros to start with. */
 struct burst {
         uint64_t current, previous;
+        int64_t began; /* by the operations' times; a wrong clock only costs bytes */
 };
-void burst_add(struct burst *b, uint64_t bytes);
+void burst_add(struct burst *b, uint64_t bytes, int64_t second);
 void burst_barrier(struct burst *b);
 bool burst_is_on(const struct burst *b, uint64_t record_max);

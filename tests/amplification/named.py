@@ -98,7 +98,7 @@ def isolated(directory, fs='ext4', size=KIB, n=15, pause=6, files=10):
 
 def heartbeat(directory, n, pause, warm=0, **place_options):
     """One file of 1 KiB is replaced every few seconds, as a cluster manager does it. `warm` updates come before the measurement.
-    The final checkpoint is charged as in isolated()."""
+    The final checkpoint is shared by as many updates as fill half of the log with a page each."""
     contents = Contents('random', KIB)
     with Place(directory, **place_options) as place:
         def update(i):
@@ -109,7 +109,7 @@ def heartbeat(directory, n, pause, warm=0, **place_options):
         def prepare():
             for i in range(warm):
                 update(n + i)
-        return measure(place, 'heartbeat, one per %g s' % pause, n, KIB, update, prepare, last_n=max(n, MANY_ISOLATED), fs='ext4')
+        return measure(place, 'heartbeat, one per %g s' % pause, n, KIB, update, prepare, last_n=8 * MIB // (4 * KIB), fs='ext4')
 
 
 def dd(directory, fs='ext4', n=20):
