@@ -255,7 +255,7 @@ def small_files_travel_in_transactions(t):
     for version in (b'new', b'merged'):
         members = []
         for k in range(50):
-            members += [member(f'{k}', type=tarfile.DIRTYPE, mode=0o2750, uid=k, mtime=k),
+            members += [member(f'{k}', type=tarfile.DIRTYPE, mode=0o2750, mtime=k, gid=k),
                         member(f'{k}/link', type=tarfile.SYMTYPE, linkname=version.decode())]
             members += [member(f'{k}/{i}', version * i, mode=0o4640, uid=i, gid=k, mtime=i)
                         for i in range(20)]
@@ -263,6 +263,9 @@ def small_files_travel_in_transactions(t):
         d.coterie('load', '--merge', d.base / 'in.tar', '--into', t.dir / 'plain')
         same(snapshot(d.mnt), snapshot(t.dir / 'plain'))
     eq(operations_of_load(d, archive(*(member(f'a/{i}/f') for i in range(20)))), 1)
+    home = archive(member('home', type=tarfile.DIRTYPE, mode=0o755, uid=1), member('home/f', uid=1))
+    eq((operations_of_load(d, home), (d.mnt / 'home').stat().st_uid), (2, 1))
+    eq(operations_of_load(d, home) > 2, True, 'its owner could swap names now')
     eq(operations_of_load(d, archive(member('read', pax_headers={'atime': '7'}))), 2)
     eq((d.mnt / 'read').stat().st_atime, 7)
 

@@ -33,6 +33,21 @@ static bool stat_fd(int fd, struct statx *ret) {
         return statx(fd, "", AT_EMPTY_PATH, STATX_BASIC_STATS | STATX_MNT_ID, ret) == 0;
 }
 
+static bool only_root_writes(mode_t mode, uid_t uid) {
+        return S_ISDIR(mode) && uid == 0 && !(mode & (S_IWGRP | S_IWOTH));
+}
+
+static bool only_root_writes_above(int root, const char *top) {
+        for (const char *end = top; end; end = strchr(end + 1, '/')) {
+                g_autofree char *above = g_strdup_printf(".%.*s", (int)(end - top), top);
+                struct stat st;
+                if (fstatat(root, above, &st, AT_SYMLINK_NOFOLLOW) < 0 ||
+                    !only_root_writes(st.st_mode, st.st_uid))
+                        return false;
+        }
+        return true;
+}
+
 /* In this mount namespace, the daemon's mount point could show another tree. */
 static bool is_served_by(int root, const json_t *status) {
         cleanup_fd int fd = openat(root, ".coterie/status", O_RDONLY | O_CLOEXEC);
@@ -68,7 +83,8 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
             !plan_open_mount(cli_text(status, "mountpoint"), &mountpoint, &root))
                 return NULL;
         const char *top = resolve_below(mountpoint, here);
-        if (!top || !stat_fd(root, &st) || !is_served_by(root, status) || !has_no_rules(cli))
+        if (!top || !only_root_writes_above(root, top) || !stat_fd(root, &st) ||
+            !is_served_by(root, status) || !has_no_rules(cli))
                 return NULL;
         struct tar_batch *b = NEW(struct tar_batch);
         *b = (struct tar_batch){.cli = cli,
@@ -133,7 +149,7 @@ static struct txn_entry *entry_at(struct tar_batch *b, const char *path) {
                         e->node = (struct txn_node){.mode = S_IFDIR | (0775 & ~b->umask),
                                                     .gid = getegid()};
                 }
-                if (!S_ISDIR(e->node.mode))
+                if (!only_root_writes(e->node.mode, e->node.uid))
                         return NULL;
                 absent = e->condition == TXN_IF_ABSENT;
         }

@@ -1,9 +1,8 @@
 /* tar_batch.h (private to cli): collects members of an archive into one transaction.
  *
  * A transaction goes by path and bypasses the kernel. So it takes only members that come out
- * exactly as they would through the mount, and holds on the condition that the directories above
- * them keep their owners and modes. Paths are "." or "./a/b", below the current directory. Main
- * thread only. */
+ * exactly as they would through the mount, and only below directories in which root alone can swap
+ * names. Paths are "." or "./a/b", below the current directory. Main thread only. */
 #pragma once
 
 #include "cli.h"

@@ -380,7 +380,7 @@ static bool defer(struct member *m, const char *path) {
         return true;
 }
 
-/* A transaction cannot. */
+/* Transactions carry no access times. */
 static void set_atime(struct extraction *x, const char *path, struct archive_entry *e) {
         const struct timespec times[] = {{archive_entry_atime(e), archive_entry_atime_nsec(e)},
                                          {.tv_nsec = UTIME_OMIT}};
@@ -394,17 +394,11 @@ static void set_atime(struct extraction *x, const char *path, struct archive_ent
 
 /* Identifies the inode that the transaction has made for a member. */
 static bool find_committed(struct member *m, const char *path) {
-        const bool directory = is_directory(m->entry);
         struct stat st;
 
-        m->id = INODE_NONE;
         m->dir = open_parent(m->x, path, false);
         if (m->dir < 0 || fstatat(m->dir, last_name(path), &st, AT_SYMLINK_NOFOLLOW) < 0)
                 return report(m->x, m->entry, "cannot be created", m->dir < 0 ? -m->dir : errno);
-        if (st.st_uid != (directory ? 0 : archive_entry_uid(m->entry)) ||
-            (st.st_mode & S_IFMT) != archive_entry_filetype(m->entry) ||
-            (directory && st.st_mode & (S_IRWXG | S_IRWXO)))
-                return report(m->x, m->entry, "cannot be created", -INODE_REPLACED);
         m->id = (struct inode_id){.ino = st.st_ino, .uid = st.st_uid};
         m->bytes = S_ISREG(st.st_mode) ? blob_size(m->content) : 0;
         return true;
