@@ -56,7 +56,7 @@ def versions_per_path(t):
         eq((count(d, hot), count(d, calm), count(d, d.mnt)), (64, 2, 66))
         eq([(p['path'], p['position']) for p in listing(history(d))['pruned']],
            [('/hot', positions[85])])
-        eq('were pruned' in d.coterie('history', hot).stdout, True)
+        eq('were pruned or forgotten' in d.coterie('history', hot).stdout, True)
         eq(shown(d, hot, positions[85]), b'85')
         refused(d.coterie('show', hot, '--at', positions[84], check=False), 1, 'pruned')
         refused(d.coterie('diff', hot, '--from', good, check=False), 1, 'pruned')
@@ -360,6 +360,8 @@ def versions_do_not_stay_in_memory(t):
             (d.mnt / ('b%d' % (i % 10))).rename(d.mnt / 'a')
         shutil.rmtree(d.mnt / 'a')
         d.sync(checkpoint=True)
+        if setting == 'on':
+            history(d, d.mnt / 'a/0')  # the first reader checks all tables
         with open('/proc/%d/status' % d.pid) as f:
             peaks[setting] = next(int(line.split()[1]) for line in f if line.startswith('VmHWM'))
     t.note('peak memory in KiB: %s' % peaks)

@@ -158,7 +158,7 @@ static void print_notes(const struct listing *l) {
         for (guint i = 0; i < MIN_OF(l->pruned->len, PRUNED_SHOWN); i++) {
                 const struct row *row = &g_array_index(l->pruned, struct row, i);
                 cleanup_free char *shown = session_shown(s, row->path);
-                (void)printf("Versions of %s up to %s were pruned.\n", shown,
+                (void)printf("Versions of %s up to %s were pruned or forgotten.\n", shown,
                              mark_text(row->version.at, mark));
         }
         if (l->pruned->len > PRUNED_SHOWN)

@@ -4,6 +4,7 @@
  * that a path names becomes a placeholder (VERSION_LOST), a content is marked as lost in its
  * record, and meta.lost covers the paths whose rows are gone. */
 #include "history_contents.h"
+#include "history_probe.h"
 
 #include "base/env.h"
 #include "base/log.h"
@@ -159,11 +160,11 @@ errint_t history_examine(struct history *h, bool suspect) {
         if (h->salvage || h->unowned)
                 return 0;
         const uint64_t began_ms = env_now_ms();
-        errint_t r =
-                history_scan(h->config.home,
-                             &(struct history_scan_ops){.fault = keep_first, .ctx = &first}, &scan);
+        const struct history_scan_ops ops = {.fault = keep_first, .ctx = &first};
+        const bool sound = !suspect && history_probe(h->config.home);
+        errint_t r = sound ? 0 : history_scan(h->config.home, &ops, &scan);
         h->check_due_ms = began_ms + CHECK_SHARE * (env_now_ms() - began_ms);
-        if (r < 0 || (scan->faults == 0 && !suspect))
+        if (sound || r < 0 || (scan->faults == 0 && !suspect))
                 return r == -ENOENT ? 0 : r;
         h->pages_damaged = history_db_check(h->config.home, NULL) < 0;
         if (!scan->has_meta) {
