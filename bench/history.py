@@ -134,12 +134,21 @@ def measure_queries(programs: Path) -> bool:
     return count >= VERSIONS and p99 <= QUERY_MAX_S and growth <= MEMORY_MAX
 
 
-def time_reverts(programs: Path, source: Path, paths: int) -> list[float]:
+def fill_shuffled(top: Path, paths: int) -> None:
+    """As in a tree that has grown over time, neighbors by name are far apart in the history."""
+    directories = range(paths // FILES)
+    names = [f'{d}/file{f}' for d in directories for f in range(FILES - 1)]
+    random.Random(1).shuffle(names)
+    for d in directories:
+        (top / str(d)).mkdir(parents=True)
+    for name in names:
+        (top / name).write_text(name)
+
+
+def time_reverts(programs: Path, paths: int) -> list[float]:
     """The daemon's processor time to undo a rename, with its checkpoint, and to do it again."""
     with node(programs, 'on') as n:
-        (n.mnt / 'app').mkdir()
-        for copy in range(paths // (DIRECTORIES * FILES)):
-            n.coterie('apply', source, '--to', n.mnt / f'app/{copy}')
+        fill_shuffled(n.mnt / 'app', paths)
         status = json.loads(n.coterie('status', '--json'))
         (n.mnt / 'app').rename(n.mnt / 'oops')
         n.coterie('sync', '--checkpoint')
@@ -155,12 +164,7 @@ def time_reverts(programs: Path, source: Path, paths: int) -> list[float]:
 
 
 def measure_reverts(programs: Path) -> bool:
-    with tempfile.TemporaryDirectory(dir='/dev/shm') as source:
-        for d in range(DIRECTORIES):
-            Path(source, str(d)).mkdir()
-            for f in range(FILES - 1):
-                Path(source, f'{d}/file{f}').write_text(f'{d} {f}\n')
-        few, many = (time_reverts(programs, Path(source), paths) for paths in REVERT_PATHS)
+    few, many = (time_reverts(programs, paths) for paths in REVERT_PATHS)
     for what, a, b in zip(('revert of a rename', 'the same again'), few, many):
         print(f'{what}, CPU time: {a:.2f} s for {REVERT_PATHS[0]:,} paths, '
               f'{b:.2f} s for {REVERT_PATHS[1]:,}; ratio {b / a:.1f}')

@@ -178,6 +178,7 @@ struct pruning {
         GArray *freed;
         struct early_pruning *early;
         uint64_t removed, held;     /* so far: saves, and contents that were held in their place */
+        uint64_t most_saves;        /* of a path that has got a version */
         struct history_entry entry; /* scratch */
 };
 struct pruning *pruning_new(struct history *h); /* history_commit.c, as the next two */

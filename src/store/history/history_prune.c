@@ -93,6 +93,8 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
                 x->deleted = (versions[i]->what & VERSION_DELETED) != 0;
         }
         r = prune_oldest(p, path, count_excess(x, versions_max));
+        while (count_excess(x, p->most_saves) > 0 && p->most_saves < versions_max)
+                p->most_saves++;
         p->early->by_count += p->removed - removed;
         return r;
 }
@@ -199,7 +201,11 @@ errint_t prune_to_settings(struct pruning *p, const struct settings *s, const st
         if (r == 0 && s->history_versions_max < p->meta.versions_max)
                 r = sweep(p, &(struct criteria){.versions_max = s->history_versions_max});
         p->early->by_count += p->removed - removed;
-        p->meta.versions_max = s->history_versions_max;
+        /* A revert lifts the limit for a while. Unless a path makes use of that, no sweep follows.
+         */
+        p->meta.versions_max =
+                MIN_OF(s->history_versions_max,
+                       MAX_OF(p->meta.versions_max ?: s->history_versions_max, p->most_saves));
         if (r == 0 && p->meta.bytes > s->history_bytes_max)
                 r = prune_to_bytes(p, s->history_bytes_max - s->history_bytes_max / 8);
         return r;

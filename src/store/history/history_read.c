@@ -26,6 +26,9 @@ struct history_view {
         GArray *forgets;
         GPtrArray *unfolded; /* struct pending: the top's versions as a temporary file */
         struct history_mark unfolded_floor; /* of the files that it replaced */
+        /* The latest stored version that was read only to find it too old. */
+        uint64_t passed_id;
+        struct position passed;
         /* The current path: */
         char path[LIMIT_PATH + 1];
         struct history_entry entry;
@@ -400,6 +403,16 @@ static bool collect(struct collection *c, const struct history_version *version)
         return true;
 }
 
+/* Positions ascend with ids, so this version would end the collection and leave no trace. Not
+ * reading it saves decoding a block per path, if the paths were not written in the order of names.
+ */
+static bool is_too_old(const struct collection *c, uint64_t id) {
+        const struct history_view *v = c->view;
+
+        return id <= v->passed_id && position_cmp(v->passed, c->after) <= 0 && c->unfolded == 0 &&
+               v->forgets->len == 0 && c->saves < v->versions_max;
+}
+
 static errint_t collect_all(struct collection *c, guint from, guint to) {
         struct history_view *v = c->view;
 
@@ -412,10 +425,16 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
                 struct history_row row = {0};
                 if (v->entry.refs[i].id >= v->end_id)
                         continue;
+                if (is_too_old(c, v->entry.refs[i].id))
+                        return 0;
                 errint_t r = history_rows_get(&v->stored, v->entry.refs[i].id, &row);
                 if (r < 0)
                         return r == -ENOENT ? -EBADMSG : r;
                 g_array_append_val(v->rows, row);
+                if (row.id > v->passed_id && position_cmp(row.version.at.pos, c->after) <= 0) {
+                        v->passed_id = row.id;
+                        v->passed = row.version.at.pos;
+                }
                 if (!collect(c, &row.version))
                         return 0;
                 g_array_index(v->versions, struct history_version, v->versions->len - 1)

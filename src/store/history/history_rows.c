@@ -41,6 +41,7 @@ void history_rows_done(struct history_rows *r) {
         }
         g_clear_pointer(&r->released, g_array_unref);
         g_clear_pointer(&r->stripped, g_array_unref);
+        g_clear_pointer(&r->unindexed, g_array_unref);
         enc_done(&r->scratch);
 }
 
@@ -233,6 +234,25 @@ static errint_t add_record(struct history_rows *r, enum history_table table, uin
                                                                       : 0;
 }
 
+struct index_key {
+        uint64_t ino, id;
+};
+
+/* In the order of inodes, each page of the index is visited once. */
+static errint_t write_index(struct history_rows *r) {
+        g_autoptr(GArray) keys = g_steal_pointer(&r->unindexed);
+        errint_t error = 0;
+
+        if (!keys)
+                return 0;
+        g_array_sort(keys, by_id); /* stable */
+        for (guint i = 0; error == 0 && i < keys->len; i++) {
+                const struct index_key *key = &g_array_index(keys, struct index_key, i);
+                error = history_db_put_content(r->home, key->ino, key->id);
+        }
+        return error;
+}
+
 errint_t history_rows_add(struct history_rows *r, const struct history_new_row *row,
                           uint64_t *ret_bytes) {
         const struct history_place *place = &row->place;
@@ -247,7 +267,10 @@ errint_t history_rows_add(struct history_rows *r, const struct history_new_row *
         }
         if (error < 0 || !history_place_is_indexed(place))
                 return error;
-        return history_db_put_content(r->home, row->ino, row->id);
+        if (!r->unindexed)
+                r->unindexed = g_array_new(FALSE, FALSE, sizeof(struct index_key));
+        g_array_append_vals(r->unindexed, &(struct index_key){row->ino, row->id}, 1);
+        return 0;
 }
 
 static void add_id(GArray **ids, uint64_t id) {
@@ -347,6 +370,8 @@ errint_t history_rows_flush(struct history_rows *r) {
 
         if (error == 0)
                 error = write_block(r, HISTORY_PLACES, &r->tables[HISTORY_PLACES].added);
+        if (error == 0)
+                error = write_index(r);
         if (error == 0)
                 error = delete_all(r, HISTORY_VERSIONS, true);
         if (error == 0)

@@ -31,6 +31,7 @@ struct history_rows {
                 GArray *deleted;                                    /* ids */
         } tables[HISTORY_PLACES + 1];
         GArray *released, *stripped; /* ids; see history_rows_delete and history_rows_strip */
+        GArray *unindexed;           /* added versions that the index of contents still lacks */
         struct enc scratch;
 };
 void history_rows_done(struct history_rows *r);
