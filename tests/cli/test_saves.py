@@ -4,11 +4,13 @@ import json
 import os
 import pty
 import random
+import signal
 import sqlite3
 import subprocess
 
 from daemon import BIN
 from harness import eq, test
+from machine import need_root
 from saving import WAYS, changed_lines, save
 from test_history import SEEDS, history, now, replace, shown
 from test_history_limits import GOLDEN
@@ -75,6 +77,26 @@ def separate_commands_are_separate_versions(t):
        [('created', [])] + [('changed', ['content'])] * 3 +
        [('changed', ['mode']), ('deleted', []), ('created', [])] +
        [('changed', ['content'])] * 4)
+
+
+@test
+def a_descriptor_may_pass_between_root_and_a_user(t):
+    need_root()
+    d = t.daemon()
+    shell(d, 'echo old >f; { setpriv --reuid 5 echo a; env echo b; setpriv --reuid 6 echo c; } >f')
+    eq(len(versions(d, d.mnt / 'f')), 2)
+    eq(changed_lines(d, d.mnt / 'f'), ['-old', '+a', '+b', '+c'])
+    shell(d, '{ setpriv --reuid 5 echo d; setpriv --reuid 6 echo e; } >f')
+    eq([v['uid'] for v in versions(d, d.mnt / 'f')[2:]], [5, 6])
+
+
+@test
+def a_diff_ends_quietly_if_its_reader_leaves(t):
+    d = t.daemon()
+    shell(d, 'seq 100000 >f')
+    done = subprocess.run(['bash', '-c', 'set -o pipefail; "$@" | head -5', 'bash', BIN / 'coterie',
+                           '--run-dir', d.run_dir, 'diff', d.mnt / 'f'], capture_output=True)
+    eq((done.returncode, done.stderr), (128 + signal.SIGPIPE, b''))
 
 
 @test

@@ -4,6 +4,7 @@ import subprocess
 
 VIM = ('vim.tiny -u NONE -i NONE -N -n -es -c "set backupskip= backupcopy=%s writebackup" '
        '-c "\\$r $2" -c "1,$(grep -c "" "$1")d" -c wq "$1"')
+OTHER_MODE = 'chmod $(($(stat -c %a "$1") == 600 ? 644 : 600)) "$2"; '
 
 # $1 is the file, and $2 has its new content, on another filesystem.
 WAYS = {
@@ -12,7 +13,8 @@ WAYS = {
     'sed': 'sed -i.bak -n -e "1r $2" "$1"',
     'install': 'install -m 644 "$2" "$1"',
     'mv': 'chmod 640 "$2"; mv "$2" "$1"',
-    'cp': 'chmod $(($(stat -c %a "$1") == 600 ? 644 : 600)) "$2"; cp -p "$2" "$1"',
+    'cp': OTHER_MODE + 'cp -p "$2" "$1"',
+    'rsync-inplace': OTHER_MODE + 'touch -d yesterday "$2"; rsync -aI --inplace "$2" "$1"',
     'redirect': 'cat "$2" >"$1"; :',
     'loop': 'for i in $(seq 70); do sed -n "$i p" "$2"; done >"$1"',
 }

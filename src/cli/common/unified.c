@@ -3,6 +3,7 @@
 
 #include "base/io.h"
 
+#include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -35,8 +36,10 @@ int cli_unified_diff(const struct cli *cli, const char *old_label, const struct 
                              (char *)NULL);
                 _exit(127);
         }
-        if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) ||
-            WEXITSTATUS(status) > 2)
+        const bool ended = pid > 0 && waitpid(pid, &status, 0) == pid;
+        if (ended && WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE)
+                (void)raise(SIGPIPE); /* the reader has left, as head(1) or a pager does */
+        if (!ended || !WIFEXITED(status) || WEXITSTATUS(status) > 2)
                 return cli_fail(cli, CTL_FAILED, "diff(1) cannot be run");
         return WEXITSTATUS(status) == 2 ? CTL_FAILED : 0; /* diff has printed the reason */
 }

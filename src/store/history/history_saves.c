@@ -14,12 +14,13 @@ enum phase {
         VACATED, /* the name is free; the key is the hash of the path */
         CREATED, /* from here on, the key is the inode */
         WRITTEN, /* an existing file was emptied or extended */
-        STAMPED, /* and then given its times */
+        PATCHED, /* its bytes were overwritten; no write continues that */
 };
 
 struct save {
         uint64_t key;
         enum phase phase;
+        bool stamped; /* the writer has set the file's times */
         uint64_t ino;
         /* Of the last step: */
         struct position pos;
@@ -114,10 +115,13 @@ static bool write_continues(const struct save *last, const struct save *now, con
                 !appends && (MIN_OF(op->write.keep, op->write.size) < old_size ||
                              (op->write.n_extents > 0 && op->write.extents[0].offset < old_size));
 
-        /* The shell that opens a file need not belong to the user of the program that fills it. */
+        if (last->phase == PATCHED)
+                return false;
+        /* With sudo or runuser, one descriptor serves several users. Two ordinary users who both
+         * write get a version each, so that neither hides the other. */
         if (extends(op, old_size))
-                return follows(last, now, last->uid == now->uid ? WRITE_SECONDS : STEP_SECONDS) &&
-                       (last->uid == now->uid || old_size == 0);
+                return follows(last, now, WRITE_SECONDS) &&
+                       (last->uid == now->uid || last->uid == 0 || now->uid == 0 || old_size == 0);
         if (appends || op->write.keep == 0)
                 return last->phase == CREATED && old_size == 0 && follows(last, now, STEP_SECONDS);
         return !destroys && same_process(last, now); /* it leaves a hole */
@@ -128,13 +132,16 @@ static uint64_t step_in_place(struct saves *s, const struct op *op, struct save 
                               const struct version_item *n) {
         const struct save last = take(s, n->was.ino);
         const bool writes = op->kind == OP_WRITE;
-        const bool continues = writes ? write_continues(&last, &now, op, n->was.size)
-                                      : last.phase != WRITTEN && same_process(&last, &now);
+        const bool continues =
+                writes ? write_continues(&last, &now, op, n->was.size)
+                       : (last.phase == CREATED || last.stamped) && same_process(&last, &now);
+        const bool fills =
+                writes && (op->write.keep == 0 || op->write.size == 0 || extends(op, n->was.size));
 
         now.key = n->was.ino;
-        now.phase = continues ? last.phase : WRITTEN;
-        if (continues ||
-            (writes && (op->write.keep == 0 || op->write.size == 0 || extends(op, n->was.size))))
+        now.phase = continues ? last.phase : fills ? WRITTEN : PATCHED;
+        now.stamped = continues && last.stamped;
+        if (continues || writes)
                 put(s, now);
         return continues ? now.pos.seq - last.pos.seq : 0;
 }
@@ -171,9 +178,8 @@ static void step_without_version(struct saves *s, const struct op *op, const str
                 return;
         if (writes && !(last->phase == CREATED && same_process(last, now)))
                 (void)take(s, last->key);
-        else if (!writes && last->phase == WRITTEN && op->setattr.mask & SETATTR_MTIME &&
-                 same_process(last, now))
-                last->phase = STAMPED;
+        else if (!writes && op->setattr.mask & SETATTR_MTIME && same_process(last, now))
+                last->stamped = true;
 }
 
 static bool changes_in_place(const struct op *op) {

@@ -7,7 +7,7 @@
  * - A write without O_APPEND begins at the end of what the save has written. Its offset shows that
  *   it comes through the same descriptor, whichever program has that now (`{ a; b; } >file`).
  * - The process that created the file, or that wrote it and then set its times, changes its mode,
- *   owner or xattrs (install, `cp -p`).
+ *   owner or xattrs (install, `cp -p`, `rsync -a --inplace`).
  *
  * Each step is recorded with the state before it, so a wrong guess changes how versions are counted
  * and listed, but never a state. Saves are tracked in memory only: a restart in the middle of one
