@@ -215,9 +215,30 @@ def write_tree(tree: Path, files: int) -> list[Path]:
     return paths
 
 
-def insert_line(path: Path, line: bytes) -> None:
+def copy_tree(tree: Path, files: int) -> list[Path]:
+    """This system's text files of up to 1 MiB, under their own names."""
+    paths: list[Path] = []
+    for top in '/usr/include', '/usr/share', '/usr/lib':
+        for directory, _, names in sorted(os.walk(top)):
+            for source in (Path(directory, name) for name in sorted(names)):
+                if source.is_symlink() or not 0 < source.stat().st_size <= MIB:
+                    continue
+                if b'\0' in (data := source.read_bytes()):
+                    continue
+                paths.append(tree / source.relative_to('/usr'))
+                paths[-1].parent.mkdir(parents=True, exist_ok=True)
+                paths[-1].write_bytes(data)
+                if len(paths) == files:
+                    return paths
+    sys.exit(f'repo.py: /usr has only {len(paths):,} text files; lower --files')
+
+
+def insert_line(path: Path, line: bytes, replace: bool = False) -> None:
+    """replace: make a new inode, as vim and `sed -i` do."""
     data = path.read_bytes()
     at = data.rfind(b'\n', 0, len(data) // 2) + 1
+    if replace:
+        path.unlink()
     path.write_bytes(data[:at] + line + data[at:])
 
 
@@ -230,7 +251,7 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
     for program in 'restic', 'borg':
         if not shutil.which(program):
             sys.exit('repo.py: needs restic and borg: apt-get install restic borgbackup')
-    paths = write_tree(work / 'mnt', args.files)
+    paths = args.fill(work / 'mnt', args.files)
     copy, target, out = work / 'copy', work / 'repo', work / 'out'
     run(['cp', '-a', work / 'mnt', copy])
     os.environ.update(RESTIC_PASSWORD='bench', RESTIC_CACHE_DIR=str(work / 'cache'),
@@ -265,13 +286,17 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
                 with open(tree / path.relative_to(work / 'mnt'), 'a') as file:
                     file.write('option = edited\n')
         run(again)
-        third = disk_usage(target)
-        for path in random.Random(len(results[name])).sample(paths, min(100, len(paths))):
-            for tree in work / 'mnt', copy:
-                insert_line(tree / path.relative_to(work / 'mnt'), b'option = inserted\n')
-        run(again)
-        results[name].append([*figures, size / MIB, (second - size) / 1024, (third - second) / 1024,
-                              (disk_usage(target) - third) / 1024])
+        sizes = [size, second, disk_usage(target)]
+        rng = random.Random(len(results[name]))
+        for replace in False, True:
+            for path in rng.sample(paths, min(100, len(paths))):
+                for tree in work / 'mnt', copy:
+                    insert_line(tree / path.relative_to(work / 'mnt'), b'option = inserted\n',
+                                replace)
+            run(again)
+            sizes.append(disk_usage(target))
+        results[name].append([*figures, size / MIB,
+                              *((b - a) / 1024 for a, b in zip(sizes, sizes[1:]))])
         if sum(len(names) for _, _, names in os.walk(out)) != args.files:
             sys.exit(f'repo.py: {name} has not restored all files')
         for directory in target, out, work / 'cache':
@@ -281,7 +306,8 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
                                        ('restore', 's'), ('size', 'MiB'),
                                        ('added by the next backup', 'KiB'),
                                        ('added after 100 appended lines', 'KiB'),
-                                       ('added after 100 inserted lines', 'KiB')]):
+                                       ('added after 100 inserted lines', 'KiB'),
+                                       ('the same, saved as new files', 'KiB')]):
         values = [statistics.median(one[i] for one in runs) for runs in results.values()]
         row(label, *(f'{value:,.{2 if unit == "s" else 0}f} {unit}' for value in values),
             f'{min(values[1:]) / values[0]:.2f}')
@@ -291,7 +317,7 @@ def bench_peers(repo: Command, work: Path, args: argparse.Namespace) -> None:
 
 
 def bench_steps(repo: Command, work: Path, args: argparse.Namespace) -> None:
-    paths = write_tree(work / 'mnt', args.files)
+    paths = args.fill(work / 'mnt', args.files)
     aged, fresh = work / 'aged', work / 'fresh'
     rng = random.Random(1)
     added = []
@@ -330,7 +356,7 @@ def peak_memory(command: Command) -> int:
 
 def bench_memory(repo: Command, work: Path, args: argparse.Namespace) -> None:
     write_random(work / 'mnt', range(args.mib))
-    size = args.mib * MIB + sum(p.stat().st_size for p in write_tree(work / 'mnt', args.files))
+    size = args.mib * MIB + sum(p.stat().st_size for p in args.fill(work / 'mnt', args.files))
     run([*repo, 'init', work / 'repo'])
     run([*repo, 'backup', work / 'repo'])
     header(f'a tree of {size / MIB:.0f} MiB', 'peak', 'peak / tree')
@@ -353,6 +379,8 @@ def main() -> None:
     parser.add_argument('--runs', type=int, default=5)
     parser.add_argument('--mib', type=int, default=256, help='of data, for sync, verify and memory')
     parser.add_argument('--files', type=int, default=100_000, help='for peers, steps and memory')
+    parser.add_argument('--real', dest='fill', action='store_const', const=copy_tree,
+                        default=write_tree, help='copy those files from /usr')
     parser.add_argument('--steps', type=int, default=100, help='backups, for steps')
     args = parser.parse_args()
     if min(args.runs, args.files, args.steps) < 1 or args.mib < 128:
