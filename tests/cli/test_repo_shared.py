@@ -4,7 +4,7 @@ import os
 import signal
 import subprocess
 
-from daemon import wait_until
+from daemon import BIN, wait_until
 from harness import at_least, eq, test
 from machine import need_program
 from repositories import Repository, contents, fill, says
@@ -124,15 +124,21 @@ def remote_names_are_refused(t):
     work.mkdir()
     local = Repository(t.dir / 'repo')
     for name in ('sftp:host.invalid:/x', 'ssh://host.invalid/x', 'user@host.invalid:/x',
-                 'host.invalid:x', 'host1:/x', 's3:bucket'):
+                 'host.invalid:x', 'host1:/x', 's3:bucket', '192.0.2.12:22/x'):
         remote = Repository(name, init=False)
         for done in (remote.run('init', status=1, cwd=work),
                      remote.run('backup', status=1, cwd=work),
                      local.run('export', name, status=1, cwd=work),
                      local.run('restore', 'latest', '--to', name, status=1, cwd=work)):
             says(done, name, 'remote location', 'mount it', './')
+        for words in (['dump'], ['backup'], ['restore', 'saved', '--db'],
+                      ['repo', 'restore', t.dir / 'repo', 'latest', '--db']):
+            done = subprocess.run([BIN / 'coterie', '--run-dir', t.dir, *words, name], cwd=work,
+                                  capture_output=True, text=True)
+            eq(done.returncode, 1)
+            says(done, name, 'remote location')
     eq(os.listdir(work), [])
-    for name in './host:x', 'a/b:c', 'repo-2026-01-01T10:30':
+    for name in './host:x', 'a/b:c', 'repo-2026-01-01T10:30', 'one.example.2026-01-01T10:30:00Z':
         Repository(name, init=False).run('init', cwd=work)
 
 

@@ -16,6 +16,9 @@ def a_node_without_quorum_does_not_make_the_latest_backup(c):
         c.coterie(node, 'repo', 'init', REPO)
         done = c.coterie(node, 'repo', 'backup', REPO)
         assert ('marked stale' in done.stderr) == (node == 3), done.stderr
+        for command in 'backup', 'dump':
+            done = c.coterie(node, command, '/run/saved-by-' + command)
+            assert ('may be out of date' in done.stderr) == (node == 3), done.stderr
     c.coterie(3, 'repo', 'export', REPO, '/run/stream')
     stream = (c.mnt(3).parent / 'run/stream').read_bytes()
     (c.mnt(1).parent / 'run/stream').write_bytes(stream)

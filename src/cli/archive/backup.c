@@ -69,6 +69,7 @@ static int make_backup(const struct cli *cli, const char *path, bool replace) {
         if ((exit = verify(cli, f.fd, path, &told)) != 0 || (exit = output_commit(cli, &f, path)) != 0)
                 return exit;
         progress_end();
+        image_warn_if_stale(cli, &told);
         print_result(cli, "file", path, &told, size_of(path));
         return 0;
 }
@@ -77,7 +78,7 @@ static int cli_backup(struct cli *cli) {
         const char *path = cli->args.words[0];
         bool replace = arg_given(&cli->args, "--replace");
 
-        return make_backup(cli, path, replace);
+        return output_check_local(cli, path, "dump -") ?: make_backup(cli, path, replace);
 }
 
 /* --- restore */
@@ -205,7 +206,7 @@ static int cli_restore(struct cli *cli) {
         struct state state;
         uint64_t adopted;
 
-        int exit = restore_check_absent(cli, db);
+        int exit = output_check_local(cli, db, "dump -") ?: restore_check_absent(cli, db);
         if (exit != 0)
                 return exit;
         if ((exit = backup_load_file(cli, file, &state, &adopted, &told)) != 0)

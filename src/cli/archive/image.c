@@ -82,6 +82,11 @@ int image_fetch(const struct cli *cli, errint_t (*begin)(void *ctx, const struct
         return begin_and_fetch(cli, "begin", begin, sink, ctx, ret);
 }
 
+void image_warn_if_stale(const struct cli *cli, const struct image_told *told) {
+        if (told->stale)
+                (void)cli_fail(cli, 0, "this node is not synced with a quorum, so its tree may be out of date; see `coterie status`");
+}
+
 static errint_t build(void *ctx, const void *p, size_t n) {
         return image_builder_add(ctx, p, n);
 }
@@ -101,6 +106,8 @@ int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret) {
         CLEANUP(image_builder_freep) struct image_builder *b = image_builder_new();
         int exit = begin_and_fetch(cli, salvage ? "salvage" : "begin", NULL, build, b, &told);
 
+        if (exit == 0 && !salvage)
+                image_warn_if_stale(cli, &told);
         return exit != 0 ? exit : end_building(cli, b, ret);
 }
 
@@ -116,6 +123,7 @@ int image_borrow_state(const struct cli *cli, struct state *ret, struct lent_fil
                 exit = cli_request(cli, 3, (const char *const[]){"image", "lend", token}, &loan);
         if (exit != 0)
                 return exit;
+        image_warn_if_stale(cli, &told);
         if (loan.status == CTL_OK) {
                 *ret_files = lent_files_new(cli, token);
                 image_builder_skip_files(b);

@@ -24,6 +24,7 @@ int image_fetch_state(const struct cli *cli, bool salvage, struct state *ret);
 /* The same, but the files of a large tree stay with the daemon if it agrees. Free *ret_files, also after a failure; NULL: the state has them. */
 struct lent_files;
 int image_borrow_state(const struct cli *cli, struct state *ret, struct lent_files **ret_files);
+void image_warn_if_stale(const struct cli *cli, const struct image_told *told); /* for callers of image_fetch */
 int image_get_state(const struct cli *cli, const char *from, struct state *ret); /* from a backup file; NULL: from the daemon */
 
 /* A new database from a state, which restore_database may leave empty. Both return 0, or the exit code after the line was printed. */

@@ -6,6 +6,25 @@
 #include <glib.h>
 #include <unistd.h>
 
+/* As for scp, a colon before the first slash ends a host or a scheme. Not so in a time of day; but
+ * 10.0.0.12:22 has none. */
+static bool looks_remote(const char *name) {
+        return g_regex_match_simple("^[^/]*:", name, G_REGEX_RAW, 0) &&
+               !g_regex_match_simple("^(?![0-9.]{7,15}:)[^/:@]*[0-9]:[0-5][0-9]", name, G_REGEX_RAW,
+                                     0);
+}
+
+int output_check_local(const struct cli *cli, const char *path, const char *piped) {
+        if (!path || !looks_remote(path))
+                return 0;
+        cleanup_free char *shown = cli_shown(path);
+        return cli_fail(cli, CTL_FAILED,
+                        "%s looks like a remote location, which is not supported; mount it and "
+                        "give that path, or pipe `coterie %s` to ssh; for a local path, put ./ "
+                        "before it",
+                        shown, piped);
+}
+
 int output_begin(const struct cli *cli, struct io_file *f, const char *path,
                  struct io_options options, const char *remedy) {
         g_autofree char *parent = g_path_get_dirname(path);

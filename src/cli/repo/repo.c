@@ -4,6 +4,7 @@
 
 #include "archive/owner_options.h"
 #include "common/interrupt.h"
+#include "common/output.h"
 #include "common/progress.h"
 
 #include <signal.h>
@@ -63,23 +64,8 @@ enum verb {
         METRICS
 };
 
-/* As for scp, a colon before the first slash ends a host or a scheme. Not so in a time of day. */
-static bool looks_remote(const char *name) {
-        return name && g_regex_match_simple("^[^/]*:", name, G_REGEX_RAW, 0) &&
-               !g_regex_match_simple("^[^/:@.]*[0-9]:[0-5][0-9]", name, G_REGEX_RAW, 0);
-}
-
-static int refuse_remote(const struct cli *cli, const char *name) {
-        cleanup_free char *shown = cli_shown(name);
-        return cli_fail(cli, CTL_FAILED,
-                        "%s looks like a remote location, which is not supported; mount it and "
-                        "give that path, or pipe `coterie repo export DIR -` to ssh; for a local "
-                        "path, put ./ before it",
-                        shown);
-}
-
 static int cli_repo(struct cli *cli) {
-        static int (*const commands[])(struct repo_session *s) = {
+        static int (*const commands[])(struct repo_session * s) = {
                 repo_command_init,    repo_command_backup, repo_command_list,  repo_command_diff,
                 repo_command_restore, repo_command_verify, repo_command_prune, repo_command_export,
                 repo_command_import,  repo_command_ls,     repo_command_cat,   repo_command_forget,
@@ -95,11 +81,11 @@ static int cli_repo(struct cli *cli) {
                 return cli_usage(cli, "--db keeps the ids of owners; --owner-names needs --to");
         if (owner_options_check(cli) != 0)
                 return CTL_USAGE;
-        const char *const paths[] = {a->words[0], arg_text(a, "--to"),
+        const char *const paths[] = {a->words[0], arg_text(a, "--to"), arg_text(a, "--db"),
                                      a->command->id == EXPORT ? a->words[1] : NULL};
         for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-                if (looks_remote(paths[i]))
-                        return refuse_remote(cli, paths[i]);
+                if (output_check_local(cli, paths[i], "repo export DIR -") != 0)
+                        return CTL_FAILED;
         return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);
 }
 
