@@ -27,6 +27,8 @@ TOOK_OVER = 'took over the mount of the crashed daemon'
 WATERMARK_RECORD = struct.pack('<BBHI', 14, 0, 24, 32)
 # Dirty data of a test must stay in the daemon's memory.
 GATHERING = ['--gather-time', '60s']
+# Under emulation, a start can take longer than the default delay.
+PATIENT = ['--dead-mount-delay', '1h']
 
 
 def logged(d, text):
@@ -70,7 +72,7 @@ def is_disconnected(d):
 
 
 def what_is_in_use_goes_on(t, number):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'd').mkdir()
     (d.mnt / 'd/below').mkdir()
     (d.mnt / 'd/f').write_text('content')
@@ -112,7 +114,7 @@ def after_an_abort_with_a_core_dump(t):
 
 @test
 def after_the_guardian_has_killed_a_hung_daemon(t):
-    d = t.daemon(options=['--hang-report', '300ms', '--hang-kill', '1s'])
+    d = t.daemon(options=PATIENT + ['--hang-report', '300ms', '--hang-kill', '1s'])
     (d.mnt / 'f').write_text('content')
     d.freeze()
     d.expect_alive = False
@@ -123,7 +125,7 @@ def after_the_guardian_has_killed_a_hung_daemon(t):
 
 @test
 def the_next_daemon_may_start_at_once(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     for i in range(8):  # it takes a moment to give so much memory back
         (d.mnt / str(i)).write_bytes(os.urandom(1 << 20))
     run('sh', '-c', 'kill -9 %d; exec "$@"' % d.pid, 'sh', *d.command())
@@ -133,11 +135,11 @@ def the_next_daemon_may_start_at_once(t):
 
 @test
 def new_calls_wait(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
     os.stat(d.mnt / 'f')
     d.crash()
-    wait_until(lambda: logged(d, 'wait up to 10000 ms for the next daemon'), 100, 'the log line')
+    wait_until(lambda: logged(d, 'wait up to 3600000 ms for the next daemon'), 100, 'the log line')
     # A failed start leaves the mount to the next one.
     eq(d.try_start('--db', t.dir / 'missing/tree.db').returncode, 1)
     callers = [subprocess.Popen(argv, stdout=subprocess.PIPE, text=True)
@@ -157,7 +159,7 @@ def new_calls_wait(t):
 @test
 def the_service_manager_does_not_wait(t):
     """It could not start the next daemon. This process plays its part."""
-    d = t.daemon(start=False)
+    d = t.daemon(start=False, options=PATIENT)
     daemon = subprocess.Popen(d.command('--foreground'), env={'NOTIFY_SOCKET': '/nowhere'})
     wait_until(lambda: logged(d, 'mounted'), 100, 'the mount')
     (d.mnt / 'f').write_text('content')
@@ -170,7 +172,7 @@ def the_service_manager_does_not_wait(t):
 
 @test
 def calls_under_way_fail_once(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     reader = python('import os, sys\n'
                     'fd = os.open(sys.argv[1], os.O_RDONLY)\n'
                     'print(flush=True)\n'
@@ -191,7 +193,7 @@ def calls_under_way_fail_once(t):
 
 @test
 def lost_writes_are_reported(t):
-    d = t.daemon(options=GATHERING)
+    d = t.daemon(options=PATIENT + GATHERING)
     for name in ('written', 'unlinked'):
         (d.mnt / name).write_text('old')
     # In another process: each child of this one would close the descriptor, and so flush it.
@@ -222,7 +224,7 @@ def lost_writes_are_reported(t):
 @test
 def a_truncation_does_not_outlive_its_open(t):
     """The kernel sends O_TRUNC as a request of its own, which looks like truncate(2)."""
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
     fd = os.open(d.mnt / 'f', os.O_WRONLY)
     crash_and_start(d)
@@ -235,7 +237,7 @@ def a_truncation_does_not_outlive_its_open(t):
 
 @test
 def lost_locks_are_reported(t):
-    d = t.daemon(options=['--posix-locks', 'cluster'])
+    d = t.daemon(options=PATIENT + ['--posix-locks', 'cluster'])
     (d.mnt / 'f').write_text('content')
     locked, unlocked, refused = (os.open(d.mnt / 'f', os.O_RDONLY) for _ in range(3))
     fcntl.flock(unlocked, fcntl.LOCK_EX)
@@ -254,7 +256,7 @@ def lost_locks_are_reported(t):
 def what_the_log_lacks_is_forgotten(t):
     """The database is put back to an earlier moment, as if the last operations had been applied
     but not yet written."""
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'changed').write_text('old')
     d.sync()
     shutil.copytree(d.db.parent, t.dir / 'earlier')
@@ -280,7 +282,7 @@ def what_the_log_lacks_is_forgotten(t):
 
 @test
 def an_older_database_is_not_shown_to_open_files(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('old')
     d.sync()
     shutil.copytree(d.db.parent, t.dir / 'earlier')
@@ -295,7 +297,7 @@ def an_older_database_is_not_shown_to_open_files(t):
 
 @test
 def an_old_mapping_stores_nothing(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
     old = python('import mmap, os, sys\n'
                  'm = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)\n'
@@ -321,7 +323,7 @@ def an_old_mapping_stores_nothing(t):
 
 @test
 def the_mount_point_may_have_dots(t):
-    d = t.daemon(start=False)
+    d = t.daemon(start=False, options=PATIENT)
     command = [*d.command()[:-1], '%s/../mnt/.' % d.mnt]
     for took_over in (0, 1):
         run(*command)
@@ -332,7 +334,7 @@ def the_mount_point_may_have_dots(t):
 
 @test(timeout=1800)
 def kills_under_load_leave_no_stale_name(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     rng, done = random.Random(1), multiprocessing.RawValue('b', 0)
     workers = [Worker(t, d.mnt, i) for i in range(2)]
     names = ['f%d' % i for i in range(300)]
@@ -362,6 +364,14 @@ def kills_under_load_leave_no_stale_name(t):
 
 
 @test
+def the_default_delay_is_ten_seconds(t):
+    d = t.daemon()
+    d.crash()
+    wait_until(lambda: logged(d, 'wait up to 10000 ms for the next daemon'), 100, 'the log line')
+    d.start()
+
+
+@test
 def nobody_comes(t):
     d = t.daemon(options=['--dead-mount-delay', '300ms'])
     (d.mnt / 'f').write_text('content')
@@ -380,7 +390,7 @@ def nobody_comes(t):
 
 @test
 def three_quick_crashes_end_the_mount(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
 
     def crash_quickly():
@@ -404,7 +414,7 @@ def three_quick_crashes_end_the_mount(t):
 
 @test
 def a_successor_that_dies_leaves_the_mount_to_the_next(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
     reader = os.open(d.mnt / 'f', os.O_RDONLY)
     d.crash()
@@ -416,7 +426,7 @@ def a_successor_that_dies_leaves_the_mount_to_the_next(t):
 
 @test
 def a_mount_that_does_not_fit_is_replaced(t):
-    d = t.daemon()
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
     for options, reason, names in ((['--exec=no'], 'the option exec has changed', ['f']),
                                    (['--exec=no', '--db', t.dir / 'other.db'],
@@ -436,7 +446,7 @@ def a_mount_that_does_not_fit_is_replaced(t):
 
 @test
 def a_daemon_with_another_run_directory_mounts_anew(t):
-    d = t.daemon(options=['--dead-mount-delay', '1h'])
+    d = t.daemon(options=PATIENT)
     other = t.daemon('other', start=False, db=d.db, mnt=d.mnt)
     (d.mnt / 'f').write_text('content')
     d.crash()
@@ -446,7 +456,7 @@ def a_daemon_with_another_run_directory_mounts_anew(t):
 
 @test
 def the_mount_helper_takes_over_too(t):
-    d = t.daemon(options=['--dead-mount-delay', '1h'])
+    d = t.daemon(options=PATIENT)
     (d.mnt / 'f').write_text('content')
     reader = os.open(d.mnt / 'f', os.O_RDONLY)
     d.crash()
@@ -458,7 +468,7 @@ def the_mount_helper_takes_over_too(t):
 
 @test
 def unmounting_ends_the_wait(t):
-    d = t.daemon(options=['--dead-mount-delay', '1h'])
+    d = t.daemon(options=PATIENT)
     with open('/proc/%d/task/%d/children' % (d.pid, sorted(
             map(int, os.listdir('/proc/%d/task' % d.pid)))[1])) as f:
         guardian = int(f.read())
