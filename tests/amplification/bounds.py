@@ -106,12 +106,14 @@ def waiting(fs, long):
             yield Case('isolated update of %d B, %s' % (size, on), lambda d, on=on, size=size: named.isolated(d, on, size, n=named.MANY_ISOLATED if long else 15),
                        waits=True, **most)
     if fs == 'ext4':
-        yield Case('heartbeat, lazytime', lambda d: named.heartbeat(d, 100 if long else 15, 6, mount_options='lazytime'),
+        # The short set runs faster, still with a barrier per update.
+        pause, faster = (6, []) if long else (0.8, ['--commit-interval=500ms'])
+        yield Case('heartbeat, lazytime', lambda d: named.heartbeat(d, 100, pause, mount_options='lazytime', options=faster),
                    waits=True, bytes=4.5 * KIB)
     if fs == 'ext4' and long:
-        for name, options, most in (('defaults', {}, ISOLATED[fs]), ('level none', {'level': 'none'}, ISOLATED[fs] / 2),
+        for name, options, most in (('defaults', {}, ISOLATED[fs]), ('level none', {'level': 'none'}, 5 * KIB),
                                     ('60 s', {'options': ['--commit-interval=60s']}, 5 * KIB),
-                                    ('60 s, lazytime', {'options': ['--commit-interval=60s'], 'mount_options': 'lazytime'}, 2.5 * KIB)):
+                                    ('60 s, lazytime', {'options': ['--commit-interval=60s'], 'mount_options': 'lazytime'}, 1.5 * KIB)):
             yield Case('heartbeat, ' + name, lambda d, options=options: named.heartbeat(d, 100, 6, warm=3, **options), waits=True, bytes=most)
     # XFS brings its own log to rest for some time after the last change.
     yield Case('idle', lambda d: named.idle(d, fs=fs, seconds=60), waits=True, log=0, content=0, home=0, **({'bytes': 0} if fs == 'ext4' else {}))

@@ -68,7 +68,7 @@ struct disk *disk_system(void);
 
 /* Does a new mtime cost a commit of the journal here? It does on ext4 without lazytime. `path` or its directory must exist. */
 bool disk_journals_times(const char *path);
-#define LAZYTIME_FINDING "without lazytime, ext4 journals the log's modification time: an isolated small write costs 16 KiB instead of 4 KiB"
+#define LAZYTIME_FINDING "without lazytime, ext4 journals the log's modification time: by default, an isolated small write costs 16 KiB instead of 4 KiB"
 #define LAZYTIME_REMEDY  "add lazytime to that filesystem's options in /etc/fstab, and remount it"
 
 /* allocate, with one call and so one extent for each `extent_max` bytes; 0: with a single call. */
