@@ -281,6 +281,28 @@ def a_refused_transaction_loses_only_the_member_at_fault(t):
 
 
 @test
+def a_zeroed_header_is_not_the_end(t):
+    d = t.daemon()
+    for gap in (512, 4096, 1 << 20):
+        data = archive(member('a'), bytes(gap), member('b'))
+        for packed in (data, gzip.compress(data)):
+            eq('members follow' in load(d, packed, 1), True)
+    load(d, archive(member('a')) + b'padding' * 1000, 0)
+
+
+@test
+def a_load_ends_on_disk_or_at_a_read_only_tree(t):
+    d = t.daemon(options=['--commit-interval=3600s'])
+    data = archive(*(member(str(i)) for i in range(100)))
+    load(d, data, 0)
+    status = d.status()
+    eq(status['store']['flushed_sequence'], status['sequence'])
+    d.stop()
+    errors = load(t.daemon('read-only', db=d.db, options=['--read-only']), data, 1)
+    eq((len(errors.splitlines()), 'incomplete' in errors), (2, True), errors)
+
+
+@test
 def a_transaction_does_not_write_beneath_a_mount(t):
     d = t.daemon()
     for name in ('covered', 'source'):

@@ -20,6 +20,13 @@ static void problem(struct cli *cli, const char *path, const char *why, int erro
                         "that file was not loaded; raise the limit with `coterie set file_size_max=SIZE`");
 }
 
+/* In the tree, fsync of a directory is a barrier for all files. */
+static errint_t flush(void) {
+        cleanup_fd int fd = open(".", O_RDONLY | O_CLOEXEC);
+
+        return fd >= 0 && fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
+}
+
 static int load(struct cli *cli, int fd, const char *file, const char *into, bool merge) {
         struct tar_counts counts = {0};
         uint64_t problems;
@@ -52,13 +59,20 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         errint_t r = tar_extract(cli, fd, arg_given(&cli->args, "--numeric-owner"), problem,
                                  &counts, &problems, fault, sizeof(fault));
         progress_end();
+        bool any =
+                counts.files + counts.directories + counts.symlinks + counts.others + counts.links >
+                0;
+        if (r == -EBADMSG)
+                return cli_fail(cli, CTL_FAILED, "%s: %s; %s", file, fault,
+                                any ? "everything before that was loaded, but not verified"
+                                    : "nothing was loaded");
+        if (r == 0 && any)
+                r = flush();
         if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s; %s was loaded", file, fault,
-                                counts.files + counts.directories + counts.symlinks +
-                                                        counts.others + counts.links >
-                                                0
-                                        ? "everything before that"
-                                        : "nothing");
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "%s: %s; the load is incomplete: once the directory is writable, repeat it with --merge",
+                        into, strerror(-r));
         tar_print_counts(cli, stdout, &counts);
         return problems == 0 ? 0
                              : cli_fail(cli, CTL_FAILED, "%s, see above",
@@ -98,7 +112,8 @@ const struct cli_command command_load = COMMAND(
         .examples = "coterie load /var/backups/tree.tar\n"
                     "coterie load tree.tar.zst --into /mnt/coterie/old",
         .options = OPTIONS(
-                OPTION("--into DIRECTORY", "extract here instead of into the root of the tree"),
+                OPTION("--into DIRECTORY",
+                       "extract into this existing directory, not the tree's root"),
                 OPTION("--merge", "overwrite files that are in the archive, and keep the rest"),
                 OPTION("--numeric-owner", "set owners by id, even if the archive has names"),
                 OPTION("--owner-names", "set owners by name, where it exists here (the default)"),

@@ -29,12 +29,20 @@ struct extraction {
         GPtrArray *deferred;     /* struct deferred: the members in the batch, in order */
         struct tar_counts counts;
         uint64_t problems;
+        int fatal;          /* an errno that all further members would get, or 0 */
         GTree *directories; /* path -> entry, children first; their attributes are set last */
         GHashTable *failed; /* paths that were not extracted */
         GHashTable *ids;    /* path -> struct inode_id */
         bool exact_acls;    /* the archive records default ACLs, so members inherit none */
         char temporary[32];
 };
+
+/* The target itself, not only a mount below it. */
+static bool is_unwritable(void) {
+        cleanup_fd int fd = open(".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+
+        return fd < 0 && (errno == EROFS || errno == ENOTCONN);
+}
 
 /* Reports a problem and returns false. error is an errno, or 0. */
 static bool report(struct extraction *x, struct archive_entry *entry, const char *what, int error) {
@@ -43,6 +51,8 @@ static bool report(struct extraction *x, struct archive_entry *entry, const char
                                     : inode_strerror(-error);
         g_autofree char *why = g_strconcat(what, error ? ": " : NULL, cause, NULL);
 
+        if ((error == EROFS || error == ENOTCONN) && !x->fatal && is_unwritable())
+                x->fatal = error;
         x->problems++;
         x->problem(x->cli, archive_entry_pathname(entry), why, error);
         return false;
@@ -407,7 +417,7 @@ static bool find_committed(struct member *m, const char *path) {
 static void commit_members(struct extraction *x) {
         bool applied = x->batch && tar_batch_commit(x->batch);
 
-        for (guint i = 0; i < x->deferred->len; i++) {
+        for (guint i = 0; i < x->deferred->len && !x->fatal; i++) {
                 const struct deferred *d = g_ptr_array_index(x->deferred, i);
                 CLEANUP(member_done)
                 struct member m = {.x = x,
@@ -489,12 +499,12 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
                                .ids = ids};
         CLEANUP(tar_batch_freep) struct tar_batch *batch = tar_batch_new(cli, open_path, &x);
         const struct tar_member *m;
-        int more;
+        int more = 0;
 
         x.batch = batch;
         (void)snprintf(x.temporary, sizeof(x.temporary), ".load-%016" PRIx64,
                        env_random64(env_system()));
-        while ((more = tar_reader_next(reader, &m)) > 0) {
+        while (!x.fatal && (more = tar_reader_next(reader, &m)) > 0) {
                 g_autofree char *path = normalise(archive_entry_pathname(m->entry));
 
                 if (!path)
@@ -503,11 +513,12 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
                         take_member(&x, m, path);
         }
         commit_members(&x);
-        while (batch && commit_directories(&x))
+        while (batch && !x.fatal && commit_directories(&x))
                 continue;
-        g_tree_foreach(directories, finish_directory, &x);
+        if (!x.fatal)
+                g_tree_foreach(directories, finish_directory, &x);
         (void)snprintf(fault, fault_size, "%s", tar_reader_fault(reader));
         *ret = x.counts;
         *ret_problems = x.problems;
-        return more;
+        return x.fatal ? -x.fatal : more;
 }

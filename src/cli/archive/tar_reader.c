@@ -21,6 +21,7 @@ struct tar_reader {
         GByteArray *window; /* the decompressed bytes from window_at on */
         int64_t window_at;
         bool in_data, numeric_owner;
+        mode_t input_type;
         GHashTable *globals; /* the global records in force: GString by key */
         size_t globals_len;  /* of their keys and values */
         struct tar_member member;
@@ -60,7 +61,9 @@ static void free_string(void *string) {
 
 struct tar_reader *tar_reader_new(int fd, bool numeric_owner) {
         struct tar_reader *r = NEW(struct tar_reader);
+        struct stat st;
 
+        r->input_type = fstat(fd, &st) == 0 ? st.st_mode & S_IFMT : 0;
         r->stream = tar_stream_new(fd);
         r->numeric_owner = numeric_owner;
         r->globals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_string);
@@ -275,6 +278,35 @@ static bool is_harmless(const char *warning) {
                 strstr(warning, "SCHILY.acl.access") || strstr(warning, "SCHILY.acl.default"));
 }
 
+/* A zeroed header looks like the end marker. A pipe may stay open, so only what has been read of it
+ * is searched; a device may hold an older archive behind this one. */
+static bool members_follow(struct tar_reader *r, int64_t marker) {
+        enum { BLOCK = 512, MAGIC_AT = 257 };
+        size_t at = (size_t)(marker - r->window_at);
+        const void *more = NULL;
+
+        while (!S_ISBLK(r->input_type) && !S_ISCHR(r->input_type)) {
+                for (; at + BLOCK <= r->window->len; at += BLOCK)
+                        if (memcmp(r->window->data + at + MAGIC_AT, "ustar", 5) == 0)
+                                return true;
+                ssize_t len = S_ISREG(r->input_type) ? tar_stream_read(r->stream, &more) : 0;
+                if (len <= 0)
+                        break;
+                g_byte_array_remove_range(r->window, 0, (guint)at);
+                g_byte_array_append(r->window, more, (guint)len);
+                at = 0;
+        }
+        return false;
+}
+
+static int finish(struct tar_reader *r, int64_t marker) {
+        if (members_follow(r, marker))
+                return fail(r, NULL,
+                            "members follow its end marker: it is damaged or several archives, "
+                            "which `tar --ignore-zeros` can read");
+        return tar_stream_finish(r->stream) < 0 ? fail(r, NULL, tar_stream_fault(r->stream)) : 0;
+}
+
 int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
         struct tar_member *m = &r->member;
 
@@ -286,8 +318,7 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
         int64_t start = archive_read_header_position(r->tar);
 
         if (code == ARCHIVE_EOF && archive_filter_bytes(r->tar, 0) > start)
-                return tar_stream_finish(r->stream) < 0 ? fail(r, NULL, tar_stream_fault(r->stream))
-                                                        : 0;
+                return finish(r, start);
         if (code == ARCHIVE_EOF)
                 return fail(r, NULL, "it is truncated: the end marker is missing");
         if (code != ARCHIVE_OK && code != ARCHIVE_WARN)
