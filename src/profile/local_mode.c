@@ -22,7 +22,7 @@ static struct local_record membership_of(const struct store_loaded *loaded) {
 /* -ENOENT: there is none, or it is another database's. */
 static errint_t read_record(const struct store_loaded *loaded, struct local_record *ret) {
         cleanup_free char *text = NULL;
-        struct local_record m;
+        struct local_record m = {0};
         size_t len = 0;
 
         if (cluster_id_is_none(loaded->cluster_id))

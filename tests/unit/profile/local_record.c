@@ -15,7 +15,7 @@ START_TEST(a_record_has_its_golden_bytes) {
         ck_assert_uint_eq(local_record_format(&record, text), len);
         ck_assert_str_eq(text, golden);
         ck_assert_int_eq(local_record_parse(golden, len, &back), 0);
-        ck_assert_mem_eq(&back, &record, sizeof(record));
+        ck_assert_int_eq(memcmp(&back, &record, sizeof(record)), 0);
 }
 END_TEST
 
@@ -30,7 +30,7 @@ START_TEST(every_cut_and_flipped_bit_is_refused) {
                 const size_t n = local_record_format(&record, text);
 
                 ck_assert_int_eq(local_record_parse(text, n, &back), 0);
-                ck_assert_mem_eq(&back, &record, sizeof(record));
+                ck_assert_int_eq(memcmp(&back, &record, sizeof(record)), 0);
                 for (size_t len = 0; len <= n + 1; len++)
                         ck_assert_int_eq(local_record_parse(text, len, &back),
                                          len == n ? 0 : -EBADMSG);
