@@ -109,6 +109,7 @@ static errint_t append(struct engine *e, const struct repl_effect *f) {
                                       .head_len = f->commit.head_len,
                                       .changes = f->commit.changes,
                                       .arrival = latency_arrival(e, f->commit.op),
+                                      .now_ms = e->now_ns / 1000000u,
                                       .state = e->shared};
 
         return store->ops->append(store, &record);

@@ -5,7 +5,7 @@
 
 #define PACK_FILE_MIN   (1 * KIB) /* smaller files are always in their rows */
 #define PACK_STORED_MIN 256u      /* below it, a row of `extents` eats up the gain */
-#define BURST_SECONDS   5u
+#define BURST_MS        5000u
 
 enum placement placement_of(uint64_t file_size, uint64_t raw_len, uint64_t stored_len, bool bulk) {
         if (stored_len >= CONTENT_THRESHOLD)
@@ -18,12 +18,11 @@ bool placement_is_bulk(uint64_t bytes, uint64_t record_max) {
         return bytes >= record_max / 8; /* 32 KiB with a log of 4 MiB or more */
 }
 
-void burst_add(struct burst *b, uint64_t bytes, int64_t second) {
-        if (b->current > 0 && second > b->began &&
-            (uint64_t)second - (uint64_t)b->began > BURST_SECONDS)
+void burst_add(struct burst *b, uint64_t bytes, uint64_t now_ms) {
+        if (b->current > 0 && now_ms > b->began_ms + BURST_MS)
                 burst_barrier(b);
         if (b->current == 0)
-                b->began = second;
+                b->began_ms = now_ms;
         b->current += bytes;
 }
 

@@ -25,8 +25,8 @@ bool placement_is_bulk(uint64_t bytes, uint64_t record_max);
  * a few seconds: a trickle is no burst, however rare barriers are. Zeros to start with. */
 struct burst {
         uint64_t current, previous;
-        int64_t began; /* by the operations' times; a wrong clock only costs bytes */
+        uint64_t began_ms;
 };
-void burst_add(struct burst *b, uint64_t bytes, int64_t second);
+void burst_add(struct burst *b, uint64_t bytes, uint64_t now_ms);
 void burst_barrier(struct burst *b);
 bool burst_is_on(const struct burst *b, uint64_t record_max);

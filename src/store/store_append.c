@@ -137,7 +137,7 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
         if (error == 0) {
                 index_add(s, s->half, &rec);
                 count_record(s, r, &rec);
-                burst_add(&s->burst, rec.payload_len, r->op->time.sec);
+                burst_add(&s->burst, rec.payload_len, r->now_ms);
                 s->since_barrier += rec.log_len + (rec.n_extents > 0 ? rec.payload_len : 0);
         } else if (s->trouble == 0) {
                 s->trouble = error;

@@ -76,6 +76,17 @@ START_TEST(padding_is_written_once_per_barrier) {
 }
 END_TEST
 
+START_TEST(a_trickle_without_barriers_is_no_burst) {
+        struct burst slow = {0}, fast = {0};
+        for (uint64_t i = 0; i < 100; i++) {
+                burst_add(&slow, KIB, i * 1000);
+                burst_add(&fast, KIB, i * 100);
+        }
+        ck_assert(!burst_is_on(&slow, OPLOG_RECORD_MAX));
+        ck_assert(burst_is_on(&fast, OPLOG_RECORD_MAX));
+}
+END_TEST
+
 START_TEST(small_files_are_packed_only_in_a_burst) {
         begin_at(2, LEVEL_FILESYSTEM);
         uint64_t flushes = metric(METRIC_CONTENT_FLUSHES);
@@ -428,6 +439,7 @@ static Suite *suite_pack(void) {
         tcase_add_checked_fixture(t, NULL, end);
         tcase_add_test(t, padding_is_written_once_per_barrier);
         tcase_add_test(t, small_files_are_packed_only_in_a_burst);
+        tcase_add_test(t, a_trickle_without_barriers_is_no_burst);
         tcase_add_test(t, packing_does_not_postpone_checkpoints);
         tcase_add_test(t, level_file_keeps_small_files_in_the_log);
         tcase_add_test(t, an_edited_small_file_is_one_piece);

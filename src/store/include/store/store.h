@@ -89,6 +89,7 @@ struct store_record {
         size_t head_len;
         const struct change_set *changes;
         enum arrival arrival;
+        uint64_t now_ms;           /* monotonic; tells a burst from a trickle */
         const struct state *state; /* after the operation, not locked: of it, position and checksums are looked at, during the call only */
 };
 
