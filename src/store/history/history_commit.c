@@ -4,6 +4,7 @@
 #include "base/env.h"
 
 #define FLUSH_EVERY 16384u /* versions of a move; bounds the list of those that they push out */
+#define MANY_MOVED  2048u  /* files; each may touch another page of the index of contents */
 #define INLINE_MAX  511u   /* larger contents go to the content file */
 
 void history_span_begin_at(struct history_span *span, struct history_mark begin) {
@@ -277,10 +278,16 @@ static errint_t begin(struct history *h, struct pruning *p) {
 }
 
 bool history_has_large_move(const struct history *h) {
-        for (guint i = 0; h && !h->drops_all && i < h->captured->len; i++)
-                if (((const struct batch *)h->captured->pdata[i])->move)
+        size_t renamed = 0;
+
+        for (guint i = 0; h && !h->drops_all && i < h->captured->len; i++) {
+                const struct batch *b = h->captured->pdata[i];
+                if (b->move)
                         return true;
-        return false;
+                for (guint k = 0; k < b->versions->len; k++)
+                        renamed += ((const struct pending *)b->versions->pdata[k])->borrows;
+        }
+        return renamed >= MANY_MOVED;
 }
 
 /* Erasing needs more room in the journal, so the last resort on a full disk does without. */

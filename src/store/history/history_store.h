@@ -47,8 +47,8 @@ struct history_backlog history_backlog(struct history *h);
 /* --- a checkpoint: capture, then under home_lock write_contents, put and committed */
 void history_capture(struct history *h, struct position pos);
 errint_t history_write_contents(struct history *h); /* before the flushes and the transaction */
-bool history_has_large_move(
-        const struct history *h);            /* its rows take far more memory than it does */
+/* Or many small ones. The pages that they change take far more memory than they do. */
+bool history_has_large_move(const struct history *h);
 errint_t history_prepare(struct history *h); /* first in the transaction */
 errint_t history_put(struct history *h);     /* in the transaction; may be repeated */
 /* From now on `put` drops all versions. False: that would gain nothing. */
