@@ -1,6 +1,7 @@
 """A node with a wrong clock neither erases nor hides the others' history."""
 import datetime
 import struct
+import threading
 import time
 
 from harness import eq
@@ -81,5 +82,26 @@ def a_node_that_catches_up_takes_only_plausible_times(c):
     set_clock(c, 2, 0)
 
 
+def a_paused_node_does_not_guess_when_a_change_was_made(c):
+    start(c)
+    before = save(c, 1, 'paused', 'before')
+    c.script('stop', 2, 'daemon')
+    writer = threading.Thread(target=c.write, args=(1, 'paused', 'during'))
+    writer.start()
+    time.sleep(8)
+    during = datetime.datetime.now(datetime.UTC).isoformat()
+    c.script('cont', 2, 'daemon')
+    writer.join()
+    time.sleep(6)
+    after = save(c, 1, 'paused', 'after')
+    c.write(1, 'paused', 'last')
+    for _ in 'in memory', 'after a crash':
+        refused(c.coterie(2, 'show', '/mnt/paused', '--at', during, check=False), 1, 'ambiguous')
+        for text, at in ('before', before), ('after', after):
+            eq(c.coterie(2, 'show', '/mnt/paused', '--at', at).stdout, text)
+        crash(c, 2)
+
+
 TESTS = [(a_skewed_writer_changes_no_time, 240),
+         (a_paused_node_does_not_guess_when_a_change_was_made, 240),
          (a_node_that_catches_up_takes_only_plausible_times, 240)]

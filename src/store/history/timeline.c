@@ -85,7 +85,12 @@ int64_t timeline_observe(struct timeline *t, struct position end, struct clock_r
         const int64_t step =
                 same_boot && llabs(now.wall - expected) >= STEP_NS ? now.wall - expected : 0;
         struct era *e = last_era(t);
-        const bool goes_on = same_boot && e && e->kind == ERA_MEASURED;
+
+        if (t->doubt_until != 0 && (!same_boot || step != 0 || now.uptime > t->doubt_until)) {
+                t->doubt_until = 0;
+                e = add_era(t, ERA_MEASURED, end, t->last.wall);
+        }
+        const bool goes_on = same_boot && e && (e->kind == ERA_MEASURED || t->doubt_until != 0);
 
         t->boots += !same_boot;
         t->running = add_clamped(t->running, elapsed);
@@ -173,6 +178,21 @@ static void confirm(struct timeline *t, uint32_t node, bool skew_changed) {
         t->unconfirmed &= ~node_bit(node);
 }
 
+/* An operation that seems old may come from a clock that was set back, or may have waited while
+ * this node was paused. If both are possible, it has no time, nor has the backlog that follows it.
+ */
+static void doubt_delay(struct timeline *t, struct position end, int64_t time) {
+        struct era *e = last_era(t);
+        const int64_t known = CLAMP(t->latest, e->begin, e->end), now = e->end;
+
+        if (e->kind != ERA_MEASURED || time >= now || known - time > TRANSIT_NS)
+                return;
+        e->end = MAX_OF(time, known);
+        e->running = time_plus(e->running, e->end - now);
+        add_era(t, ERA_UNTIMED, end, e->end)->end = now;
+        t->doubt_until = add_clamped(t->last.uptime, SLACK_NS);
+}
+
 bool timeline_compare(struct timeline *t, struct position end, uint32_t node, int64_t written,
                       int64_t *ret_skew) {
         if (written == 0)
@@ -185,6 +205,8 @@ bool timeline_compare(struct timeline *t, struct position end, uint32_t node, in
                 confirm(t, node, changed);
         if (!changed)
                 return false;
+        if (next.ahead != 0)
+                doubt_delay(t, end, time_plus(written, -present_skew(t, node)));
         if (t->skews->len == TIMELINE_SKEWS_MAX)
                 g_array_remove_index(t->skews, 0);
         g_array_append_val(t->skews, next);
@@ -245,7 +267,7 @@ int64_t timeline_stamp_fetched(struct timeline *t, struct position end, uint32_t
                                int64_t written) {
         const int64_t time = time_plus(written, -present_skew(t, node)), now = t->last.wall;
 
-        if (time >= last_era(t)->begin && llabs(now - time) <= TRANSIT_NS)
+        if (t->doubt_until != 0 || (time >= last_era(t)->begin && llabs(now - time) <= TRANSIT_NS))
                 return timeline_stamp(t, time);
         const int64_t stamp = stamp_late(t, end, node, written, now);
         last_era(t)->unconfirmed |= node_bit(node);

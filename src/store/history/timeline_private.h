@@ -39,6 +39,7 @@ struct timeline {
         int64_t running;           /* uptime between readings, summed over all boots */
         int64_t latest;            /* the last stamp, adjusted for later steps; 0: none */
         uint64_t unconfirmed;      /* of all eras */
+        int64_t doubt_until;       /* the uptime up to which an era of doubt_delay goes on, or 0 */
 };
 
 static inline struct era *era_at(const struct timeline *t, guint i) {
