@@ -19,6 +19,8 @@ from workload import difference, snapshot
 ALL = (1, 2, 3)
 KILLS = int(os.environ.get('COTERIE_KILLS', '4'))
 SEED = int(os.environ.get('COTERIE_SEED', '1'))
+# The load's priority from the kill to the takeover: on one emulated processor it starves the start.
+LOAD_NICE = int(os.environ.get('COTERIE_LOAD_NICE', '0'))
 QUICK_S = 2  # the third crash in a row within this time after a start ends the mount
 TOOK_OVER = 'took over the mount of the crashed daemon'
 # How a call fails that was under way, or that uses a lost descriptor.
@@ -215,6 +217,11 @@ def by_name(directory):
     return {n: os.path.exists(directory / n) and os.stat(directory / n).st_ino for n in '01234567'}
 
 
+def renice(*processes, to):
+    for process in processes if LOAD_NICE else ():
+        os.setpriority(os.PRIO_PROCESS, process.pid, to)
+
+
 def kill_under_load(c, rng, number, workers, acknowledged):
     victim, other = ALL[number % 3], ALL[(number + 1) % 3]
     done, dead = (multiprocessing.RawValue('b', 0) for _ in range(2))
@@ -229,11 +236,17 @@ def kill_under_load(c, rng, number, workers, acknowledged):
             worker.start(SEED * 1000 + number, until=lambda: done.value,
                          interruptions=INTERRUPTIONS if node == victim else ())
         time.sleep(rng.uniform(0.05, 0.3))
+        warm_up = rng.randrange(3, 15)
+        c.wait(lambda: workers[victim].begun() >= warm_up, 30, 'the load runs')
+        renice(*processes, *workers.values(), to=LOAD_NICE)
         wait = rng.random() < 0.5
         kill(c, victim, wait)
         dead.value = wait
         start(c, victim)
         dead.value = 1
+        renice(*processes, *workers.values(), to=0)
+        before = acknowledged.value
+        c.wait(lambda: acknowledged.value > before, 30, 'the load goes on')
         time.sleep(rng.uniform(0, 0.2))
     finally:
         done.value = 1

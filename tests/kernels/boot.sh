@@ -80,9 +80,13 @@ END
 chmod +x "$work/initrd/init"
 (cd "$work/initrd" && find . | cpio -o -H newc --quiet) >"$work/initrd.img"
 
+# With random addresses, qemu translates every library anew for each process. Automatic groups would
+# cancel nice(2).
+faster='norandmaps noautogroup mitigations=off init_on_alloc=0 hardened_usercopy=off apparmor=0'
+faster+=' audit=0 cryptomgr.notests'
 qemu-system-x86_64 -accel tcg -smp 1 -m 4096 -nic none -display none -vga none -no-reboot \
         -serial stdio -kernel "$kernel/boot/vmlinuz-$version" -initrd "$work/initrd.img" \
-        -append 'console=ttyS0 quiet mitigations=off panic=-1 no_timer_check cryptomgr.notests' \
+        -append "console=ttyS0 quiet panic=-1 no_timer_check $faster" \
         -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap \
         </dev/null | stdbuf -oL tr -d '\r' | tee "$work/console"
 grep -qx "the guest's tests ended with status 0" "$work/console"

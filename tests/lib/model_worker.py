@@ -50,6 +50,9 @@ class Worker:
         self.pid = start_worker(self.root, seed * 100 + self.index, self.journal, piece=None,
                                 **kw)
 
+    def begun(self):
+        return len(read_journal(self.journal)) if self.journal.exists() else 0
+
     def wait(self):
         eq(os.waitpid(self.pid, 0)[1], 0, 'status of the worker')
 
