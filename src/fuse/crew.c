@@ -177,10 +177,17 @@ static bool processor_idle(struct crew *p, uint64_t now) {
 
 /* Looks for a request until it is no longer worth it. By the one worker that waits for requests. */
 static void look(struct crew *p) {
+        unsigned backlog = atomic_load_explicit(&p->backlog, memory_order_relaxed);
+        if (backlog > CREW_BACKLOG && backlog % CREW_BACKLOG != 0) {
+                atomic_store_explicit(&p->backlog, backlog + 1, memory_order_relaxed);
+                return;
+        }
         uint64_t began = now_ns(), last = began;
         if (!processor_idle(p, began))
                 return;
+        atomic_store_explicit(&p->backlog, backlog + 1, memory_order_relaxed);
         while (!request_waits(p)) {
+                atomic_store_explicit(&p->backlog, 0, memory_order_relaxed);
                 pause_briefly();
                 uint64_t now = now_ns();
                 if (now - began > CREW_LOOK_NS || now - last > PREEMPTED_NS)

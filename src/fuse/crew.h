@@ -25,6 +25,7 @@
 #define CREW_DENSE_MAX 64              /* see crew->dense */
 #define CREW_DENSE     16
 #define CREW_CROWDED   4u /* times in a row that another request waited already */
+#define CREW_BACKLOG   16u /* polls in a row that found a request at once; then only one read in so many is polled for */
 
 struct crew {
         int fd;
@@ -38,6 +39,7 @@ struct crew {
         _Atomic unsigned crowded; /* see CREW_CROWDED */
         _Atomic unsigned resting; /* written under lock, read without by those who would wake somebody */
         /* Of the worker that looks for requests, of which there is one at a time: */
+        _Atomic unsigned backlog; /* requests since a poll last found none */
         int load_fd;
         int latency_fd; /* protected by lock: /dev/cpu_dma_latency while the kernel is asked, or -1 */
         bool quick_wakeup;

@@ -149,8 +149,34 @@ START_TEST(one_that_is_held_up_holds_nobody_up) {
 }
 END_TEST
 
+/* Polling ends the backlog within CREW_BACKLOG reads after the queue has emptied. */
+START_TEST(a_backlog_is_read_without_polling) {
+        struct crew crew = {0};
+        int fds[2];
+        char c;
+        ck_assert_int_eq(pipe(fds), 0);
+        crew_init(&crew);
+        crew_start(&crew, fds[0], 1, false);
+        crew.processors = 2;
+        crew.dense = CREW_DENSE_MAX;
+        crew.idle = true;
+        crew.asked_ns = UINT64_MAX / 2;
+        ck_assert_int_eq(write(fds[1], "x", 1), 1);
+        for (unsigned i = 1; i <= 2 * CREW_BACKLOG + 1; i++) {
+                crew_wait(&crew);
+                (void)crew_taken(&crew, false);
+                ck_assert_uint_eq(crew.backlog, i <= 2 * CREW_BACKLOG ? i : 0);
+                if (i == CREW_BACKLOG + 1)
+                        ck_assert_int_eq(read(fds[0], &c, 1), 1);
+        }
+        crew_done(&crew);
+        ck_assert(close(fds[0]) == 0 && close(fds[1]) == 0);
+}
+END_TEST
+
 Suite *suite_crew(void) {
         const TTest *const tests[] = {one_takes_what_follows_closely, all_wait_again_when_it_is_quiet,
-                                      processors_stay_awake_while_it_is_dense, one_that_is_held_up_holds_nobody_up};
+                                      processors_stay_awake_while_it_is_dense, one_that_is_held_up_holds_nobody_up,
+                                      a_backlog_is_read_without_polling};
         return suite_of("crew", tests, ARRAY_LEN(tests));
 }
