@@ -1,5 +1,6 @@
 """compare.py's results as Markdown tables, and their places in the documents."""
 import re
+import statistics
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -74,12 +75,21 @@ def speed_table(phase: Phase, name: str) -> str:
     return table(line(row) for row in rows.CLUSTER if (row, name) in phase.results)
 
 
+def paired_ratio(ours: Result | None, theirs: Result | None) -> str:
+    """The median of the rounds' own ratios, in which changes of the machine's speed cancel out."""
+    if not ours or not theirs:
+        return ''
+    return f'{statistics.median(a / b for a, b in zip(ours.rates, theirs.rates)):.2f}'
+
+
 def baseline_table(phases: Sequence[Phase]) -> str:
     def line(row: Row) -> Cells:
         cells = {'rate against the baseline': row.name}
         for phase in phases:
-            cells[f'{phase.nodes} node' + 's' * (phase.nodes > 1)] = ratio(
-                phase.results.get((row, COTERIE)), phase.results.get((row, BASELINE)))
+            title = f'{phase.nodes} node' + 's' * (phase.nodes > 1)
+            pair = phase.results.get((row, COTERIE)), phase.results.get((row, BASELINE))
+            cells[title] = ratio(*pair)
+            cells[f'{title}, round by round'] = paired_ratio(*pair)
         return cells
     return table(map(line, rows.CLUSTER))
 
