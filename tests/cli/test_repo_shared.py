@@ -124,15 +124,18 @@ def remote_names_are_refused(t):
     work.mkdir()
     local = Repository(t.dir / 'repo')
     for name in ('sftp:host.invalid:/x', 'ssh://host.invalid/x', 'user@host.invalid:/x',
-                 'host.invalid:x', 'host1:/x', 's3:bucket', '192.0.2.12:22/x'):
+                 'host.invalid:x', 'host1:/x', 's3:bucket', '192.0.2.12:22/x',
+                 'nas1:2026-backups', 'nas.lan2:22', 'user@192.0.2.12:22'):
         remote = Repository(name, init=False)
         for done in (remote.run('init', status=1, cwd=work),
                      remote.run('backup', status=1, cwd=work),
                      local.run('export', name, status=1, cwd=work),
                      local.run('restore', 'latest', '--to', name, status=1, cwd=work)):
             says(done, name, 'remote location', 'mount it', './')
-        for words in (['dump'], ['backup'], ['restore', 'saved', '--db'],
-                      ['repo', 'restore', t.dir / 'repo', 'latest', '--db']):
+        commands = [['repo', 'restore', t.dir / 'repo', 'latest', '--db']]
+        if ':/' in name or '@' in name:
+            commands += [['dump'], ['backup'], ['restore', 'saved', '--db']]
+        for words in commands:
             done = subprocess.run([BIN / 'coterie', '--run-dir', t.dir, *words, name], cwd=work,
                                   capture_output=True, text=True)
             eq(done.returncode, 1)
@@ -140,6 +143,17 @@ def remote_names_are_refused(t):
     eq(os.listdir(work), [])
     for name in './host:x', 'a/b:c', 'repo-2026-01-01T10:30', 'one.example.2026-01-01T10:30:00Z':
         Repository(name, init=False).run('init', cwd=work)
+
+
+@test
+def files_may_have_a_colon(t):
+    d = t.daemon()
+    os.chdir(t.dir)
+    for name in 'site:monday', 'tree@2026-01-01T10:30':
+        d.coterie('dump', name + '.tar')
+        d.coterie('backup', name)
+        d.coterie('restore', name, '--db', name + '.db')
+        eq([os.path.isfile(name + suffix) for suffix in ('.tar', '', '.db')], [True] * 3)
 
 
 @test(needs_fuse=False)

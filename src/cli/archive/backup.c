@@ -78,7 +78,7 @@ static int cli_backup(struct cli *cli) {
         const char *path = cli->args.words[0];
         bool replace = arg_given(&cli->args, "--replace");
 
-        return output_check_local(cli, path, "dump -") ?: make_backup(cli, path, replace);
+        return output_check_local(cli, path, OUTPUT_FILE) ?: make_backup(cli, path, replace);
 }
 
 /* --- restore */
@@ -206,7 +206,7 @@ static int cli_restore(struct cli *cli) {
         struct state state;
         uint64_t adopted;
 
-        int exit = output_check_local(cli, db, "dump -") ?: restore_check_absent(cli, db);
+        int exit = output_check_local(cli, db, OUTPUT_FILE) ?: restore_check_absent(cli, db);
         if (exit != 0)
                 return exit;
         if ((exit = backup_load_file(cli, file, &state, &adopted, &told)) != 0)

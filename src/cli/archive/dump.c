@@ -68,7 +68,7 @@ static int cli_dump(struct cli *cli) {
 
         if (owner_options_check(cli) != 0)
                 return CTL_USAGE;
-        if (output_check_local(cli, file, "dump -") != 0)
+        if (output_check_local(cli, file, OUTPUT_FILE) != 0)
                 return CTL_FAILED;
         return dump(cli, file && strcmp(file, "-") != 0 ? file : NULL, from);
 }

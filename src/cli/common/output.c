@@ -6,23 +6,32 @@
 #include <glib.h>
 #include <unistd.h>
 
-/* As for scp, a colon before the first slash ends a host or a scheme. Not so in a time of day; but
- * 10.0.0.12:22 has none. */
-static bool looks_remote(const char *name) {
-        return g_regex_match_simple("^[^/]*:", name, G_REGEX_RAW, 0) &&
-               !g_regex_match_simple("^(?![0-9.]{7,15}:)[^/:@]*[0-9]:[0-5][0-9]", name, G_REGEX_RAW,
-                                     0);
+static bool matches(const char *pattern, const char *name) {
+        return g_regex_match_simple(pattern, name, G_REGEX_RAW, 0);
 }
 
-int output_check_local(const struct cli *cli, const char *path, const char *piped) {
-        if (!path || !looks_remote(path))
+/* The first colon is that of 10:30 or -9:30, not of nas2:22, nas-1:2026 or 10.0.0.12:22. */
+static bool has_time_of_day(const char *name) {
+        return matches("^[^/:]*([01][0-9]|2[0-3]|(?<![[:alnum:]])[0-9]):[0-5][0-9](?![0-9])",
+                       name) &&
+               !matches("^([^/:]*@)?([0-9]{1,3}[.]){3}[0-9]{1,3}:", name);
+}
+
+/* As for scp, a colon before the first slash ends a host or a scheme. */
+static bool looks_remote(const char *name, enum output_kind kind) {
+        return matches("^[^/]*:", name) && !has_time_of_day(name) &&
+               (kind == OUTPUT_REPOSITORY || matches("^[^/]*:/|^[^/:]*@", name));
+}
+
+int output_check_local(const struct cli *cli, const char *path, enum output_kind kind) {
+        if (!path || !looks_remote(path, kind))
                 return 0;
         cleanup_free char *shown = cli_shown(path);
         return cli_fail(cli, CTL_FAILED,
                         "%s looks like a remote location, which is not supported; mount it and "
                         "give that path, or pipe `coterie %s` to ssh; for a local path, put ./ "
                         "before it",
-                        shown, piped);
+                        shown, kind == OUTPUT_REPOSITORY ? "repo export DIR -" : "dump -");
 }
 
 int output_begin(const struct cli *cli, struct io_file *f, const char *path,

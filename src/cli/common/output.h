@@ -6,9 +6,13 @@
 #include "cli.h"
 #include "repo/inode_writer.h"
 
-/* Refuses a name such as host:file, which would become a local file, and suggests the command
- * `piped` instead. `path` may be NULL. Returns 0, or the exit code after the line was printed. */
-int output_check_local(const struct cli *cli, const char *path, const char *piped);
+enum output_kind {
+        OUTPUT_FILE,       /* site:monday is a local name */
+        OUTPUT_REPOSITORY, /* s3:bucket is not */
+};
+/* Refuses a name such as user@host:file, which would become a local file. `path` may be NULL.
+ * Returns 0, or the exit code after the line was printed. */
+int output_check_local(const struct cli *cli, const char *path, enum output_kind kind);
 
 /* A file as in base/io.h that a signal also removes. These return 0, or the exit code after the
  * line was printed. `remedy` follows the news that an exclusive file exists. */

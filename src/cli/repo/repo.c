@@ -84,7 +84,7 @@ static int cli_repo(struct cli *cli) {
         const char *const paths[] = {a->words[0], arg_text(a, "--to"), arg_text(a, "--db"),
                                      a->command->id == EXPORT ? a->words[1] : NULL};
         for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-                if (output_check_local(cli, paths[i], "repo export DIR -") != 0)
+                if (output_check_local(cli, paths[i], OUTPUT_REPOSITORY) != 0)
                         return CTL_FAILED;
         return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);
 }
