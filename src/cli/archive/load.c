@@ -24,7 +24,9 @@ static void problem(struct cli *cli, const char *path, const char *why, int erro
 static errint_t flush(void) {
         cleanup_fd int fd = open(".", O_RDONLY | O_CLOEXEC);
 
-        return fd >= 0 && fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
+        if (fd < 0) /* a user may load into a directory that only others can read */
+                return errno == EACCES ? 0 : -errno;
+        return fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
 }
 
 static int load(struct cli *cli, int fd, const char *file, const char *into, bool merge) {

@@ -278,8 +278,8 @@ static bool is_harmless(const char *warning) {
                 strstr(warning, "SCHILY.acl.access") || strstr(warning, "SCHILY.acl.default"));
 }
 
-/* A zeroed header looks like the end marker. A pipe may stay open, so only what has been read of it
- * is searched; a device may hold an older archive behind this one. */
+/* A zeroed header looks like the end marker. A pipe may stay open, so it is searched only while
+ * data arrives; a device may hold an older archive behind this one. */
 static bool members_follow(struct tar_reader *r, int64_t marker) {
         enum { BLOCK = 512, MAGIC_AT = 257 };
         size_t at = (size_t)(marker - r->window_at);
@@ -289,7 +289,7 @@ static bool members_follow(struct tar_reader *r, int64_t marker) {
                 for (; at + BLOCK <= r->window->len; at += BLOCK)
                         if (memcmp(r->window->data + at + MAGIC_AT, "ustar", 5) == 0)
                                 return true;
-                ssize_t len = S_ISREG(r->input_type) ? tar_stream_read(r->stream, &more) : 0;
+                ssize_t len = tar_stream_is_idle(r->stream) ? 0 : tar_stream_read(r->stream, &more);
                 if (len <= 0)
                         break;
                 g_byte_array_remove_range(r->window, 0, (guint)at);

@@ -5,6 +5,7 @@
 #include "common/progress.h"
 #include "tar.h"
 #include <archive.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 
 #define BLOCK_BYTES      ((size_t)256 << 10)
 #define GZIP_WINDOW_BITS (MAX_WBITS + 16) /* zlib's way to ask for gzip's header and trailer */
+#define IDLE_MS          1000
 
 static const uint8_t GZIP_MAGIC[] = {0x1f, 0x8b, 0x08};
 
@@ -148,9 +150,19 @@ ssize_t tar_stream_read(struct tar_stream *s, const void **ret) {
         return code == ARCHIVE_OK ? (ssize_t)len : fail_in_libarchive(s);
 }
 
+static bool is_compressed(const struct tar_stream *s) {
+        return s->gzip || archive_filter_count(s->archive) > 1;
+}
+
+bool tar_stream_is_idle(const struct tar_stream *s) {
+        struct pollfd input = {.fd = s->fd, .events = POLLIN};
+
+        return !is_compressed(s) && TEMP_FAILURE_RETRY(poll(&input, 1, IDLE_MS)) == 0;
+}
+
 errint_t tar_stream_finish(struct tar_stream *s) {
         const void *block;
-        ssize_t len = s->gzip || archive_filter_count(s->archive) > 1;
+        ssize_t len = is_compressed(s);
 
         while (len > 0)
                 len = tar_stream_read(s, &block);
