@@ -4,6 +4,7 @@
 #include "core/op_traits.h"
 #include "core/rule.h"
 #include "core/settings.h"
+#include "core/txn.h"
 
 static const struct setting_info *setting_of(const struct op *op) {
         return op->kind == OP_SETTING ? settings_find(op->setting.name.text, op->setting.name.len)
@@ -21,6 +22,8 @@ unsigned feature_level_needed(const struct op *op) {
                 return FEATURE_LEVEL_RULES;
         if (op_has_victim(op))
                 return FEATURE_LEVEL_VICTIM;
+        if (txn_sets_atime(op))
+                return FEATURE_LEVEL_ATIME;
         return info ? info->level : MAX_OF(op_traits(op->kind)->level, FEATURE_LEVEL_FIRST);
 }
 

@@ -10,9 +10,10 @@ import stat
 import struct
 import subprocess
 import tarfile
+from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import eq, test
+from harness import at_least, eq, test
 
 ACCESS, DEFAULT = 'system.posix_acl_access', 'system.posix_acl_default'
 IDS = (0, 1, 70000, 2**31 - 1, 2**31, 3000000000, 2**32 - 2)
@@ -266,8 +267,68 @@ def small_files_travel_in_transactions(t):
     home = archive(member('home', type=tarfile.DIRTYPE, mode=0o755, uid=1), member('home/f', uid=1))
     eq((operations_of_load(d, home), (d.mnt / 'home').stat().st_uid), (2, 1))
     eq(operations_of_load(d, home) > 2, True, 'its owner could swap names now')
-    eq(operations_of_load(d, archive(member('read', pax_headers={'atime': '7'}))), 2)
+    eq(operations_of_load(d, archive(member('read', pax_headers={'atime': '7'}))), 1)
     eq((d.mnt / 'read').stat().st_atime, 7)
+
+
+def access_times(root):
+    return {path.relative_to(root): path.lstat().st_atime_ns for path in (root, *root.rglob('*'))}
+
+
+@test
+def a_dump_travels_in_transactions(t):
+    one, two = t.daemon('from'), t.daemon('to')
+    load(one, archive(*(member(f'{i % 50}/{i}', b'x' * i) for i in range(1000))), 0)
+    (one.mnt / 'link').symlink_to('0')
+    for offset in 1, 2:  # the second load changes only access times
+        for i, path in enumerate((one.mnt, *one.mnt.rglob('*'))):
+            os.utime(path, ns=((i - 5) * 10**9 + offset, i), follow_symlinks=False)
+        one.coterie('dump', t.dir / f'{offset}.tar')
+        eq(operations_of_load(two, (t.dir / f'{offset}.tar').read_bytes()), 2)
+        same(access_times(two.mnt), access_times(one.mnt))
+    two.kill()
+    two.start()
+    same(access_times(two.mnt), access_times(one.mnt))
+    same(snapshot(two.mnt), snapshot(one.mnt))
+
+
+@test
+def access_times_are_kept_at_feature_level_2(t):
+    fixtures = Path(__file__).resolve().parents[1] / 'data/released/0.2.0/fixtures.tar.zst'
+    subprocess.run(['tar', '-C', t.dir, '-xf', fixtures], check=True)
+    d = t.daemon(db=t.dir / 'db/tree.db')
+    for name, operations in ('before', 11), ('after', 1):
+        data = archive(*(member(f'{name}/{i}', pax_headers={'atime': '7'}) for i in range(10)))
+        eq(operations_of_load(d, data), operations)
+        eq([path.stat().st_atime for path in (d.mnt / name).iterdir()], [7] * 10)
+        d.coterie('cluster', 'upgrade')
+
+
+@test
+def path_rules_give_the_same_result_as_through_the_mount(t):
+    def directory(name, **fields):
+        return member(name, type=tarfile.DIRTYPE, **fields)
+
+    batched, plain = t.daemon('batched'), t.daemon('plain')
+    plain.mnt.chmod(0o775)  # rules out transactions
+    for d in batched, plain:
+        d.coterie('rule', 'add', 'a', 'mode', '/priv', 'group=6', 'file=0640', 'dir=0750')
+        d.coterie('rule', 'add', 'b', 'mode', '/home', 'owner=5')
+        d.coterie('rule', 'add', 'c', 'lock', '/locks/*', 'after=1m')
+        d.coterie('rule', 'add', 'd', 'unique', '/priv/*')
+    fitting = archive(directory('priv', mode=0o750, gid=6),
+                      *(member(f'priv/{i}', mode=0o640, gid=6) for i in range(100)))
+    eq((operations_of_load(batched, fitting), operations_of_load(plain, fitting) > 100), (2, True))
+    others = archive(directory('priv', mode=0o750, gid=6), member('priv/open', mode=0o666, gid=6),
+                     directory('priv/dir', mode=0o777), directory('home', uid=5, mode=0o755),
+                     member('home/f', uid=5), member('home/root'), directory('locks', mode=0o755),
+                     directory('locks/one', mode=0o755), member('free'))
+    eq(load(batched, others, 1), load(plain, others, 1))
+    for d in batched, plain:
+        at_least((d.mnt / 'locks/one').stat().st_mtime, 1, 'the time of a fresh lock')
+        (d.mnt / 'locks/one').rmdir()
+        (d.mnt / 'locks').rmdir()
+    same(snapshot(batched.mnt), snapshot(plain.mnt))
 
 
 @test
@@ -283,10 +344,16 @@ def a_refused_transaction_loses_only_the_member_at_fault(t):
 @test
 def a_zeroed_header_is_not_the_end(t):
     d = t.daemon()
+    command = [BIN / 'coterie', '--run-dir', d.run_dir, 'load', '--merge']
     for gap in (512, 4096, 1 << 20):
         data = archive(member('a'), bytes(gap), member('b'))
         for packed in (data, gzip.compress(data)):
             eq('members follow' in load(d, packed, 1), True)
+            piped = subprocess.run(command, input=packed, capture_output=True)
+            eq((piped.returncode, b'members follow' in piped.stderr), (1, True), piped.stderr)
+    with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as left_open:
+        left_open.stdin.write(archive(member('a')))
+        eq(left_open.wait(100), 0)
     load(d, archive(member('a')) + b'padding' * 1000, 0)
 
 
@@ -300,6 +367,19 @@ def a_load_ends_on_disk_or_at_a_read_only_tree(t):
     d.stop()
     errors = load(t.daemon('read-only', db=d.db, options=['--read-only']), data, 1)
     eq((len(errors.splitlines()), 'incomplete' in errors), (2, True), errors)
+
+
+@test
+def a_load_fails_if_the_mount_dies_before_the_flush(t):
+    d = t.daemon(options=['--dead-mount-delay=0'])
+    with subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, 'load'], bufsize=0,
+                          stdin=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+        process.stdin.write(member('f', b'x' * (1 << 20)) + member('fifo', type=tarfile.FIFOTYPE))
+        wait_until(lambda: (d.mnt / 'fifo').exists() and
+                   'pipe_read' in Path(f'/proc/{process.pid}/stack').read_text(), 100, 'the load')
+        d.kill()
+        errors = process.communicate(archive())[1]
+    eq((process.returncode, b'incomplete' in errors), (1, True), errors)
 
 
 @test

@@ -76,10 +76,10 @@ def verify(t, name):
     same_lines(describe(d.mnt), written)
     eq((d.mnt / 'first/text').read_text()[-5:], 'more\n')
     backup = db.with_name('new.backup')
-    for level in 1, 2:
+    for level, version in (1, 1), (3, 2):
         eq(d.status()['feature_level'], level)
         d.coterie('backup', backup, '--replace')
-        eq(backup.read_bytes()[8], level, 'version of the backup')
+        eq(backup.read_bytes()[8], version, 'version of the backup')
         d.coterie('cluster', 'upgrade')
 
 

@@ -5,6 +5,7 @@ import json
 import mmap
 import os
 import subprocess
+import tarfile
 import threading
 import time
 
@@ -99,17 +100,17 @@ def writing(c, node):
     assert all(c.read(n, name) == name for n in ALL for name in written)
 
 
-def upgrade_is_refused(c, text):
+def upgrade_is_refused(c, text, level=1):
     done = c.coterie(1, 'cluster', 'upgrade', check=False)
     assert done.returncode == 1 and text in done.stderr, done
-    assert c.status(1)['feature_level'] == 1
+    assert c.status(1)['feature_level'] == level
 
 
-def release_refuses(c, node, db):
+def release_refuses(c, node, db, programs=None):
     checksums = ('sh', '-c', 'sha256sum %s* 2>/dev/null; true' % db)
     before = c.inside(node, *checksums).stdout
     c.inside(node, 'mkdir', '-p', '/run/old/mnt')
-    with released(c):
+    with released(c, programs):
         done = c.inside(node, c.bin / 'coteried', '--standalone', '--db', db, '--run-dir',
                         '/run/old', '/run/old/mnt', check=False)
     assert done.returncode == 1 and 'use a newer one' in done.stderr, done
@@ -117,12 +118,12 @@ def release_refuses(c, node, db):
 
 
 def a_new_cluster_has_the_newest_level(c):
-    assert [c.status(n)['feature_level'] for n in ALL] == [2, 2, 2]
+    assert [c.status(n)['feature_level'] for n in ALL] == [3, 3, 3]
     assert 'already' in c.coterie(1, 'cluster', 'upgrade').stdout
     assert 'coterie cluster upgrade' in c.coterie(1, 'set', 'feature_level=1', check=False).stderr
     with released(c):
         restart(c, 3, wipe=True)
-    c.wait(lambda: 'protocol version 2' in c.reason(3), 60, lambda: c.reason(3))
+    c.wait(lambda: 'protocol version 3' in c.reason(3), 60, lambda: c.reason(3))
     c.write(1, 'a', 'a')
     assert c.read(2, 'a') == 'a' and 'node 3 supports protocol versions 1 to 1' in daemon_log(c, 1)
 
@@ -138,7 +139,7 @@ def a_standalone_database_is_raised_on_request(c):
             c.coterie(1, *run, 'stop')
     c.inside(1, c.bin / 'coteried', *start)
     answer = json.loads(c.coterie(1, *run, 'cluster', 'upgrade', '--json').stdout)
-    assert answer == {'previous': 1, 'feature_level': 2}
+    assert answer == {'previous': 1, 'feature_level': 3}
     assert c.inside(1, 'cat', '/run/alone/mnt/file').stdout == 'xxx'
     c.coterie(1, *run, 'stop')
     release_refuses(c, 1, db)
@@ -162,13 +163,13 @@ def a_cluster_is_upgraded_node_by_node(c):
         upgrade_is_refused(c, 'node 3 (node3) is offline')
         c.boot(3)
         c.wait_primary(ALL, 60, 3)
-    assert 'from 1 to 2' in c.coterie(2, 'cluster', 'upgrade').stdout
+    assert 'from 1 to 3' in c.coterie(2, 'cluster', 'upgrade').stdout
     c.script('powercut', 3)
     release_refuses(c, 3, DB)
     c.boot(3)
     settle(c)
     fall_behind(c, 3, 1)
-    assert [c.status(n)['feature_level'] for n in ALL] == [2, 2, 2]
+    assert [c.status(n)['feature_level'] for n in ALL] == [3, 3, 3]
 
 
 @on(TWO_NODE)
@@ -285,6 +286,43 @@ def version_0_2_0_flushes_and_gets_claims(c):
     settle(c)
 
 
+def operations_of_load(c, name):
+    """Loads 100 files with access times on node 1."""
+    with tarfile.open(c.mnt(1).parent / 'run/in.tar', 'w') as archive:
+        for i in range(100):
+            member = tarfile.TarInfo('%s/%d' % (name, i))
+            member.pax_headers = {'atime': str(i)}
+            archive.addfile(member)
+    before = c.status(1)['sequence']
+    c.coterie(1, 'load', '--merge', '/run/in.tar')
+    for node in ALL:
+        eq([(c.mnt(node) / name / str(i)).stat().st_atime for i in range(100)], list(range(100)))
+    return c.status(1)['sequence'] - before
+
+
+def level_3_waits_for_the_last_node_of_0_2_0(c):
+    old = build_release(c, '0.2.0')
+    with released(c, old):
+        c.down()
+        c.up()
+    c.write(1, 'conf', 'old')
+    for node in ALL:
+        restart(c, node, wipe=node == 2)
+        settle(c)
+    with released(c, old):  # also a database that began at level 3 can go back
+        fall_behind(c, 2, 1)
+    upgrade_is_refused(c, 'node 2 (node2) runs an older version', level=2)
+    eq(operations_of_load(c, 'mixed'), 101)
+    restart(c, 2)
+    settle(c)
+    assert 'from 2 to 3' in c.coterie(2, 'cluster', 'upgrade').stdout
+    eq(operations_of_load(c, 'raised'), 1)
+    c.script('powercut', 3)
+    release_refuses(c, 3, DB, old)
+    c.boot(3)
+    settle(c)
+
+
 TESTS = [(a_new_cluster_has_the_newest_level, 600),
          (a_standalone_database_is_raised_on_request, 120),
          (a_cluster_is_upgraded_node_by_node, 240),
@@ -293,3 +331,4 @@ TESTS = [(a_new_cluster_has_the_newest_level, 600),
 if os.environ.get('COTERIE_LONG'):  # builds another release
     TESTS.append((version_0_2_0_hands_its_mounts_over, 600))
     TESTS.append((version_0_2_0_flushes_and_gets_claims, 600))
+    TESTS.append((level_3_waits_for_the_last_node_of_0_2_0, 600))

@@ -141,7 +141,7 @@ static void model_step(struct model *m) {
         CLEANUP(txn_builder_done) struct txn_builder txn;
         txn_builder_init(&txn);
         if (m->transactions && opgen_random(&m->gen, 4) == 0)
-                txngen_make(&(struct txngen){draw, &m->gen, true}, m->tree, &txn, &m->gen.op);
+                txngen_make(&(struct txngen){draw, &m->gen, true, true}, m->tree, &txn, &m->gen.op);
         struct hash128 before = tree_digest(m->tree);
         struct op_result result, expected;
         char what[300] = "";

@@ -2,6 +2,8 @@
  * 18). */
 #include "reftree.h"
 
+#include "core/txn.h"
+
 #include <string.h>
 
 static bool is_reserved(struct op_name name) {
@@ -19,6 +21,8 @@ static bool needs_level_2(const struct op *op) {
 }
 
 bool reftree_level_allows(const struct reftree *r, const struct op *op) {
+        if (txn_sets_atime(op))
+                return r->settings.feature_level >= 3;
         if (op->kind != OP_SETTING)
                 return r->settings.feature_level >= 2 || !needs_level_2(op);
         const struct setting_info *info =

@@ -52,8 +52,8 @@ static struct hash128 state_of(const struct ref_file *f) {
         CLEANUP(blob_unrefp) struct blob *content = NULL;
 
         POST(blob_from_bytes(f->bytes, f->size, &content) == 0);
-        return txn_node_state(&(struct txn_node){f->mode, f->uid, f->gid, f->rdev, f->mtime,
-                                                 xattrs.data, xattrs.len, content});
+        return txn_node_state(&(struct txn_node){f->mode, f->uid, f->gid, f->rdev, f->atime,
+                                                 f->mtime, xattrs.data, xattrs.len, content});
 }
 
 static bool holds(const struct txn_entry *e, const struct ref_file *f) {
@@ -129,6 +129,8 @@ static void want(struct step *s, const struct ref_file *kept, const struct ref_f
 
 static bool differs(const struct step *s, const struct ref_file *f) {
         return !hash128_equal(state_of(&s->wanted), state_of(f)) ||
+               (s->entry.set & TXN_SET_ATIME &&
+                timestamp_cmp(s->entry.node.atime, f->atime) != 0) ||
                (s->entry.set & TXN_SET_MTIME && timestamp_cmp(s->entry.node.mtime, f->mtime) != 0);
 }
 
@@ -197,6 +199,8 @@ static void take_attributes(struct ref_file *f, struct step *s, struct timestamp
         f->uid = s->wanted.uid;
         f->gid = s->wanted.gid;
         f->ctime = now;
+        if (s->entry.set & TXN_SET_ATIME)
+                f->atime = s->entry.node.atime;
         if (s->entry.set & TXN_SET_MTIME)
                 f->mtime = s->entry.node.mtime;
         ref_xattrs_free(f->xattrs);

@@ -52,7 +52,8 @@ static void set_condition(const struct making *m, const struct attr *old, struct
         (void)tree_content(m->t, old->ino, &content); /* none: it stays empty */
         (void)tree_xattrs_encode(m->t, old->ino, &xattrs);
         e->state = txn_node_state(&(struct txn_node){old->mode, old->uid, old->gid, old->rdev,
-                                                     old->mtime, xattrs.data, xattrs.len, content});
+                                                     old->atime, old->mtime, xattrs.data,
+                                                     xattrs.len, content});
         sha256_begin(&h);
         for (size_t at = 0, n = 0; (n = blob_span(content, at, &p)) > 0; at += n)
                 sha256_add(&h, p, n);
@@ -139,6 +140,10 @@ static uint32_t put(struct making *m, const char *path, const struct attr *old) 
         e->node.gid = (uint32_t)below(m, 2);
         e->node.rdev = (uint32_t)below(m, 2);
         e->node.mtime.sec = (int64_t)below(m, 3);
+        if (m->g->atimes && one_in(m, 2)) {
+                e->set |= TXN_SET_ATIME;
+                e->node.atime = (struct timestamp){(int64_t)below(m, 2), (uint32_t)below(m, 2)};
+        }
         e->node.xattrs = xattrs;
         e->node.xattrs_len = one_in(m, 3) ? sizeof(xattrs) : 0;
         if (type == S_IFLNK || (type == S_IFREG && !one_in(m, 4))) {

@@ -9,6 +9,7 @@ struct txngen {
         uint64_t (*below)(void *ctx, uint64_t n); /* a random number below n */
         void *ctx;
         bool anywhere; /* also at the root itself and below its other names */
+        bool atimes;
 };
 /* Fills the builder, which the caller has initialised, and finishes it into op. */
 void txngen_make(const struct txngen *g, const struct tree *t, struct txn_builder *b,

@@ -58,14 +58,16 @@ static void draw(struct sim *s, struct cluster *c) {
                 c->old_release = (uint32_t)sim_between(s, 1, (1u << l->nodes) - 1);
         else if (sim_chance(s, 70))
                 c->first_level = FEATURE_LEVEL_NEWEST;
-        if (c->mixed && c->two_node) /* the old release writes alone even if it is stale */
+        if (c->mixed && sim_chance(s, 40))
+                c->first_level = c->old_version = 2;
+        if (c->mixed && c->old_version == 1 && c->two_node) /* 0.1.0 writes alone when stale */
                 c->promise = PROMISE_RECOVERABLE;
 }
 
 struct cluster *cluster_new(struct sim *s) {
         struct cluster *c = NEW(struct cluster);
 
-        c->first_level = FEATURE_LEVEL_FIRST;
+        c->first_level = c->old_version = FEATURE_LEVEL_FIRST;
         for (unsigned i = 0; i < SIM_NODES_MAX; i++)
                 c->votes[i] = 1;
         if (!cluster_is_plain(s))

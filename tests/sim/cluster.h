@@ -35,9 +35,10 @@ struct cluster {
         bool device_down;
         /* Sets of nodes, as bits. */
         uint32_t device_ring; /* has the device's vote */
-        uint32_t old_release; /* will start with protocol version 1 */
-        uint32_t idle;        /* their programs do nothing */
-        uint32_t founders;    /* found a cluster of their own, and have not left it yet */
+        uint32_t old_release; /* will start with protocol version old_version */
+        uint8_t old_version;
+        uint32_t idle;     /* their programs do nothing */
+        uint32_t founders; /* found a cluster of their own, and have not left it yet */
 };
 
 const char *cluster_kind_name(unsigned kind);

@@ -181,7 +181,7 @@ static bool toggle_device(struct sim *s, struct node *x) {
 
 static void install_new_release(struct node *x) {
         x->sim->cluster->old_release &= ~(1u << x->i);
-        if (!x->up || x->repl_config.version_max != 1)
+        if (!x->up || x->repl_config.version_max == 0)
                 return;
         sim_probe(x->sim, PROBE_UPGRADED);
         node_daemon_stop(x);
@@ -193,7 +193,7 @@ static void install_new_release(struct node *x) {
 static bool upgrade(struct sim *s, struct node *x) {
         if (!s->cluster->mixed)
                 return false;
-        if (x->repl_config.version_max == 1)
+        if (x->repl_config.version_max != 0)
                 install_new_release(x);
         else if (x->up)
                 editor_raise_level(x);

@@ -117,7 +117,12 @@ static void transact(struct node *x) {
         txn_builder_init(&b);
         if (state_feature_level(x->state) < FEATURE_LEVEL_TXN)
                 return;
-        txngen_make(&(struct txngen){.below = draw, .ctx = x->sim}, x->state->tree, &b, &op);
+        /* Now and then also where the level forbids them. */
+        bool atimes =
+                x->repl_config.version_max == 0 &&
+                (state_feature_level(x->state) >= FEATURE_LEVEL_ATIME || sim_chance(x->sim, 20));
+        txngen_make(&(struct txngen){.below = draw, .ctx = x->sim, .atimes = atimes},
+                    x->state->tree, &b, &op);
         submit(x, &op);
 }
 

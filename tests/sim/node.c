@@ -120,7 +120,7 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
                                               .promised = loaded->promised,
                                               .adopted = loaded->adopted,
                                               .forgetful = forgetful,
-                                              .version_max = s->cluster->old_release >> x->i & 1 ? 1 : 0,
+                                              .version_max = s->cluster->old_release >> x->i & 1 ? s->cluster->old_version : 0,
                                               .burst_bytes = s->config.flood ? FLOOD_BURST : 0,
                                               .ack_timeout_ms = 3000,
                                               .forgetful_wait_ms = UINT64_MAX};

@@ -1,7 +1,10 @@
 /* tar_batch.c: see tar_batch.h. */
 #include "tar_batch.h"
 
+#include "base/io.h"
 #include "core/feature.h"
+#include "core/rule.h"
+#include "core/tree.h"
 #include "repo/inode_writer.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -16,6 +19,7 @@
 #define BATCH_BYTES (8 * MIB)
 #define FILE_BYTES  (256 * KIB)
 
+#define STATUS_MAX     (4 * MIB)
 #define SET_ATTRIBUTES (TXN_SET_MODE | TXN_SET_UID | TXN_SET_GID | TXN_SET_MTIME)
 
 struct tar_batch {
@@ -25,6 +29,8 @@ struct tar_batch {
         char *top; /* the tree's path of the current directory; "" for the root */
         uint64_t mount_id;
         mode_t umask;
+        bool sets_atime;
+        struct tree *rules;
         GTree *entries; /* path -> struct txn_entry */
         uint64_t bytes;
 };
@@ -50,18 +56,43 @@ static bool only_root_writes_above(int root, const char *top) {
 
 /* In this mount namespace, the daemon's mount point could show another tree. */
 static bool is_served_by(int root, const json_t *status) {
-        cleanup_fd int fd = openat(root, ".coterie/status", O_RDONLY | O_CLOEXEC);
-        json_auto_t *shown = fd < 0 ? NULL : json_loadfd(fd, 0, NULL);
+        cleanup_free char *text = NULL;
+        size_t len = 0;
 
+        if (io_read_file(root, ".coterie/status", STATUS_MAX, &text, &len) < 0)
+                return false;
+        json_auto_t *shown = json_loadb(text, len, 0, NULL);
         return json_equal(json_object_get(shown, "pid"), json_object_get(status, "pid")) &&
                json_equal(json_object_get(shown, "database"), json_object_get(status, "database"));
 }
 
-static bool has_no_rules(const struct cli *cli) {
+static bool add_rule(struct tree *t, const json_t *rule, uint64_t seq) {
+        const json_t *lines = json_object_get(rule, "lines");
+        const char *name = cli_text(rule, "name");
+        g_autoptr(GString) text = g_string_new("");
+        CLEANUP(change_set_done) struct change_set changes;
+        struct op_result result;
+        char xattr[RULE_XATTR_MAX];
+
+        change_set_init(&changes);
+        if (!rule_name_valid(name, strlen(name)))
+                return false;
+        for (size_t i = 0; i < json_array_size(lines); i++)
+                g_string_append_printf(text, "%s\n", json_string_value(json_array_get(lines, i)));
+        const struct op op = rule_op(name, xattr, text->str, text->len, RULE_FIX);
+        return tree_apply(t, &op, seq, &changes, &result) == 0 && result.error == 0;
+}
+
+/* An empty tree with the daemon's path rules. NULL: they cannot be read. */
+static struct tree *fetch_rules(const struct cli *cli) {
+        CLEANUP(tree_freep) struct tree *t = tree_new();
         json_auto_t *rules =
                 cli_ask_quietly(cli, cli->timeout_ms, 2, (const char *const[]){"rule", "list"});
 
-        return json_is_array(rules) && json_array_size(rules) == 0;
+        for (size_t i = 0; i < json_array_size(rules); i++)
+                if (!add_rule(t, json_array_get(rules, i), i + 1))
+                        return NULL;
+        return json_is_array(rules) ? steal_pointer(&t) : NULL;
 }
 
 static int by_path(const void *a, const void *b, void *ctx) {
@@ -79,12 +110,16 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
                 return NULL;
         json_auto_t *status =
                 cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
-        if (cli_number(status, "feature_level") < FEATURE_LEVEL_TXN ||
+        uint64_t level = cli_number(status, "feature_level");
+        if (level < FEATURE_LEVEL_TXN ||
             !plan_open_mount(cli_text(status, "mountpoint"), &mountpoint, &root))
                 return NULL;
         const char *top = resolve_below(mountpoint, here);
         if (!top || !only_root_writes_above(root, top) || !stat_fd(root, &st) ||
-            !is_served_by(root, status) || !has_no_rules(cli))
+            !is_served_by(root, status))
+                return NULL;
+        struct tree *rules = fetch_rules(cli);
+        if (!rules)
                 return NULL;
         struct tar_batch *b = NEW(struct tar_batch);
         *b = (struct tar_batch){.cli = cli,
@@ -93,6 +128,8 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
                                 .top = xstrdup(strcmp(top, "/") == 0 ? "" : top),
                                 .mount_id = st.stx_mnt_id,
                                 .umask = umask(0),
+                                .sets_atime = level >= FEATURE_LEVEL_ATIME,
+                                .rules = rules,
                                 .entries = g_tree_new_full(by_path, NULL, g_free, g_free)};
         (void)umask(b->umask);
         return b;
@@ -102,8 +139,31 @@ void tar_batch_free(struct tar_batch *b) {
         if (!b)
                 return;
         g_tree_unref(b->entries);
+        tree_free(b->rules);
         free(b->top);
         free(b);
+}
+
+static char *path_in_tree(const struct tar_batch *b, const char *path) {
+        return b->top[0] || path[1] ? g_strconcat(b->top, path + 1, NULL) : g_strdup("/");
+}
+
+/* As rule_shape_put. */
+static bool apply_rules(const struct tar_batch *b, const char *path, struct txn_node *n) {
+        g_autofree char *full = path_in_tree(b, path);
+
+        return txn_path_check(full) == 0 && rule_shape_put(b->rules, full, n);
+}
+
+static bool put_directory(const struct tar_batch *b, const char *path, mode_t mode,
+                          struct txn_entry *e) {
+        struct txn_node n = {.mode = S_IFDIR | mode, .gid = getegid()};
+
+        if (!apply_rules(b, path, &n))
+                return false;
+        e->action = TXN_PUT;
+        e->node = n;
+        return true;
 }
 
 static struct txn_entry *insert(struct tar_batch *b, const char *path, struct txn_entry e) {
@@ -144,11 +204,8 @@ static struct txn_entry *entry_at(struct tar_batch *b, const char *path) {
                                    : observe(b, part);
                 if (!e || !*end)
                         return e;
-                if (e->node.mode == 0) {
-                        e->action = TXN_PUT;
-                        e->node = (struct txn_node){.mode = S_IFDIR | (0775 & ~b->umask),
-                                                    .gid = getegid()};
-                }
+                if (e->node.mode == 0 && !put_directory(b, part, 0775 & ~b->umask, e))
+                        return NULL;
                 if (!only_root_writes(e->node.mode, e->node.uid))
                         return NULL;
                 absent = e->condition == TXN_IF_ABSENT;
@@ -172,7 +229,29 @@ static struct txn_node node_of(struct archive_entry *e) {
                 .mode = S_ISLNK(mode) ? S_IFLNK | 0777 : mode,
                 .uid = (uid_t)archive_entry_uid(e),
                 .gid = (gid_t)archive_entry_gid(e),
+                .atime = {archive_entry_atime(e), (uint32_t)archive_entry_atime_nsec(e)},
                 .mtime = {archive_entry_mtime(e), (uint32_t)archive_entry_mtime_nsec(e)}};
+}
+
+static bool same_access(const struct txn_node *a, const struct txn_node *b) {
+        return a->mode == b->mode && a->uid == b->uid && a->gid == b->gid;
+}
+
+/* The mount reports an owner or mode that a rule forbids; a transaction would silently replace it.
+ */
+static bool can_carry(const struct tar_batch *b, const char *path, struct archive_entry *e) {
+        const struct txn_node wanted = node_of(e);
+        struct txn_node forced = wanted;
+
+        return is_plain(e) && apply_rules(b, path, &forced) && same_access(&wanted, &forced);
+}
+
+bool tar_batch_sets_atime(const struct tar_batch *b) {
+        return b->sets_atime;
+}
+
+static unsigned atime_flag(const struct tar_batch *b, struct archive_entry *e) {
+        return b->sets_atime && archive_entry_atime_is_set(e) ? TXN_SET_ATIME : 0;
 }
 
 enum tar_admission tar_batch_admit(struct tar_batch *b, const char *path, struct archive_entry *e) {
@@ -185,25 +264,23 @@ enum tar_admission tar_batch_admit(struct tar_batch *b, const char *path, struct
                 if (fd >= 0 && stat_fd(fd, &st) && S_ISDIR(st.stx_mode))
                         return TAR_DIRECTORY;
         }
-        const struct txn_entry *old = is_plain(e) ? entry_at(b, path) : NULL;
+        const struct txn_entry *old = can_carry(b, path, e) ? entry_at(b, path) : NULL;
         if (!old || old->action != TXN_CHECK || S_ISDIR(old->node.mode))
                 return TAR_REFUSED;
         /* A file with the same content keeps its inode, which others may have open for writing. */
-        bool same_access = old->node.mode == wanted.mode && old->node.uid == wanted.uid &&
-                           old->node.gid == wanted.gid;
-        return old->node.mode == 0 || same_access ? TAR_ADMITTED : TAR_REFUSED;
+        return old->node.mode == 0 || same_access(&old->node, &wanted) ? TAR_ADMITTED : TAR_REFUSED;
 }
 
 void tar_batch_add(struct tar_batch *b, const char *path, struct archive_entry *e,
                    struct blob *content) {
         struct txn_entry *put = g_tree_lookup(b->entries, path);
 
-        put->action = TXN_PUT;
         if (S_ISDIR(archive_entry_mode(e))) {
-                put->node = (struct txn_node){.mode = S_IFDIR | S_IRWXU, .gid = getegid()};
+                (void)put_directory(b, path, S_IRWXU, put); /* it was admitted */
                 return;
         }
-        put->set = TXN_SET_ALL;
+        put->action = TXN_PUT;
+        put->set = TXN_SET_ALL | atime_flag(b, e);
         put->node = node_of(e);
         put->node.content = content;
         b->bytes += blob_size(content);
@@ -211,12 +288,12 @@ void tar_batch_add(struct tar_batch *b, const char *path, struct archive_entry *
 
 bool tar_batch_update(struct tar_batch *b, const char *path, struct archive_entry *e) {
         cleanup_fd int fd = b->open_path(b->ctx, path);
-        struct txn_entry *put = fd >= 0 && is_plain(e) ? entry_at(b, path) : NULL;
+        struct txn_entry *put = fd >= 0 && can_carry(b, path, e) ? entry_at(b, path) : NULL;
 
         if (!put || put->condition != TXN_IF_STATE)
                 return false;
         put->action = TXN_PUT;
-        put->set = SET_ATTRIBUTES;
+        put->set = SET_ATTRIBUTES | atime_flag(b, e);
         put->node = node_of(e);
         return true;
 }
@@ -232,8 +309,8 @@ bool tar_batch_commit(struct tar_batch *b) {
         txn_builder_init(&txn);
         for (GTreeNode *n = g_tree_node_first(b->entries); valid && n; n = g_tree_node_next(n)) {
                 struct txn_entry e = *(struct txn_entry *)g_tree_node_value(n);
-                g_autofree char *path = g_strconcat(b->top, (char *)g_tree_node_key(n) + 1, NULL);
-                e.path = path[0] ? path : "/";
+                g_autofree char *path = path_in_tree(b, g_tree_node_key(n));
+                e.path = path;
                 valid = txn_builder_add(&txn, &e) == 0;
                 changes = changes || e.action == TXN_PUT;
         }

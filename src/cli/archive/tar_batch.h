@@ -15,7 +15,7 @@ typedef int (*tar_open_fn)(void *ctx, const char *path);
 
 struct tar_batch;
 /* NULL unless the caller is root, and the current directory is in the daemon's tree, which has
- * transactions and no path rules. */
+ * transactions. */
 struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, void *ctx);
 void tar_batch_free(struct tar_batch *b);
 DEFINE_FREEP(tar_batch_free, struct tar_batch)
@@ -32,6 +32,7 @@ void tar_batch_add(struct tar_batch *b, const char *path, struct archive_entry *
 /* Gives an existing directory its attributes. False: that has to go through the mount. */
 bool tar_batch_update(struct tar_batch *b, const char *path, struct archive_entry *e);
 bool tar_batch_is_full(const struct tar_batch *b);
-/* Empties the batch. Access times are not set. False: write its members through the mount, which
- * tells what is wrong with each. */
+bool tar_batch_sets_atime(const struct tar_batch *b); /* it depends on the feature level */
+/* Empties the batch. False: write its members through the mount, which tells what is wrong with
+ * each. */
 bool tar_batch_commit(struct tar_batch *b);

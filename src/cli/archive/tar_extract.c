@@ -390,12 +390,12 @@ static bool defer(struct member *m, const char *path) {
         return true;
 }
 
-/* Transactions carry no access times. */
+/* At feature level 2, transactions carry no access times. */
 static void set_atime(struct extraction *x, const char *path, struct archive_entry *e) {
         const struct timespec times[] = {{archive_entry_atime(e), archive_entry_atime_nsec(e)},
                                          {.tv_nsec = UTIME_OMIT}};
 
-        if (!archive_entry_atime_is_set(e))
+        if (!archive_entry_atime_is_set(e) || tar_batch_sets_atime(x->batch))
                 return;
         cleanup_fd int fd = open_path(x, path);
         if (fd < 0 || utimensat(fd, "", times, AT_EMPTY_PATH) < 0)

@@ -120,7 +120,7 @@ static void of_step(const struct change_step *step, const struct tree *t, struct
         else if (step->kind != STEP_UPDATE)
                 ev->kind = S_ISREG(old->mode) && S_ISREG(in->mode) ? FEED_WRITE : FEED_CREATE;
         else if (in->mode != old->mode || in->uid != old->uid || in->gid != old->gid || in->mtime_sec != old->mtime.sec ||
-                 in->mtime_nsec != old->mtime.nsec)
+                 in->mtime_nsec != old->mtime.nsec || in->atime_sec != old->atime.sec || in->atime_nsec != old->atime.nsec)
                 ev->kind = FEED_ATTR;
         else
                 ev->kind = FEED_XATTR;

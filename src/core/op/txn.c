@@ -65,9 +65,12 @@ static bool put_is_valid(const struct txn_entry *e, uint64_t size) {
         const struct txn_node *n = &e->node;
         bool content = e->set & TXN_SET_CONTENT;
 
-        if (e->set & ~(unsigned)TXN_SET_ALL || n->mode & ~(uint32_t)(S_IFMT | 07777))
+        if (e->set & ~(unsigned)(TXN_SET_ALL | TXN_SET_ATIME) ||
+            n->mode & ~(uint32_t)(S_IFMT | 07777))
                 return false;
         if (e->set & TXN_SET_MTIME && n->mtime.nsec > NSEC_MAX)
+                return false;
+        if (e->set & TXN_SET_ATIME && n->atime.nsec > NSEC_MAX)
                 return false;
         if (e->set & TXN_SET_XATTRS && !xattrs_valid(n->xattrs, n->xattrs_len))
                 return false;
@@ -142,6 +145,8 @@ static errint_t encode_entry(struct txn_builder *b, const struct txn_entry *e) {
                 enc_varint(t, n->rdev);
         if (e->set & TXN_SET_MTIME)
                 enc_timestamp(t, n->mtime);
+        if (e->set & TXN_SET_ATIME)
+                enc_timestamp(t, n->atime);
         if (e->set & TXN_SET_XATTRS)
                 enc_bytes(t, n->xattrs, n->xattrs_len);
         return e->set & TXN_SET_CONTENT ? encode_content(b, n->content) : 0;
@@ -247,6 +252,8 @@ static void decode_put(struct txn_reader *r, struct txn_entry *e) {
                 e->node.rdev = dec_varint32(d);
         if (e->set & TXN_SET_MTIME)
                 e->node.mtime = dec_timestamp(d);
+        if (e->set & TXN_SET_ATIME)
+                e->node.atime = dec_timestamp(d);
         if (e->set & TXN_SET_XATTRS)
                 e->node.xattrs = dec_bytes(d, OP_HEAD_MAX, &e->node.xattrs_len);
         if (e->set & TXN_SET_CONTENT)
@@ -287,6 +294,18 @@ bool txn_only_deletes(const struct op *op) {
                 if (e.action == TXN_PUT)
                         return false;
         return true;
+}
+
+bool txn_sets_atime(const struct op *op) {
+        struct txn_reader r;
+        struct txn_entry e;
+
+        if (op->kind != OP_TXN)
+                return false;
+        for (txn_reader_init(&r, op); txn_next(&r, &e);)
+                if (e.set & TXN_SET_ATIME)
+                        return true;
+        return false;
 }
 
 errint_t txn_entry_content(const struct txn_entry *e, struct blob **ret) {

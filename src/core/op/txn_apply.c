@@ -58,7 +58,7 @@ static struct inode *make_inode(struct apply *a, struct txn_path *x) {
         in->gid = x->gid;
         in->rdev = x->rdev;
         in->nlink = inode_is_dir(in) ? 2 : 1;
-        inode_set_atime(in, a->op->time);
+        inode_set_atime(in, x->has_atime ? x->atime : a->op->time);
         inode_set_mtime(in, x->has_mtime ? x->mtime : a->op->time);
         inode_set_ctime(in, a->op->time);
         if (inode_has_content(in))
@@ -107,6 +107,8 @@ static void update_path(struct apply *a, struct txn_path *x) {
         in->gid = x->gid;
         if (in->uid != x->uid)
                 inode_set_uid(a->t, in, x->uid);
+        if (x->has_atime)
+                inode_set_atime(in, x->atime);
         if (x->has_mtime)
                 inode_set_mtime(in, x->mtime);
         inode_set_ctime(in, a->op->time);

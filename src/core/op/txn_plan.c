@@ -196,6 +196,8 @@ static void acl_follows_mode(struct txn_path *x) {
 bool txn_path_differs(const struct txn_path *x) {
         const struct inode *old = x->old;
 
+        if (x->has_atime && (x->atime.sec != old->atime_sec || x->atime.nsec != old->atime_nsec))
+                return true;
         if (x->has_mtime && (x->mtime.sec != old->mtime_sec || x->mtime.nsec != old->mtime_nsec))
                 return true;
         return x->mode != old->mode || x->uid != old->uid || x->gid != old->gid ||
@@ -207,6 +209,8 @@ static errint_t take_entry(const struct op *op, const struct txn_entry *e, struc
         x->uid = e->node.uid;
         x->gid = e->node.gid;
         x->rdev = e->node.rdev;
+        x->has_atime = e->set & TXN_SET_ATIME;
+        x->atime = e->node.atime;
         x->has_mtime = e->set & TXN_SET_MTIME;
         x->mtime = e->node.mtime;
         x->stored_len = e->stored.len;
@@ -419,7 +423,7 @@ static errint_t fill_item(const struct op *op, const struct txn_entry *e, struct
                 r = keep(x, e->set);
         acl_follows_mode(x);
         item->attr = (struct attr){.size = blob_size(x->content),
-                                   .atime = op->time,
+                                   .atime = x->has_atime ? x->atime : op->time,
                                    .mtime = x->has_mtime ? x->mtime : op->time,
                                    .ctime = op->time,
                                    .mode = x->mode,

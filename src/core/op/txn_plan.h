@@ -18,8 +18,8 @@ struct txn_path {
 
         /* What TXN_PUT makes of the path, with everything kept or inherited filled in. */
         uint32_t mode, uid, gid, rdev;
-        bool has_mtime;
-        struct timestamp mtime;
+        bool has_atime, has_mtime;
+        struct timestamp atime, mtime;
         struct xattrs *xattrs;
         struct blob *content;
         size_t stored_at, stored_len;

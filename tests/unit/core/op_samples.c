@@ -249,6 +249,14 @@ static struct op sample_txn(void) {
         return op;
 }
 
+static struct op sample_txn_atime(void) {
+        static const uint8_t table[] = "\0\4/new\2\1\151\244\203\2\0\0\2\2\0\0\0\6\4\0\0\0\3\3";
+        struct op op = sample_txn();
+        op.txn.table = table;
+        op.txn.table_len = sizeof(table) - 1;
+        return op;
+}
+
 struct op_sample op_sample(size_t i) {
         switch (i) {
         case 0:
@@ -301,6 +309,8 @@ struct op_sample op_sample(size_t i) {
                 return (struct op_sample){"rmdir-victim", with_victim(sample_break_lock())};
         case 33:
                 return (struct op_sample){"rename-victim", with_victim(sample_rename())};
+        case 34:
+                return (struct op_sample){"txn-atime", sample_txn_atime()};
         default:
                 return sample_of_locks(i);
         }

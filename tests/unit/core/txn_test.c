@@ -1,7 +1,8 @@
 /* Transactions: the table, its limits, and what the model test cannot see. */
-#include "helper.h"
+#include "op_samples.h"
 
 #include "core/discarded.h"
+#include "core/feature.h"
 #include "core/txn.h"
 
 #include <glib.h>
@@ -160,6 +161,21 @@ START_TEST(the_golden_transaction_applies) {
 }
 END_TEST
 
+START_TEST(access_times_need_feature_level_3) {
+        struct op_sample sample = op_sample(34);
+        struct attr a;
+
+        ck_assert_str_eq(sample.name, "txn-atime");
+        ck_assert_uint_eq(feature_level_needed(&sample.op), 3);
+        ck_assert_int_eq(run(&f, &sample.op), 0);
+        must(tree_getattr(f.t, look(&f, INO_ROOT, "new"), &a) == 0);
+        ck_assert(a.mtime.sec == 1 && a.mtime.nsec == 2 && a.atime.sec == 3 && a.atime.nsec == 4);
+        must(add_file("/a", "x", 1, 0) == 0);
+        struct op without = finish();
+        ck_assert_uint_eq(feature_level_needed(&without), 2);
+}
+END_TEST
+
 static Suite *suite_txn(void) {
         Suite *s = suite_create("txn");
         TCase *c = tcase_create("txn");
@@ -172,6 +188,7 @@ static Suite *suite_txn(void) {
         tcase_add_test(c, a_damaged_frame_is_refused);
         tcase_add_test(c, a_transaction_that_was_given_up_is_listed_by_path);
         tcase_add_test(c, the_golden_transaction_applies);
+        tcase_add_test(c, access_times_need_feature_level_3);
         suite_add_tcase(s, c);
         return s;
 }

@@ -149,6 +149,21 @@ static void sample_body(enum wire_type type, struct enc *e) {
         ck_assert_int_eq(e->err, 0);
 }
 
+/* Version 3 has the messages of version 2; only its operations differ. */
+START_TEST(version_3_is_golden) {
+        CLEANUP(enc_done) struct enc e;
+        struct wire_header h = header;
+        const uint8_t *p;
+        size_t n;
+        h.type = WIRE_READMIT;
+        h.version = h.lowest = h.highest = 3;
+        enc_init(&e, WIRE_HEADER);
+        wire_header_encode(&h, NULL, 0, NULL, 0, enc_space(&e, WIRE_HEADER));
+        golden(3, "READMIT", &e);
+        ck_assert_int_eq(wire_decode(e.data, e.len, &h, &p, &n), 0);
+}
+END_TEST
+
 START_TEST(golden_bytes) {
         static const char *const names[WIRE_TYPE_COUNT] = {"?",     "STATE",   "JOINED",  "TRAFFIC", "PART", "ROUND",
                                                            "EXPEL", "READMIT", "FORGIVE", "ASK",     "GIVE", "STATUS",
@@ -263,12 +278,12 @@ START_TEST(other_versions_are_told_apart) {
         const uint8_t *p;
         size_t n;
         h.type = WIRE_STATE;
-        h.version = h.lowest = 3;
-        h.highest = 4;
+        h.version = h.lowest = 4;
+        h.highest = 5;
         wire_header_encode(&h, NULL, 0, NULL, 0, bytes);
         ck_assert_int_eq(wire_decode(bytes, sizeof(bytes), &back, &p, &n), -EPROTONOSUPPORT);
-        ck_assert_uint_eq(back.lowest, 3);
-        ck_assert_uint_eq(back.highest, 4);
+        ck_assert_uint_eq(back.lowest, 4);
+        ck_assert_uint_eq(back.highest, 5);
         h = header;
         h.type = WIRE_TYPE_COUNT; /* a message that a later version has added */
         wire_header_encode(&h, NULL, 0, NULL, 0, bytes);
@@ -309,6 +324,7 @@ Suite *suite_wire(void) {
         Suite *s = suite_create("wire");
         TCase *t = tcase_create("wire");
         tcase_add_test(t, golden_bytes);
+        tcase_add_test(t, version_3_is_golden);
         tcase_add_test(t, bodies_come_back);
         tcase_add_test(t, damaged_messages_are_none);
         tcase_add_test(t, version_2_is_pinned);

@@ -8,12 +8,13 @@
 #include "base/base.h"
 
 #define FEATURE_LEVEL_FIRST   1u
-#define FEATURE_LEVEL_NEWEST  2u
+#define FEATURE_LEVEL_NEWEST  3u
 #define FEATURE_LEVEL_TEMP    2u /* temporary names */
 #define FEATURE_LEVEL_HISTORY 2u
 #define FEATURE_LEVEL_RULES   2u /* path rules */
 #define FEATURE_LEVEL_TXN     2u /* transactions */
 #define FEATURE_LEVEL_VICTIM  2u /* op.victim */
+#define FEATURE_LEVEL_ATIME   3u /* TXN_SET_ATIME */
 #define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;

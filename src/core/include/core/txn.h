@@ -12,7 +12,8 @@
  * The table, per entry (notation of op_encode.c):
  *   v bytes shared with the previous path · bytes rest of the path · u8 action · u8 condition
  *   · [IF_SHA256: 32 bytes] · [IF_STATE: 16 bytes]
- *   · [PUT: u8 set · v mode · v uid · v gid · [device: v rdev] · [MTIME: time] · [XATTRS: bytes]
+ *   · [PUT: u8 set · v mode · v uid · v gid · [device: v rdev] · [MTIME: time] · [ATIME: time]
+ *      · [XATTRS: bytes]
  *      · [CONTENT: v size · v stored size, which is smaller if the content is a zstd frame]]
  * The payload is the stored contents in the order of the table. A table of at most
  * TXN_TABLE_IN_HEAD bytes is in the head; a longer one follows the contents.
@@ -48,19 +49,20 @@ enum {
         TXN_SET_MTIME = 8,    /* without it, new content has the operation's time */
         TXN_SET_XATTRS = 16,  /* all of them, ACLs included */
         TXN_SET_CONTENT = 32, /* of a file, or the target of a symlink */
-        TXN_SET_ALL = 63,
+        TXN_SET_ALL = 63,     /* of the above */
+        TXN_SET_ATIME = 64,   /* needs FEATURE_LEVEL_ATIME */
 };
 
 /* The state of one path. Borrows what it points to. */
 struct txn_node {
         uint32_t mode; /* type and permissions; 0: the path does not exist */
         uint32_t uid, gid, rdev;
-        struct timestamp mtime;
+        struct timestamp atime, mtime;
         const uint8_t *xattrs; /* as tree_xattrs_encode gives them */
         size_t xattrs_len;
         struct blob *content;
 };
-/* A digest of everything but the mtime. */
+/* A digest of everything but the times. */
 struct hash128 txn_node_state(const struct txn_node *n);
 
 struct txn_entry {
@@ -109,6 +111,7 @@ void txn_reader_init(struct txn_reader *r, const struct op *op);
 /* False at the end, or if the table is malformed. ret->path is valid until the next call. */
 bool txn_next(struct txn_reader *r, struct txn_entry *ret);
 bool txn_only_deletes(const struct op *op); /* false for other kinds */
+bool txn_sets_atime(const struct op *op);   /* likewise */
 /* Lists what a transaction that was never applied wanted, path by path. `t` has what it would have
  * kept. -ENOMEM, -EINVAL. */
 struct discarded;
