@@ -19,8 +19,9 @@ static const struct layout weights[] = {
         {4, {2, 1, 1, 0}}, {4, {0, 1, 1, 1}}, {3, {1, 2, 0}}, {3, {2, 1, 2}}, {3, {1, 0, 1}}};
 
 const char *cluster_kind_name(unsigned kind) {
-        static const char *const names[CLUSTER_KINDS] = {"plain",    "two-node", "device", "forced",
-                                                         "weighted", "rollback", "mixed"};
+        static const char *const names[CLUSTER_KINDS] = {"plain",  "two-node", "device",
+                                                         "forced", "weighted", "rollback",
+                                                         "mixed",  "mixed-2"};
         return names[kind];
 }
 
@@ -51,16 +52,16 @@ static void draw(struct sim *s, struct cluster *c) {
         c->partitions = (kind != CLUSTER_TWO_NODE && kind != CLUSTER_DEVICE) || sim_chance(s, 50);
         c->forces = kind == CLUSTER_FORCED || (c->partitions && sim_chance(s, 30));
         c->rollbacks = kind == CLUSTER_ROLLBACK;
-        c->mixed = kind == CLUSTER_MIXED;
+        c->mixed = kind == CLUSTER_MIXED || kind == CLUSTER_MIXED_2;
         c->clocks_agree = sim_chance(s, 50);
         c->hectic = sim_chance(s, 40);
         if (c->mixed)
                 c->old_release = (uint32_t)sim_between(s, 1, (1u << l->nodes) - 1);
         else if (sim_chance(s, 70))
                 c->first_level = FEATURE_LEVEL_NEWEST;
-        if (c->mixed && sim_chance(s, 40))
+        if (kind == CLUSTER_MIXED_2)
                 c->first_level = c->old_version = 2;
-        if (c->mixed && c->old_version == 1 && c->two_node) /* 0.1.0 writes alone when stale */
+        if (kind == CLUSTER_MIXED && c->two_node) /* 0.1.0 writes alone when stale */
                 c->promise = PROMISE_RECOVERABLE;
 }
 

@@ -12,6 +12,7 @@ enum cluster_kind {
         CLUSTER_WEIGHTED,
         CLUSTER_ROLLBACK,
         CLUSTER_MIXED,
+        CLUSTER_MIXED_2, /* the old release has feature level 2 */
         CLUSTER_KINDS
 };
 

@@ -58,7 +58,7 @@ static void usage(FILE *to) {
                     "  --faults LIST     all, none, or names with commas (all)\n"
                     "  --store KIND      mem or sqlite (drawn)\n"
                     "  --script NAME     a scripted fault schedule instead of drawn faults; `all`: each in turn; --list-scripts\n"
-                    "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed; `all`: the last six\n"
+                    "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed, mixed-2; `all`: the last seven\n"
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
                     "  --slow-writers    the programs keep files open and locked across faults, and write in steps\n"
