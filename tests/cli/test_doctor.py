@@ -172,6 +172,15 @@ def a_frozen_daemon_does_not_freeze_doctor(t):
     eq(([level for level, _ in of(findings, 'mount')], 'no daemon is running' in done.stdout), (['unseen'], False))
 
 
+def dry_run_of_cluster_create(t):
+    """In namespaces with an empty /etc, and with a systemctl that always succeeds."""
+    script = """mount -t tmpfs none /etc; mkdir /etc/coterie /etc/bin; ln -s /bin/true /etc/bin/systemctl
+        { cat coterie.conf; echo "mountpoint = $PWD/mnt"; echo "run_dir = $PWD/run"; } >/etc/coterie/coterie.conf
+        ip link add eth0 up type veth; ip address add 192.0.2.1/24 dev eth0
+        PATH=/etc/bin:$PATH "$0" cluster create example --name one --address 192.0.2.1 --dry-run"""
+    return subprocess.check_output(['unshare', '-mn', 'sh', '-ec', script, BIN / 'coterie'], cwd=t.dir, text=True)
+
+
 @test(timeout=120)
 def lazytime_is_advised_where_it_helps(t):
     for name, image, advised in (('plain', {}, True), ('lazy', {'mount_options': 'lazytime'}, False),
@@ -179,6 +188,8 @@ def lazytime_is_advised_where_it_helps(t):
         directory = t.image(name, size=256 << 20, **image).directory
         (t.dir / 'coterie.conf').write_text('db = %s/tree.db\n' % directory)
         eq([(level, 'lazytime' in what, '4 KiB' in what) for level, what in of(ask(t)[1], 'disk writes')], [('advice', True, True)] * advised, name)
+        said = dry_run_of_cluster_create(t)
+        eq(('lazytime' in said, '4 KiB' in said), (advised, advised), said)
         probe = json.loads(subprocess.check_output([BIN / 'coterie', 'probe-sync', directory, '--seconds', '1', '--json']))
         eq((any('lazytime' in text for text in probe['warnings']), 'lazytime' in probe['options']), (advised, name == 'lazy'), name)
 

@@ -113,7 +113,8 @@ def release_refuses(c, node, db, programs=None):
     with released(c, programs):
         done = c.inside(node, c.bin / 'coteried', '--standalone', '--db', db, '--run-dir',
                         '/run/old', '/run/old/mnt', check=False)
-    assert done.returncode == 1 and 'use a newer one' in done.stderr, done
+    remedy = 'upgrade Coterie' if programs else 'use a newer one'
+    assert done.returncode == 1 and remedy in done.stderr, done
     assert before and c.inside(node, *checksums).stdout == before
 
 
@@ -309,6 +310,7 @@ def level_3_waits_for_the_last_node_of_0_2_0(c):
     for node in ALL:
         restart(c, node, wipe=node == 2)
         settle(c)
+    c.coterie(1, 'set', 'history=off')  # as the upgrade guide says
     with released(c, old):  # also a database that began at level 3 can go back
         fall_behind(c, 2, 1)
     upgrade_is_refused(c, 'node 2 (node2) runs an older version', level=2)
