@@ -115,7 +115,8 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
                                  o->db.text, strerror(-exchanged));
         d->exchanged = exchanged && !o->standalone.number;
         config.may_wait = true;
-        config.salvage = !o->standalone.number;
+        config.salvage = !config.read_only;
+        config.salvage_any = !o->standalone.number;
         config.replayed = replayed;
         config.vouches = o->standalone.number ? NULL : vouches;
         config.replayed_ctx = d;

@@ -49,7 +49,7 @@ static bool schema_is_flipped(const struct sqlite_store *s, const struct state *
 
 static bool may_be_damage(errint_t error) {
         return error == -EBADMSG || error == -EIO || error == -EUCLEAN || error == -ENOENT ||
-               error == -ENOTSUP || error == -EROFS;
+               error == -ENOTSUP;
 }
 
 static void empty_state(struct state *state) {
@@ -60,19 +60,12 @@ static void empty_state(struct state *state) {
         tree_hash_seed(state->tree, hash_seed);
 }
 
-/* SQLite calls a file read-only whose header has an unknown write version. */
-static bool disk_is_writable(const struct sqlite_store *s) {
-        CLEANUP(disk_closep) struct disk_file *f = NULL;
-
-        return disk_open(s->disk, s->path, 0, &f) == 0;
-}
-
 errint_t store_salvage(struct sqlite_store **s, const struct store_config *config,
                        struct state *state, struct store_loaded *out, errint_t error) {
         struct store_config reading = *config;
         struct store_loaded loaded;
 
-        if (out->foreign || !may_be_damage(error) || (error == -EROFS && !disk_is_writable(*s)))
+        if (out->foreign || !may_be_damage(error) || (error == -EIO && !config->salvage_any))
                 return error;
         reading.read_only = true;
         *s = store_begin_again(*s, &reading);
@@ -80,6 +73,10 @@ errint_t store_salvage(struct sqlite_store **s, const struct store_config *confi
         if (error == -ENOTSUP && (r < 0 || loaded.read_only || !schema_is_flipped(*s, state))) {
                 free(loaded.damaged);
                 return error; /* a newer version's */
+        }
+        if (!config->salvage_any && (r < 0 || loaded.read_only)) {
+                free(loaded.damaged);
+                return error;
         }
         if (r == -EBUSY || r == -ENOMEM || loaded.foreign) {
                 *out = loaded;

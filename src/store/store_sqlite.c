@@ -583,7 +583,7 @@ errint_t store_open_sqlite(const struct store_config *config, struct state *stat
         errint_t r = -ENOENT;
         own.salvage = ours;
         config = &own;
-        if (ours && store_home_is_lost(s)) {
+        if (ours && config->salvage_any && store_home_is_lost(s)) {
                 *ret_loaded = (struct store_loaded){0};
                 (void)snprintf(ret_loaded->reason, sizeof(ret_loaded->reason), "%s: is missing or empty", s->path);
         } else {

@@ -127,3 +127,19 @@ def nothing_readable_is_no_empty_tree(t):
             eq(e.errno, errno.EIO)
     done = d.coterie('dump', t.dir / 'dump.tar', check=False)
     eq((done.returncode, 'nothing could be rescued' in done.stderr), (1, True), done.stderr)
+
+
+@test
+def a_flipped_bit_in_the_header_hides_nothing(t):
+    d, files = filled(t)
+    d.stop()
+    sound = d.db.read_bytes()
+    for offset, mask in (18, 2), (60, 1), (63, 1), (63, 4), (63, 128), (68, 1):
+        damaged = bytearray(sound)
+        damaged[offset] ^= mask
+        d.db.write_bytes(damaged)
+        done = d.check()
+        eq((done.returncode, 'not an error' in done.stdout), (1, False), done.stdout)
+        dump_lacks(t, d, files, set())
+        d.stop()
+        eq(d.db.read_bytes() == damaged, True, 'the database is unchanged')

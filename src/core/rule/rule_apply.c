@@ -242,18 +242,6 @@ errint_t rule_txn_put(struct apply *a, struct txn_path *x) {
         return place_is_lock(&p, x->mode) ? put_lock(a, x) : 0;
 }
 
-bool rule_shape_put(const struct tree *t, const char *path, struct txn_node *n) {
-        if (!t->rules)
-                return true;
-        struct rule_place p = place_of_path(t->rules, path);
-        struct rule_attrs attrs = place_force(&p, (struct rule_attrs){n->mode, n->uid, n->gid});
-
-        n->mode = attrs.mode;
-        n->uid = attrs.uid;
-        n->gid = attrs.gid;
-        return !place_is_lock(&p, n->mode);
-}
-
 errint_t rule_txn_names(struct apply *a, const struct txn_plan *p, size_t *ret_index) {
         CLEANUP(rule_check_done) struct rule_check c = rule_check_begin(a);
 

@@ -161,6 +161,10 @@ static errint_t peek(struct home *h, bool known, bool *ret_new, char *ret_reason
                                h->path, be32(head + 60), HOME_SCHEMA_MAX);
                 return -ENOTSUP;
         }
+        if (head[18] > 2) { /* the write version; SQLite would call the file read-only */
+                (void)snprintf(ret_reason, reason_size, "%s: is damaged: its header or structure is invalid", h->path);
+                return -EBADMSG;
+        }
         if (head[19] == 2) { /* the file format's read version; our VFS has no write-ahead log */
                 bool fits = strlen(h->path) <= 64 && !strpbrk(h->path, " '\"$&;()*?"); /* the reason, and a shell */
                 (void)snprintf(ret_reason, reason_size,
@@ -283,7 +287,8 @@ errint_t home_connect(struct home *h, const struct home_meta *fresh, bool *ret_f
         *ret_fresh = false;
         r = bring_up(h, fresh, ret_fresh, ret_reason, reason_size);
         if (is_damage(r) && !*ret_fresh) {
-                home_damaged(h, sqlite3_errmsg(h->db));
+                /* The rollback of a failed migration clears the error. */
+                home_damaged(h, sqlite3_errcode(h->db) == SQLITE_OK ? "its header or structure is invalid" : sqlite3_errmsg(h->db));
                 return 0;
         }
         return r;

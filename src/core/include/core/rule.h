@@ -62,12 +62,6 @@ bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct o
 /* Checks and adjusts an edit of an orphan as if the orphan had this name. */
 errint_t rule_edit_orphan(const struct tree *t, struct op *op, uint64_t dir, struct op_name name);
 
-/* --- for the sender of a transaction */
-
-struct txn_node;
-/* Gives the node the owner and mode that it would get at this path. False: it would be a lock. */
-bool rule_shape_put(const struct tree *t, const char *path, struct txn_node *n);
-
 /* --- lock directories */
 
 struct rule_lock {

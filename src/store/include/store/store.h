@@ -40,8 +40,9 @@ struct store_config {
         bool read_only;          /* rescue mount, `coterie check`: opens without writing a byte */
         unsigned feature_level;  /* of a database that is created now; 0: the first */
         bool history;            /* keep old versions (store/history.h); without it, a write to the database voids them */
-        bool salvage;            /* if the log or the content file shows that the database is ours, it opens for rescue even if it is
-                                  * missing or cannot be opened; the tree is empty then */
+        bool salvage;            /* if the log or the content file shows that the database is ours, it opens for rescue despite a
+                                  * damaged header, provided that the rest is sound */
+        bool salvage_any;        /* with salvage: even if it is missing or cannot be opened; the tree is empty then */
         bool may_wait;           /* an existing database opens even if the disk takes no write: see store_loaded.waits_for_room */
         const char *boot_id;     /* of this boot, to tell whether an unclean log may have forgotten */
         struct disk *disk;
