@@ -48,7 +48,7 @@ def no_tree_is_not_an_empty_tree(c):
     for _ in range(2):
         start_ok(c, 3, '--group=alone')
         assert_no_tree(c, ['dump', '/run/saved'], ['export', 'pmxcfs', '/run/saved'],
-                       ['repo', 'backup', '/run/repo'], ['usage'])
+                       ['repo', 'backup', '/run/repo'], ['usage'], ['load', '/dev/zero'])
         stop(c, 3)
     eq(sorted((c.mnt(3).parent / 'run/repo').rglob('*')), repository)
     c.script('start', 3, 'daemon')

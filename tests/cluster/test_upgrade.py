@@ -125,6 +125,9 @@ def a_new_cluster_has_the_newest_level(c):
     with released(c):
         restart(c, 3, wipe=True)
     c.wait(lambda: 'protocol version 3' in c.reason(3), 60, lambda: c.reason(3))
+    for command in 'backup', 'dump':
+        done = c.coterie(3, command, '/run/saved', check=False)
+        eq((done.returncode, 'no tree yet' in done.stderr), (4, True), done.stderr)
     c.write(1, 'a', 'a')
     assert c.read(2, 'a') == 'a' and 'node 3 supports protocol versions 1 to 1' in daemon_log(c, 1)
 

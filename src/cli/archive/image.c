@@ -15,6 +15,19 @@ static bool parse_digest(const char *text, struct hash128 *ret) {
         return text && sscanf(text, "%16" SCNx64 "%16" SCNx64, &ret->hi, &ret->lo) == 2;
 }
 
+/* Daemons before 0.3.0 name no cluster in an image, and give an empty one if they have no tree. */
+static int check_has_tree(const struct cli *cli, const struct image_told *told, const char *token) {
+        json_auto_t *status = NULL;
+
+        if (told->cluster_id[0] || told->inodes > 1)
+                return 0;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        if (exit != 0 || !json_is_false(json_object_get(json_object_get(status, "cluster"), "member")))
+                return exit;
+        (void)cli_ask(cli, 3, (const char *const[]){"image", "end", token}, NULL);
+        return cli_fail(cli, CTL_NO_QUORUM, "this node has no tree yet; use another node, or try again later");
+}
+
 static int begin_image(const struct cli *cli, const char *how, struct image_told *told, char token[32]) {
         json_auto_t *o = NULL;
         int exit = cli_ask_json(cli, 2, (const char *const[]){"image", how}, &o);
@@ -33,7 +46,8 @@ static int begin_image(const struct cli *cli, const char *how, struct image_told
         told->sparse = cli_number(o, "holes") >= SPARSE_FROM || cli_number(o, "feature_level") > FEATURE_LEVEL_FIRST;
         if (told->sparse)
                 told->bytes -= cli_number(o, "holes");
-        return good ? 0 : cli_fail(cli, CTL_FAILED, "unexpected reply from the daemon; use the same version of coterie and coteried");
+        return good ? check_has_tree(cli, told, token)
+                    : cli_fail(cli, CTL_FAILED, "unexpected reply from the daemon; use the same version of coterie and coteried");
 }
 
 static int fetch(const struct cli *cli, const char *token, bool sparse, image_sink_fn sink, void *ctx) {

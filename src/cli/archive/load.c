@@ -39,6 +39,11 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
 
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
+        if (faccessat(root, ".load", F_OK, 0) < 0 && errno == EIO)
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "%s: %s; nothing was loaded; see `coterie status`, as this node may have no tree yet",
+                        into, strerror(EIO));
         if (!merge && inode_has_entries(root))
                 return cli_fail(
                         cli, CTL_FAILED,
