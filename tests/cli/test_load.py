@@ -13,7 +13,7 @@ import tarfile
 from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import at_least, eq, test
+from harness import at_least, at_most, eq, test
 
 ACCESS, DEFAULT = 'system.posix_acl_access', 'system.posix_acl_default'
 IDS = (0, 1, 70000, 2**31 - 1, 2**31, 3000000000, 2**32 - 2)
@@ -243,9 +243,9 @@ def an_interrupted_load_keeps_the_old_file(t):
         eq(((d.mnt / 'old').read_text()[:20], len(os.listdir(d.mnt))), ('precious', names))
 
 
-def operations_of_load(d, data):
+def operations_of_load(d, data, status=0):
     before = d.status()['counters']['operations']
-    load(d, data, 0)
+    load(d, data, status)
     return d.status()['counters']['operations'] - before
 
 
@@ -264,6 +264,10 @@ def small_files_travel_in_transactions(t):
         d.coterie('load', '--merge', d.base / 'in.tar', '--into', t.dir / 'plain')
         same(snapshot(d.mnt), snapshot(t.dir / 'plain'))
     eq(operations_of_load(d, archive(*(member(f'a/{i}/f') for i in range(20)))), 1)
+    depth_first = [member(f'd{k}/f') + member(f'd{k}', type=tarfile.DIRTYPE, mode=0o711, mtime=k)
+                   for k in range(20)]
+    eq(operations_of_load(d, archive(*depth_first)), 2)
+    eq(((d.mnt / 'd7').stat().st_mode, (d.mnt / 'd7').stat().st_mtime), (stat.S_IFDIR | 0o711, 7))
     home = archive(member('home', type=tarfile.DIRTYPE, mode=0o755, uid=1), member('home/f', uid=1))
     eq((operations_of_load(d, home), (d.mnt / 'home').stat().st_uid), (2, 1))
     eq(operations_of_load(d, home) > 2, True, 'its owner could swap names now')
@@ -329,6 +333,10 @@ def path_rules_give_the_same_result_as_through_the_mount(t):
         (d.mnt / 'locks/one').rmdir()
         (d.mnt / 'locks').rmdir()
     same(snapshot(batched.mnt), snapshot(plain.mnt))
+    batched.coterie('rule', 'add', 'e', 'plain', '/files')
+    forbidden = archive(*(member(f'files/{i}') for i in range(100)),
+                        member('files/link', type=tarfile.SYMTYPE, linkname='0'))
+    at_most(operations_of_load(batched, forbidden, 1), 2, 'operations')
 
 
 @test

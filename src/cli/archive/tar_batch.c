@@ -3,8 +3,7 @@
 
 #include "base/io.h"
 #include "core/feature.h"
-#include "core/rule.h"
-#include "core/tree.h"
+#include "core/rule_shape.h"
 #include "repo/inode_writer.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -30,7 +29,7 @@ struct tar_batch {
         uint64_t mount_id;
         mode_t umask;
         bool sets_atime;
-        struct tree *rules;
+        struct rule_shaper *rules;
         GTree *entries; /* path -> struct txn_entry */
         uint64_t bytes;
 };
@@ -66,35 +65,6 @@ static bool is_served_by(int root, const json_t *status) {
                json_equal(json_object_get(shown, "database"), json_object_get(status, "database"));
 }
 
-static bool add_rule(struct tree *t, const json_t *rule, uint64_t seq) {
-        const json_t *lines = json_object_get(rule, "lines");
-        const char *name = cli_text(rule, "name");
-        g_autoptr(GString) text = g_string_new("");
-        CLEANUP(change_set_done) struct change_set changes;
-        struct op_result result;
-        char xattr[RULE_XATTR_MAX];
-
-        change_set_init(&changes);
-        if (!rule_name_valid(name, strlen(name)))
-                return false;
-        for (size_t i = 0; i < json_array_size(lines); i++)
-                g_string_append_printf(text, "%s\n", json_string_value(json_array_get(lines, i)));
-        const struct op op = rule_op(name, xattr, text->str, text->len, RULE_FIX);
-        return tree_apply(t, &op, seq, &changes, &result) == 0 && result.error == 0;
-}
-
-/* An empty tree with the daemon's path rules. NULL: they cannot be read. */
-static struct tree *fetch_rules(const struct cli *cli) {
-        CLEANUP(tree_freep) struct tree *t = tree_new();
-        json_auto_t *rules =
-                cli_ask_quietly(cli, cli->timeout_ms, 2, (const char *const[]){"rule", "list"});
-
-        for (size_t i = 0; i < json_array_size(rules); i++)
-                if (!add_rule(t, json_array_get(rules, i), i + 1))
-                        return NULL;
-        return json_is_array(rules) ? steal_pointer(&t) : NULL;
-}
-
 static int by_path(const void *a, const void *b, void *ctx) {
         (void)ctx;
         return txn_path_cmp(a, b);
@@ -118,8 +88,8 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
         if (!top || !only_root_writes_above(root, top) || !stat_fd(root, &st) ||
             !is_served_by(root, status))
                 return NULL;
-        struct tree *rules = fetch_rules(cli);
-        if (!rules)
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        if (submit_load_rules(cli, rules) != 0)
                 return NULL;
         struct tar_batch *b = NEW(struct tar_batch);
         *b = (struct tar_batch){.cli = cli,
@@ -129,7 +99,7 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
                                 .mount_id = st.stx_mnt_id,
                                 .umask = umask(0),
                                 .sets_atime = level >= FEATURE_LEVEL_ATIME,
-                                .rules = rules,
+                                .rules = steal_pointer(&rules),
                                 .entries = g_tree_new_full(by_path, NULL, g_free, g_free)};
         (void)umask(b->umask);
         return b;
@@ -139,7 +109,7 @@ void tar_batch_free(struct tar_batch *b) {
         if (!b)
                 return;
         g_tree_unref(b->entries);
-        tree_free(b->rules);
+        rule_shaper_free(b->rules);
         free(b->top);
         free(b);
 }
@@ -148,11 +118,13 @@ static char *path_in_tree(const struct tar_batch *b, const char *path) {
         return b->top[0] || path[1] ? g_strconcat(b->top, path + 1, NULL) : g_strdup("/");
 }
 
-/* As rule_shape_put. */
+/* Gives the node its forced owner and mode. False: it cannot be there, or would be a lock. */
 static bool apply_rules(const struct tar_batch *b, const char *path, struct txn_node *n) {
         g_autofree char *full = path_in_tree(b, path);
 
-        return txn_path_check(full) == 0 && rule_shape_put(b->rules, full, n);
+        return txn_path_check(full) == 0 && rule_shape(b->rules, full, n) == 0 &&
+               rule_shaper_allows_type(b->rules, full, n->mode) &&
+               !(S_ISDIR(n->mode) && rule_shaper_is_lock(b->rules, full));
 }
 
 static bool put_directory(const struct tar_batch *b, const char *path, mode_t mode,
@@ -265,6 +237,8 @@ enum tar_admission tar_batch_admit(struct tar_batch *b, const char *path, struct
                         return TAR_DIRECTORY;
         }
         const struct txn_entry *old = can_carry(b, path, e) ? entry_at(b, path) : NULL;
+        if (old && old->action == TXN_PUT && S_ISDIR(old->node.mode) && S_ISDIR(wanted.mode))
+                return TAR_ADMITTED; /* it comes after its contents */
         if (!old || old->action != TXN_CHECK || S_ISDIR(old->node.mode))
                 return TAR_REFUSED;
         /* A file with the same content keeps its inode, which others may have open for writing. */

@@ -89,7 +89,10 @@ int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_n
 bool submit_attempt(const struct cli *cli, struct txn_builder *b) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
 
-        return request(cli, b, false, &result) == 0 && result.status == CTL_OK;
+        if (request(cli, b, false, &result) == 0)
+                return result.status == CTL_OK;
+        (void)cli_fail(cli, 0, "writing those files through the mount instead");
+        return false;
 }
 
 int submit_dry_run(const struct cli *cli, struct txn_builder *b) {

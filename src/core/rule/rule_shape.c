@@ -54,6 +54,13 @@ errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *no
         return 0;
 }
 
+bool rule_shaper_allows_type(const struct rule_shaper *s, const char *path, uint32_t mode) {
+        if (!s->set)
+                return true;
+        const struct rule_place place = place_of_path(s->set, path);
+        return !place_forbids_type(&place, mode);
+}
+
 bool rule_shaper_has_locks(const struct rule_shaper *s) {
         for (unsigned i = 0; s->set && i < s->set->n_lines; i++)
                 if (s->set->lines[i].kind == RULE_LOCK)

@@ -12,6 +12,7 @@ errint_t rule_shaper_add(struct rule_shaper *s, const char *name, const char *te
 /* Forces the owner and mode, and drops ACLs, as apply will. The node's xattrs may then point into
  * the shaper, until the next call. */
 errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *node);
+bool rule_shaper_allows_type(const struct rule_shaper *s, const char *path, uint32_t mode);
 bool rule_shaper_has_locks(const struct rule_shaper *s);
 /* Whether a directory at that path is a lock. */
 bool rule_shaper_is_lock(const struct rule_shaper *s, const char *path);
