@@ -125,7 +125,7 @@ def remote_names_are_refused(t):
     local = Repository(t.dir / 'repo')
     for name in ('sftp:host.invalid:/x', 'ssh://host.invalid/x', 'user@host.invalid:/x',
                  'host.invalid:x', 'host1:/x', 's3:bucket', '192.0.2.12:22/x',
-                 'nas1:2026-backups', 'nas.lan2:22', 'user@192.0.2.12:22'):
+                 'nas1:2026-backups', 'nas.lan2:22', 'user@192.0.2.12:22', 'user@nas12:22'):
         remote = Repository(name, init=False)
         for done in (remote.run('init', status=1, cwd=work),
                      remote.run('backup', status=1, cwd=work),

@@ -39,6 +39,7 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
 
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
+        /* Without a tree, the lookup of any name gives EIO. */
         if (faccessat(root, ".load", F_OK, 0) < 0 && errno == EIO)
                 return cli_fail(
                         cli, CTL_FAILED,

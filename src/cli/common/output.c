@@ -10,11 +10,12 @@ static bool matches(const char *pattern, const char *name) {
         return g_regex_match_simple(pattern, name, G_REGEX_RAW, 0);
 }
 
-/* The first colon is that of 10:30 or -9:30, not of nas2:22, nas-1:2026 or 10.0.0.12:22. */
+/* The first colon is that of 10:30 or -9:30, not of nas2:22, nas-1:2026 or 10.0.0.12:22. After an
+ * @, a year must precede it. */
 static bool has_time_of_day(const char *name) {
         return matches("^[^/:]*([01][0-9]|2[0-3]|(?<![[:alnum:]])[0-9]):[0-5][0-9](?![0-9])",
                        name) &&
-               !matches("^([^/:]*@)?([0-9]{1,3}[.]){3}[0-9]{1,3}:", name);
+               !matches("^([0-9]{1,3}[.]){3}[0-9]{1,3}:|^[^/:]*@(?![^:]*[0-9]{4})", name);
 }
 
 /* As for scp, a colon before the first slash ends a host or a scheme. */
