@@ -32,8 +32,11 @@ def processes(c, node):
                 name = f.read().strip()
             states = ''
             for task in os.listdir('/proc/%s/task' % pid):
-                with open('/proc/%s/task/%s/stat' % (pid, task)) as f:
-                    states += f.read().rpartition(')')[2].split()[0]
+                try:
+                    with open('/proc/%s/task/%s/stat' % (pid, task)) as f:
+                        states += f.read().rpartition(')')[2].split()[0]
+                except (FileNotFoundError, ProcessLookupError):
+                    pass  # only this thread has ended
             found.append((int(pid), name, states))
         except OSError:
             continue
