@@ -134,7 +134,7 @@ def member(c):
 def another_version(c):
     """A member that speaks another protocol version is set aside by name."""
     nonsense(c, 'version')
-    eq('node 3 supports protocol versions 255 to 255, but the cluster uses 2: ignoring it' in log(c, 1), True)
+    eq('node 3 supports protocol versions 255 to 255, but the cluster uses 3: ignoring it' in log(c, 1), True)
 
 
 TESTS = [(two_with_one_id, 60), (no_rights, 60), (garbage, 120), (silent, 60), (lengths, 60), (member, 60), (another_version, 60)]
