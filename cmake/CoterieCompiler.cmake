@@ -9,7 +9,7 @@ endif()
 set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
 
 set(COTERIE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them (address,undefined or thread)")
-option(COTERIE_WERROR "warnings are errors" ON)
+option(COTERIE_WERROR "warnings are errors, as in the presets and in CI" OFF)
 option(COTERIE_FUZZ "build the libFuzzer programs (needs clang)" OFF)
 if(COTERIE_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID MATCHES Clang)

@@ -47,7 +47,7 @@ build() {
 # Optimised, the simulator runs three times as fast. GCC then warns falsely; the release build has the warnings as errors.
 asan_build=(build/asan all -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_C_FLAGS_DEBUG=-g1 -O1" -DCOTERIE_WERROR=OFF "-DCOTERIE_SANITIZE=address,undefined"
         "-DCOTERIE_TIER=$tier")
-tsan_build=(build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-g1 -DCOTERIE_SANITIZE=thread)
+tsan_build=(build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-g1 -DCOTERIE_WERROR=ON -DCOTERIE_SANITIZE=thread)
 
 # Makes the sanitizer builds in the processor time that the release tests leave. Their errors are reported by the later calls of build.
 build_ahead() {
@@ -102,7 +102,7 @@ esac
 if ! tools/install-packages.sh --tests "$tier"; then
         fail "packages could not be installed; what needs them follows"
 fi
-if build build all -DCMAKE_BUILD_TYPE=Release; then
+if build build all -DCMAKE_BUILD_TYPE=Release -DCOTERIE_WERROR=ON; then
         unlabelled=$(ctest --test-dir build -N -LE '^(quick|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
         [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, full or nightly: $unlabelled"
         [ "$tier" = quick ] || build_ahead >/dev/null &

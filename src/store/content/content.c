@@ -13,7 +13,7 @@
 #define HEADER_SIZE 32u
 #define VERSION     1u
 #define BOUNCE      (1 * MIB) /* O_DIRECT wants aligned memory; divides into units */
-static const uint8_t magic[8] = "CoterieC";
+static const uint8_t magic[8] = {'C', 'o', 't', 'e', 'r', 'i', 'e', 'C'};
 
 static uint8_t *aligned(size_t n) {
         void *p = NULL;

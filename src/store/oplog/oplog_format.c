@@ -5,7 +5,7 @@
 #include <string.h>
 
 enum { TAG_KIND = 7, TAG_ZSTD = 8, TAG_ABSOLUTE = 16, TAG_PAYLOAD = 32, TAG_PACKED = 64, TAG_UNUSED = 128 };
-static const uint8_t magic[8] = "CoterieO";
+static const uint8_t magic[8] = {'C', 'o', 't', 'e', 'r', 'i', 'e', 'O'};
 
 void oplog_walk_init(struct oplog_walk *w, uint64_t salt) {
         uint8_t bytes[8];
