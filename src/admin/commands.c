@@ -5,7 +5,7 @@
 #include "base/nearest.h"
 #include "base/text.h"
 #include "base/utc.h"
-#include "report_locks.h"
+#include "report/report_locks.h"
 
 #include <jansson.h>
 #include <stdio.h>

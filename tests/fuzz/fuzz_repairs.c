@@ -1,5 +1,5 @@
 /* fuzz_repairs.c: any text as the list of repairs. What is read can be shown and read again. */
-#include "repair_list.h"
+#include "scrub/repair_list.h"
 
 #include <glib.h>
 

@@ -3,7 +3,7 @@
 
 #include "common/interrupt.h"
 #include "common/progress.h"
-#include "mounted.h"
+#include "mounted/mounted.h"
 #include "print.h"
 #include <inttypes.h>
 #include <sys/stat.h>

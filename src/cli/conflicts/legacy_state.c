@@ -2,7 +2,7 @@
 #include "legacy.h"
 
 #include "core/op_traits.h"
-#include "mounted.h"
+#include "mounted/mounted.h"
 #include <sys/stat.h>
 
 #define SCRATCH_INO 2u

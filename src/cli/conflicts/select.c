@@ -2,7 +2,7 @@
 #include "select.h"
 
 #include "legacy.h"
-#include "mounted.h"
+#include "mounted/mounted.h"
 
 GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy) {
         GPtrArray *rows = g_ptr_array_new_with_free_func(free);

@@ -3,7 +3,7 @@
 #include "session.h"
 
 #include "base/text.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 
 #include <pwd.h>
 #include <sys/stat.h>

@@ -12,8 +12,8 @@
  *   one by one. The plan restores a file that was given up as a copy. */
 #include "moves.h"
 
-#include "conflicts/mounted.h"
 #include "core/txn.h"
+#include "mounted/mounted.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,7 +1,7 @@
 /* restoration.c: see restoration.h. */
 #include "restoration.h"
 
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 
 #include <sys/stat.h>
 

@@ -3,7 +3,7 @@
 
 #include "base/env.h"
 #include "base/when.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 #include "txn/plan.h"
 
 #include <inttypes.h>

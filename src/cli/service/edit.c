@@ -3,7 +3,7 @@
 #include "base/io.h"
 #include "check.h"
 #include "commands.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 

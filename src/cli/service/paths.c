@@ -2,8 +2,8 @@
 #include "paths.h"
 
 #include "base/resolve.h"
-#include "conflicts/mounted.h"
 #include "core/feed.h"
+#include "mounted/mounted.h"
 #include "txn/plan.h"
 
 #include <fcntl.h>

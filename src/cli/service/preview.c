@@ -5,7 +5,7 @@
 #include "preview.h"
 
 #include "base/io.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 #include "repo/inode_writer.h"
 #include "txn/plan.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/io.h"
 #include "base/resolve.h"
-#include "conflicts/mounted.h"
 #include "history/restoration.h"
+#include "mounted/mounted.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 

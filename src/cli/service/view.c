@@ -2,7 +2,7 @@
 #include "view.h"
 
 #include "base/env.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 #include "txn/plan.h"
 
 #include <string.h>

@@ -1,8 +1,8 @@
 /* apply.c: `coterie apply`: makes a subtree equal to a directory, in one transaction. */
 #include "base/resolve.h"
 #include "commands.h"
-#include "conflicts/mounted.h"
 #include "core/rule_shape.h"
+#include "mounted/mounted.h"
 #include "plan.h"
 #include "service/check.h"
 #include "submit.h"

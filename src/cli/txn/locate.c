@@ -1,6 +1,6 @@
 /* locate.c: from a path as the shell has it to a path of the tree; see plan.h. */
 #include "base/resolve.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 #include "plan.h"
 #include "submit.h"
 

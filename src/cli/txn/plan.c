@@ -2,7 +2,7 @@
 #include "plan.h"
 
 #include "batches.h"
-#include "conflicts/mounted.h"
+#include "mounted/mounted.h"
 #include "submit.h"
 
 #include <sys/stat.h>

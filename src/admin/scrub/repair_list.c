@@ -2,7 +2,7 @@
 #include "repair_list.h"
 
 #include "base/utc.h"
-#include "report_locks.h"
+#include "common/report_text.h"
 #include "store/files.h"
 
 #include <glib.h>

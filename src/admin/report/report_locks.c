@@ -3,6 +3,7 @@
 #include "report_locks.h"
 
 #include "base/env.h"
+#include "common/report_text.h"
 #include "core/mapping_claim.h"
 #include "base/log.h"
 #include "fuse/replay.h"

@@ -1,6 +1,7 @@
 /* report.c: what the daemon tells about itself: status as JSON (its keys are documented in coterie(1)). report_metrics.c: metrics. */
 #include "admin/report.h"
 
+#include "common/report_text.h"
 #include "config/small_vm.h"
 #include "report_locks.h"
 #include "report_metrics.h"
@@ -16,12 +17,6 @@ static json_t *number(uint64_t v) {
 static void set(json_t *object, const char *key, json_t *value) {
         int failed = json_object_set_new(object, key, value);
         POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
-}
-
-json_t *report_text(const char *s) {
-        json_t *j = json_string(s);
-        char quoted[4 * LIMIT_PATH + 8];
-        return j ? j : json_string(log_quote(s, strlen(s), quoted, sizeof(quoted)));
 }
 
 static json_t *members(const struct report_sources *src, const struct repl_status *r) {

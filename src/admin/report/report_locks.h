@@ -7,9 +7,6 @@
 #include "core/limits.h"
 #include "fuse/fuse.h"
 #include "net/net.h"
-#include <jansson.h>
-
-json_t *report_text(const char *s); /* report.c: any bytes; what is not UTF-8 is escaped */
 
 /* JSON. With `public`, omits paths that not every user can list. edge is NULL until mounted. */
 char *report_locks(struct shared_state *state, struct net *net, struct fuse_edge *edge,

@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "base/utc.h"
+#include "common/report_text.h"
 #include "repair_list.h"
-#include "report_locks.h"
 
 #include <glib.h>
 #include <stdio.h>
