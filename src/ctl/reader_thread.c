@@ -1,7 +1,7 @@
 /* reader_thread.c: see reader_thread.h. */
 #include "reader_thread.h"
 
-#include "base/altstack.h"
+#include "base/thread.h"
 #include "base/waker.h"
 
 #include <pthread.h>
@@ -30,10 +30,9 @@ struct reader_thread *reader_thread_new(int wake) {
 static void *serve(void *thread) {
         struct reader_thread *t = thread;
 
-        altstack_set();
         (void)pthread_mutex_lock(&t->lock);
         while (t->run || !t->ending) {
-                void (*run)(struct ctl_call *c) = t->run;
+                void (*run)(struct ctl_call * c) = t->run;
                 struct ctl_call *call = t->call;
                 if (!run) {
                         (void)pthread_cond_wait(&t->changed, &t->lock);
@@ -52,10 +51,10 @@ static void *serve(void *thread) {
 
 errint_t reader_thread_run(struct reader_thread *t, void (*run)(struct ctl_call *c),
                            struct ctl_call *call) {
-        const int error = t->started ? 0 : pthread_create(&t->thread, NULL, serve, t);
+        const int error = t->started ? 0 : thread_start("control-reader", serve, t, &t->thread);
 
         if (error != 0)
-                return -error;
+                return error;
         t->started = true;
         (void)pthread_mutex_lock(&t->lock);
         PRE(!t->run);

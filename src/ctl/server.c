@@ -3,8 +3,8 @@
 #include "base/attachment.h"
 #include "reader_thread.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
+#include "base/thread.h"
 #include "base/waker.h"
 
 #include <poll.h>
@@ -493,7 +493,6 @@ static void *server_main(void *arg) {
         struct ctl_server *s = arg;
         struct poll_set p;
 
-        altstack_set();
         for (;;) {
                 (void)pthread_mutex_lock(&s->lock);
                 bool stopping = s->stopping, ending = s->ending;
@@ -559,7 +558,7 @@ errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, 
                 error = waker_open(&s->wake);
         s->readers = reader_thread_new(s->wake);
         if (error == 0)
-                error = -pthread_create(&s->thread, NULL, server_main, s);
+                error = thread_start("control", server_main, s, &s->thread);
         if (error < 0) {
                 reader_thread_free(s->readers);
                 if (s->listener >= 0)

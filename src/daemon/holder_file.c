@@ -3,6 +3,7 @@
 
 #include "base/io.h"
 #include "base/log.h"
+#include "base/proc.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,9 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FILE_VERSION     1u
-#define SLOT_BYTES       24u /* the first slot is the header */
-#define START_TIME_FIELD 19u /* of /proc/PID/stat, counted from the one after the name */
+#define FILE_VERSION 1u
+#define SLOT_BYTES   24u /* the first slot is the header */
 
 struct holder_file {
         char *path;
@@ -33,15 +33,9 @@ static uint64_t ticks_since_boot(void) {
 
 /* A process that began after the record was written only has the same id. */
 static bool still_runs(int32_t pid, uint64_t recorded_ticks) {
-        char path[48];
-        char text[1024];
+        uint64_t started_ticks = 0;
 
-        (void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
-        const char *at = strrchr(text, ')');
-        for (unsigned i = 0; at && i <= START_TIME_FIELD; i++)
-                at = strchr(at + 1, ' ');
-        return at && strtoull(at + 1, NULL, 10) <= recorded_ticks;
+        return proc_start_time(pid, &started_ticks) == 0 && started_ticks <= recorded_ticks;
 }
 
 static void read_holders(int fd, const uint8_t header[SLOT_BYTES], GArray *alive) {

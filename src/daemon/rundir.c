@@ -3,7 +3,7 @@
 
 #include "base/io.h"
 #include "base/log.h"
-#include "base/process_state.h"
+#include "base/proc.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -37,22 +37,15 @@ static long holder_of(const char *path) {
 }
 
 bool rundir_holder_is_gone(const char *path) {
-        long pid = holder_of(path);
-        struct process_state state = process_state_of((pid_t)pid);
+        struct proc_status status = {0};
 
-        return pid > 0 && (state.killed || state.dumping || (kill((pid_t)pid, 0) < 0 && errno == ESRCH));
+        return proc_status((pid_t)holder_of(path), &status) == -ESRCH || status.killed || status.dumping;
 }
 
 bool rundir_holder_is_dying(const char *path) {
-        char name[64], text[512];
-        long pid = holder_of(path);
+        const char state = proc_peek((pid_t)holder_of(path)).state;
 
-        if (pid <= 0)
-                return false;
-        (void)snprintf(name, sizeof(name), "/proc/%ld/stat", pid);
-        (void)io_read_text(AT_FDCWD, name, text, sizeof(text)); /* else it is empty */
-        const char *end = strrchr(text, ')'); /* of the name, which may hold anything */
-        return end && (strncmp(end, ") Z", 3) == 0 || strncmp(end, ") X", 3) == 0);
+        return state == 'Z' || state == 'X';
 }
 
 static errint_t cannot_write(const struct rundir *r, struct fault *f) {

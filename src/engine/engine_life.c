@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -175,9 +176,9 @@ void engine_meet_node(struct engine *e) {
 errint_t engine_start(struct engine *e, struct net *net) {
         PRE(!e->started);
         e->net = net;
-        if (pthread_create(&e->store_thread, NULL, engine_store_main, e) != 0)
+        if (thread_start("store", engine_store_main, e, &e->store_thread) != 0)
                 return -EAGAIN;
-        if (pthread_create(&e->engine_thread, NULL, engine_thread_main, e) != 0) {
+        if (thread_start("engine", engine_thread_main, e, &e->engine_thread) != 0) {
                 engine_lock(e);
                 e->store_ending = true;
                 (void)pthread_cond_signal(&e->store_cond);

@@ -9,7 +9,6 @@
  * follows (engine/scrub.h). A store that cannot be repaired has failed: the machine is told, and the node is read-only from there on. */
 #include "engine_internal.h"
 
-#include "base/altstack.h"
 #include "base/log.h"
 #include "base/usdt.h"
 #include <malloc.h>
@@ -508,7 +507,6 @@ static bool thread_work(struct engine *e) {
 void *engine_store_main(void *arg) {
         struct engine *e = arg;
 
-        altstack_set();
         engine_lock(e);
         for (;;) {
                 if (thread_work(e)) {

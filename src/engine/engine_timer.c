@@ -2,8 +2,6 @@
  * idle engine sleeps without a deadline. */
 #include "engine_internal.h"
 
-#include "base/altstack.h"
-
 void timer_arm(struct engine *e, unsigned id, uint64_t at_ms) {
         PRE(id < ENGINE_TIMERS);
         engine_lock(e);
@@ -67,7 +65,6 @@ static bool work_once(struct engine *e) {
 void *engine_thread_main(void *arg) {
         struct engine *e = arg;
 
-        altstack_set();
         engine_lock(e);
         while (!e->ending) {
                 if (work_once(e))

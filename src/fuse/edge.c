@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "cache/notify.h"
 #include "hold.h"
 #include "cache/pause.h"
@@ -87,11 +88,11 @@ static unsigned thread_count(const struct fuse_edge_config *config) {
 static errint_t worker_start(struct worker *w) {
         struct fuse_edge *e = w->edge;
         (void)pthread_mutex_lock(&e->lock);
-        int r = pthread_create(&w->thread, NULL, worker_main, w);
+        errint_t r = thread_start("fuse", worker_main, w, &w->thread);
         w->started = r == 0;
         e->running += r == 0;
         (void)pthread_mutex_unlock(&e->lock);
-        return -r;
+        return r;
 }
 
 static errint_t workers_new(struct fuse_edge *e) {

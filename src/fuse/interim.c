@@ -2,7 +2,7 @@
 #include "fuse/interim.h"
 
 #include "base/io.h"
-#include "base/process_state.h"
+#include "base/proc.h"
 #include "crash.h"
 #include "edge.h"
 #include "fs/crash.h"
@@ -118,12 +118,10 @@ static bool has_caller(const struct fuse_in_header *in) {
 static bool must_not_wait(const struct fuse_interim *i, pid_t thread) {
         static const char *const programs[] = {"coteried*", "mount", "mount.*", "umount",
                                                "fusermount*"};
-        char path[48], name[32];
+        char name[PROC_NAME_SIZE] = "";
         bool found = thread != 0 && thread == i->manager;
 
-        (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)thread);
-        (void)io_read_text(AT_FDCWD, path, name, sizeof(name)); /* else it is empty */
-        name[strcspn(name, "\n")] = '\0';
+        (void)proc_name(proc_peek(thread).thread_group, name); /* else it is empty */
         for (size_t k = 0; k < ARRAY_LEN(programs) && !found; k++)
                 found = g_pattern_match_simple(programs[k], name);
         return found;
@@ -192,7 +190,7 @@ int fuse_interim_serve(struct fuse_interim *i, bool exited) {
         for (guint k = i->queued->len; k-- > 0;) {
                 if (!queued_at(i, k)->interrupted)
                         continue;
-                if (process_state_of((pid_t)queued_at(i, k)->header.pid).killed)
+                if (proc_peek((pid_t)queued_at(i, k)->header.pid).killed)
                         fail_queued(i, k, -EINTR);
                 else
                         due_ms = KILL_CHECK_MS;

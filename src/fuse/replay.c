@@ -2,7 +2,7 @@
 #include "replay.h"
 
 #include "base/env.h"
-#include "base/io.h"
+#include "base/proc.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"
@@ -397,11 +397,10 @@ void replay_add_former(struct fuse_edge *e, int32_t pid) {
         struct replay *r = &e->replay;
         cleanup_fd int pidfd = pidfd_open(pid, 0);
         struct pollfd end = {.fd = pidfd, .events = POLLIN};
-        char path[32], name[32];
+        char name[PROC_NAME_SIZE] = "";
 
-        (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-        (void)io_read_text(AT_FDCWD, path, name, sizeof(name)); /* else it is empty */
-        if (pidfd < 0 || poll(&end, 1, 0) > 0 || strcmp(name, REPLAY_CALLER_NAME "\n") != 0 || r->n_formers == REPLAY_FORMERS)
+        (void)proc_name(pid, name); /* else it is empty */
+        if (pidfd < 0 || poll(&end, 1, 0) > 0 || strcmp(name, REPLAY_CALLER_NAME) != 0 || r->n_formers == REPLAY_FORMERS)
                 return; /* it has exited, and its number may be another process's */
         r->formers[r->n_formers].pid = pid;
         r->formers[r->n_formers++].pidfd = steal_fd(&pidfd);

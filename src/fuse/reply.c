@@ -2,13 +2,14 @@
 #include "edge.h"
 
 #include "base/env.h"
-#include "proc.h"
+#include "base/proc.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"
 #include "replay.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -498,6 +499,18 @@ static void reply_found(struct fs_reply *r, uint64_t ino) {
         struct edge_req *q = r->ctx;
         notify_known(q->edge->notify, ino);
         q->counted = true;
+}
+
+/* The caller must still be waiting for its reply. */
+static bool edge_credentials(const struct fs_caller *caller, struct fs_credentials *ret) {
+        struct fs_credentials c = {.uid = caller->uid, .gid = caller->gid};
+        struct proc_status status;
+
+        if (proc_status_groups(caller->pid, &status, &c.groups, &c.n_groups) < 0)
+                return false;
+        c.overrides = (status.capabilities >> CAP_DAC_OVERRIDE & 1) != 0;
+        *ret = c;
+        return true;
 }
 
 const struct fs_reply_ops edge_reply_ops = {

@@ -2,7 +2,6 @@
  * read from `worker_self->raw` by the operation. */
 #include "edge.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
 #include "base/log.h"
 #include "base/usdt.h"
@@ -240,7 +239,6 @@ static void give_back(struct worker *w, size_t n) {
 void *worker_main(void *arg) {
         struct worker *w = arg;
         (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
-        altstack_set();
         worker_self = w;
         sigset_t wakeup;
         (void)sigemptyset(&wakeup);

@@ -1,7 +1,7 @@
 /* crash.c: see crash.h. */
 #include "guardian/crash.h"
 
-#include "base/altstack.h"
+#include "base/thread.h"
 #include "base/io.h"
 #include <fcntl.h>
 #include <limits.h>

@@ -4,6 +4,7 @@
 #include "base/attachment.h"
 #include "base/log.h"
 #include "base/resolve.h"
+#include "base/thread.h"
 #include "keeper_socket.h"
 #include <fcntl.h>
 #include <limits.h>
@@ -90,7 +91,7 @@ static errint_t start_thread(struct guardian *g) {
 
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_SETMASK, &all, &was); /* signals are for the main loop; a blocked SIGKILL there is not */
-        error = -pthread_create(&g->thread, NULL, life_main, g);
+        error = thread_start("guardian-link", life_main, g, &g->thread);
         (void)pthread_sigmask(SIG_SETMASK, &was, NULL);
         if (error < 0)
                 return error;

@@ -6,6 +6,7 @@
 #include "base/fusermount.h"
 #include "base/io.h"
 #include "base/log.h"
+#include "base/proc.h"
 #include "keeper.h"
 #include <fcntl.h>
 #include <poll.h>
@@ -201,18 +202,8 @@ static bool hear_message(struct guard *g) { /* false: there was none */
 
 /* --- the watchdog */
 
-/* 'T': stopped by a signal; 0: unknown. */
-static char process_state(pid_t pid) {
-        char path[48], text[512];
-
-        (void)snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* else it is empty */
-        const char *end = strrchr(text, ')'); /* of the name, which may hold anything */
-        return end && end[1] == ' ' ? end[2] : 0;
-}
-
 static void report(struct guard *g, unsigned loop) {
-        char state = process_state(g->daemon);
+        char state = proc_peek(g->daemon).state;
         bool stopped = state == 'T' || state == 't', told = stopped ? g->told_stopped : g->loops[loop].reported;
 
         g->loops[loop].reported = true;

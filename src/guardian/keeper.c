@@ -2,11 +2,9 @@
 #include "keeper.h"
 
 #include "base/env.h"
-#include "base/io.h"
-#include "base/process_state.h"
+#include "base/proc.h"
 #include "keeper_socket.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -51,22 +49,8 @@ void keeper_end(struct keeper *k) {
 
 /* --- the dying daemon */
 
-static bool has_blocked_thread(pid_t pid) {
-        char path[NAME_MAX + 16], text[512];
-        bool blocked = false;
-
-        (void)snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-        DIR *tasks = opendir(path);
-        if (!tasks)
-                return false;
-        for (const struct dirent *e; !blocked && (e = readdir(tasks));) {
-                (void)snprintf(path, sizeof(path), "%s/stat", e->d_name);
-                (void)io_read_text(dirfd(tasks), path, text, sizeof(text)); /* or it has exited */
-                const char *name_end = strrchr(text, ')');
-                blocked = name_end && strncmp(name_end, ") D", 3) == 0;
-        }
-        (void)closedir(tasks); /* was read only */
-        return blocked;
+static bool is_blocked(pid_t thread) {
+        return proc_peek(thread).state == 'D';
 }
 
 static bool begin_serving(struct keeper *k) {
@@ -85,7 +69,7 @@ static void serve(struct keeper *k, enum keeper_daemon daemon) {
             env_now_ms() - k->expired_ms < retry_at_ms[k->retries])
                 return;
         k->retries++;
-        if (has_blocked_thread(k->daemon))
+        if (proc_any(k->daemon, is_blocked))
                 k->config->calls.retry(k->interim);
 }
 
@@ -109,7 +93,7 @@ int keeper_poll(const struct keeper *k, enum keeper_daemon daemon, struct pollfd
 }
 
 enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
-        if (!k->interim && (daemon != DAEMON_CRASHING || process_state_of(k->daemon).dumping) &&
+        if (!k->interim && (daemon != DAEMON_CRASHING || proc_peek(k->daemon).dumping) &&
             !begin_serving(k))
                 return KEEPER_ABANDONED;
         /* The queue must not change while a client has it. */

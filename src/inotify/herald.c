@@ -1,10 +1,10 @@
 /* herald.c: see herald.h. The hooks, and the thread that goes through the queue. */
 #include "herald_internal.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/waker.h"
 
 #include <poll.h>
@@ -437,7 +437,6 @@ static void report_idle(struct herald *h) {
 static void *herald_main(void *arg) {
         struct herald *h = arg;
 
-        altstack_set();
         while (!atomic_load(&h->stop)) {
                 if (herald_wait_if_paused(h) || work(h))
                         continue;
@@ -469,7 +468,7 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret) {
         if (error == 0)
                 error = herald_door_open(config->run_dir, &h->door);
         if (error == 0)
-                error = -pthread_create(&h->thread, NULL, herald_main, h);
+                error = thread_start("herald", herald_main, h, &h->thread);
         h->started = error == 0;
         if (error < 0) {
                 herald_free(h);

@@ -1,6 +1,7 @@
 /* group_watch.c: see net/group_watch.h. */
 #include "net/group_watch.h"
 
+#include "base/thread.h"
 #include "base/waker.h"
 #include "corosync_link.h"
 
@@ -91,7 +92,7 @@ errint_t group_watch_start(const char *name, size_t len, int wake, struct group_
         if (r == 0)
                 r = waker_open(&w->ended);
         if (r == 0)
-                r = -pthread_create(&w->thread, NULL, watch, w);
+                r = thread_start("group-watch", watch, w, &w->thread);
         if (r < 0) {
                 release(w);
                 return r;

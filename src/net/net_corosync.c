@@ -4,9 +4,9 @@
 #include "callback_gate.h"
 #include "corosync_link.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/waker.h"
 
 #include <pthread.h>
@@ -324,7 +324,6 @@ static void enter_network(const struct net_corosync *c) {
 static void *corosync_thread(void *arg) {
         struct net_corosync *c = arg;
 
-        altstack_set();
         enter_network(c);
         while (!stopping(c)) {
                 errint_t e;
@@ -352,15 +351,11 @@ static void *corosync_thread(void *arg) {
 
 static errint_t corosync_start(struct net *n) {
         struct net_corosync *c = corosync_of(n);
-        int e;
 
         PRE(!c->started);
-        e = pthread_create(&c->thread, NULL, corosync_thread, c);
-        if (e != 0)
-                return -e;
-        (void)pthread_setname_np(c->thread, "corosync"); /* for people who look */
-        c->started = true;
-        return 0;
+        errint_t e = thread_start("corosync", corosync_thread, c, &c->thread);
+        c->started = e == 0;
+        return e;
 }
 
 /* Never waits. False: the message must be queued; the thread then deals with whatever error there is. */

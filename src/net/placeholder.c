@@ -1,6 +1,7 @@
 /* placeholder.c: see net/placeholder.h. */
 #include "net/placeholder.h"
 
+#include "base/thread.h"
 #include "base/waker.h"
 
 #include <corosync/cpg.h>
@@ -111,7 +112,7 @@ errint_t placeholder_start(const char *group, int network, struct placeholder **
         if (r == 0)
                 r = waker_open(&p->stop);
         if (r == 0)
-                r = -pthread_create(&p->thread, NULL, placeholder_main, p);
+                r = thread_start("placeholder", placeholder_main, p, &p->thread);
         if (r < 0) {
                 placeholder_free(p);
                 return r;

@@ -2,8 +2,8 @@
 #include "ipc.h"
 
 #include "admission.h"
-#include "base/altstack.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/waker.h"
 
 #include <poll.h>
@@ -115,7 +115,6 @@ static int32_t on_stop(int32_t fd, int32_t events, void *data) {
 
 static void *serve(void *arg) {
         (void)arg;
-        altstack_set();
         qb_loop_run(ipc.loop);
         return NULL;
 }
@@ -151,12 +150,9 @@ errint_t ipc_start(struct service *service) {
         if (r == 0)
                 r = listen_for_clients();
         if (r == 0)
-                r = -pthread_create(&ipc.thread, NULL, serve, NULL);
-        if (r < 0)
-                return r;
-        (void)pthread_setname_np(ipc.thread, SITE_SERVICE); /* only for display */
-        ipc.running = true;
-        return 0;
+                r = thread_start(SITE_SERVICE, serve, NULL, &ipc.thread);
+        ipc.running = r == 0;
+        return r;
 }
 
 void ipc_stop(void) {

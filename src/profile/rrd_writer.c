@@ -1,9 +1,9 @@
 /* rrd_writer.c: see rrd_writer.h. */
 #include "rrd_writer.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "core/limits.h"
 #include "rrd_schema.h"
 #include "site.h"
@@ -134,7 +134,6 @@ static struct job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
 static void *work(void *writer) {
         bool overflowed;
 
-        altstack_set();
         for (struct job *job; (job = next_job(writer, &overflowed)); free(job)) {
                 if (overflowed)
                         warn(writer, "*", "metrics arrive faster than they can be written");
@@ -154,11 +153,9 @@ static void set_running(struct rrd_writer *w, bool running) {
 
 errint_t rrd_writer_start(struct rrd_writer *w) {
         set_running(w, true);
-        errint_t r = -pthread_create(&w->thread, NULL, work, w);
+        errint_t r = thread_start("rrd", work, w, &w->thread);
         if (r < 0)
                 set_running(w, false);
-        else
-                (void)pthread_setname_np(w->thread, "rrd"); /* only for display */
         return r;
 }
 

@@ -1,12 +1,12 @@
 /* caller.c: see admin/caller.h. */
 #include "admin/caller.h"
 
-#include "base/altstack.h"
 #include "base/io.h"
+#include "base/proc.h"
+#include "base/thread.h"
 
 #include <fcntl.h>
 #include <glib.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -43,33 +43,20 @@ static void keep_recent(int32_t pid, int fd) {
                 (void)close((int)(uint32_t)entry); /* only read */
 }
 
-static ssize_t read_name(int32_t pid, char *name, size_t size) {
-        cleanup_fd int fd = take_recent(pid);
-        ssize_t n = fd < 0 ? -1 : pread(fd, name, size, 0);
-
-        if (n < 0) {
-                char path[48];
-                cleanup_fdp_(&fd);
-                (void)snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-                fd = open(path, O_RDONLY | O_CLOEXEC);
-                n = fd < 0 ? -1 : pread(fd, name, size, 0);
-        }
-        if (n >= 0)
-                keep_recent(pid, steal_fd(&fd));
-        return n;
-}
-
 void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
-        char name[LIMIT_PROGRAM + 1];
+        _Static_assert(LIMIT_PROGRAM >= PROC_NAME_SIZE, "a process name must fit");
 
         memset(program, 0, LIMIT_PROGRAM);
         if (pid <= 0)
                 return;
-        ssize_t n = read_name(pid, name, sizeof(name));
-        while (n > 0 && name[n - 1] == '\n')
-                n--;
-        if (n > 0)
-                memcpy(program, name, MIN_OF((size_t)n, (size_t)LIMIT_PROGRAM));
+        cleanup_fd int fd = take_recent(pid);
+        if (fd < 0 || proc_name_read(fd, program) < 0) {
+                cleanup_fdp_(&fd);
+                fd = proc_name_open(pid);
+                if (fd < 0 || proc_name_read(fd, program) < 0)
+                        return;
+        }
+        keep_recent(pid, steal_fd(&fd));
 }
 
 struct op_caller caller_of(const struct ctl_call *c) {
@@ -103,7 +90,6 @@ static void *read_interpreter(void *arg) {
         char path[48];
         char command[256] = "";
 
-        altstack_set();
         (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)q->pid);
         (void)io_read_text(AT_FDCWD, path, command, sizeof(command) - 1); /* else it is empty */
         const char *slash = strrchr(command, '/');
@@ -120,15 +106,13 @@ static void *read_interpreter(void *arg) {
 /* A script has its own name in comm, and the shell's in argv[0]. That is read from the memory of
  * the process, which can block for as long as the process likes, so a thread of its own does it. */
 static bool interpreter_is_shell(int32_t pid) {
-        pthread_t thread;
         GAsyncQueue *answer = g_async_queue_new_full(g_free);
         struct query *q = NEW(struct query);
 
         *q = (struct query){.pid = pid, .answer = g_async_queue_ref(answer)};
         char *name = NULL;
         if (atomic_fetch_add(&readers, 1) < READERS_MAX &&
-            pthread_create(&thread, NULL, read_interpreter, q) == 0) {
-                (void)pthread_detach(thread);
+            thread_start("cmdline", read_interpreter, q, NULL) == 0) {
                 name = g_async_queue_timeout_pop(answer, READ_TIMEOUT_US);
         } else {
                 (void)atomic_fetch_sub(&readers, 1);

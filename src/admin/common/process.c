@@ -2,14 +2,9 @@
 #include "admin/process.h"
 
 #include "base/env.h"
-#include "base/io.h"
+#include "base/proc.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <pthread.h>
-#include <signal.h>
-#include <stdio.h>
-#include <string.h>
 
 #define KEPT_MS 1000u /* too short for an id to be used again */
 
@@ -22,24 +17,11 @@ struct answer {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct answer answers[251]; /* protected by lock */
 
-static int32_t field(const char *status, const char *key, int32_t otherwise) {
-        const char *at = strstr(status, key);
-
-        return at ? (int32_t)strtol(at + strlen(key), NULL, 10) : otherwise;
-}
-
-/* Unlike /proc/PID/stat, this file does not wait for a process that is inside execve(2). The kernel
- * escapes line breaks in the name, which comes first. */
 static struct fs_process read_process(int32_t pid) {
-        char path[48];
-        char status[512];
+        struct proc_status status = {.thread_group = pid};
+        const bool exited = proc_status(pid, &status) == -ESRCH;
 
-        (void)snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
-        (void)io_read_text(AT_FDCWD, path, status, sizeof(status)); /* else it is empty */
-        /* Not by the file, which hidepid or a lack of descriptors can keep from us. */
-        bool exited = status[0] == '\0' && kill(pid, 0) < 0 && errno == ESRCH;
-        return (struct fs_process){field(status, "\nTgid:", pid), field(status, "\nPPid:", 0),
-                                   exited};
+        return (struct fs_process){status.thread_group, status.parent, exited};
 }
 
 struct fs_process process_of(int32_t pid) {

@@ -7,8 +7,8 @@
  * events. One without lines comes first, at the end, and every second in which only the position moved. */
 #include "admin/feed.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
+#include "base/thread.h"
 #include "base/waker.h"
 #include <poll.h>
 #include <pthread.h>
@@ -169,7 +169,6 @@ static void *server_main(void *arg) {
         nfds_t n = 0;
         bool ending = false;
 
-        altstack_set();
         while (!ending) {
                 uint64_t end = feed_end(s->feed);
                 if (take_arrived(s, &ending))
@@ -200,7 +199,7 @@ errint_t feed_server_continue(struct feed_server *s) {
         (void)pthread_mutex_lock(&s->lock);
         s->ending = false;
         (void)pthread_mutex_unlock(&s->lock);
-        errint_t error = -pthread_create(&s->thread, NULL, server_main, s);
+        errint_t error = thread_start("feed", server_main, s, &s->thread);
         s->running = error == 0;
         return error;
 }

@@ -2,7 +2,7 @@
 #include "history_query.h"
 
 #include "admin/caller.h"
-#include "base/altstack.h"
+#include "base/thread.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -89,7 +89,6 @@ static struct ctl_call *next_call(struct history_server *s) {
 static void *serve(void *server) {
         struct history_server *s = server;
 
-        altstack_set();
         for (struct ctl_call *c; (c = next_call(s));) {
                 (void)pthread_mutex_lock(&s->answering);
                 kind_of(c)->answer(&s->sources, c);
@@ -185,10 +184,10 @@ void history_command(struct history_server *s, struct ctl_call *c) {
                         "size|forget ...");
                 return;
         }
-        int error = s->started ? 0 : pthread_create(&s->thread, NULL, serve, s);
+        int error = s->started ? 0 : thread_start("history", serve, s, &s->thread);
         s->started = error == 0;
         if (s->started)
                 post(s, c);
         else
-                ctl_call_fail(c, CTL_FAILED, "the history cannot be read: %s", strerror(error));
+                ctl_call_fail(c, CTL_FAILED, "the history cannot be read: %s", strerror(-error));
 }

@@ -10,9 +10,9 @@
 #include "lease_internal.h"
 
 #include "admin/caller.h"
-#include "base/altstack.h"
 #include "base/env.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/utc.h"
 #include "base/waker.h"
 #include <glib.h>
@@ -388,7 +388,6 @@ static void *server_main(void *arg) {
         struct pollfd fds[LEASES_MAX + 1];
         bool moved;
 
-        altstack_set();
         while (!take_arrived(s, &moved)) {
                 uint64_t now = env_monotonic_ms(env_system()), at = FOREVER;
                 nfds_t n = 1;
@@ -423,7 +422,7 @@ errint_t lease_server_continue(struct lease_server *s) {
         (void)pthread_mutex_lock(&s->lock);
         s->ending = false;
         (void)pthread_mutex_unlock(&s->lock);
-        errint_t error = -pthread_create(&s->thread, NULL, server_main, s);
+        errint_t error = thread_start("leases", server_main, s, &s->thread);
         s->running = error == 0;
         return error;
 }

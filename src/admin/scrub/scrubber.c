@@ -1,8 +1,8 @@
 /* scrubber.c: see admin/scrubber.h. */
 #include "admin/scrubber.h"
 
-#include "base/altstack.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/units.h"
 #include "base/utc.h"
 #include "common/report_text.h"
@@ -159,7 +159,6 @@ static void answer(GArray *requests) {
 static void *scrubber_main(void *arg) {
         struct scrubber *s = arg;
 
-        altstack_set();
         lock(s);
         while (!s->stopping || s->requests->len > 0) {
                 if (s->requests->len == 0 && env_now_ms() < s->due_ms) {
@@ -236,10 +235,11 @@ struct scrubber *scrubber_new(const struct scrubber_config *config) {
 }
 
 errint_t scrubber_start(struct scrubber *s) {
-        int error = s->config.read_only ? 0 : pthread_create(&s->thread, NULL, scrubber_main, s);
+        errint_t error =
+                s->config.read_only ? 0 : thread_start("scrubber", scrubber_main, s, &s->thread);
 
         s->started = error == 0 && !s->config.read_only;
-        return -error;
+        return error;
 }
 
 errint_t scrubber_start_healed(struct scrubber *s) {

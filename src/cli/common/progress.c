@@ -2,6 +2,7 @@
 #include "progress.h"
 
 #include "base/env.h"
+#include "base/thread.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -129,7 +130,7 @@ static bool start(void) {
         env_cond_init(&p.wake);
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_BLOCK, &all, &before);
-        int error = pthread_create(&p.thread, NULL, draw_all, NULL);
+        int error = thread_start("progress", draw_all, NULL, &p.thread);
         (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (error != 0)
                 (void)pthread_cond_destroy(&p.wake);

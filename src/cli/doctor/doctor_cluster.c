@@ -1,11 +1,11 @@
 /* doctor_cluster.c: corosync: its configuration, and what of it is in effect; the other nodes. */
+#include "base/proc.h"
 #include "doctor.h"
 #include "base/io.h"
 #include "cluster/addresses.h"
 #include "config/options.h"
 #include "observe/overview.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -25,19 +25,10 @@ static bool is_on(const struct doctor *d, const char *key) {
 
 /* --- is it there? */
 
-static bool runs(const char *program) {
-        DIR *dir = opendir("/proc");
-        bool any = false;
+static bool is_corosync(pid_t pid) {
+        char name[PROC_NAME_SIZE];
 
-        for (const struct dirent *e; dir && !any && (e = readdir(dir));) {
-                char path[300], name[32] = "";
-                (void)snprintf(path, sizeof(path), "/proc/%s/comm", e->d_name);
-                any = e->d_name[0] >= '1' && e->d_name[0] <= '9' && io_read_text(AT_FDCWD, path, name, sizeof(name)) == 0 &&
-                      strncmp(name, program, strlen(program)) == 0 && name[strlen(program)] == '\n';
-        }
-        if (dir)
-                (void)closedir(dir);
-        return any;
+        return proc_name(pid, name) == 0 && strcmp(name, "corosync") == 0;
 }
 
 #define IF_OUTDATED "if it exits because of its config_version, copy " COROSYNC_CONF " from a member and start it again"
@@ -68,7 +59,7 @@ void check_corosync(struct doctor *d) {
                       "not connected: %s", cli_text(c, "problem")[0] ? cli_text(c, "problem") : "coteried is still connecting");
         else if (!d->text)
                 return; /* nothing says that this is a node of a cluster */
-        else if (runs("corosync"))
+        else if (proc_any(0, is_corosync))
                 found(d, LEVEL_OK, "corosync", "", "corosync is running");
         else
                 found(d, LEVEL_FAULT, "corosync", "systemctl start corosync; " IF_OUTDATED, "corosync is not running");

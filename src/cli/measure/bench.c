@@ -11,6 +11,7 @@
 #include "base/io.h"
 #include "base/mounts.h"
 #include "base/resolve.h"
+#include "base/thread.h"
 #include "base/units.h"
 
 #include <fcntl.h>
@@ -297,7 +298,7 @@ static int run_bench(struct bench *b) {
                                      .index = started,
                                      .buffer = xmalloc(b->size_max + sizeof(uint64_t)),
                                      .seed = (uint64_t)time(NULL) * 1000003u + started + 1};
-                if (pthread_create(&w->thread, NULL, writer_main, w) != 0) {
+                if (thread_start(NULL, writer_main, w, &w->thread) != 0) {
                         free(w->buffer);
                         atomic_store(&b->error, -EAGAIN);
                         atomic_store(&b->stop, true);

@@ -2,6 +2,7 @@
 #include "notify_internal.h"
 
 #include "base/env.h"
+#include "base/thread.h"
 #include "core/limits.h"
 
 #include <string.h>
@@ -321,7 +322,7 @@ struct notify *notify_start(struct fuse_edge *e) {
                 void *(*run)(void *) = i < INODE_THREADS                  ? notify_inode_main
                                        : i < INODE_THREADS + NAME_THREADS ? notify_name_main
                                                                           : notify_monitor_main;
-                if (pthread_create(&n->threads[i], NULL, run, n) != 0)
+                if (thread_start("notify", run, n, &n->threads[i]) != 0)
                         break;
                 n->n_threads++;
         }

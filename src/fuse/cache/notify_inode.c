@@ -1,8 +1,6 @@
 /* notify_inode.c: attributes, pages and listings; inodes in doubt; the fence behind a change set. */
 #include "notify_internal.h"
 
-#include "base/altstack.h"
-
 #include <time.h>
 
 #define FENCE_SPINS   64
@@ -149,7 +147,6 @@ static void run_batch(struct notify *n, struct batch *b) {
 
 void *notify_inode_main(void *arg) {
         struct notify *n = arg;
-        altstack_set();
         (void)pthread_mutex_lock(&n->lock);
         while (!n->stopping) {
                 struct task *t = queue_take(&n->inodes, &n->inodes.head);

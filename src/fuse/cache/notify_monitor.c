@@ -2,9 +2,8 @@
  * requests from blocking that invalidation. See notify.h and pause.h. */
 #include "notify_internal.h"
 
-#include "base/altstack.h"
 #include "base/env.h"
-#include "proc.h"
+#include "base/proc.h"
 
 #include <signal.h>
 
@@ -52,7 +51,7 @@ static struct lane_snapshot snapshot_of(const struct notify *n, const struct lan
 }
 
 static bool is_blocked(const struct slot *s) {
-        return s && atomic_load(&s->sending) && thread_state(s->stat_fd) != 'R';
+        return s && atomic_load(&s->sending) && proc_state_read(s->stat_fd) != 'R';
 }
 
 static bool needs_pause(struct notify *n, const struct lane_snapshot *v) {
@@ -261,7 +260,6 @@ static void advance_replay_clock(struct notify *n, uint64_t passed_ns, bool bloc
 void *notify_monitor_main(void *arg) {
         struct notify *n = arg;
         uint64_t last = 0;
-        altstack_set();
         (void)pthread_mutex_lock(&n->lock);
         while (!n->stopping) {
                 if (!n->lane_order.head && !n->doubts.head) {

@@ -1,9 +1,8 @@
 /* notify_name.c: invalidates names, in order per directory, each followed by the listing. */
 #include "notify_internal.h"
 
-#include "base/altstack.h"
+#include "base/proc.h"
 #include "moved.h"
-#include "proc.h"
 
 /* --- lanes; the lock is held --- */
 
@@ -242,8 +241,7 @@ static void serve(struct notify *n, struct slot *slot, struct lane *lane) {
 
 void *notify_name_main(void *arg) {
         struct notify *n = arg;
-        altstack_set();
-        int stat_fd = thread_state_open();
+        int stat_fd = proc_state_open();
         (void)pthread_mutex_lock(&n->lock);
         struct slot *slot = &n->slots[n->next_slot++];
         slot->stat_fd = stat_fd; /* notify_stop closes it, when nobody looks any more */

@@ -1,8 +1,8 @@
 /* revalidate.c: see revalidate.h. */
 #include "revalidate.h"
 
-#include "base/altstack.h"
-#include "proc.h"
+#include "base/proc.h"
+#include "base/thread.h"
 
 #include <fcntl.h>
 #include <glib.h>
@@ -100,8 +100,7 @@ static errint_t look_up(struct revalidation *v) {
 static void *revalidation_main(void *arg) {
         struct revalidation *v = arg;
         struct revalidator *r = v->owner;
-        altstack_set();
-        int stat_fd = thread_state_open();
+        int stat_fd = proc_state_open();
         (void)pthread_mutex_lock(&r->lock);
         v->tid = gettid();
         v->stat_fd = stat_fd;
@@ -121,14 +120,12 @@ static void *revalidation_main(void *arg) {
 
 struct revalidation *revalidation_start(struct revalidator *r, struct dentry_name name) {
         struct revalidation *v = NEW(struct revalidation);
-        pthread_t thread;
         *v = (struct revalidation){
                 .owner = r, .dir = name.dir, .refs = 1, .stat_fd = -1, .result = -EAGAIN};
         memcpy(v->name, name.text, name.len);
         (void)pthread_mutex_lock(&r->lock);
         if (r->running.length < THREADS_MAX &&
-            pthread_create(&thread, NULL, revalidation_main, v) == 0) {
-                (void)pthread_detach(thread);
+            thread_start("revalidate", revalidation_main, v, NULL) == 0) {
                 v->refs++;
                 v->result = -EINPROGRESS;
                 g_queue_push_tail(&r->running, v);
@@ -140,7 +137,8 @@ struct revalidation *revalidation_start(struct revalidator *r, struct dentry_nam
 /* A thread waits interruptibly for a reply, and uninterruptibly for a directory's lock. */
 errint_t revalidation_result(struct revalidation *v) {
         (void)pthread_mutex_lock(&v->owner->lock);
-        if (v->result == -EINPROGRESS && v->step == STEP_PASSED && thread_state(v->stat_fd) == 'D')
+        if (v->result == -EINPROGRESS && v->step == STEP_PASSED &&
+            proc_state_read(v->stat_fd) == 'D')
                 v->result = 0;
         errint_t result = v->result;
         (void)pthread_mutex_unlock(&v->owner->lock);

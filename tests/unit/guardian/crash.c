@@ -1,7 +1,7 @@
 /* What a process leaves behind that crashes: in a child each time, whose threads have an altstack as the daemon's do. */
 #include "guardian/crash.h"
 
-#include "base/altstack.h"
+#include "base/thread.h"
 #include "unit.h"
 #include <fcntl.h>
 #include <ftw.h>

@@ -2,7 +2,7 @@
  * it died of and the trace ring: mode 0600, at most some 600 KB, the one before as `trace.txt.1`. Then the signal takes its course, with
  * a core if the system wants one.
  *
- * The handler does nothing that is not async-signal-safe and runs on a stack of its own (base/altstack.h). The first thread that crashes
+ * The handler does nothing that is not async-signal-safe and runs on a stack of its own (base/thread.h). The first thread that crashes
  * writes; others wait for the end that it brings. */
 #pragma once
 

@@ -1,0 +1,35 @@
+/* proc.h: reads what /proc/PID says about a process or thread. Any thread may call.
+ *
+ * -ESRCH means that it is gone. After any other error it may still exist: hidepid, a missing /proc
+ * and a lack of descriptors all hide a running process. A zombie can still be read. */
+#pragma once
+
+#include "base/base.h"
+
+#define PROC_NAME_SIZE 16u
+
+struct proc_status {
+        pid_t thread_group, parent;
+        char state;            /* 'R', 'S', 'D', 'T', 'Z', ... */
+        bool killed;           /* by any fatal signal that writes no core */
+        bool dumping;          /* its threads have stopped, and a core is being written */
+        uint64_t capabilities; /* the effective set */
+};
+
+errint_t proc_status(pid_t pid, struct proc_status *ret);
+/* Also returns the supplementary groups, malloc'ed. */
+errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_groups,
+                            size_t *ret_n);
+struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
+/* In clock ticks since boot. Unlike the others, this waits for a process that is in execve(2). */
+errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);
+errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
+/* Whether `test` holds for a thread of `pid`, or for any process if that is 0. */
+bool proc_any(pid_t pid, bool (*test)(pid_t id));
+
+/* For frequent reads. These descriptors never show a later process with the same id. The functions
+ * that open one return it, or -errno. */
+int proc_name_open(pid_t pid);
+errint_t proc_name_read(int fd, char ret[PROC_NAME_SIZE]);
+int proc_state_open(void);    /* for the calling thread */
+char proc_state_read(int fd); /* 0 if it is unknown */
