@@ -308,10 +308,8 @@ static errint_t restore_file(struct extraction *x, size_t i, size_t first) {
         struct output out = {.x = x, .i = i};
         x->ids[i] = x->ids[first];
         errint_t r = first != 0 ? link_to(x, first, dir, name) : create(&out, dir, name);
-        if (r == 0 && !in_place && renameat(dir, name, dir, final) < 0) {
-                r = -errno;
-                (void)unlinkat(dir, name, 0); /* the first error counts */
-        }
+        if (r == 0 && !in_place)
+                r = inode_install(dir, name, final, (struct inode_replacement){0});
         if (r < 0) {
                 x->counts.lost += out.fatal == -ENODATA;
                 return out.fatal == -ENODATA ? 0

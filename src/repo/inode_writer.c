@@ -321,6 +321,37 @@ errint_t inode_link(int from_dir, const char *from, struct inode_id id, int dir,
                        : 0;
 }
 
+errint_t inode_remove(int dir, const char *name) {
+        if (unlinkat(dir, name, 0) == 0)
+                return 0;
+        return errno == EISDIR && unlinkat(dir, name, AT_REMOVEDIR) == 0 ? 0 : -errno;
+}
+
+static errint_t rename_within(int dir, const char *from, const char *to, unsigned flags) {
+        return (flags ? renameat2(dir, from, dir, to, flags) : renameat(dir, from, dir, to)) < 0
+                       ? -errno
+                       : 0;
+}
+
+errint_t inode_install(int dir, const char *temporary, const char *name,
+                       struct inode_replacement how) {
+        const unsigned flags = how.displaced   ? RENAME_EXCHANGE
+                               : how.exclusive ? RENAME_NOREPLACE
+                                               : 0;
+        errint_t r = rename_within(dir, temporary, name, flags);
+
+        if (how.any_type && (r == -EISDIR || r == -ENOTDIR))
+                r = inode_remove(dir, name) ?: rename_within(dir, temporary, name, flags);
+        if (r == 0 && how.displaced) {
+                r = how.displaced(how.ctx, dir, temporary) ?: inode_remove(dir, temporary);
+                /* If the old inode cannot be put back, both names stay. */
+                if (r == 0 || rename_within(dir, temporary, name, flags) < 0)
+                        return r;
+        }
+        (void)inode_remove(dir, temporary); /* left after a failure, or if both were one inode */
+        return r;
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): once for each missing component */
 errint_t inode_open_path(const char *path, int *ret_fd, bool *ret_created, char why[RESOLVE_WHY]) {
         const struct inode_spec spec = {.attr = {.mode = S_IFDIR, .uid = geteuid()}};

@@ -282,10 +282,9 @@ static bool is_directory(struct archive_entry *entry) {
 static bool install(struct member *m, const char *name) {
         struct stat old;
         bool taken = fstatat(m->dir, name, &old, AT_SYMLINK_NOFOLLOW) == 0;
-        bool was_directory = taken && S_ISDIR(old.st_mode);
 
         m->name = name;
-        if (was_directory && is_directory(m->entry))
+        if (taken && S_ISDIR(old.st_mode) && is_directory(m->entry))
                 return make_inode(m, true);
         if (taken) {
                 m->name = m->x->temporary;
@@ -294,13 +293,9 @@ static bool install(struct member *m, const char *name) {
         bool good = archive_entry_hardlink(m->entry) ? make_link(m) : make_inode(m, false);
 
         if (good && taken) {
-                /* rename(2) cannot replace a file with a directory, or the reverse. */
-                bool other_kind = was_directory || is_directory(m->entry);
-                if ((other_kind && unlinkat(m->dir, name, was_directory ? AT_REMOVEDIR : 0) < 0) ||
-                    renameat(m->dir, m->name, m->dir, name) < 0)
-                        good = report(m->x, m->entry, "cannot replace the existing file", errno);
-                /* It is left after a failure, or if both were one inode. */
-                (void)unlinkat(m->dir, m->name, is_directory(m->entry) ? AT_REMOVEDIR : 0);
+                errint_t r = inode_install(m->dir, m->name, name,
+                                           (struct inode_replacement){.any_type = true});
+                good = r == 0 || report(m->x, m->entry, "cannot replace the existing file", -r);
         }
         interrupt_removes_at(-1, NULL);
         return good;

@@ -3,7 +3,7 @@
 
 #include "common/interrupt.h"
 #include "common/progress.h"
-#include "mounted/mounted.h"
+#include "item.h"
 #include "print.h"
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -51,7 +51,7 @@ static void index_entry(GHashTable *entries, char *key, struct stored_conflict *
 errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
                             struct discarded_item *ret) {
         if (item->kind != DISCARDED_SETTING)
-                return mounted_read(target->root, item->path, ret);
+                return item_read(target->root, item->path, ret);
         json_auto_t *list = cli_ask_quietly(target->cli, target->cli->timeout_ms, 2,
                                             (const char *const[]){"get", item->path});
         const json_t *setting = json_array_get(list, 0);
@@ -81,8 +81,7 @@ static struct conflict_record replaced_record(const struct run *run,
         return r;
 }
 
-static errint_t keep_one(void *ctx, const struct discarded_item *old) {
-        struct run *run = ctx;
+static errint_t keep_one(struct run *run, const struct discarded_item *old) {
         struct conflict_record record = replaced_record(run, old);
         errint_t r = 0;
 
@@ -92,6 +91,12 @@ static errint_t keep_one(void *ctx, const struct discarded_item *old) {
                 g_hash_table_add(run->replaced, g_strdup(old->path));
         run->keep_failed = r < 0;
         return r;
+}
+
+static errint_t keep_state(void *run, const char *path, const struct mounted_state *state) {
+        const struct discarded_item old = item_from_state(path, state);
+
+        return keep_one(run, &old);
 }
 
 /* Keeps all versions in a few files, which spares keep_one two flushes per path. Errors are left
@@ -176,12 +181,15 @@ static errint_t put(struct run *run, const struct stored_conflict *s) {
         if (r < 0)
                 return r;
         bool linked = x.kind == DISCARDED_ENTRY && x.attr.nlink > 1;
+        bool unshared = x.kind == DISCARDED_ENTRY && x.attr.nlink == 1 && x.operation == OP_LINK;
         const char *restored = linked ? g_hash_table_lookup(run->links, key) : NULL;
         r = mounted_put(run->target->root,
-                        &(struct mounted_change){.item = &x,
+                        &(struct mounted_change){.path = x.path,
+                                                 .node = item_to_node(&x),
+                                                 .unshared = unshared,
                                                  .link_to = restored ? restored : x.hard_link,
                                                  .temporary = temporary,
-                                                 .keep = keep_one,
+                                                 .keep = keep_state,
                                                  .ctx = run});
         if (r == 0 && linked)
                 g_hash_table_insert(run->links, steal_pointer(&key), s->record.item.path);

@@ -2,7 +2,7 @@
 #include "legacy.h"
 
 #include "core/op_traits.h"
-#include "mounted/mounted.h"
+#include "item.h"
 #include <sys/stat.h>
 
 #define SCRATCH_INO 2u
@@ -57,7 +57,7 @@ static errint_t read_original(const struct derivation *d, const char *path,
 
         if (s && timestamp_cmp(s->record.saved, d->path->summary.saved) <= 0)
                 return conflict_dir_read(d->dir, s, ret);
-        return path && d->root >= 0 ? mounted_read(d->root, path, ret) : 0;
+        return path && d->root >= 0 ? item_read(d->root, path, ret) : 0;
 }
 
 /* --- the state of one file */

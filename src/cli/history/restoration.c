@@ -55,20 +55,20 @@ static bool is_kept_by_path(void *restoration, const char *path, bool is_directo
 /* `departed`: entries that are moved away first; may be NULL. */
 static bool holds(struct restoration *r, const char *path, GHashTable *departed,
                   bool (*matches)(void *restoration, const char *path, bool is_directory)) {
-        g_autoptr(GPtrArray) entries = NULL;
-        bool found = false;
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = r->session->root};
 
         if (!r->session->exclude[0] && !rule_shaper_has_locks(r->rules))
                 return false;
-        (void)mounted_list(r->session->root, path, &entries); /* the plan meets the same error */
-        for (size_t i = 0; entries && !found && i < entries->len; i++) {
-                const struct mounted_entry *e = entries->pdata[i];
-                g_autofree char *child = g_strconcat(path, "/", e->name, NULL);
-                if (!departed || !g_hash_table_contains(departed, child))
-                        found = matches(r, child, e->is_directory) ||
-                                (e->is_directory && holds(r, child, departed, matches));
+        (void)mounted_walk_enter(&walk, path); /* the plan meets the same errors */
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                if (departed && g_hash_table_contains(departed, e->path))
+                        continue;
+                if (matches(r, e->path, e->is_directory))
+                        return true;
+                if (e->is_directory)
+                        (void)mounted_walk_enter(&walk, e->path);
         }
-        return found;
+        return false;
 }
 
 static bool holds_kept(struct restoration *r, const struct path_change *c) {

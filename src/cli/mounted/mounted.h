@@ -1,10 +1,11 @@
-/* mounted.h: reads and replaces the state of one path in the mounted tree.
+/* mounted.h: reads and replaces the states of paths in the mounted tree.
  *
  * `root` is a descriptor of the mount and paths are "/a/b", of any depth. No function follows a
  * symlink or leaves the mount. Main thread only. */
 #pragma once
 
-#include "core/conflict_record.h"
+#include "core/txn.h"
+#include "repo/inode_writer.h"
 
 #include <glib.h>
 
@@ -16,32 +17,56 @@ bool path_is_below(const char *path, const char *directory);
 errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name);
 /* The S_IFMT bits, or 0 if the path cannot be reached. */
 uint32_t mounted_type(int root, const char *path);
-/* A missing path reads as DISCARDED_REMOVAL. Free the result with conflict_item_done. */
-errint_t mounted_read(int root, const char *path, struct discarded_item *ret);
-errint_t mounted_read_at(int parent, const char *name, const char *path,
-                         struct discarded_item *ret);
+
+struct mounted_state {
+        struct txn_node node; /* all zeros if the path does not exist */
+        uint64_t ino;
+        uint32_t nlink;
+};
+/* The result owns its xattrs and content; free them with mounted_state_done. */
+errint_t mounted_read(int root, const char *path, struct mounted_state *ret);
+errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret);
+void mounted_state_done(struct mounted_state *s);
+bool mounted_same(const struct txn_node *a, const struct txn_node *b); /* apart from the times */
+struct attr mounted_attr(const struct txn_node *node);
 
 struct mounted_entry {
         uint64_t ino;
         bool is_directory;
-        char name[];
+        const char *name; /* points into path */
+        char path[];
 };
 errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries);
-/* The same on another filesystem, where a high inode number does not mean a virtual file. */
-errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries);
+
+/* A breadth-first walk, in which the caller chooses the directories to enter. */
+struct mounted_walk {
+        int root;
+        bool sorted;  /* each directory by name */
+        bool foreign; /* another filesystem, where a high inode number is no virtual file */
+        GQueue todo;
+        struct mounted_entry *current;
+};
+void mounted_walk_add(struct mounted_walk *w, const char *path); /* the entry has only its path */
+errint_t mounted_walk_enter(struct mounted_walk *w, const char *directory); /* adds its entries */
+/* NULL at the end. The entry is valid until the next call. */
+const struct mounted_entry *mounted_walk_next(struct mounted_walk *w);
+void mounted_walk_done(struct mounted_walk *w);
 /* Walks the mount. Maps each inode number (uint64_t) to a GPtrArray of its paths. */
 GHashTable *mounted_index(int root);
 
-errint_t mounted_write_content(void *content, int fd); /* a blob, with its holes */
+/* What the inode writer needs to make the node. Borrows both arguments. */
+struct inode_spec mounted_spec(const struct txn_node *node, char target[LIMIT_PATH + 1]);
 
 struct mounted_change {
-        const struct discarded_item *item; /* an entry or a removal */
-        const char *link_to;               /* make a hard link to this path if it has that state */
-        const char *temporary;             /* a name to use beside the path */
+        const char *path;
+        struct txn_node node;  /* a mode of 0 removes the path */
+        bool unshared;         /* the path must not remain one of several hard links */
+        const char *link_to;   /* make a hard link to this path if it has that state */
+        const char *temporary; /* a name to use beside the path */
         /* Must make this version durable elsewhere. After an error it stays in the tree. */
-        errint_t (*keep)(void *ctx, const struct discarded_item *replaced);
+        errint_t (*keep)(void *ctx, const char *path, const struct mounted_state *replaced);
         void *ctx;
 };
-/* Gives the path the item's state in one step; only the attributes of an existing directory
+/* Gives the path the node's state in one step; only the attributes of an existing directory
  * change one by one. -ENOTEMPTY: a directory with entries is in the way. */
 errint_t mounted_put(int root, const struct mounted_change *change);

@@ -5,10 +5,8 @@
 #include "mounted.h"
 
 #include "base/io.h"
-#include "repo/inode_writer.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,7 +14,7 @@ static errint_t checked(long result) {
         return result < 0 ? -errno : 0;
 }
 
-errint_t mounted_write_content(void *content, int fd) {
+static errint_t write_content(void *content, int fd) {
         uint64_t end = 0;
         errint_t r = 0;
 
@@ -31,13 +29,13 @@ errint_t mounted_write_content(void *content, int fd) {
         return r;
 }
 
-static struct inode_id id_of(const struct discarded_item *x) {
-        return (struct inode_id){.ino = x->attr.ino, .uid = x->attr.uid};
+static struct inode_id id_of(const struct mounted_state *x) {
+        return (struct inode_id){.ino = x->ino, .uid = x->node.uid};
 }
 
 /* Only if the name still leads to the inode that was seen. */
-static errint_t set_times(int parent, const char *name, const struct discarded_item *seen,
-                          const struct attr *a) {
+static errint_t set_times(int parent, const char *name, const struct mounted_state *seen,
+                          const struct txn_node *a) {
         const struct timespec times[2] = {{a->atime.sec, a->atime.nsec},
                                           {a->mtime.sec, a->mtime.nsec}};
         cleanup_fd int fd = inode_open(parent, name, O_PATH, id_of(seen));
@@ -47,72 +45,76 @@ static errint_t set_times(int parent, const char *name, const struct discarded_i
                                   : checked(utimensat(fd, "", times, AT_EMPTY_PATH));
 }
 
-/* Changes the directory `old` in place, or makes a new inode if that is NULL. */
-static errint_t make(int parent, const char *name, const struct discarded_item *x,
-                     const struct discarded_item *old) {
-        char target[LIMIT_PATH + 1] = "";
-        struct inode_id id = old ? id_of(old) : INODE_ANY;
-        struct inode_spec spec = {.attr = x->attr,
-                                  .xattrs = x->xattrs,
-                                  .xattrs_len = x->xattrs_len,
-                                  .target = target,
-                                  .fill = mounted_write_content,
-                                  .keep_only = "security.selinux", /* cannot be removed */
-                                  .ctx = x->content};
+struct attr mounted_attr(const struct txn_node *node) {
+        return (struct attr){.mode = node->mode,
+                             .uid = node->uid,
+                             .gid = node->gid,
+                             .rdev = node->rdev,
+                             .size = blob_size(node->content),
+                             .atime = node->atime,
+                             .mtime = node->mtime};
+}
 
-        if (S_ISLNK(x->attr.mode))
-                target[blob_read(x->content, 0, target, LIMIT_PATH)] = '\0';
+struct inode_spec mounted_spec(const struct txn_node *node, char target[LIMIT_PATH + 1]) {
+        target[S_ISLNK(node->mode) ? blob_read(node->content, 0, target, LIMIT_PATH) : 0] = '\0';
+        return (struct inode_spec){.attr = mounted_attr(node),
+                                   .xattrs = node->xattrs,
+                                   .xattrs_len = node->xattrs_len,
+                                   .target = target,
+                                   .fill = write_content,
+                                   .ctx = node->content};
+}
+
+/* Changes the directory `old` in place, or makes a new inode if that is NULL. */
+static errint_t make(int parent, const char *name, const struct txn_node *x,
+                     const struct mounted_state *old) {
+        char target[LIMIT_PATH + 1];
+        struct inode_id id = old ? id_of(old) : INODE_ANY;
+        struct inode_spec spec = mounted_spec(x, target);
+
+        spec.keep_only = "security.selinux"; /* cannot be removed */
         errint_t r = old ? 0 : inode_create(parent, name, &spec, &id);
         spec.attr.atime.nsec = spec.attr.mtime.nsec = UTIME_OMIT; /* a directory keeps its own */
-        return r == 0 && S_ISDIR(x->attr.mode) ? inode_update(parent, name, id, &spec) : r;
+        return r == 0 && S_ISDIR(x->mode) ? inode_update(parent, name, id, &spec) : r;
 }
 
 static errint_t make_link(int root, int parent, const struct mounted_change *c) {
-        CLEANUP(conflict_item_done) struct discarded_item linked = {0};
+        CLEANUP(mounted_state_done) struct mounted_state linked = {0};
         cleanup_fd int other = -1;
         const char *name = "";
         errint_t r;
 
         if ((r = mounted_parent(root, c->link_to, &other, &name)) < 0 ||
             (r = checked(linkat(other, name, parent, c->temporary, 0))) < 0 ||
-            (r = mounted_read_at(parent, c->temporary, c->link_to, &linked)) < 0)
+            (r = mounted_read_at(parent, c->temporary, &linked)) < 0)
                 return r;
-        if (!conflict_item_same(&linked, c->item))
+        if (!mounted_same(&linked.node, &c->node))
                 return INODE_REPLACED;
-        return set_times(parent, c->temporary, &linked, &c->item->attr);
+        return set_times(parent, c->temporary, &linked, &c->node);
 }
 
 /* The inode to link to, or 0 for a new one. */
 static uint64_t link_target(int root, const struct mounted_change *c) {
-        CLEANUP(conflict_item_done) struct discarded_item other = {0};
+        CLEANUP(mounted_state_done) struct mounted_state other = {0};
 
-        if (!c->link_to || S_ISDIR(c->item->attr.mode) ||
-            mounted_read(root, c->link_to, &other) < 0)
+        if (!c->link_to || S_ISDIR(c->node.mode) || mounted_read(root, c->link_to, &other) < 0)
                 return 0;
-        return conflict_item_same(&other, c->item) ? other.attr.ino : 0;
+        return mounted_same(&other.node, &c->node) ? other.ino : 0;
 }
 
-static errint_t remove_name(int parent, const char *name) {
-        errint_t r = checked(unlinkat(parent, name, 0));
+struct exchange {
+        const struct mounted_change *change;
+        const struct txn_node *kept;
+};
 
-        return r == -EISDIR ? checked(unlinkat(parent, name, AT_REMOVEDIR)) : r;
-}
+static errint_t keep_if_changed(void *exchange, int parent, const char *name) {
+        const struct exchange *x = exchange;
+        CLEANUP(mounted_state_done) struct mounted_state old = {0};
+        errint_t r = mounted_read_at(parent, name, &old);
 
-static errint_t exchange(int parent, const char *name, const struct mounted_change *c,
-                         const struct discarded_item *kept) {
-        CLEANUP(conflict_item_done) struct discarded_item old = {0};
-        errint_t r = checked(renameat2(parent, c->temporary, parent, name, RENAME_EXCHANGE));
-
-        if (r < 0)
+        if (r < 0 || mounted_same(&old.node, x->kept))
                 return r;
-        r = mounted_read_at(parent, c->temporary, c->item->path, &old);
-        if (r == 0 && !conflict_item_same(&old, kept))
-                r = c->keep(c->ctx, &old);
-        if (r == 0)
-                r = remove_name(parent, c->temporary);
-        if (r < 0) /* if this fails too, the tree is not writable and both names stay */
-                (void)renameat2(parent, c->temporary, parent, name, RENAME_EXCHANGE);
-        return r;
+        return x->change->keep(x->change->ctx, x->change->path, &old);
 }
 
 static errint_t check_empty(int root, const char *path) {
@@ -123,41 +125,41 @@ static errint_t check_empty(int root, const char *path) {
 }
 
 errint_t mounted_put(int root, const struct mounted_change *c) {
-        CLEANUP(conflict_item_done) struct discarded_item old = {0};
-        const struct discarded_item *x = c->item;
-        bool removal = x->kind == DISCARDED_REMOVAL;
+        CLEANUP(mounted_state_done) struct mounted_state old = {0};
+        const struct txn_node *x = &c->node;
+        bool removal = x->mode == 0;
         cleanup_fd int parent = -1;
         const char *name = "";
-        errint_t r = mounted_parent(root, x->path, &parent, &name);
+        errint_t r = mounted_parent(root, c->path, &parent, &name);
 
         if (removal && (r == -ENOENT || r == -ENOTDIR))
                 return 0;
-        if (r < 0 || (r = mounted_read_at(parent, name, x->path, &old)) < 0)
+        if (r < 0 || (r = mounted_read_at(parent, name, &old)) < 0)
                 return r;
-        (void)remove_name(parent, c->temporary); /* exists only after a run that was killed */
+        (void)inode_remove(parent, c->temporary); /* exists only after a run that was killed */
         uint64_t link = link_target(root, c);
-        bool same = conflict_item_same(&old, x), exists = old.kind == DISCARDED_ENTRY;
-        bool separate =
-                !removal && x->attr.nlink == 1 && old.attr.nlink > 1 && x->operation == OP_LINK;
-        if (same && !separate && (link == 0 || link == old.attr.ino))
-                return removal ? 0 : set_times(parent, name, &old, &x->attr);
+        bool same = mounted_same(&old.node, x), exists = old.node.mode != 0;
+        bool separate = c->unshared && old.nlink > 1;
+        if (same && !separate && (link == 0 || link == old.ino))
+                return removal ? 0 : set_times(parent, name, &old, x);
 
-        bool in_place = !removal && S_ISDIR(old.attr.mode) && S_ISDIR(x->attr.mode);
-        if (S_ISDIR(old.attr.mode) && !in_place && (r = check_empty(root, x->path)) < 0)
+        bool in_place = !removal && S_ISDIR(old.node.mode) && S_ISDIR(x->mode);
+        if (S_ISDIR(old.node.mode) && !in_place && (r = check_empty(root, c->path)) < 0)
                 return r;
-        if (exists && !same && (r = c->keep(c->ctx, &old)) < 0)
+        if (exists && !same && (r = c->keep(c->ctx, c->path, &old)) < 0)
                 return r;
         if (removal)
-                return remove_name(parent, name);
+                return inode_remove(parent, name);
         if (in_place)
                 return make(parent, name, x, &old);
 
         r = link ? make_link(root, parent, c) : make(parent, c->temporary, x, NULL);
-        if (r == 0)
-                r = exists ? exchange(parent, name, c, &old)
-                           : checked(renameat2(parent, c->temporary, parent, name,
-                                               RENAME_NOREPLACE));
-        if (r < 0)
-                (void)remove_name(parent, c->temporary); /* it may not exist */
-        return r;
+        if (r < 0) {
+                (void)inode_remove(parent, c->temporary); /* it may not exist */
+                return r;
+        }
+        const struct inode_replacement how = {.exclusive = !exists,
+                                              .displaced = exists ? keep_if_changed : NULL,
+                                              .ctx = &(struct exchange){c, &old.node}};
+        return inode_install(parent, c->temporary, name, how);
 }

@@ -2,7 +2,6 @@
 #include "mounted.h"
 
 #include "base/io.h"
-#include "repo/inode_writer.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -84,7 +83,7 @@ static errint_t xattr_names(int fd, GPtrArray **ret) {
         return 0;
 }
 
-static errint_t read_xattrs(int fd, struct discarded_item *x) {
+static errint_t read_xattrs(int fd, struct txn_node *x) {
         cleanup_free char *value = xmalloc(LIMIT_XATTR_VALUE);
         g_autoptr(GPtrArray) names = NULL;
         CLEANUP(enc_done) struct enc e;
@@ -122,48 +121,66 @@ static errint_t read_content(int path_fd, const struct stat *st, struct blob **r
         return r < 0 ? r : blob_from_bytes(p, at, ret);
 }
 
-static errint_t absent(const char *path, struct discarded_item *ret) {
-        *ret = (struct discarded_item){.kind = DISCARDED_REMOVAL, .path = xstrdup(path)};
+void mounted_state_done(struct mounted_state *s) {
+        g_free((void *)(uintptr_t)s->node.xattrs);
+        blob_unref(s->node.content);
+}
+
+bool mounted_same(const struct txn_node *a, const struct txn_node *b) {
+        return a->mode == b->mode && a->uid == b->uid && a->gid == b->gid && a->rdev == b->rdev &&
+               a->xattrs_len == b->xattrs_len &&
+               (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0) &&
+               blob_equal(a->content, b->content);
+}
+
+static errint_t absent(struct mounted_state *ret) {
+        *ret = (struct mounted_state){0};
         return 0;
 }
 
-errint_t mounted_read_at(int parent, const char *name, const char *path,
-                         struct discarded_item *ret) {
+errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret) {
         cleanup_fd int fd = open_name(parent, name, O_PATH);
         struct stat st;
 
         if (fd < 0 || fstat(fd, &st) < 0)
-                return errno == ENOENT ? absent(path, ret) : -errno;
-        struct discarded_item x = {
-                .kind = DISCARDED_ENTRY,
-                .path = xstrdup(path),
-                .attr = {.ino = st.st_ino,
-                         .atime = {st.st_atim.tv_sec, (uint32_t)st.st_atim.tv_nsec},
+                return errno == ENOENT ? absent(ret) : -errno;
+        struct mounted_state x = {
+                .ino = st.st_ino,
+                .nlink = (uint32_t)st.st_nlink,
+                .node = {.atime = {st.st_atim.tv_sec, (uint32_t)st.st_atim.tv_nsec},
                          .mtime = {st.st_mtim.tv_sec, (uint32_t)st.st_mtim.tv_nsec},
                          .mode = st.st_mode,
                          .uid = st.st_uid,
                          .gid = st.st_gid,
-                         .nlink = (uint32_t)st.st_nlink,
                          .rdev = (uint32_t)st.st_rdev}};
-        errint_t r = read_xattrs(fd, &x);
+        errint_t r = read_xattrs(fd, &x.node);
         if (r == 0 && (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode)))
-                r = read_content(fd, &st, &x.content);
-        x.attr.size = blob_size(x.content);
+                r = read_content(fd, &st, &x.node.content);
         if (r < 0)
-                conflict_item_done(&x);
+                mounted_state_done(&x);
         else
                 *ret = x;
         return r;
 }
 
-errint_t mounted_read(int root, const char *path, struct discarded_item *ret) {
+errint_t mounted_read(int root, const char *path, struct mounted_state *ret) {
         cleanup_fd int parent = -1;
         const char *name = "";
         errint_t r = mounted_parent(root, path, &parent, &name);
 
         if (r == -ENOENT || r == -ENOTDIR)
-                return absent(path, ret);
-        return r < 0 ? r : mounted_read_at(parent, name, path, ret);
+                return absent(ret);
+        return r < 0 ? r : mounted_read_at(parent, name, ret);
+}
+
+static struct mounted_entry *entry_new(const char *directory, const char *name) {
+        g_autofree char *path = g_build_filename(directory, name, NULL);
+        const size_t len = strlen(path);
+        struct mounted_entry *x = xcalloc(1, sizeof(*x) + len + 1);
+
+        memcpy(x->path, path, len + 1);
+        x->name = x->path + len - strlen(name);
+        return x;
 }
 
 static errint_t list_entries(int root, const char *path, bool in_tree, GPtrArray **ret_entries) {
@@ -183,10 +200,9 @@ static errint_t list_entries(int root, const char *path, bool in_tree, GPtrArray
                 size_t n = strlen(e->d_name);
                 if (!op_name_valid(e->d_name, n) || (in_tree && e->d_ino >= INO_RESERVED))
                         continue;
-                struct mounted_entry *x = xmalloc(sizeof(*x) + n + 1);
+                struct mounted_entry *x = entry_new(path, e->d_name);
                 x->ino = e->d_ino;
                 x->is_directory = e->d_type == DT_DIR;
-                memcpy(x->name, e->d_name, n + 1);
                 g_ptr_array_add(entries, x);
         }
         r = -errno;
@@ -200,8 +216,37 @@ errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries) {
         return list_entries(root, path, true, ret_entries);
 }
 
-errint_t mounted_list_foreign(int root, const char *path, GPtrArray **ret_entries) {
-        return list_entries(root, path, false, ret_entries);
+/* --- walking */
+
+static int by_name(const void *a, const void *b) {
+        return strcmp((*(struct mounted_entry *const *)a)->name,
+                      (*(struct mounted_entry *const *)b)->name);
+}
+
+void mounted_walk_add(struct mounted_walk *w, const char *path) {
+        g_queue_push_tail(&w->todo, entry_new("", path));
+}
+
+errint_t mounted_walk_enter(struct mounted_walk *w, const char *directory) {
+        g_autoptr(GPtrArray) entries = NULL;
+        errint_t r = list_entries(w->root, directory, !w->foreign, &entries);
+
+        if (entries && w->sorted)
+                g_ptr_array_sort(entries, by_name);
+        for (guint i = 0; entries && i < entries->len; i++)
+                g_queue_push_tail(&w->todo, steal_pointer(&entries->pdata[i]));
+        return r;
+}
+
+const struct mounted_entry *mounted_walk_next(struct mounted_walk *w) {
+        free(w->current);
+        w->current = g_queue_pop_head(&w->todo);
+        return w->current;
+}
+
+void mounted_walk_done(struct mounted_walk *w) {
+        free(w->current);
+        g_queue_clear_full(&w->todo, free);
 }
 
 static void names_free(void *p) {
@@ -210,26 +255,18 @@ static void names_free(void *p) {
 
 GHashTable *mounted_index(int root) {
         GHashTable *index = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, names_free);
-        g_autoptr(GPtrArray) directories = g_ptr_array_new_with_free_func(g_free);
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root};
 
-        g_ptr_array_add(directories, g_strdup("/"));
-        for (size_t i = 0; i < directories->len; i++) {
-                g_autoptr(GPtrArray) entries = NULL;
-                if (mounted_list(root, directories->pdata[i], &entries) < 0)
-                        continue; /* its files count as not found */
-                for (size_t j = 0; j < entries->len; j++) {
-                        const struct mounted_entry *e = entries->pdata[j];
-                        char *path = g_build_filename(directories->pdata[i], e->name, NULL);
-                        GPtrArray *names = g_hash_table_lookup(index, &e->ino);
-                        if (!names) {
-                                names = g_ptr_array_new_with_free_func(g_free);
-                                g_hash_table_insert(index, g_memdup2(&e->ino, sizeof(e->ino)),
-                                                    names);
-                        }
-                        g_ptr_array_add(names, path);
-                        if (e->is_directory)
-                                g_ptr_array_add(directories, g_strdup(path));
+        (void)mounted_walk_enter(&walk, "/"); /* what cannot be listed counts as not found */
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                GPtrArray *names = g_hash_table_lookup(index, &e->ino);
+                if (!names) {
+                        names = g_ptr_array_new_with_free_func(g_free);
+                        g_hash_table_insert(index, g_memdup2(&e->ino, sizeof(e->ino)), names);
                 }
+                g_ptr_array_add(names, g_strdup(e->path));
+                if (e->is_directory)
+                        (void)mounted_walk_enter(&walk, e->path);
         }
         return index;
 }

@@ -33,18 +33,19 @@ static int fail_file(const struct edit *e, const char *path, errint_t error) {
 }
 
 static int read_original(struct edit *e, int root) {
-        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        CLEANUP(mounted_state_done) struct mounted_state item = {0};
         errint_t r = mounted_read(root, e->entry.path, &item);
         struct sha256 h;
 
         if (r < 0)
                 return fail_file(e, e->argument, r);
-        if (item.attr.mode && !S_ISREG(item.attr.mode))
+        if (item.node.mode && !S_ISREG(item.node.mode))
                 return submit_fail_path(e->cli, CTL_FAILED, e->argument, "not a regular file");
-        e->original = xmalloc((size_t)blob_size(item.content) + 1);
-        if (item.content)
-                e->original_len = blob_read(item.content, 0, e->original, blob_size(item.content));
-        e->entry.condition = item.attr.mode ? TXN_IF_SHA256 : TXN_IF_ABSENT;
+        e->original = xmalloc((size_t)blob_size(item.node.content) + 1);
+        if (item.node.content)
+                e->original_len =
+                        blob_read(item.node.content, 0, e->original, blob_size(item.node.content));
+        e->entry.condition = item.node.mode ? TXN_IF_SHA256 : TXN_IF_ABSENT;
         sha256_begin(&h);
         sha256_add(&h, e->original, e->original_len);
         sha256_end(&h, e->entry.sha256);

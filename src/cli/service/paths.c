@@ -2,9 +2,9 @@
 #include "paths.h"
 
 #include "base/resolve.h"
+#include "cli.h"
 #include "core/feed.h"
 #include "mounted/mounted.h"
-#include "txn/plan.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -85,7 +85,7 @@ char *paths_resolve(const struct definition *d, const char *mountpoint, json_t *
 /* A directory's times are left out: a temporary file changes them on its own node only. */
 static errint_t add_inode(struct sha256 *h, int root, const char *path, bool contents,
                           bool *ret_directory) {
-        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        CLEANUP(mounted_state_done) struct mounted_state item = {0};
         cleanup_fd int parent = -1;
         const char *name = "";
         struct stat st = {0};
@@ -94,14 +94,13 @@ static errint_t add_inode(struct sha256 *h, int root, const char *path, bool con
         if (r == 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
                 r = -errno;
         if (r == 0 && (contents || S_ISDIR(st.st_mode)))
-                r = mounted_read_at(parent, name, path, &item);
-        *ret_directory = r == 0 && S_ISDIR(item.attr.mode);
+                r = mounted_read_at(parent, name, &item);
+        *ret_directory = r == 0 && S_ISDIR(item.node.mode);
         if (r == -ENOENT || r == -ENOTDIR)
                 return 0;
         if (r < 0 && r != -EXDEV) /* else a local mount, which is not the cluster's business */
                 return r;
-        const struct txn_node node = plan_node(&item);
-        const struct hash128 state = txn_node_state(&node);
+        const struct hash128 state = txn_node_state(&item.node);
         const uint64_t words[] = {GUINT64_TO_LE(st.st_ino),
                                   GUINT64_TO_LE((uint64_t)st.st_ctim.tv_sec),
                                   GUINT64_TO_LE((uint64_t)st.st_ctim.tv_nsec)};
@@ -112,34 +111,22 @@ static errint_t add_inode(struct sha256 *h, int root, const char *path, bool con
         return 0;
 }
 
-static int by_name(const void *a, const void *b) {
-        return strcmp((*(struct mounted_entry *const *)a)->name,
-                      (*(struct mounted_entry *const *)b)->name);
-}
-
-static errint_t walk(int root, const json_t *paths, bool contents, char ret[STATE_TEXT]) {
-        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
+static errint_t digest_paths(int root, const json_t *paths, bool contents, char ret[STATE_TEXT]) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root, .sorted = true};
         uint8_t digest[SHA256_SIZE];
         struct sha256 h;
 
         ret[0] = '\0';
         sha256_begin(&h);
         for (size_t i = 0; i < json_array_size(paths); i++)
-                g_ptr_array_add(todo, g_strdup(path_at(paths, i)));
-        for (guint i = 0; i < todo->len; i++) {
-                g_autoptr(GPtrArray) entries = NULL;
+                mounted_walk_add(&walk, path_at(paths, i));
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
                 bool is_directory = false;
-                errint_t r = add_inode(&h, root, todo->pdata[i], contents, &is_directory);
+                errint_t r = add_inode(&h, root, e->path, contents, &is_directory);
                 if (is_directory)
-                        r = mounted_list(root, todo->pdata[i], &entries);
+                        r = mounted_walk_enter(&walk, e->path);
                 if (r < 0 && r != -ENOENT)
                         return r;
-                if (entries)
-                        g_ptr_array_sort(entries, by_name);
-                for (guint k = 0; entries && k < entries->len; k++) {
-                        const struct mounted_entry *e = entries->pdata[k];
-                        g_ptr_array_add(todo, g_build_filename(todo->pdata[i], e->name, NULL));
-                }
         }
         sha256_end(&h, digest);
         for (size_t i = 0; i < STATE_TEXT / 2; i++)
@@ -148,9 +135,9 @@ static errint_t walk(int root, const json_t *paths, bool contents, char ret[STAT
 }
 
 errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return walk(root, paths, false, ret);
+        return digest_paths(root, paths, false, ret);
 }
 
 errint_t paths_state(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return walk(root, paths, true, ret);
+        return digest_paths(root, paths, true, ret);
 }

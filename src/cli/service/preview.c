@@ -6,8 +6,6 @@
 
 #include "base/io.h"
 #include "mounted/mounted.h"
-#include "repo/inode_writer.h"
-#include "txn/plan.h"
 
 #include <sched.h>
 #include <string.h>
@@ -48,9 +46,8 @@ static errint_t open_directory(struct preview *p, const char *path) {
 
         for (guint i = 0; entries && i < entries->len; i++) {
                 const struct mounted_entry *e = entries->pdata[i];
-                g_autofree char *child = g_build_filename(path, e->name, NULL);
-                if (!g_tree_lookup_node(p->paths, child))
-                        g_tree_insert(p->paths, g_steal_pointer(&child), NULL);
+                if (!g_tree_lookup_node(p->paths, e->path))
+                        g_tree_insert(p->paths, g_strdup(e->path), NULL);
         }
         return r;
 }
@@ -99,23 +96,11 @@ static errint_t go_on(void *ctx, enum inode_step step, const char *xattr, errint
 static errint_t create(int parent, const char *name, const struct txn_node *node) {
         char target[LIMIT_PATH + 1] = "";
         struct inode_id id = INODE_ANY;
-        const struct timestamp mtime =
-                node->mtime.sec ? node->mtime : (struct timestamp){.nsec = UTIME_OMIT};
-        const struct inode_spec spec = {.attr = {.mode = node->mode,
-                                                 .uid = node->uid,
-                                                 .gid = node->gid,
-                                                 .rdev = node->rdev,
-                                                 .atime = mtime,
-                                                 .mtime = mtime},
-                                        .xattrs = node->xattrs,
-                                        .xattrs_len = node->xattrs_len,
-                                        .target = target,
-                                        .fill = mounted_write_content,
-                                        .refused = go_on,
-                                        .ctx = node->content};
+        struct inode_spec spec = mounted_spec(node, target);
 
-        if (S_ISLNK(node->mode))
-                target[blob_read(node->content, 0, target, LIMIT_PATH)] = '\0';
+        spec.attr.atime = spec.attr.mtime =
+                node->mtime.sec ? node->mtime : (struct timestamp){.nsec = UTIME_OMIT};
+        spec.refused = go_on;
         errint_t r = strcmp(name, ".") == 0 ? 0 : inode_create(parent, name, &spec, &id);
         return r == 0 && S_ISDIR(node->mode) ? inode_update(parent, name, id, &spec) : r;
 }
@@ -136,11 +121,11 @@ static errint_t bind(int from, int to, const char *name) {
 }
 
 static errint_t show(const struct preview *p, const char *path, const struct txn_entry *e) {
-        CLEANUP(conflict_item_done) struct discarded_item old = {0};
+        CLEANUP(mounted_state_done) struct mounted_state old = {0};
         cleanup_fd int parent = -1, tree_parent = -1;
         const char *name = "";
         errint_t r = mounted_read(p->tree, path, &old);
-        const struct txn_node node = node_after(plan_node(&old), e);
+        const struct txn_node node = node_after(old.node, e);
         const bool binds =
                 r == -EXDEV || (S_ISDIR(node.mode) && !g_hash_table_contains(p->opened, path));
 

@@ -47,49 +47,43 @@ static void change_owner(const struct apply *a, struct txn_node *node) {
 
 /* Of the source directory, the tree's root takes only the mtime. */
 static int keep_root(const struct apply *a, struct timestamp mtime) {
-        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+        CLEANUP(mounted_state_done) struct mounted_state item = {0};
         errint_t r = mounted_read(a->root, "/", &item);
-        struct txn_node node = plan_node(&item);
+        struct txn_node node = item.node;
 
         node.mtime = mtime;
         return r < 0 ? submit_fail_path(a->cli, CTL_FAILED, "/", strerror(-r))
                      : plan_want(a->plan, "/", &node);
 }
 
-/* `path` is relative to the source, with a leading slash. A directory adds its entries to `todo`.
- */
-static int want(const struct apply *a, const char *path, GPtrArray *todo) {
-        CLEANUP(conflict_item_done) struct discarded_item item = {0};
+/* `path` is relative to the source, with a leading slash. */
+static int want(const struct apply *a, const char *path, struct mounted_walk *walk) {
+        CLEANUP(mounted_state_done) struct mounted_state item = {0};
         g_autofree char *target = g_build_filename(a->target, path[1] ? path : NULL, NULL);
-        g_autoptr(GPtrArray) entries = NULL;
         errint_t r = mounted_read(a->source_fd, path, &item);
 
-        if (r == 0 && item.kind != DISCARDED_ENTRY)
+        if (r == 0 && !item.node.mode)
                 r = -ENOENT;
-        if (r == 0 && S_ISDIR(item.attr.mode))
-                r = mounted_list_foreign(a->source_fd, path, &entries);
+        if (r == 0 && S_ISDIR(item.node.mode))
+                r = mounted_walk_enter(walk, path);
         if (r < 0)
                 return fail_source(a, path, r);
-        for (size_t i = 0; entries && i < entries->len; i++) {
-                const struct mounted_entry *e = entries->pdata[i];
-                g_ptr_array_add(todo, g_build_filename(path, e->name, NULL));
-        }
         if (!a->to && !path[1])
-                return keep_root(a, item.attr.mtime);
-        struct txn_node node = plan_node(&item);
+                return keep_root(a, item.node.mtime);
+        struct txn_node node = item.node;
         change_owner(a, &node);
         r = rule_shape(a->rules, target, &node);
         return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
 }
 
 static int make_plan(const struct apply *a) {
-        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
-        int exit = 0;
+        CLEANUP(mounted_walk_done)
+        struct mounted_walk walk = {.root = a->source_fd, .foreign = true};
+        int exit = want(a, "/", &walk);
 
-        g_ptr_array_add(todo, g_strdup("/"));
-        for (size_t i = 0; exit == 0 && i < todo->len; i++)
-                if (!g_str_has_suffix(todo->pdata[i], "/" IGNORED))
-                        exit = want(a, todo->pdata[i], todo);
+        for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));)
+                if (strcmp(e->name, IGNORED) != 0)
+                        exit = want(a, e->path, &walk);
         return exit == 0 && arg_given(&a->cli->args, "--delete") ? plan_prune(a->plan, a->target)
                                                                  : exit;
 }

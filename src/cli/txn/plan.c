@@ -68,17 +68,6 @@ size_t plan_count(const struct plan *p) {
 
 /* --- comparing */
 
-struct txn_node plan_node(const struct discarded_item *x) {
-        return (struct txn_node){.mode = x->attr.mode,
-                                 .uid = x->attr.uid,
-                                 .gid = x->attr.gid,
-                                 .rdev = x->attr.rdev,
-                                 .mtime = x->attr.mtime,
-                                 .xattrs = x->xattrs,
-                                 .xattrs_len = x->xattrs_len,
-                                 .content = x->content};
-}
-
 static bool same_type(const struct txn_node *a, const struct txn_node *b) {
         return (a->mode & S_IFMT) == (b->mode & S_IFMT);
 }
@@ -92,14 +81,9 @@ static const char *verb_for(const struct plan *p, const struct txn_node *now,
                             const struct txn_node *wanted) {
         if (!now->mode || !wanted->mode)
                 return wanted->mode ? "create" : now->mode ? "delete" : NULL;
-        if (!same_content(now, wanted))
-                return "replace";
-        bool same = now->mode == wanted->mode && now->uid == wanted->uid &&
-                    now->gid == wanted->gid && now->xattrs_len == wanted->xattrs_len &&
-                    (now->xattrs_len == 0 ||
-                     memcmp(now->xattrs, wanted->xattrs, now->xattrs_len) == 0) &&
-                    (!p->options.times || timestamp_cmp(now->mtime, wanted->mtime) == 0);
-        return same ? NULL : "update";
+        if (!mounted_same(now, wanted))
+                return same_content(now, wanted) ? "update" : "replace";
+        return p->options.times && timestamp_cmp(now->mtime, wanted->mtime) != 0 ? "update" : NULL;
 }
 
 static struct item *item_new(const struct plan *p, const char *path, const struct txn_node *now,
@@ -146,7 +130,7 @@ static int fail_reading(const struct plan *p, const char *path, errint_t error) 
 /* Compares one path. *ret_mode is what the tree has there. */
 static int compare(struct plan *p, const char *path, const struct txn_node *wanted,
                    uint32_t *ret_mode) {
-        CLEANUP(conflict_item_done) struct discarded_item read = {0};
+        CLEANUP(mounted_state_done) struct mounted_state read = {0};
         errint_t r = txn_path_check(path);
 
         if (r == -EINVAL)
@@ -156,7 +140,7 @@ static int compare(struct plan *p, const char *path, const struct txn_node *want
                 r = mounted_read(p->root, path, &read);
         if (r < 0)
                 return fail_reading(p, path, r);
-        const struct txn_node now = plan_node(&read);
+        const struct txn_node now = read.node;
         *ret_mode = now.mode;
         if (!g_hash_table_add(p->seen, xstrdup(path)))
                 return 0;
@@ -180,61 +164,43 @@ static bool is_spared(const struct plan *p, const struct mounted_entry *e) {
         return p->options.spared && strcmp(e->name, p->options.spared) == 0;
 }
 
-/* Whether a directory has a spared entry at any depth. */
-static int holds_spared(const struct plan *p, const char *path, bool *ret) {
-        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
+static int enter(const struct plan *p, struct mounted_walk *walk, const char *directory) {
+        errint_t r = mounted_walk_enter(walk, directory);
 
-        *ret = false;
-        g_ptr_array_add(todo, g_strdup(path));
-        for (size_t i = 0; p->options.spared && !*ret && i < todo->len; i++) {
-                g_autoptr(GPtrArray) entries = NULL;
-                errint_t r = mounted_list(p->root, todo->pdata[i], &entries);
-                if (r < 0)
-                        return fail_reading(p, todo->pdata[i], r);
-                for (size_t k = 0; k < entries->len; k++) {
-                        const struct mounted_entry *e = entries->pdata[k];
-                        *ret = *ret || is_spared(p, e);
-                        if (e->is_directory)
-                                g_ptr_array_add(todo,
-                                                g_build_filename(todo->pdata[i], e->name, NULL));
-                }
-        }
-        return 0;
+        return r < 0 ? fail_reading(p, directory, r) : 0;
 }
 
-/* Deletes the entries of one directory that nobody wants, and adds its subdirectories to `todo`. */
-static int prune_directory(struct plan *p, const char *path, GPtrArray *todo) {
-        g_autoptr(GPtrArray) entries = NULL;
-        errint_t r = mounted_list(p->root, path, &entries);
-        int exit = r < 0 ? fail_reading(p, path, r) : 0;
+/* Whether a directory has a spared entry at any depth. */
+static int holds_spared(const struct plan *p, const char *path, bool *ret) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = p->root};
+        const struct mounted_entry *e = NULL;
+        int exit = p->options.spared ? enter(p, &walk, path) : 0;
 
-        for (size_t i = 0; r == 0 && exit == 0 && i < entries->len; i++) {
-                const struct mounted_entry *e = entries->pdata[i];
-                g_autofree char *child = g_build_filename(path, e->name, NULL);
-                uint32_t mode = e->is_directory ? S_IFDIR : 0;
-                bool stays = g_hash_table_contains(p->seen, child);
-                if (is_spared(p, e) ||
-                    (p->options.keeps && p->options.keeps(p->options.ctx, child, e->is_directory)))
-                        continue;
-                /* A directory that goes was searched already. */
-                if (!stays && e->is_directory && !g_hash_table_contains(p->gone, path))
-                        exit = holds_spared(p, child, &stays);
-                if (!stays && exit == 0)
-                        exit = compare(p, child, &(struct txn_node){0}, &mode);
-                if (S_ISDIR(mode))
-                        g_ptr_array_add(todo, g_steal_pointer(&child));
-        }
+        while (exit == 0 && (e = mounted_walk_next(&walk)) && !is_spared(p, e))
+                exit = e->is_directory ? enter(p, &walk, e->path) : 0;
+        *ret = exit == 0 && e;
         return exit;
 }
 
 int plan_prune(struct plan *p, const char *path) {
-        g_autoptr(GPtrArray) todo = g_ptr_array_new_with_free_func(g_free);
-        int exit = 0;
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = p->root};
+        int exit = S_ISDIR(mounted_type(p->root, path)) ? enter(p, &walk, path) : 0;
 
-        if (S_ISDIR(mounted_type(p->root, path)))
-                g_ptr_array_add(todo, g_strdup(path));
-        for (size_t i = 0; exit == 0 && i < todo->len; i++)
-                exit = prune_directory(p, todo->pdata[i], todo);
+        for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));) {
+                g_autofree char *parent = g_path_get_dirname(e->path);
+                uint32_t mode = e->is_directory ? S_IFDIR : 0;
+                bool stays = g_hash_table_contains(p->seen, e->path);
+                if (is_spared(p, e) || (p->options.keeps &&
+                                        p->options.keeps(p->options.ctx, e->path, e->is_directory)))
+                        continue;
+                /* A directory that goes was searched already. */
+                if (!stays && e->is_directory && !g_hash_table_contains(p->gone, parent))
+                        exit = holds_spared(p, e->path, &stays);
+                if (!stays && exit == 0)
+                        exit = compare(p, e->path, &(struct txn_node){0}, &mode);
+                if (S_ISDIR(mode) && exit == 0)
+                        exit = enter(p, &walk, e->path);
+        }
         return exit;
 }
 

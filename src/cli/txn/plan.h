@@ -6,7 +6,6 @@
 #pragma once
 
 #include "cli.h"
-#include "core/discarded.h"
 #include "core/txn.h"
 
 #include <glib.h>
@@ -44,7 +43,6 @@ struct plan *plan_new(const struct cli *cli, int root, struct plan_options optio
 void plan_free(struct plan *p);
 DEFINE_FREEP(plan_free, struct plan)
 
-struct txn_node plan_node(const struct discarded_item *x); /* borrows from x */
 /* Each path once, in any order; `node` is copied. A mode of 0 deletes the path. What a deleted or
  * replaced directory contains is deleted with it. Parents must exist or be wanted. */
 int plan_want(struct plan *p, const char *path, const struct txn_node *node);

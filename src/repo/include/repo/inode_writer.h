@@ -20,7 +20,7 @@ struct inode_id {
         uid_t uid;
 };
 #define INODE_ANY  ((struct inode_id){0})
-#define INODE_NONE ((struct inode_id){.ino = UINT64_MAX, .uid = (uid_t) - 1})
+#define INODE_NONE ((struct inode_id){.ino = UINT64_MAX, .uid = (uid_t)-1})
 
 enum inode_step { INODE_OWNER, INODE_XATTR, INODE_MODE, INODE_TIMES };
 
@@ -50,6 +50,21 @@ errint_t inode_update(int dir, const char *name, struct inode_id id, const struc
 errint_t inode_reuse_directory(int dir, const char *name, const struct inode_spec *s,
                                bool may_update, struct inode_id *ret);
 errint_t inode_link(int from_dir, const char *from, struct inode_id id, int dir, const char *name);
+
+struct inode_replacement {
+        bool exclusive; /* -EEXIST instead of replacing */
+        bool any_type;  /* a directory may replace a file, or the reverse, in two steps */
+        /* If set, the names are exchanged, and this sees the old inode before it is removed. An
+         * error puts it back. */
+        errint_t (*displaced)(void *ctx, int dir, const char *name);
+        void *ctx;
+};
+/* Gives an inode that was created or linked under a temporary name its final one in the same
+ * directory. The temporary name is removed, also after a failure. */
+errint_t inode_install(int dir, const char *temporary, const char *name,
+                       struct inode_replacement how);
+errint_t inode_remove(int dir, const char *name); /* also an empty directory */
+
 bool inode_has_entries(int dir); /* false if it cannot be read */
 /* Returns a descriptor, or -errno. */
 int inode_open(int dir, const char *name, int flags, struct inode_id id);
