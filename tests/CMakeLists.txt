@@ -2,6 +2,12 @@
 # full tier; docs/CONTRIBUTING.md lists them.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
+# coterie_python_tests(): the entries that this folder's run.py derives from its tests (lib/registry.py).
+function(coterie_python_tests)
+  configure_file(${CMAKE_SOURCE_DIR}/tests/lib/entries.cmake.in entries.cmake @ONLY)
+  set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/entries.cmake)
+endfunction()
+
 # coterie_unit(NAME LAYER...): tests/unit/NAME/*.c become one libcheck program for the layer's folder, with unit/unit.c, and unit/main.c
 # unless the folder has a main.c of its own.
 function(coterie_unit name)

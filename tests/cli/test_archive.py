@@ -18,8 +18,10 @@ from pathlib import Path
 
 from compare_trees import compare
 from daemon import BIN, Daemon
-from harness import at_least, at_most, eq, test
+from harness import at_least, at_most, eq, group_options, test
 from repositories import fill
+
+group_options(__name__, labels=['asan-nightly'])
 
 
 def set_acl(path, *entries, default=False):

@@ -10,10 +10,12 @@ import subprocess
 
 import operation_records as v1
 from daemon import BIN, varint
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test, volume
 from machine import run
 from operation_records import bytes_, crc32c, time_
 from path_states import CONFLICT_DATA, assert_states, states
+
+group_options(__name__, labels=['asan-nightly'], long=True)
 
 ENTRY, REMOVAL, SETTING = 1, 2, 3
 DIRECTORY = stat.S_IFDIR | 0o755
@@ -372,7 +374,7 @@ def random_operations(rng, top, count):
 
 @test(timeout=900)
 def random_operations_fold_to_their_result(t):
-    for seed in range(int(os.environ.get('COTERIE_ROUNDS', 4))):
+    for seed in range(volume(4, 100)):
         d, loser = t.daemon('d%d' % seed), t.daemon('loser%d' % seed)
         for side in (d, loser):
             (side.mnt / 'top').mkdir()

@@ -5,8 +5,10 @@ import stat
 import subprocess
 
 from daemon import BIN, varint
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
 from operation_records import Records, bytes_, create, head, svarint, time_, write
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 
 @test

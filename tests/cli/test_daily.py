@@ -11,8 +11,10 @@ import subprocess
 import termios
 
 from daemon import BIN, process_state, wait_until, waits_in
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import Skip, need_program
+
+group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 
 def script(shell):

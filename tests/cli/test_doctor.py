@@ -5,7 +5,9 @@ import signal
 import subprocess
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 GOOD = {
     'totem': {'version': '2', 'cluster_name': 'test', 'token': '1000'},

@@ -12,8 +12,10 @@ import time
 from pathlib import Path
 
 from daemon import BIN, receive, varint, wait_until
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import run
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 NOBODY, OWN, GROUP, OTHER = 65534, 65533, 4242, 4243
 LOOKS = {('status',), ('metrics',), ('locks',), ('get',), ('log', 'read'), ('node', 'get')}

@@ -9,12 +9,14 @@ import subprocess
 
 from daemon import BIN
 from dying import interrupted
-from harness import eq, test
+from harness import eq, group_options, test, volume
 from saving import WAYS, changed_lines, save
 from versions import changes, listing, position, refused, state
 from workload import Generator, carry_out, difference
 
-SEEDS = int(os.environ.get('COTERIE_ROUNDS', '2'))
+group_options(__name__, labels=['asan-nightly'], long=True)
+
+SEEDS = volume(2, 40)
 
 
 def now(d):

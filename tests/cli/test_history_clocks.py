@@ -12,19 +12,17 @@ import uuid
 from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import eq, test
+from harness import eq, group_options, test, volume
 from machine import Skip
 from test_history import history, now, shown
 from versions import changes, refused, state
 from workload import Generator, carry_out, difference
 
+group_options(__name__, long=True)
+
 HOUR, YEAR = 3600, 365 * 86400
-SEEDS = int(os.environ.get('COTERIE_ROUNDS', '1'))
+SEEDS = volume(1, 20)
 BOOT_ID = '/proc/sys/kernel/random/boot_id'
-
-
-def nightly(function):
-    return test(timeout=3000)(function) if os.environ.get('COTERIE_LONG') else function
 
 
 class Clocked:
@@ -113,7 +111,7 @@ def a_boot_with_a_wrong_clock_erases_nothing(t):
        {text: text for text in times})
 
 
-@nightly
+@test(timeout=600)
 def a_duration_is_measured_and_a_repeated_time_is_refused(t):
     c = Clocked(t)
     d = c.start()
@@ -171,7 +169,7 @@ def today_takes_a_time_of_day(t):
     refused(d.coterie('revert', d.mnt, '--to', 'today 25:00', check=False), 2, 'today 09:00')
 
 
-@nightly
+@test(timeout=600)
 def model_a_time_gives_its_tree_or_offers_its_position(t):
     """Random operations, jumps, checkpoints, kills and reverts. A position always works. A time
     that was read from the node's clock gives the tree of that moment, or is refused."""
@@ -214,7 +212,7 @@ def released(version):
     return directory / version / 'build/bin'
 
 
-@nightly
+@test(timeout=600)
 def a_history_of_0_2_0_goes_on_and_is_dropped_for_a_downgrade(t):
     c = Clocked(t)
     d, conf, saved = c.d, c.d.mnt / 'conf', []

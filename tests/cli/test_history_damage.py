@@ -6,11 +6,13 @@ import sqlite3
 import subprocess
 
 from daemon import BIN
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test, volume
 from test_history import history, now, shown
 from versions import listing, refused
 
-FLIPS = int(os.environ.get('COTERIE_ROUNDS', '4'))
+group_options(__name__, labels=['asan-nightly'], long=True)
+
+FLIPS = volume(4, 500)
 PAGE = 2048
 
 

@@ -72,7 +72,7 @@ def large_versions_go_before_small_ones_of_the_same_user(t):
 @test
 def many_names_push_out_nothing_and_count_as_pruned(t):
     kinds = [('%d/f', True), ('%d', True), ('%d', False)]
-    for i, (form, remove) in enumerate(kinds if os.environ.get('COTERIE_LONG') else kinds[:1]):
+    for i, (form, remove) in enumerate(kinds):
         d, before = setup(t, '64K', name='d%d' % i)
         names = ['x' * 200 + form % k for k in range(300)]
         scratch(d, USER, names[:1], 10, remove=False)

@@ -4,7 +4,9 @@ import os
 import subprocess
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 
 def run(*argv):

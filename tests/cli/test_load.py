@@ -13,7 +13,9 @@ import tarfile
 from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import at_least, at_most, eq, test
+from harness import at_least, at_most, eq, group_options, test, volume
+
+group_options(__name__, tier='quick', labels=['asan-nightly'], long=True)
 
 ACCESS, DEFAULT = 'system.posix_acl_access', 'system.posix_acl_default'
 IDS = (0, 1, 70000, 2**31 - 1, 2**31, 3000000000, 2**32 - 2)
@@ -105,7 +107,7 @@ def random_tree(root, rng):
 @test
 def random_trees_survive(t):
     """Through dump and through GNU tar; the second load replaces everything."""
-    for seed in range(int(os.environ.get('COTERIE_ROUNDS', 2))):
+    for seed in range(volume(2, 20)):
         one, two = t.daemon(f'from{seed}'), t.daemon(f'to{seed}')
         random_tree(one.mnt, random.Random(seed))
         one.coterie('dump', one.base / 'dump.tar')

@@ -7,7 +7,9 @@ import subprocess
 import time
 
 from daemon import BIN, process_state, wait_until
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 
 class Lock:

@@ -9,7 +9,9 @@ import subprocess
 import time
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 COUNTS = ('log_bytes', 'content_bytes', 'home_bytes', 'operations')
 

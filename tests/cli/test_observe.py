@@ -13,9 +13,11 @@ from pathlib import Path
 
 import daemon
 from daemon import BIN, wait_until
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import Skip, need_plain_build
 from metrics import CLUSTER_ONLY, ROOT, documented, parse
+
+group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 
 # --- metrics

@@ -4,7 +4,9 @@ import re
 import subprocess
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 # These would configure the machine or run for long, if their arguments were accepted.
 NOT_RUN = {'cluster create', 'bench stream', 'service run'}

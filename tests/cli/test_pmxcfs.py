@@ -15,7 +15,9 @@ from errno import EACCES, EEXIST, EPERM
 from pathlib import Path
 
 from daemon import BIN
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
+
+group_options(__name__, labels=['asan-nightly'])
 
 SAMPLES = Path(__file__).resolve().parents[1] / 'data/pmxcfs/databases.tar.xz'
 WWW_DATA = 33

@@ -13,8 +13,10 @@ import termios
 import time
 
 from daemon import BIN, wait_until
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test
 from machine import need_plain_build
+
+group_options(__name__, labels=['asan-nightly'])
 
 SLOW = str(BIN / 'libslowread.so')
 

@@ -7,8 +7,10 @@ import struct
 import time
 
 from daemon import receive, varint
-from harness import eq, test
+from harness import eq, group_options, test
 from test_group import coterie, daemon, member
+
+group_options(__name__, labels=['asan-nightly'])
 
 
 def frame(*words):

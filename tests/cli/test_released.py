@@ -10,7 +10,9 @@ from pathlib import Path
 from urllib.parse import quote
 
 from daemon import BIN
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 DATA = Path(__file__).resolve().parent.parent / 'data' / 'released'
 

@@ -14,13 +14,15 @@ import tarfile
 from pathlib import Path
 
 from compare_trees import compare
-from harness import at_least, at_most, eq, test
+from harness import at_least, at_most, eq, group_options, test, volume
 from repositories import Repository, contents, fill, flip, says
 from test_archive import attributes, make_tree, run, same_tree, set_acl
 
+group_options(__name__, labels=['asan-nightly'], long=True)
+
 DATA = Path(__file__).resolve().parents[1] / 'data/repo'
 BLOCK = 256 << 10
-FILES = int(os.environ.get('COTERIE_FILES', 2000))
+FILES = volume(2000, 100000)
 
 
 def small(t, files=40, size=20_000):

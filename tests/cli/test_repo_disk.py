@@ -8,16 +8,14 @@ import subprocess
 from pathlib import Path
 
 from daemon import wait_until
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test, volume
 from machine import Image, image_directory, need_program, run
 from repositories import Repository, contents, fill, says
 
+group_options(__name__, long=True)
+
 BLOCK = 256 << 10
-EVERY_MOMENT = bool(os.environ.get('COTERIE_LONG'))
-
-
-def nightly(function):
-    return test(function) if EVERY_MOMENT else function
+EVERY_MOMENT = volume(False, True)
 
 
 def traced(t, r, calls, *words):
@@ -228,7 +226,7 @@ def a_block_device_is_overwritten_only_on_request(t):
         run('losetup', '--detach', device)
 
 
-@nightly
+@test
 def import_gets_past_an_unreadable_block_and_a_cut_export(t):
     need_program('strace')
     d = t.daemon()

@@ -5,12 +5,14 @@ import signal
 import subprocess
 
 from daemon import BIN, wait_until
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test, volume
 from machine import need_program
 from repositories import Repository, contents, fill, says
 from test_repo_disk import signal_at
 
-EVERY_MOMENT = bool(os.environ.get('COTERIE_LONG'))
+group_options(__name__, long=True)
+
+EVERY_MOMENT = volume(False, True)
 
 
 @contextlib.contextmanager
@@ -112,7 +114,7 @@ def the_next_backup_runs_at_once_after_a_kill(t):
     r.run('prune', status=-signal.SIGKILL, prefix=signal_at('KILL', 'renameat', 2))
     eq(r.restored(r.backup(), t.dir / 'files'), contents(d.mnt))
     eq(list(r.path.glob('tmp/*')), [])
-    for number in range(1, 40 if EVERY_MOMENT else 1):  # also while the daemon takes the snapshot
+    for number in range(1, volume(3, 40)):  # also while the daemon takes the snapshot
         fill(d.mnt, 500, 10, seed=number)
         r.run('backup', status=None, prefix=signal_at('KILL', 'poll,ppoll', number % 4 + 1))
         r.backup()

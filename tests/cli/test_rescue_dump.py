@@ -6,8 +6,10 @@ import re
 import sqlite3
 import tarfile
 
-from harness import eq, test
+from harness import eq, group_options, test
 from test_history_damage import spoil
+
+group_options(__name__, labels=['asan-nightly'])
 
 INCOMPLETE = 6
 

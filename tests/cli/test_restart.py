@@ -12,9 +12,11 @@ import threading
 
 import daemon
 from daemon import wait_until, waits_in
-from harness import eq, test
+from harness import eq, group_options, test
 from inotify_watch import IN_CLOSE_WRITE, Watch
 from syscalls import link_fd
+
+group_options(__name__, labels=['asan'])
 
 
 class Installed:

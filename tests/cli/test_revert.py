@@ -9,11 +9,13 @@ import subprocess
 
 from daemon import BIN
 from dying import interrupted
-from harness import eq, test
+from harness import eq, group_options, test, volume
 from versions import position, refused, state
 from workload import difference
 
-SEEDS = int(os.environ.get('COTERIE_ROUNDS', '1'))
+group_options(__name__, labels=['asan-nightly'], long=True)
+
+SEEDS = volume(1, 60)
 
 
 def now(d):

@@ -3,10 +3,12 @@ import random
 import shutil
 
 from dying import interrupted
-from harness import eq, test
+from harness import eq, group_options, test
 from test_revert import now, sh
 from versions import state
 from workload import difference
+
+group_options(__name__, tier='nightly')
 
 MIB = 1 << 20
 

@@ -11,9 +11,11 @@ from errno import EACCES, EDQUOT, EEXIST, EOPNOTSUPP, EPERM, EXDEV
 from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import at_least, eq, fails, test
+from harness import at_least, eq, fails, group_options, test
 from replacing import costs, reserve_numbers
 from syscalls import RENAME_EXCHANGE, RENAME_WHITEOUT, as_user, link_fd, renameat2
+
+group_options(__name__, labels=['asan-nightly'])
 
 SECRET = ('secret', 'mode', '/priv', 'owner=5', 'group=6', 'file=0600', 'dir=0700')
 UNIQUE = ('ids', 'unique', '/hosts/*/<u32>.conf')

@@ -9,13 +9,15 @@ import sqlite3
 import subprocess
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import need_root
 from saving import WAYS, changed_lines, save
 from test_history import SEEDS, history, now, replace, shown
 from test_history_limits import GOLDEN
 from versions import changes, listing, refused, state
 from workload import Generator, carry_out
+
+group_options(__name__, labels=['asan-nightly'], long=True)
 
 KIB = 1 << 10
 

@@ -10,12 +10,14 @@ import threading
 from pathlib import Path
 
 from daemon import BIN, Meter, wait_until
-from harness import at_least, eq, fails, test
+from harness import at_least, eq, fails, group_options, test, volume
 from test_history import now, shown
 from workload import difference, snapshot
 
-ROUNDS = int(os.environ.get('COTERIE_ROUNDS', '5'))
-LONG = ROUNDS > 5
+group_options(__name__, labels=['asan-nightly'], long=True)
+
+ROUNDS = volume(5, 300)
+LONG = volume(False, True)
 SMALL_LOG = ['--log-size', '1M']
 DATA = Path(__file__).resolve().parents[1] / 'data'
 
@@ -143,7 +145,7 @@ def each_kind_of_damage_is_repaired(t):
 
 @test
 def fsync_never_succeeds_into_a_lost_file(t):
-    for level in ('filesystem', 'file', 'none') if LONG else ('filesystem',):
+    for level in ('filesystem', 'file', 'none'):
         s = Scene(t, level, level=level)
         for count, (kind, damage) in enumerate(LOSSES.items(), 1):
             damage(s)
@@ -292,7 +294,7 @@ STEPS = range(1, 8)
 
 @test
 def a_repair_can_fail_at_each_step(t):
-    for step in STEPS if LONG else (4, 5, 6):
+    for step in STEPS:
         env = {**os.environ, 'COTERIE_FAILPOINTS': 'store.repair.step=EIO@%d' % step}
         s = Scene(t, 'd%d' % step, start={'env': env})
         s.leave_in_log()
@@ -304,7 +306,7 @@ def a_repair_can_fail_at_each_step(t):
 
 @test
 def a_kill_leaves_the_old_files_or_the_new_ones(t):
-    for step in STEPS if LONG else (5, 6):
+    for step in STEPS:
         env = {**os.environ, 'COTERIE_FAILPOINTS': 'store.repair.kill=EIO@%d' % step}
         s = Scene(t, 'd%d' % step, start={'env': env})
         d = s.d

@@ -8,7 +8,9 @@ import subprocess
 from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, labels=['asan-nightly'])
 
 ROOT = Path(__file__).resolve().parents[2]
 

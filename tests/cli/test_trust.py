@@ -5,10 +5,12 @@ import subprocess
 from pathlib import Path
 
 from daemon import BIN, Daemon
-from harness import Context, eq, test
+from harness import Context, eq, group_options, test
 from machine import need_program, run
 from test_txn import apply_racing, refused, source
 from transactions import CONDITION_FAILED, put, snapshot
+
+group_options(__name__, labels=['asan-nightly'])
 
 USER = 4321
 SAYS = f'which user {USER} owns in a sticky, world-writable directory; remove it'

@@ -13,11 +13,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from daemon import BIN, Daemon, Meter, wait_until
-from harness import Context, at_least, at_most, eq, test
+from harness import Context, at_least, at_most, eq, group_options, test
 from inotify_watch import IN_ATTRIB, IN_CLOSE_WRITE, IN_DELETE, IN_DELETE_SELF, Watch
 from machine import need_program, run
 from transactions import (CONDITION_FAILED, CONTENT_MAX, PATHS_MAX, assert_equal, fill, put,
                           scramble, snapshot)
+
+group_options(__name__, labels=['asan-nightly'])
 
 RELEASED = Path(__file__).resolve().parents[1] / 'data/released/0.1.0'
 

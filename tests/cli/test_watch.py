@@ -6,8 +6,10 @@ import subprocess
 import time
 
 from daemon import BIN, wait_until
-from harness import at_most, eq, test
+from harness import at_most, eq, group_options, test, volume
 from machine import need_plain_build
+
+group_options(__name__, labels=['asan-nightly'], long=True)
 
 
 class Watch:
@@ -250,7 +252,7 @@ def many_watchers(t):
     """A dozen, and nightly a hundred and more, of which one is stopped: the others miss nothing, other commands are answered, and changes wait for nobody."""
     d = t.daemon(options=['--feed-size', '64K'])
     need_plain_build(d, 'a hundred processes with sanitizers take too long')
-    watchers = [Watch(d, '--json') for _ in range(110 if os.environ.get('COTERIE_LONG') else 11)]
+    watchers = [Watch(d, '--json') for _ in range(volume(11, 110))]
     stopped = started(d, '--json')
     stopped.p.send_signal(signal.SIGSTOP)
 

@@ -9,7 +9,9 @@ import subprocess
 import termios
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 PRIVATE = re.compile(r'\b(medium|home|forgetful|unseen|donor|fate|sign of life|no right)\b', re.I)
 

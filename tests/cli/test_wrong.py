@@ -5,8 +5,10 @@ import re
 import subprocess
 
 from daemon import BIN
-from harness import eq, test
+from harness import eq, group_options, test
 from metrics import ROOT
+
+group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 # What each command takes, so that it gets as far as asking the daemon; the others need none.
 ASK = {'status': [], 'members': [], 'nodes': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],

@@ -35,8 +35,9 @@ class Running:
             time.sleep(max(0, min(0.1, until - self.ran)))
 
 
-# quorum: 'KEY=VALUE' for corosync's quorum section; votes: quorum_votes by node; device: whether there is a quorum device.
-Layout = collections.namedtuple('Layout', 'count quorum votes device', defaults=((), (), False))
+# quorum: 'KEY=VALUE' for corosync's quorum section; votes: quorum_votes by node; device: whether there is a quorum device;
+# token_ms: corosync's token timeout, if not that of the group.
+Layout = collections.namedtuple('Layout', 'count quorum votes device token_ms', defaults=((), (), False, None))
 TWO_NODE = Layout(2, quorum=('two_node=1',))
 TWO_AND_DEVICE = Layout(2, device=True)
 
@@ -60,7 +61,7 @@ class Cluster:
     def script(self, *argv, timeout=240, check=True):
         done = subprocess.run([str(SCRIPT), '--dir', str(self.dir), *map(str, argv)], stdin=subprocess.DEVNULL, capture_output=True,
                               text=True, timeout=timeout * FACTOR,
-                              env=dict(os.environ, COTERIE_BIN=str(self.bin), COTERIE_PRELOAD=self.preload, COTERIE_TOKEN_MS=str(self.token_ms)))
+                              env=dict(os.environ, COTERIE_BIN=str(self.bin), COTERIE_PRELOAD=self.preload, COTERIE_TOKEN_MS=str(self.layout.token_ms or self.token_ms)))
         if check and done.returncode != 0:
             raise AssertionError('cluster.sh %s: exit %d: %s' % (' '.join(map(str, argv)), done.returncode, (done.stdout + done.stderr)[-1500:]))
         return done

@@ -7,7 +7,6 @@ from harness import eq
 
 ALL = (1, 2, 3)
 DB = '/var/lib/coterie/tree.db'
-LONG = bool(os.environ.get('COTERIE_LONG'))
 OPTIONS = ['--log-size=1M', '--heal-pause=0']
 HEALED = 'healed a damaged database'
 

@@ -1,9 +1,9 @@
 """Shared writable mappings: one node at a time, and an error on the others."""
 import json
-import os
 from contextlib import ExitStack
 
-from harness import at_least, eq
+from cluster import Layout, on
+from harness import at_least, eq, test
 from open_files import Python, log_of
 from test_inotify import fresh
 
@@ -25,6 +25,7 @@ def eventually(c, process, line, answer='None'):
     c.wait(lambda: process(line) == answer, 30, line)
 
 
+@test(timeout=60)
 def one_node_maps_at_a_time(c):
     name, open_it = mapped_file(c, 'maps')
     with Python(c, 1) as a, Python(c, 1) as beside, Python(c, 2) as b:
@@ -54,6 +55,7 @@ def one_node_maps_at_a_time(c):
         eq(c.read(3, name)[:4], 'acb.')
 
 
+@test(timeout=60)
 def a_dirty_page_does_not_undo_a_write(c):
     name, open_it = mapped_file(c, 'dirty')
     with Python(c, 1) as a, Python(c, 2) as b:
@@ -68,6 +70,7 @@ def a_dirty_page_does_not_undo_a_write(c):
         c.notes.append(f'the write returned {answer}')
 
 
+@test(timeout=60)
 def reads_and_writes_go_on_beside_a_claim(c):
     """The second node's handle bypasses its page cache, which its other handles still use."""
     name, open_it = mapped_file(c, 'direct')
@@ -85,6 +88,7 @@ def reads_and_writes_go_on_beside_a_claim(c):
                 eq((a('os.pread(fd, 4, 0)'), b('os.pread(fd, 4, 0)')), (repr(text),) * 2)
 
 
+@test(timeout=120)
 def sqlite_rollback_journal_works_on_all_nodes(c):
     path = f'/mnt/{fresh(c, "rollback")[0]}/db'
     with Python(c, 1) as a, Python(c, 2) as b, Python(c, 3) as d:
@@ -105,6 +109,7 @@ def wal_database(c, name, process):
     return path
 
 
+@test(timeout=90)
 def sqlite_wal_is_refused_on_a_second_node(c):
     with Python(c, 1) as a, Python(c, 1) as beside, Python(c, 2) as b:
         path = wal_database(c, 'wal', a)
@@ -120,6 +125,27 @@ def sqlite_wal_is_refused_on_a_second_node(c):
         eq((b(INSERT), b(COUNT)), ('1', '11'))
 
 
+@test(timeout=90)
+def a_refused_lock_does_not_vouch_for_a_dead_node(c):
+    """It would make the next process trust memory whose last stores are lost."""
+    name, open_it = mapped_file(c, 'vouch')
+    with Python(c, 3) as a, Python(c, 2) as refused, Python(c, 1) as b:
+        a.do(open_it, 'm = mmap.mmap(fd, 0)')
+        refused.do(open_it, 'fcntl.lockf(fd, fcntl.LOCK_SH)')
+        a.do('m[0:1] = b"a"', 'm.flush()', 'm[1:2] = b"a"')
+        c.script('kill', 3, 'daemon')
+        c.wait(lambda: refused(open_it) == 'EBUSY' and 'on a node that has left' in log_of(c, 2),
+               30, 'node 2 blocks the file')
+        c.coterie(2, 'sync')
+        eq(b(open_it), 'EBUSY')
+        refused.do('os.close(fd)')
+        eventually(c, b, open_it + '; m = mmap.mmap(fd, 0)')
+        eq(b('m[0:2]'), "b'a.'")
+    c.script('start', 3, 'daemon')
+
+
+@test(timeout=180)
+@on(Layout(3, token_ms=3000))
 def sqlite_wal_is_taken_over_after_a_partition(c):
     """The old holder comes back when the new one has already removed the WAL."""
     with Python(c, 3) as a, Python(c, 2) as b:
@@ -139,24 +165,8 @@ def sqlite_wal_is_taken_over_after_a_partition(c):
         eq((a(INSERT), a(COUNT)), ('1', '7'))
 
 
-def a_refused_lock_does_not_vouch_for_a_dead_node(c):
-    """It would make the next process trust memory whose last stores are lost."""
-    name, open_it = mapped_file(c, 'vouch')
-    with Python(c, 3) as a, Python(c, 2) as refused, Python(c, 1) as b:
-        a.do(open_it, 'm = mmap.mmap(fd, 0)')
-        refused.do(open_it, 'fcntl.lockf(fd, fcntl.LOCK_SH)')
-        a.do('m[0:1] = b"a"', 'm.flush()', 'm[1:2] = b"a"')
-        c.script('kill', 3, 'daemon')
-        c.wait(lambda: refused(open_it) == 'EBUSY' and 'on a node that has left' in log_of(c, 2),
-               30, 'node 2 blocks the file')
-        c.coterie(2, 'sync')
-        eq(b(open_it), 'EBUSY')
-        refused.do('os.close(fd)')
-        eventually(c, b, open_it + '; m = mmap.mmap(fd, 0)')
-        eq(b('m[0:2]'), "b'a.'")
-    c.script('start', 3, 'daemon')
-
-
+@test(timeout=600)
+@on(Layout(3, token_ms=3000))
 def sqlite_wal_races_lose_nothing(c):
     """Two processes on each node connect, insert and disconnect, all at the same time."""
     with ExitStack() as stack:
@@ -176,13 +186,3 @@ def sqlite_wal_races_lose_nothing(c):
             eq(p('rows'), str(committed))
             eq(p('db.execute("pragma integrity_check").fetchone()[0]'), 'ok')
             p.do('db.close()')
-
-
-TESTS = [(one_node_maps_at_a_time, 60), (a_dirty_page_does_not_undo_a_write, 60),
-         (reads_and_writes_go_on_beside_a_claim, 60),
-         (sqlite_rollback_journal_works_on_all_nodes, 120),
-         (sqlite_wal_is_refused_on_a_second_node, 90),
-         (a_refused_lock_does_not_vouch_for_a_dead_node, 90)]
-if os.environ.get('COTERIE_LONG'):
-    TESTS += [(sqlite_wal_is_taken_over_after_a_partition, 180),
-              (sqlite_wal_races_lose_nothing, 600)]

@@ -3,7 +3,7 @@ import os
 import signal
 import time
 
-from harness import eq
+from harness import eq, test
 from open_files import Process, Python, counter
 from test_inotify import Watcher, all_told, fresh
 
@@ -38,6 +38,7 @@ def outlast_gather_time(c, directory):
         c.wait(lambda: c.read(3, name) == 'tick', 20, 'gather_time passes')
 
 
+@test(timeout=120)
 def a_slow_generator_is_one_change(c):
     directory, d = fresh(c, 'slow')
     conf = f'{directory}/conf'
@@ -62,6 +63,7 @@ def a_slow_generator_is_one_change(c):
             expect_one_close(c, w, d, 'conf')
 
 
+@test(timeout=120)
 def only_the_last_close_is_told(c):
     """Each child's close publishes its bytes. The last close has nothing left to send."""
     directory, d = fresh(c, 'parts')
@@ -89,6 +91,7 @@ def only_the_last_close_is_told(c):
                 expect_one_close(c, w, d, 'conf')
 
 
+@test(timeout=60)
 def a_killed_writer_closes(c):
     directory, d = fresh(c, 'killed')
     conf = f'{directory}/conf'
@@ -104,6 +107,7 @@ def a_killed_writer_closes(c):
             eq(c.read(2, conf), left)
 
 
+@test(timeout=60)
 def emptying_is_visible_on_return(c):
     directory, d = fresh(c, 'empty')
     conf = f'{directory}/conf'
@@ -125,6 +129,7 @@ def emptying_is_visible_on_return(c):
         c.wait(lambda: c.read(2, conf) == '', 10, 'the release sends the truncation')
 
 
+@test(timeout=60)
 def a_held_truncation_yields_to_a_later_write(c):
     directory, d = fresh(c, 'yield')
     conf = f'{directory}/conf'
@@ -143,6 +148,7 @@ def a_held_truncation_yields_to_a_later_write(c):
             c.wait(lambda: c.read(1, conf) == result, 10, 'the writer shows it too')
 
 
+@test(timeout=90)
 def a_dead_node_closes(c):
     directory, d = fresh(c, 'dead')
     with Watcher(c, 2, directory) as w, Python(c, 3) as p:
@@ -155,6 +161,7 @@ def a_dead_node_closes(c):
     c.script('start', 3, 'daemon')
 
 
+@test(timeout=90)
 def an_open_file_does_not_outlast_the_mount(c):
     """The herald keeps it open for the writer, which must not keep the daemon running."""
     directory, d = fresh(c, 'unmount')
@@ -165,9 +172,3 @@ def an_open_file_does_not_outlast_the_mount(c):
         c.inside(3, 'umount', '--lazy', '/mnt')
         c.wait(lambda: c.script('pid', 3, 'daemon', check=False).stdout == '', 30, 'node 3 stops')
     c.script('start', 3, 'daemon')
-
-
-TESTS = [(a_slow_generator_is_one_change, 120), (only_the_last_close_is_told, 120),
-         (a_killed_writer_closes, 60), (emptying_is_visible_on_return, 60),
-         (a_held_truncation_yields_to_a_later_write, 60),
-         (a_dead_node_closes, 90), (an_open_file_does_not_outlast_the_mount, 90)]

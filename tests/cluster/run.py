@@ -5,8 +5,6 @@ A group (test_GROUP.py) shares one cluster of three nodes, whose daemons have it
 is made anew. A test chooses other nodes, votes or a quorum device with @cluster.on(LAYOUT).
 Everything is in namespaces of its own and ends with this process. Exit code: 0 all passed, 1 some failed, 77 none could run; each line says why.
 """
-import argparse
-import importlib
 import os
 import signal
 import sys
@@ -21,6 +19,7 @@ os.environ['PYTHONPATH'] = str(HERE.parent / 'lib')
 
 import failures  # noqa: E402
 import harness  # noqa: E402
+import registry  # noqa: E402
 from cluster import Cluster, FACTOR  # noqa: E402
 from machine import Skip, need_fuse, need_loop, need_program  # noqa: E402
 
@@ -33,13 +32,14 @@ def on_alarm(_signal, _frame):
     raise TimeOut('time limit')
 
 
-def run_one(function, cluster, timeout):
+def run_one(test, cluster):
     """Why it failed, and that in short, line by line; '' and nothing where it did not."""
-    signal.alarm(int(timeout * FACTOR))
+    signal.alarm(int(test.timeout * FACTOR))
     try:
+        need_program(*test.programs)
         if not cluster.is_up:
             cluster.up()
-        function(cluster)
+        test.function(cluster)
         return '', []
     except Skip:
         raise
@@ -54,31 +54,28 @@ def run_one(function, cluster, timeout):
         signal.alarm(0)
 
 
-def run_group(name, options, directory, counts):
-    module = importlib.import_module('test_' + name)
+def run_group(name, module, tests, options, directory, counts):
     cluster = Cluster(directory, options.bin, getattr(module, 'NODES', 3), getattr(module, 'OPTIONS', ()), getattr(module, 'TOKEN_MS', 3000))
     default = cluster.layout
     try:
-        for function, timeout in module.TESTS:
-            if function.__name__ in options.without or (options.only and function.__name__ not in options.only):
-                continue
+        for test in tests:
             cluster.notes = []
-            cluster.use(getattr(function, 'layout', default))
+            cluster.use(getattr(test.function, 'layout', default))
             began = time.monotonic()
             try:
-                why, short = run_one(function, cluster, timeout)
+                why, short = run_one(test, cluster)
             except Skip as e:
                 counts['skipped'] += 1
-                print('skipped  %s.%s  %s' % (name, function.__name__, e))
+                print('skipped  %s.%s  %s' % (name, test.name, e))
                 continue
             result = 'failed' if why else 'passed'
             counts[result] += 1
-            print('%-8s %s.%s (%.2f s)' % (result, name, function.__name__, time.monotonic() - began))
+            print('%-8s %s.%s (%.2f s)' % (result, name, test.name, time.monotonic() - began))
             for note in cluster.notes:
                 print('         ' + note)
             if why:
                 print(why)
-                failures.remember(function.__name__, short[0], short[1:])
+                failures.remember(test.name, short[0], short[1:])
                 cluster.down()
             sys.stdout.flush()
     finally:
@@ -86,17 +83,8 @@ def run_group(name, options, directory, counts):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('groups', nargs='+', metavar='GROUP')
-    parser.add_argument('--bin', required=True, help='directory of coteried and coterie')
-    parser.add_argument('--only', action='append', default=[], metavar='TEST')
-    parser.add_argument('--without', action='append', default=[], metavar='TEST')
-    parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
-    options = parser.parse_args()
-    known = {f.__name__ for name in options.groups for f, _ in importlib.import_module('test_' + name).TESTS}
-    unknown = {*options.only, *options.without} - known
-    if unknown:
-        sys.exit('no such test: %s' % ' '.join(sorted(unknown)))
+    options = registry.argument_parser(__doc__).parse_args()
+    chosen = registry.select(options, registry.groups_in(HERE))
     counts = {'passed': 0, 'failed': 0, 'skipped': 0}
     try:
         need_fuse()
@@ -113,8 +101,8 @@ def main():
     signal.signal(signal.SIGALRM, on_alarm)
     harness.set_sanitizer_options(work)
     try:
-        for name in options.groups:
-            run_group(name, options, os.path.join(work, 'images', 'cluster'), counts)
+        for name, module, tests in chosen:
+            run_group(name, module, tests, options, os.path.join(work, 'images', 'cluster'), counts)
         reports = harness.sanitizer_reports(os.path.join(work, 'images'))
         if reports:
             print(reports)

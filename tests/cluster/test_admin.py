@@ -3,7 +3,7 @@ import json
 import shlex
 import time
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 CONF = '/etc/corosync/corosync.conf'
@@ -42,6 +42,7 @@ def names(c, node):
     return {m['node']: m.get('name') for m in c.status(node)['members']}
 
 
+@test(timeout=60)
 def rolled_out(c):
     """Nobody reloads before every member has the new file."""
     c.wait_primary(ALL, 30, synced=3)
@@ -66,6 +67,7 @@ def rolled_out(c):
         fails(conf(c, 1, 'conf', 'put', '/etc/corosync/bad.conf', check=False), *words)
 
 
+@test(timeout=60)
 def renamed(c):
     """Another name in corosync.conf, another host name: the same node."""
     c.wait_primary(ALL, 30, synced=3)
@@ -89,6 +91,7 @@ def renamed(c):
     fails(conf(c, 1, 'rename', '2', 'node3', check=False), 'node3 is node 3 already')
 
 
+@test(timeout=90)
 def removed_and_replaced(c):
     """A node leaves for good; a machine without a database takes its place."""
     c.wait_primary(ALL, 30, synced=3)
@@ -127,6 +130,7 @@ def removed_and_replaced(c):
     c.notes.append('a new node synced %.2f s after its start' % took)
 
 
+@test(timeout=90)
 def one_survivor(c):
     """Under a forced quorum, nothing may reload a file in which the survivor is a minority."""
     c.wait_primary(ALL, 30, synced=3)
@@ -144,6 +148,3 @@ def one_survivor(c):
     eq('the machine at 10.77.0.2 is not set up as that node' in done.stderr, True, done.stderr)
     status = c.status(1)
     eq((status['writable'], status['offline'], status['cluster']['weak_quorum']), (True, [], ''))
-
-
-TESTS = [(rolled_out, 60), (renamed, 60), (removed_and_replaced, 90), (one_survivor, 90)]

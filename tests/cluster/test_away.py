@@ -7,8 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from damage import ALL, DB, LONG, file_of, kill, start_ok, status, stop
-from harness import eq
+from damage import ALL, DB, file_of, kill, start_ok, status, stop
+from harness import eq, test
 from machine import need_program
 from test_heal import error_of
 from test_inotify import Watcher, counters, enter
@@ -40,6 +40,7 @@ def wait_for_tree(c):
     c.wait_primary(ALL, 30, synced=3)
 
 
+@test(timeout=90)
 def no_tree_is_not_an_empty_tree(c):
     c.write(1, 'kept', 'precious')
     replace_node_3(c)
@@ -71,6 +72,7 @@ def start_receiving(c):
            lambda: 'the transfer is under way: %s' % status(c, 3))
 
 
+@test(timeout=120)
 def half_a_transfer_is_no_tree(c):
     c.write(1, 'kept', 'precious')
     for i in range(64):
@@ -111,40 +113,6 @@ def away(c, change, by='difference'):
        True)
 
 
-def watchers_and_mounts_follow(c):
-    top = c.mnt(1) / 'app'
-    moves = {'plain': 'moved', 'current': 'previous', 'next': 'current', 'gone/inner': 'saved',
-             'deep': 'made/deep', 'left': 'swap', 'right': 'left', 'swap': 'right'}
-    places = {old: moves['swap'] if new == 'swap' else new
-              for old, new in moves.items() if old != 'swap'}
-    for old in places:
-        (top / old / 'm').mkdir(parents=True)
-        c.inside(3, 'sh', '-c', 'mount -t tmpfs none $0/m && echo $0 >$0/m/f', '/mnt/app/' + old)
-    for name in ('conf', 'old', 'mode', 'same'):
-        (top / name).write_text('1')
-
-    def change():
-        (top / 'made').mkdir()
-        for old, new in moves.items():
-            (top / old).rename(top / new)
-        (top / 'gone').rmdir()
-        (top / 'conf').write_text('2')
-        (top / 'old').unlink()
-        (top / 'mode').chmod(0o600)
-        (top / 'new').write_text('1')
-    with Watcher(c, 3, 'app') as w:
-        away(c, change)
-        for event in (('CLOSE_WRITE', 'conf'), ('DELETE', 'old'), ('ATTRIB', 'mode'),
-                      ('CREATE', 'new'), ('CLOSE_WRITE', 'new'), ('MOVED_TO', 'moved'),
-                      ('CREATE', 'made'), ('DELETE', 'gone')):
-            w.wait_for(*event)
-        eq([e for e in w.look() if e[2] == 'same'], [])
-    for old, new in places.items():
-        eq(error_of(os.stat, c.mnt(3) / 'app' / old / 'm') == 0, old in places.values(), old)
-        eq(c.read(3, 'app/%s/m/f' % new), '/mnt/app/%s\n' % old)
-        c.inside(3, 'umount', '/mnt/app/%s/m' % new)
-
-
 def remove_what_is_watched(c, name, miss):
     """Node 3 has nothing open, and has dropped what it can of its caches."""
     top = c.mnt(1) / name
@@ -179,12 +147,49 @@ def remove_what_is_watched(c, name, miss):
     eq(sorted(os.listdir(c.mnt(3) / name)), sorted(os.listdir(top)))
 
 
+@test(timeout=120)
 def removals_reach_their_watchers_by_difference(c):
     remove_what_is_watched(c, 'difference', away)
 
 
+@test(timeout=120)
 def removals_reach_their_watchers_by_log(c):
     remove_what_is_watched(c, 'log', lambda c, change: away(c, change, 'its log'))
+
+
+@test(timeout=120)
+def watchers_and_mounts_follow(c):
+    top = c.mnt(1) / 'app'
+    moves = {'plain': 'moved', 'current': 'previous', 'next': 'current', 'gone/inner': 'saved',
+             'deep': 'made/deep', 'left': 'swap', 'right': 'left', 'swap': 'right'}
+    places = {old: moves['swap'] if new == 'swap' else new
+              for old, new in moves.items() if old != 'swap'}
+    for old in places:
+        (top / old / 'm').mkdir(parents=True)
+        c.inside(3, 'sh', '-c', 'mount -t tmpfs none $0/m && echo $0 >$0/m/f', '/mnt/app/' + old)
+    for name in ('conf', 'old', 'mode', 'same'):
+        (top / name).write_text('1')
+
+    def change():
+        (top / 'made').mkdir()
+        for old, new in moves.items():
+            (top / old).rename(top / new)
+        (top / 'gone').rmdir()
+        (top / 'conf').write_text('2')
+        (top / 'old').unlink()
+        (top / 'mode').chmod(0o600)
+        (top / 'new').write_text('1')
+    with Watcher(c, 3, 'app') as w:
+        away(c, change)
+        for event in (('CLOSE_WRITE', 'conf'), ('DELETE', 'old'), ('ATTRIB', 'mode'),
+                      ('CREATE', 'new'), ('CLOSE_WRITE', 'new'), ('MOVED_TO', 'moved'),
+                      ('CREATE', 'made'), ('DELETE', 'gone')):
+            w.wait_for(*event)
+        eq([e for e in w.look() if e[2] == 'same'], [])
+    for old, new in places.items():
+        eq(error_of(os.stat, c.mnt(3) / 'app' / old / 'm') == 0, old in places.values(), old)
+        eq(c.read(3, 'app/%s/m/f' % new), '/mnt/app/%s\n' % old)
+        c.inside(3, 'umount', '/mnt/app/%s/m' % new)
 
 
 def differences(c, name, mirror):
@@ -259,14 +264,36 @@ def mirror_follows(c, name, added):
     eq(counters(c, 3)['dropped'], 0)
 
 
+@test(tier='nightly', timeout=600)
 def lsyncd_mirrors_12000_files(c):
     mirror_follows(c, 'many', 0)
 
 
+@test(tier='nightly', timeout=1200)
 def lsyncd_mirrors_more_than_the_queue_holds(c):
     mirror_follows(c, 'more', 30000)
 
 
+@test(timeout=60)
+def overlayfs_misses_changes_that_a_bind_mount_shows(c):
+    """As docs/guide/services.md says."""
+    def look(directory):
+        return c.inside(3, 'sh', '-c', 'cd $0; ls; cat conf added', directory, check=False).stdout
+    top = c.mnt(1) / 'layer'
+    top.mkdir()
+    (top / 'conf').write_text('old\n')
+    c.inside(3, 'sh', '-ec', 'cd /run; mkdir bound overlay empty; mount --bind /mnt/layer bound;'
+             'mount -t overlay -o lowerdir=/mnt/layer:empty overlay overlay')
+    eq([look('/run/bound'), look('/run/overlay')], ['conf\nold\n'] * 2)
+    (top / 'added').write_text('added\n')
+    (top / 'new').write_text('new\n')
+    (top / 'new').rename(top / 'conf')
+    eq(look('/run/bound'), 'added\nconf\nnew\nadded\n')
+    eq(look('/run/overlay') == look('/run/bound'), False)
+    c.inside(3, 'umount', '/run/overlay', '/run/bound')
+
+
+@test(timeout=90)
 def own_files_follow_a_rename(c):
     nodes = c.mnt(1) / 'nodes'
     (nodes / 'node3').mkdir(parents=True)
@@ -288,30 +315,3 @@ def own_files_follow_a_rename(c):
     eq(file_of(c, 3, '-node').read_text(), GOLDEN.read_text())
     eq(c.read(3, '.coterie/local/cert'), 'mine')
     eq(os.listdir(c.mnt(3) / '.coterie/self'), ['version'])
-
-
-def overlayfs_misses_changes_that_a_bind_mount_shows(c):
-    """As docs/guide/services.md says."""
-    def look(directory):
-        return c.inside(3, 'sh', '-c', 'cd $0; ls; cat conf added', directory, check=False).stdout
-    top = c.mnt(1) / 'layer'
-    top.mkdir()
-    (top / 'conf').write_text('old\n')
-    c.inside(3, 'sh', '-ec', 'cd /run; mkdir bound overlay empty; mount --bind /mnt/layer bound;'
-             'mount -t overlay -o lowerdir=/mnt/layer:empty overlay overlay')
-    eq([look('/run/bound'), look('/run/overlay')], ['conf\nold\n'] * 2)
-    (top / 'added').write_text('added\n')
-    (top / 'new').write_text('new\n')
-    (top / 'new').rename(top / 'conf')
-    eq(look('/run/bound'), 'added\nconf\nnew\nadded\n')
-    eq(look('/run/overlay') == look('/run/bound'), False)
-    c.inside(3, 'umount', '/run/overlay', '/run/bound')
-
-
-TESTS = [(no_tree_is_not_an_empty_tree, 90), (half_a_transfer_is_no_tree, 120),
-         (removals_reach_their_watchers_by_difference, 120)]
-if LONG:
-    TESTS += [(removals_reach_their_watchers_by_log, 120), (watchers_and_mounts_follow, 120),
-              (lsyncd_mirrors_12000_files, 600), (lsyncd_mirrors_more_than_the_queue_holds, 1200),
-              (overlayfs_misses_changes_that_a_bind_mount_shows, 60),
-              (own_files_follow_a_rename, 90)]

@@ -4,8 +4,10 @@ import json
 import subprocess
 import time
 
-from harness import eq
+from harness import eq, group_options, test
 from test_faults import Writer
+
+group_options(__name__, seconds=60, properties={'PROCESSORS': 2})
 
 ALL = (1, 2, 3)
 OPTIONS = ['--read-only-grace=60s']  # what waits while a member is expelled is not refused, however long that takes
@@ -27,6 +29,7 @@ def views(c):
     return [s['cluster']['ring'] for s in seen], [s['counters']['view_changes'] for s in seen]
 
 
+@test(timeout=60)
 def two_with_one_id(c):
     """A second daemon with the node's id does not join, and the others see nothing of it."""
     for _ in range(5):
@@ -58,6 +61,7 @@ def a_second_one(c):
         c.inside(2, 'sh', '-c', 'rm -f /var/lib/coterie/second.db*')
 
 
+@test(timeout=60)
 def no_rights(c):
     """A daemon that may mount and is not root: corosync refuses whoever is neither root nor named in uidgid.d."""
     c.wait_primary(ALL, 30, synced=3)
@@ -105,6 +109,7 @@ def nonsense(c, mode, seconds=7):
     eq(w.refused, 0, 'writes that failed')
 
 
+@test(timeout=120)
 def garbage(c):
     """Bytes at random, and messages that are much too long: dropped, and the sender is named."""
     for mode in ('garbage', 'huge'):
@@ -113,17 +118,20 @@ def garbage(c):
             eq('node 3 sent a damaged message' in log(c, n), True)
 
 
+@test(timeout=60)
 def silent(c):
     """A member that says nothing is expelled."""
     nonsense(c, 'silent')
     eq('node 3 has made no progress' in log(c, 1), True)
 
 
+@test(timeout=60)
 def lengths(c):
     """Intact headers, bodies at random."""
     nonsense(c, 'lengths')
 
 
+@test(timeout=60)
 def member(c):
     """A member that is counted and then talks nonsense."""
     before = log(c, 1).count('supports protocol versions')
@@ -131,10 +139,8 @@ def member(c):
     eq(log(c, 1).count('supports protocol versions'), before, 'set aside for its version')
 
 
+@test(timeout=60)
 def another_version(c):
     """A member that speaks another protocol version is set aside by name."""
     nonsense(c, 'version')
     eq('node 3 supports protocol versions 255 to 255, but the cluster uses 3: ignoring it' in log(c, 1), True)
-
-
-TESTS = [(two_with_one_id, 60), (no_rights, 60), (garbage, 120), (silent, 60), (lengths, 60), (member, 60), (another_version, 60)]

@@ -3,7 +3,7 @@ import errno
 import time
 
 from cluster import NO_QUORUM
-from harness import eq
+from harness import eq, test
 from test_heal import error_of
 
 ALL = (1, 2, 3)
@@ -17,6 +17,7 @@ def anew(c):
     c.is_up = True
 
 
+@test(timeout=90)
 def without_corosync(c):
     """The mount answers at once and says why it cannot be written; it can be stopped; when corosync comes it goes on by itself."""
     anew(c)
@@ -45,6 +46,7 @@ def without_corosync(c):
     c.notes.append('writable %.2f s after corosync was started' % c.wait_primary(ALL, 30, synced=3))
 
 
+@test(timeout=60)
 def empty_nodes_found_nothing(c):
     """Empty nodes wait; `coterie cluster init` on one that runs founds the cluster, once."""
     anew(c)
@@ -63,6 +65,7 @@ def empty_nodes_found_nothing(c):
     c.wait_equal()
 
 
+@test(timeout=60)
 def standalone_tree_becomes_the_clusters(c):
     """A tree that was made standalone is brought in by its node, whatever its node number was."""
     anew(c)
@@ -82,6 +85,7 @@ def standalone_tree_becomes_the_clusters(c):
     c.notes.append('all have it %.2f s after the start' % took)
 
 
+@test(timeout=60)
 def all_stopped_and_started(c):
     """A clean stop of all nodes and a start of two: they have everything and need nobody else."""
     c.wait_primary(ALL, 30, synced=3)
@@ -101,6 +105,7 @@ def all_stopped_and_started(c):
     c.notes.append('writable %.2f s after the start of two' % took)
 
 
+@test(timeout=90)
 def member_used_alone_meanwhile(c):
     """Who starts a member's database with --standalone has two histories; the one that was acknowledged in the cluster is not ended by the other."""
     c.wait_primary(ALL, 30, synced=3)
@@ -126,7 +131,3 @@ def member_used_alone_meanwhile(c):
     c.wait_primary(ALL, 20, synced=3)
     c.wait_equal()
     eq(c.read(3, 'alone'), 'goes on')
-
-
-TESTS = [(without_corosync, 90), (empty_nodes_found_nothing, 60), (standalone_tree_becomes_the_clusters, 60), (all_stopped_and_started, 60),
-         (member_used_alone_meanwhile, 90)]

@@ -1,6 +1,7 @@
 """Both sides of a split change the same directories. Applying the conflict records restores the
 loser's changes and undoes nothing that only the winner changed."""
 from cluster import TWO_NODE, on
+from harness import test
 
 TOKEN_MS = 1000
 BEFORE = ('mkdir d next; for f in f h d/f; do echo old >$f; done; echo next >next/f; ln h h2; '
@@ -26,6 +27,7 @@ def run(c, node, scripts):
         c.inside(node, 'sh', '-ec', 'mkdir -p /mnt/%d; cd /mnt/%d; %s' % (i, i, script))
 
 
+@test(timeout=120)
 @on(TWO_NODE)
 def apply_keeps_what_only_the_winner_changed(c):
     winner, loser, wanted = zip(*CASES)
@@ -43,6 +45,3 @@ def apply_keeps_what_only_the_winner_changed(c):
     c.wait_primary([1, 2], 60, 2)
     c.coterie(2, 'conflicts', 'apply', '--all')
     run(c, 1, wanted)
-
-
-TESTS = [(apply_keeps_what_only_the_winner_changed, 120)]

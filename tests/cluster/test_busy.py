@@ -4,12 +4,14 @@ import os
 import threading
 import time
 
+from harness import group_options, test, volume
 from test_upgrade import daemon_log, released, restart, start_released
 
+group_options(__name__, long=True, serial_if_long=True)
+
 OPTIONS = ['--ack-timeout=60s']  # no attempt is given up only because the machine is slow
-LONG = os.environ.get('COTERIE_LONG') == '1'
 MIB = 2**20
-FILES = 96 if LONG else 32  # of 1 MiB
+FILES = volume(32, 96)  # of 1 MiB
 LARGE_WRITERS = 3  # on each node
 SLACK = (8 + 2 * LARGE_WRITERS + 2) * MIB  # the burst, what is under way, and an overdraft each
 MINIMUM_PER_S = 2 * MIB
@@ -84,6 +86,7 @@ def third_arrives(c, writers):
     assert min(writes) > 0, writes
 
 
+@test(timeout=400)
 def a_newcomer_arrives(c):
     c.coterie(3, 'stop')
     c.inside(3, 'sh', '-c', 'rm -r /var/lib/coterie/tree.db*')
@@ -99,6 +102,7 @@ def a_newcomer_arrives(c):
     c.wait_equal()
 
 
+@test(timeout=600)
 def a_released_newcomer_arrives(c):
     """Version 0.1.0 keeps only 8 MiB of what it misses, so it needs several, shrinking attempts."""
     start_released(c)
@@ -111,6 +115,3 @@ def a_released_newcomer_arrives(c):
             c.boot(3)
         third_arrives(c, writers)
     c.wait_equal()
-
-
-TESTS = [(a_newcomer_arrives, 400)] + [(a_released_newcomer_arrives, 600)] * LONG

@@ -10,12 +10,15 @@ import time
 from pathlib import Path
 
 from cluster import Running
-from harness import at_least, at_most, eq
+from harness import at_least, at_most, eq, group_options, test, volume
 from hostile import LOOKERS, ROLES, Shared
 from machine import need_program
 
+# Overloads every processor on purpose.
+group_options(__name__, long=['nothing_is_stale_under_hostile_load'], serial=True)
+
 ALL = (1, 2, 3)
-ROUNDS = int(os.environ.get('COTERIE_HOSTILE', '300'))
+ROUNDS = volume(300, 50000)
 BUSY_ROUNDS = 25
 HANGS = 60  # seconds after which something hangs: what is waited for takes one at most, on a machine that has nothing else to do
 LIMIT = 300  # of a test, likewise
@@ -162,27 +165,6 @@ def hostile(c, rounds, watched=False):
     c.wait_equal(seconds=HANGS)
 
 
-def nothing_is_stale_under_hostile_load(c):
-    hostile(c, ROUNDS)
-
-
-def nothing_is_stale_beside_repeated_events(c):
-    """The directories are watched there as well: changes are repeated for inotify, and still nothing old is seen, nor anything of the repeating."""
-    need_program('inotifywait')
-    hostile(c, ROUNDS // 2, watched=True)
-
-
-def nothing_is_stale_on_old_kernels(c):
-    """Names can only be dropped there, neither expired nor pruned."""
-    need_program('inotifywait')
-    c.down()
-    c.up('--expire=no')
-    try:
-        hostile(c, ROUNDS // 3, watched=True)
-    finally:
-        c.down()
-
-
 def requests(c, node):
     """What the node's daemon has answered to its kernel, by kind."""
     return collections.Counter({kind: of['count'] for kind, of in c.status(node)['latency']['request'].items()})
@@ -211,6 +193,7 @@ def list_names(path):
         return sorted(e.name for e in entries)
 
 
+@test(timeout=LIMIT)
 def what_is_known_is_not_asked_for(c):
     """What the kernel of a node knows it answers itself, also after unrelated changes elsewhere."""
     c.wait_primary(ALL, HANGS, synced=3)
@@ -278,6 +261,7 @@ def what_is_known_is_not_asked_for(c):
         but_for(c, lambda: reclaimed() + views(c), attempt)
 
 
+@test(timeout=LIMIT)
 def mounts_and_directories_in_use_stay(c):
     """A bind mount inside the tree and a working directory survive what other nodes do around them."""
     c.wait_primary(ALL, HANGS, synced=3)
@@ -312,6 +296,7 @@ def in_use(c, old, new):
     c.inside(2, 'umount', '/mnt/%s/under' % new)
 
 
+@test(timeout=LIMIT)
 def moved_on_without_a_look(c):
     """A directory that one node has moved is moved on by another, between two directories, as the first to use its new name there. Its kernel
     has it at the old place, and cannot take it from there while it renames: somebody must have done that before, or it is ESTALE for ever."""
@@ -358,6 +343,7 @@ class Busy:
             hog.wait()
 
 
+@test(tier='nightly', timeout=LIMIT)
 def a_busy_machine_detaches_nothing(c):
     """Threads that wait for a processor are not blocked, nor is who waits for a lock that a process keeps which waits for one: nothing is dropped for that.
     On node 2 somebody sits in the directory, somebody looks at everything in it and somebody works beside it, while node 1 changes it."""
@@ -400,6 +386,7 @@ def keeps_its_directory(pid):
     return 'fuse_mkdir' in Path('/proc/%d/stack' % pid).read_text()
 
 
+@test(timeout=LIMIT)
 def a_name_that_is_held_up_pauses_its_directory(c):
     """A call on node 2 keeps its directory locked while it waits for node 3, which is stopped; a name that node 1 makes there pauses the directory, when
     patience ends: the call may be answered before. (Where it may not, nothing_is_stale_under_hostile_load could not go on.)"""
@@ -421,8 +408,25 @@ def a_name_that_is_held_up_pauses_its_directory(c):
     eq(counters(c, 2)['lookup_pauses'] - before, 1, 'pauses')
 
 
-TESTS = [(what_is_known_is_not_asked_for, LIMIT), (mounts_and_directories_in_use_stay, LIMIT), (moved_on_without_a_look, LIMIT),
-         *([(a_busy_machine_detaches_nothing, LIMIT)] if 'COTERIE_HOSTILE' in os.environ else []),  # nightly
-         (a_name_that_is_held_up_pauses_its_directory, LIMIT),
-         (nothing_is_stale_under_hostile_load, LIMIT + ROUNDS // 10),
-         (nothing_is_stale_beside_repeated_events, LIMIT + ROUNDS // 10), (nothing_is_stale_on_old_kernels, LIMIT + ROUNDS // 10)]
+@test(timeout=LIMIT + ROUNDS // 10)
+def nothing_is_stale_under_hostile_load(c):
+    hostile(c, ROUNDS)
+
+
+@test(timeout=LIMIT + ROUNDS // 10)
+def nothing_is_stale_beside_repeated_events(c):
+    """The directories are watched there as well: changes are repeated for inotify, and still nothing old is seen, nor anything of the repeating."""
+    need_program('inotifywait')
+    hostile(c, ROUNDS // 2, watched=True)
+
+
+@test(tier='nightly', timeout=LIMIT + ROUNDS // 10)
+def nothing_is_stale_on_old_kernels(c):
+    """Names can only be dropped there, neither expired nor pruned."""
+    need_program('inotifywait')
+    c.down()
+    c.up('--expire=no')
+    try:
+        hostile(c, ROUNDS // 3, watched=True)
+    finally:
+        c.down()

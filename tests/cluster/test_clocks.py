@@ -4,7 +4,7 @@ import struct
 import threading
 import time
 
-from harness import eq
+from harness import eq, test
 from versions import listing, refused
 
 ALL = (1, 2, 3)
@@ -41,6 +41,7 @@ def crash(c, node):
     c.wait_primary(ALL, 60, 3)
 
 
+@test(timeout=240)
 def a_skewed_writer_changes_no_time(c):
     start(c)
     times = {'first': save(c, 1, 'conf', 'first')}
@@ -62,26 +63,7 @@ def a_skewed_writer_changes_no_time(c):
             eq(c.coterie(n, 'show', '/mnt/conf', '--at', at).stdout, text, 'node %d' % n)
 
 
-def a_node_that_catches_up_takes_only_plausible_times(c):
-    start(c)
-    c.write(2, 'away', 'before')
-    for skew in (0, -900):
-        c.coterie(3, 'stop')
-        c.wait_primary((1, 2), 60, 2)
-        set_clock(c, 2, skew)
-        then = save(c, 2, 'away', 'good')
-        c.write(2, 'away', 'bad')
-        c.boot(3)
-        c.wait_primary(ALL, 60, 3)
-        eq(c.coterie(1, 'show', '/mnt/away', '--at', then).stdout, 'good')
-        done = c.coterie(3, 'show', '/mnt/away', '--at', then, check=False)
-        if skew == 0:
-            eq(done.stdout, 'good', done.stderr)
-        else:
-            refused(done, 1, 'ambiguous', 'position')
-    set_clock(c, 2, 0)
-
-
+@test(timeout=240)
 def a_paused_node_does_not_guess_when_a_change_was_made(c):
     start(c)
     before = save(c, 1, 'paused', 'before')
@@ -102,6 +84,22 @@ def a_paused_node_does_not_guess_when_a_change_was_made(c):
         crash(c, 2)
 
 
-TESTS = [(a_skewed_writer_changes_no_time, 240),
-         (a_paused_node_does_not_guess_when_a_change_was_made, 240),
-         (a_node_that_catches_up_takes_only_plausible_times, 240)]
+@test(timeout=240)
+def a_node_that_catches_up_takes_only_plausible_times(c):
+    start(c)
+    c.write(2, 'away', 'before')
+    for skew in (0, -900):
+        c.coterie(3, 'stop')
+        c.wait_primary((1, 2), 60, 2)
+        set_clock(c, 2, skew)
+        then = save(c, 2, 'away', 'good')
+        c.write(2, 'away', 'bad')
+        c.boot(3)
+        c.wait_primary(ALL, 60, 3)
+        eq(c.coterie(1, 'show', '/mnt/away', '--at', then).stdout, 'good')
+        done = c.coterie(3, 'show', '/mnt/away', '--at', then, check=False)
+        if skew == 0:
+            eq(done.stdout, 'good', done.stderr)
+        else:
+            refused(done, 1, 'ambiguous', 'position')
+    set_clock(c, 2, 0)

@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import SCRIPT, Layout, on
-from harness import eq
+from harness import eq, test
 from test_upgrade import build_release, released, restart
 
 ALL = (1, 2, 3)
@@ -43,6 +43,7 @@ def with_version(text, version):
     return re.sub(r'config_version: \d+', 'config_version: %d' % version, text)
 
 
+@test(timeout=120)
 def faulty_files_change_nothing(c):
     c.wait_primary(ALL, 30, synced=3)
     before = installed(c)
@@ -88,6 +89,7 @@ def findings(c, node, check):
                                         re.M)).split())
 
 
+@test(timeout=120)
 def risky_keys_are_named(c):
     before = installed(c)
     text = before[0]
@@ -112,26 +114,7 @@ def risky_keys_are_named(c):
     eq(installed(c), before)
 
 
-def an_edit_in_place_is_checked_too(c):
-    c.wait_primary(ALL, 30, synced=3)
-    text = path(c, 1).read_text()
-    absent = text.replace('nodelist {\n', 'nodelist {\nnode {\nnodeid: 4\nquorum_votes: 3\n'
-                                          'ring0_addr: 10.77.0.4\n}\n')
-    for draft, words in (
-            (with_totem(text, 'tokn: 5000'), 'totem.tokn is unknown'),
-            (with_quorum(text, 'two_node: 1'), 'a quorum by itself'),
-            (with_quorum(absent, 'auto_tie_breaker: 1\nauto_tie_breaker_node: highest'), '3 of 6'),
-            (text.replace('10.77.0.3', '10.77.0.9'), 'ring0_addr of node 3'),
-            (text.replace('ring0_addr', 'ring1_addr'), 'removes link 0'),
-            (text.replace('sched_rr: no\n', ''), 'system.sched_rr')):
-        path(c, 1).write_text(draft)
-        refused(run(c, '', 'apply', '--dry-run'), words)
-    path(c, 1).write_text(re.sub(r'.*crypto.*', '', text))
-    done = run(c, '', 'apply', '--dry-run')
-    eq((done.returncode, 'turns encryption off' in done.stderr), (0, True), done.stderr)
-    path(c, 1).write_text(text)
-
-
+@test(timeout=120)
 def every_member_checks_the_named_files(c):
     before = installed(c)
     draft = with_totem(before[0], 'keyfile: /etc/corosync/newkey')
@@ -152,6 +135,28 @@ def every_member_checks_the_named_files(c):
     eq(installed(c), before)
 
 
+@test(timeout=120)
+def an_edit_in_place_is_checked_too(c):
+    c.wait_primary(ALL, 30, synced=3)
+    text = path(c, 1).read_text()
+    absent = text.replace('nodelist {\n', 'nodelist {\nnode {\nnodeid: 4\nquorum_votes: 3\n'
+                                          'ring0_addr: 10.77.0.4\n}\n')
+    for draft, words in (
+            (with_totem(text, 'tokn: 5000'), 'totem.tokn is unknown'),
+            (with_quorum(text, 'two_node: 1'), 'a quorum by itself'),
+            (with_quorum(absent, 'auto_tie_breaker: 1\nauto_tie_breaker_node: highest'), '3 of 6'),
+            (text.replace('10.77.0.3', '10.77.0.9'), 'ring0_addr of node 3'),
+            (text.replace('ring0_addr', 'ring1_addr'), 'removes link 0'),
+            (text.replace('sched_rr: no\n', ''), 'system.sched_rr')):
+        path(c, 1).write_text(draft)
+        refused(run(c, '', 'apply', '--dry-run'), words)
+    path(c, 1).write_text(re.sub(r'.*crypto.*', '', text))
+    done = run(c, '', 'apply', '--dry-run')
+    eq((done.returncode, 'turns encryption off' in done.stderr), (0, True), done.stderr)
+    path(c, 1).write_text(text)
+
+
+@test(timeout=120)
 def no_node_gets_the_host_name_of_another(c):
     """corosync finds its node by the host name, and would start as the other one."""
     before = installed(c)
@@ -164,12 +169,14 @@ def no_node_gets_the_host_name_of_another(c):
     eq(installed(c), before)
 
 
+@test(timeout=120)
 def the_installed_file_is_read_once(c):
     done = c.inside(1, 'env', 'ASAN_OPTIONS=detect_leaks=0', 'strace', '-e', 'trace=openat',
                     c.bin / 'coterie', '--timeout', 60, 'cluster', 'conf', 'apply', '--dry-run')
     eq(done.stderr.count('"/etc/corosync/corosync.conf"'), 1, done.stderr)
 
 
+@test(timeout=120)
 def applied_everywhere(c):
     before = installed(c)
     done = run(c, before[1].replace('name: node3', 'name: third'), 'apply', DRAFT, node=2)
@@ -182,6 +189,7 @@ def applied_everywhere(c):
     eq([p.name for p in c.mnt(1).iterdir()], ['corosync.conf'])
 
 
+@test(timeout=120)
 def a_file_in_the_tree_is_no_request(c):
     """Whoever may write to the tree cannot change /etc on the nodes that way."""
     before = installed(c)
@@ -190,6 +198,7 @@ def a_file_in_the_tree_is_no_request(c):
     eq(installed(c), before)
 
 
+@test(timeout=120)
 def newer_files_are_not_reverted(c):
     text = with_version(path(c, 2).read_text(), 10).replace('name: node1', 'name: first')
     path(c, 2).write_text(text)
@@ -202,6 +211,7 @@ def newer_files_are_not_reverted(c):
     refused(run(c, text, 'apply', DRAFT), 'config_version 10', '--force')
 
 
+@test(timeout=120)
 def a_failed_reload_is_undone(c):
     before = path(c, 1).read_text()
     tool = path(c, 1, 'corosync-cfgtool')
@@ -217,160 +227,7 @@ def a_failed_reload_is_undone(c):
     eq("the tree's copy has 14" in c.coterie(3, 'doctor', '--json', check=False).stdout, True)
 
 
-def a_silent_refusal_is_undone(c):
-    """From corosync 3.1.8 on, the tool exits with 0 although corosync has refused the file."""
-    c.wait_primary(ALL, 30, synced=3)
-    eq(run(c, '', 'apply').stderr, '')
-    before, version = path(c, 1).read_text(), int(loaded(c, 1, 'totem.config_version'))
-    tool = path(c, 1, 'corosync-cfgtool')
-    tool.write_text('#!/bin/sh\n/usr/sbin/corosync-cfgtool "$@"\nexit 0\n')
-    tool.chmod(0o755)
-    path(c, 1, 'draft').write_text(
-        with_totem(before, 'interface {\nlinknumber: 0\nknet_transport: sctp\n}'))
-    done = c.inside(1, 'env', 'PATH=/etc/corosync:/usr/bin', c.bin / 'coterie', '--timeout', 60,
-                    'cluster', 'conf', 'apply', '--force', DRAFT, check=False)
-    tool.unlink()
-    eq((done.returncode, 'does not run config_version' in done.stderr,
-        'was restored' in done.stderr), (1, True, True), done.stderr)
-    eq(installed(c), [with_version(before, version + 2)] * 3)
-    eq([loaded(c, n, 'totem.config_version') for n in ALL], [str(version + 2)] * 3)
-    eq(findings(c, 2, 'corosync'), '')
-    path(c, 2).write_text(with_version(before, 90))
-    eq('config_version 90, but corosync runs' in findings(c, 2, 'corosync'), True)
-    path(c, 2).write_text(path(c, 1).read_text())
-
-
-def a_lost_link_is_counted(c):
-    def down(node):
-        return int(re.search(r'^coterie_cluster_links_down (\d+)',
-                             c.read(node, '.coterie/metrics'), re.M)[1])
-
-    before = path(c, 1).read_text()
-    for node in ALL:
-        c.inside(node, 'ip', 'address', 'add', '10.76.0.%d/24' % node, 'dev', 'eth0')
-    draft = re.sub(r'ring0_addr: 10.77.0.(\d)', r'\g<0>\nring1_addr: 10.76.0.\1', before)
-    eq(run(c, draft, 'apply', DRAFT).stderr, '')
-    for verb, wanted in (('del', [1, 1, 2]), ('add', [0, 0, 0])):
-        c.inside(3, 'ip', 'address', verb, '10.76.0.3/24', 'dev', 'eth0')
-        c.wait(lambda: [down(n) for n in ALL] == wanted, 60, 'links down: %s' % wanted)
-        done = run(c, re.sub('ring0_addr.*', '', path(c, 1).read_text()), 'apply', DRAFT)
-        if verb == 'del':
-            refused(done, 'removes link 0', 'to node 3')
-    eq((done.returncode, done.stderr), (0, ''))
-    c.write(3, 'over-link-1', 'x')
-    c.down()
-    c.up()
-
-
-def a_refused_edit_in_place_spares_the_old_file(c):
-    """The tree has no copy yet, so only the other members have the file that runs."""
-    c.wait_primary(ALL, 30, synced=3)
-    (c.mnt(1) / 'corosync.conf').unlink(missing_ok=True)
-    before = path(c, 2).read_text()
-    path(c, 1).write_text(with_totem(before, 'interface {\nlinknumber: 0\nknet_transport: sctp\n}'))
-    done = run(c, '', 'apply', '--force')
-    eq((done.returncode, path(c, 2, 'corosync.conf.old').read_text()), (1, before), done.stderr)
-    c.coterie(2, '--timeout', 60, *re.search('`coterie (.*)` on another', done.stderr)[1].split())
-    eq(['sctp' in text for text in installed(c)], [False] * 3)
-
-
-def members_that_lost_each_other_go_back_by_hand(c):
-    c.wait_primary(ALL, 30, synced=3)
-    draft = path(c, 1).read_text().replace('ring0_addr: 10.77', 'ring1_addr: 10.75')
-    done = run(c, draft, 'apply', DRAFT, '--force')
-    eq((done.returncode, 'from corosync.conf.old' in done.stderr), (1, True), done.stderr)
-    c.shutdown(*ALL)
-    for node in ALL:
-        path(c, node).write_text(path(c, node, 'corosync.conf.old').read_text())
-    c.boot(*ALL)
-    c.wait_primary(ALL, 90, synced=3)
-    eq(run(c, path(c, 1).read_text(), 'apply', DRAFT, '--force').stderr, '')
-    eq(findings(c, 2, 'corosync'), '')
-
-
-def a_forced_unknown_key_is_accepted_afterwards(c):
-    c.wait_primary(ALL, 30, synced=3)
-    draft = with_totem(path(c, 1).read_text(), 'new: 1').replace('nodeid: 2', 'nodeid: 2\nrack: b')
-    eq(run(c, draft + 'site {\nroom: 4\n}\n', 'apply', DRAFT, '--force').returncode, 0)
-    eq(run(c, '', 'apply').stderr, '')
-
-
-def a_removal_that_cannot_finish_retires_nobody(c):
-    def remove(*words):
-        refused(c.coterie(1, 'cluster', 'remove', 3, '--ssh', 'sh -c ">/etc/corosync/called"',
-                          check=False), 'nothing was changed', *words)
-        eq(path(c, 1, 'called').exists(), False)
-
-    c.wait_primary(ALL, 30, synced=3)
-    text = path(c, 1).read_text()
-    path(c, 1).write_text(text.replace('aes256', 'aes265'))
-    remove('corosync -t')
-    path(c, 1).write_text(text)
-    pid = c.status(2)['pid']
-    c.inside(2, 'kill', '-STOP', pid)
-    c.write(1, 'expels', 'node 2')
-    c.wait_primary((1, 3), 60, synced=2)
-    remove('node 2 would remain')
-    c.inside(2, 'kill', '-CONT', pid)
-
-
-def a_survivor_gets_advice_that_works(c):
-    c.wait_primary(ALL, 60, synced=3)
-    c.shutdown(2, 3)
-    c.wait(lambda: c.status(1)['cluster']['votes'] == 1, 60, 'node 1 is alone')
-    c.coterie(1, '--timeout', 60, 'cluster', 'force-quorum')
-    said = findings(c, 1, 'quorum')
-    eq(('cluster remove' in said, 'reload' in said), (True, False), said)
-    eq(c.coterie(1, 'get').stderr, '')
-    c.coterie(1, 'stop')
-    c.inside(1, 'sh', '-c', 'rm -r /var/lib/coterie/tree.db*')
-    c.shutdown(1)
-    c.boot(1)
-    c.wait(lambda: 'restore a backup' in c.coterie(1, 'status', check=False).stdout, 30, 'advice')
-    eq(['shows defaults' in c.coterie(1, 'get', name).stderr
-        for name in ('file_size_max', 'sync_level')], [True, False])
-    c.down()
-    c.up()
-
-
-def a_member_of_0_2_0_takes_part(c):
-    old = build_release(c, '0.2.0')
-    with released(c, old):
-        c.down()
-        c.up()
-    for node in (1, 2):
-        restart(c, node)
-        c.wait_primary(ALL, 60, synced=3)
-    eq([c.status(n)['version'] == '0.2.0' for n in ALL], [False, False, True])
-    eq(run(c, '', 'apply').stderr, '')
-    with released(c, old):
-        eq(run(c, '', 'apply', node=3).stderr, '')
-    c.wait(lambda: all(loaded(c, n, 'totem.config_version') == '2' for n in ALL), 20, 'reload')
-    for node in ALL:
-        path(c, node, 'newkey').write_bytes(b'a' * 256)
-    draft = with_totem(path(c, 1).read_text(), 'keyfile: /etc/corosync/newkey')
-    refused(run(c, draft, 'apply', DRAFT), 'node 3 (node3)', 'cannot check', '--force')
-    eq(run(c, draft, 'apply', DRAFT, '--force').stderr, '')
-    c.down()
-    c.up()
-
-
-def the_ring_is_sound_after_50_days(c):
-    c.down()
-    subprocess.run(['unshare', '--time', '--monotonic', '4400000', '--boottime', '4400000',
-                    '--fork', SCRIPT, '--dir', c.dir, 'up', '3'], check=True,
-                   stdout=subprocess.DEVNULL, env=dict(os.environ, COTERIE_BIN=str(c.bin),
-                                                       COTERIE_TOKEN_MS=str(c.token_ms)))
-    c.is_up = True
-    c.wait(lambda: 'the token is circulating' in c.coterie(1, 'doctor', check=False).stdout, 30,
-           'a sound ring')
-
-
-def as_user(c, script):
-    c.inside(1, 'setpriv', '--reuid=4321', '--regid=4321', '--clear-groups', 'sh', '-ec',
-             'cd /mnt; ' + script)
-
-
+@test(timeout=120)
 def a_users_copy_does_not_count(c):
     """Neither one that the user wrote, nor a file of root's that the user gave that name."""
     top, copy = c.mnt(1), c.mnt(1) / 'corosync.conf'
@@ -414,6 +271,7 @@ def a_users_copy_does_not_count(c):
     distrusted('may write to it')
 
 
+@test(timeout=120)
 def root_changes_the_file_among_users(c):
     """Whatever they have left under the names that the commands use."""
     top = c.mnt(1)
@@ -442,15 +300,7 @@ def root_changes_the_file_among_users(c):
     top.chmod(0o755)
 
 
-NEW_NODE = """read -r describe
-echo '{"reply": 1, "name": "node4", "host": "node4", "feature_level_max": 99,' \\
-     '"addresses": ["10.77.0.4"]}'
-read -r check; echo '{"reply": 1}'
-read -r start; printf %s "$start" >/etc/corosync/received
-echo '{"reply": 1, "problem": "it is only a script"}'
-"""
-
-
+@test(timeout=120)
 def a_new_node_gets_no_users_copy(c):
     before = path(c, 1).read_text()
     c.write(1, 'corosync.conf', with_version(before, 50) + '# planted\n')
@@ -463,6 +313,7 @@ def a_new_node_gets_no_users_copy(c):
     eq(run(c, before, 'apply', DRAFT, '--force').returncode, 0)
 
 
+@test(timeout=120)
 def absent_nodes_are_named(c):
     c.shutdown(3)
     c.wait_primary((1, 2), 30, synced=2)
@@ -475,6 +326,7 @@ def absent_nodes_are_named(c):
        said)
 
 
+@test(timeout=120)
 @on(Layout(2, votes=(1, 0)))
 def a_new_vote_interrupts_no_writer(c):
     """The daemons learn of it at different moments; the round must not mix old and new figures."""
@@ -496,6 +348,7 @@ def a_new_vote_interrupts_no_writer(c):
         writer.result()
 
 
+@test(timeout=120)
 @on(Layout(2, votes=(1, 0)))
 def two_node_ends_at_the_third_vote(c):
     c.wait_primary((1, 2), 30, synced=2)
@@ -510,15 +363,173 @@ def two_node_ends_at_the_third_vote(c):
         eq(run(c, draft, 'apply', DRAFT, '--dry-run').returncode, 0)
 
 
-TESTS = [(test, 120) for test in (
-    faulty_files_change_nothing, risky_keys_are_named, every_member_checks_the_named_files,
-    an_edit_in_place_is_checked_too, no_node_gets_the_host_name_of_another,
-    the_installed_file_is_read_once, applied_everywhere, a_file_in_the_tree_is_no_request,
-    newer_files_are_not_reverted, a_failed_reload_is_undone, a_users_copy_does_not_count,
-    root_changes_the_file_among_users, a_new_node_gets_no_users_copy, absent_nodes_are_named,
-    a_new_vote_interrupts_no_writer, two_node_ends_at_the_third_vote)]
-TESTS += [(test, 600) for test in (
-    a_silent_refusal_is_undone, a_lost_link_is_counted, a_member_of_0_2_0_takes_part,
-    a_refused_edit_in_place_spares_the_old_file, members_that_lost_each_other_go_back_by_hand,
-    a_forced_unknown_key_is_accepted_afterwards, a_removal_that_cannot_finish_retires_nobody,
-    a_survivor_gets_advice_that_works, the_ring_is_sound_after_50_days)]
+@test(timeout=600)
+def a_silent_refusal_is_undone(c):
+    """From corosync 3.1.8 on, the tool exits with 0 although corosync has refused the file."""
+    c.wait_primary(ALL, 30, synced=3)
+    eq(run(c, '', 'apply').stderr, '')
+    before, version = path(c, 1).read_text(), int(loaded(c, 1, 'totem.config_version'))
+    tool = path(c, 1, 'corosync-cfgtool')
+    tool.write_text('#!/bin/sh\n/usr/sbin/corosync-cfgtool "$@"\nexit 0\n')
+    tool.chmod(0o755)
+    path(c, 1, 'draft').write_text(
+        with_totem(before, 'interface {\nlinknumber: 0\nknet_transport: sctp\n}'))
+    done = c.inside(1, 'env', 'PATH=/etc/corosync:/usr/bin', c.bin / 'coterie', '--timeout', 60,
+                    'cluster', 'conf', 'apply', '--force', DRAFT, check=False)
+    tool.unlink()
+    eq((done.returncode, 'does not run config_version' in done.stderr,
+        'was restored' in done.stderr), (1, True, True), done.stderr)
+    eq(installed(c), [with_version(before, version + 2)] * 3)
+    eq([loaded(c, n, 'totem.config_version') for n in ALL], [str(version + 2)] * 3)
+    eq(findings(c, 2, 'corosync'), '')
+    path(c, 2).write_text(with_version(before, 90))
+    eq('config_version 90, but corosync runs' in findings(c, 2, 'corosync'), True)
+    path(c, 2).write_text(path(c, 1).read_text())
+
+
+@test(timeout=600)
+def a_lost_link_is_counted(c):
+    def down(node):
+        return int(re.search(r'^coterie_cluster_links_down (\d+)',
+                             c.read(node, '.coterie/metrics'), re.M)[1])
+
+    before = path(c, 1).read_text()
+    for node in ALL:
+        c.inside(node, 'ip', 'address', 'add', '10.76.0.%d/24' % node, 'dev', 'eth0')
+    draft = re.sub(r'ring0_addr: 10.77.0.(\d)', r'\g<0>\nring1_addr: 10.76.0.\1', before)
+    eq(run(c, draft, 'apply', DRAFT).stderr, '')
+    for verb, wanted in (('del', [1, 1, 2]), ('add', [0, 0, 0])):
+        c.inside(3, 'ip', 'address', verb, '10.76.0.3/24', 'dev', 'eth0')
+        c.wait(lambda: [down(n) for n in ALL] == wanted, 60, 'links down: %s' % wanted)
+        done = run(c, re.sub('ring0_addr.*', '', path(c, 1).read_text()), 'apply', DRAFT)
+        if verb == 'del':
+            refused(done, 'removes link 0', 'to node 3')
+    eq((done.returncode, done.stderr), (0, ''))
+    c.write(3, 'over-link-1', 'x')
+    c.down()
+    c.up()
+
+
+@test(timeout=600)
+def a_member_of_0_2_0_takes_part(c):
+    old = build_release(c, '0.2.0')
+    with released(c, old):
+        c.down()
+        c.up()
+    for node in (1, 2):
+        restart(c, node)
+        c.wait_primary(ALL, 60, synced=3)
+    eq([c.status(n)['version'] == '0.2.0' for n in ALL], [False, False, True])
+    eq(run(c, '', 'apply').stderr, '')
+    with released(c, old):
+        eq(run(c, '', 'apply', node=3).stderr, '')
+    c.wait(lambda: all(loaded(c, n, 'totem.config_version') == '2' for n in ALL), 20, 'reload')
+    for node in ALL:
+        path(c, node, 'newkey').write_bytes(b'a' * 256)
+    draft = with_totem(path(c, 1).read_text(), 'keyfile: /etc/corosync/newkey')
+    refused(run(c, draft, 'apply', DRAFT), 'node 3 (node3)', 'cannot check', '--force')
+    eq(run(c, draft, 'apply', DRAFT, '--force').stderr, '')
+    c.down()
+    c.up()
+
+
+@test(timeout=600)
+def a_refused_edit_in_place_spares_the_old_file(c):
+    """The tree has no copy yet, so only the other members have the file that runs."""
+    c.wait_primary(ALL, 30, synced=3)
+    (c.mnt(1) / 'corosync.conf').unlink(missing_ok=True)
+    before = path(c, 2).read_text()
+    path(c, 1).write_text(with_totem(before, 'interface {\nlinknumber: 0\nknet_transport: sctp\n}'))
+    done = run(c, '', 'apply', '--force')
+    eq((done.returncode, path(c, 2, 'corosync.conf.old').read_text()), (1, before), done.stderr)
+    c.coterie(2, '--timeout', 60, *re.search('`coterie (.*)` on another', done.stderr)[1].split())
+    eq(['sctp' in text for text in installed(c)], [False] * 3)
+
+
+@test(timeout=600)
+def members_that_lost_each_other_go_back_by_hand(c):
+    c.wait_primary(ALL, 30, synced=3)
+    draft = path(c, 1).read_text().replace('ring0_addr: 10.77', 'ring1_addr: 10.75')
+    done = run(c, draft, 'apply', DRAFT, '--force')
+    eq((done.returncode, 'from corosync.conf.old' in done.stderr), (1, True), done.stderr)
+    c.shutdown(*ALL)
+    for node in ALL:
+        path(c, node).write_text(path(c, node, 'corosync.conf.old').read_text())
+    c.boot(*ALL)
+    c.wait_primary(ALL, 90, synced=3)
+    eq(run(c, path(c, 1).read_text(), 'apply', DRAFT, '--force').stderr, '')
+    eq(findings(c, 2, 'corosync'), '')
+
+
+@test(timeout=600)
+def a_forced_unknown_key_is_accepted_afterwards(c):
+    c.wait_primary(ALL, 30, synced=3)
+    draft = with_totem(path(c, 1).read_text(), 'new: 1').replace('nodeid: 2', 'nodeid: 2\nrack: b')
+    eq(run(c, draft + 'site {\nroom: 4\n}\n', 'apply', DRAFT, '--force').returncode, 0)
+    eq(run(c, '', 'apply').stderr, '')
+
+
+@test(timeout=600)
+def a_removal_that_cannot_finish_retires_nobody(c):
+    def remove(*words):
+        refused(c.coterie(1, 'cluster', 'remove', 3, '--ssh', 'sh -c ">/etc/corosync/called"',
+                          check=False), 'nothing was changed', *words)
+        eq(path(c, 1, 'called').exists(), False)
+
+    c.wait_primary(ALL, 30, synced=3)
+    text = path(c, 1).read_text()
+    path(c, 1).write_text(text.replace('aes256', 'aes265'))
+    remove('corosync -t')
+    path(c, 1).write_text(text)
+    pid = c.status(2)['pid']
+    c.inside(2, 'kill', '-STOP', pid)
+    c.write(1, 'expels', 'node 2')
+    c.wait_primary((1, 3), 60, synced=2)
+    remove('node 2 would remain')
+    c.inside(2, 'kill', '-CONT', pid)
+
+
+@test(timeout=600)
+def a_survivor_gets_advice_that_works(c):
+    c.wait_primary(ALL, 60, synced=3)
+    c.shutdown(2, 3)
+    c.wait(lambda: c.status(1)['cluster']['votes'] == 1, 60, 'node 1 is alone')
+    c.coterie(1, '--timeout', 60, 'cluster', 'force-quorum')
+    said = findings(c, 1, 'quorum')
+    eq(('cluster remove' in said, 'reload' in said), (True, False), said)
+    eq(c.coterie(1, 'get').stderr, '')
+    c.coterie(1, 'stop')
+    c.inside(1, 'sh', '-c', 'rm -r /var/lib/coterie/tree.db*')
+    c.shutdown(1)
+    c.boot(1)
+    c.wait(lambda: 'restore a backup' in c.coterie(1, 'status', check=False).stdout, 30, 'advice')
+    eq(['shows defaults' in c.coterie(1, 'get', name).stderr
+        for name in ('file_size_max', 'sync_level')], [True, False])
+    c.down()
+    c.up()
+
+
+@test(timeout=600)
+def the_ring_is_sound_after_50_days(c):
+    c.down()
+    subprocess.run(['unshare', '--time', '--monotonic', '4400000', '--boottime', '4400000',
+                    '--fork', SCRIPT, '--dir', c.dir, 'up', '3'], check=True,
+                   stdout=subprocess.DEVNULL, env=dict(os.environ, COTERIE_BIN=str(c.bin),
+                                                       COTERIE_TOKEN_MS=str(c.token_ms)))
+    c.is_up = True
+    c.wait(lambda: 'the token is circulating' in c.coterie(1, 'doctor', check=False).stdout, 30,
+           'a sound ring')
+
+
+def as_user(c, script):
+    c.inside(1, 'setpriv', '--reuid=4321', '--regid=4321', '--clear-groups', 'sh', '-ec',
+             'cd /mnt; ' + script)
+
+
+NEW_NODE = """read -r describe
+echo '{"reply": 1, "name": "node4", "host": "node4", "feature_level_max": 99,' \\
+     '"addresses": ["10.77.0.4"]}'
+read -r check; echo '{"reply": 1}'
+read -r start; printf %s "$start" >/etc/corosync/received
+echo '{"reply": 1, "problem": "it is only a script"}'
+"""

@@ -3,7 +3,7 @@ import json
 import re
 
 from cluster import TWO_NODE, on
-from harness import eq
+from harness import eq, test
 from machine import run
 from path_states import CONFLICT_DATA, assert_states, states
 
@@ -40,6 +40,7 @@ def restart(c, node):
     c.script('start', node, 'daemon')
 
 
+@test(timeout=120)
 @on(TWO_NODE)
 def the_losing_side_is_restored(c):
     c.wait_primary(BOTH, 60, synced=2)
@@ -70,6 +71,7 @@ def the_losing_side_is_restored(c):
        'changed on both sides')
 
 
+@test(timeout=120)
 @on(TWO_NODE)
 def a_node_that_cannot_save_stays_read_only(c):
     c.wait_primary(BOTH, 60, synced=2)
@@ -106,6 +108,7 @@ def a_node_that_cannot_save_stays_read_only(c):
     eq(c.read(1, 'unsaved') == text, True)
 
 
+@test(timeout=120)
 @on(TWO_NODE)
 def the_alarm_outlasts_its_holder(c):
     c.wait_primary(BOTH, 60, synced=2)
@@ -137,7 +140,3 @@ def the_alarm_outlasts_its_holder(c):
     wait_alarm(c, BOTH, 3)
     c.coterie(2, 'conflicts', 'drop', '--all')
     eq([open_records(c, n) for n in BOTH], [0, 0])
-
-
-TESTS = [(the_losing_side_is_restored, 120), (a_node_that_cannot_save_stays_read_only, 120),
-         (the_alarm_outlasts_its_holder, 120)]

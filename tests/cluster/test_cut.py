@@ -3,7 +3,7 @@ import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import eq
+from harness import eq, test
 from machine import run
 
 ALL = (1, 2, 3)
@@ -19,6 +19,7 @@ def set_port_mtu(c, mtu):
         run('nsenter', '-t', (c.dir / 'switch.pid').read_text().strip(), '-n', 'ip', 'link', 'set', 'v%d' % node, 'mtu', mtu)
 
 
+@test(timeout=120)
 def cut_while_writing(c):
     """Nobody hears node 1 any more while it writes. What it applied alone is gone when it comes back, is kept there, and can be done again."""
     c.wait_primary(ALL, 30, synced=3)
@@ -50,6 +51,3 @@ def cut_while_writing(c):
     eq([(c.read(n, 'd/' + NAME), (c.mnt(n) / 'file').read_bytes()) for n in ALL], [('', CONTENT)] * 3)
     eq(json.loads(c.coterie(1, 'conflicts', '--json').stdout), [])
     c.wait_equal()
-
-
-TESTS = [(cut_while_writing, 120)]

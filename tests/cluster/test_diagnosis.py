@@ -1,14 +1,12 @@
 """For each fault that the test cluster can make, doctor names the cause on every node."""
 import json
-import os
 
 from cluster import TWO_AND_DEVICE, on
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 2000
-LONG = bool(os.environ.get('COTERIE_LONG'))
 
 UNREACHABLE = 'node 3 (node3) is offline: its corosync cannot be reached'
 NO_DAEMON = 'coteried is not running'
@@ -54,9 +52,10 @@ def states(c, node):
     return [line.split()[3] for line in c.coterie(node, 'members').stdout.splitlines()[1:4]]
 
 
+@test(timeout=600)
 def each_fault_is_named(c):
     healthy(c)
-    for fault, repair, outside, inside in QUICK + (SLOW if LONG else ()):
+    for fault, repair, outside, inside in QUICK + SLOW:
         c.script(*fault)
         if fault == ('stop', 3, 'daemon'):  # it is expelled only when a write waits for it
             c.write(1, 'file', 'x')
@@ -83,6 +82,7 @@ def each_fault_is_named(c):
         healthy(c)
 
 
+@test(timeout=600)
 def a_frozen_peer_is_named_without_a_write(c):
     healthy(c)
     before = c.status(1)['sequence']
@@ -96,14 +96,7 @@ def a_frozen_peer_is_named_without_a_write(c):
     c.wait(lambda: 'coteried.p' not in c.coterie(1, 'node', 'get').stdout, 20, 'no key is left')
 
 
-def one_way_loss_is_named(c):
-    c.script('cut', 3, 1)
-    names(c, 1, 'node 3')
-    names(c, 3, 'node 1')
-    c.script('heal')
-    healthy(c)
-
-
+@test(timeout=600)
 def faulty_files_are_named(c):
     conf = c.dir / 'node1/etc/corosync.conf'
     text = conf.read_text()
@@ -113,6 +106,16 @@ def faulty_files_are_named(c):
     healthy(c)
 
 
+@test(timeout=600)
+def one_way_loss_is_named(c):
+    c.script('cut', 3, 1)
+    names(c, 1, 'node 3')
+    names(c, 3, 'node 1')
+    c.script('heal')
+    healthy(c)
+
+
+@test(timeout=600)
 @on(TWO_AND_DEVICE)
 def a_silent_device_is_named(c):
     healthy(c, (1, 2))
@@ -122,8 +125,3 @@ def a_silent_device_is_named(c):
         names(c, 1, 'the quorum device does not vote')
         c.script(*repair)
         healthy(c, (1, 2))
-
-
-TESTS = [(test, 600) for test in
-         (each_fault_is_named, a_frozen_peer_is_named_without_a_write, faulty_files_are_named) +
-         ((one_way_loss_is_named, a_silent_device_is_named) if LONG else ())]

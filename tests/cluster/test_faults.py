@@ -7,7 +7,9 @@ import sys
 import time
 from pathlib import Path
 
-from harness import at_least, at_most, eq
+from harness import at_least, at_most, eq, group_options, test
+
+group_options(__name__, seconds=140)
 
 ALL = (1, 2, 3)
 
@@ -59,6 +61,7 @@ def healed(c):
     return took
 
 
+@test(timeout=90)
 def partition_of_one(c):
     """The minority is read-only and readable, the majority goes on; after healing all are equal."""
     c.wait_primary(ALL, 30, synced=3)
@@ -82,6 +85,7 @@ def partition_of_one(c):
         readonly, w.longest, took, len(w.acknowledged)))
 
 
+@test(timeout=90)
 def partition_of_all(c):
     """Nobody writes; then all go on."""
     c.wait_primary(ALL, 30, synced=3)
@@ -100,6 +104,7 @@ def partition_of_all(c):
         w.check()
 
 
+@test(timeout=60)
 def killed_daemon(c):
     """kill -9 of a daemon: the others go on; started again it catches up."""
     c.wait_primary(ALL, 30, synced=3)
@@ -116,6 +121,7 @@ def killed_daemon(c):
     c.notes.append('longest wait of a writer elsewhere %.2f s; synced again %.2f s after its start; %d writes' % (w.longest, took, len(w.acknowledged)))
 
 
+@test(timeout=60)
 def killed_corosync(c):
     """kill -9 of corosync: its daemon stays up, readable and read-only, says why, and goes on when corosync is back."""
     c.wait_primary(ALL, 30, synced=3)
@@ -139,6 +145,7 @@ def killed_corosync(c):
     c.notes.append('read-only after %.2f s; longest wait of a writer elsewhere %.2f s; back %.2f s after corosync' % (took, w.longest, back))
 
 
+@test(timeout=60)
 def restarted_in_a_loop(c):
     """The same process id may come back in the same ring: nothing of its earlier life is taken for the new one."""
     c.wait_primary(ALL, 30, synced=3)
@@ -154,6 +161,28 @@ def restarted_in_a_loop(c):
     c.notes.append('longest wait of a writer elsewhere %.2f s' % w.longest)
 
 
+@test(timeout=60)
+def interrupted_while_corosync_is_stopped(c):
+    """Who waits is interrupted and told that nobody knows; then its operation comes back after all, in the same view, and harms nobody."""
+    c.wait_primary(ALL, 30, synced=3)
+    epoch = c.status(1)['adopted']
+    write = 'import sys\nwith open(sys.argv[1], "w") as f: f.write("x" * int(sys.argv[2]))'
+    for attempt in range(10):
+        size = (1, 300000)[attempt % 2]
+        c.script('stop', 1, 'corosync')
+        p = subprocess.Popen([sys.executable, '-c', write, str(c.mnt(1) / ('interrupted-%d' % attempt)), str(size)], stderr=subprocess.DEVNULL)
+        time.sleep(0.2)
+        p.send_signal(signal.SIGINT)
+        time.sleep(0.5)
+        c.script('cont', 1, 'corosync')
+        c.wait_ended(p, 'who was interrupted ends')
+        c.wait_primary(ALL, 30, synced=3)
+        c.write(1, 'after-%d' % attempt, 'x')
+    c.wait_equal()
+    c.notes.append('epoch %d at first, %d at last' % (epoch, c.status(1)['adopted']))
+
+
+@test(timeout=60)
 def late_and_empty(c):
     """A node with an empty disk joins while the others write, and receives the tree."""
     c.wait_primary(ALL, 30, synced=3)
@@ -171,6 +200,7 @@ def late_and_empty(c):
     c.notes.append('synced %.2f s after its start; longest wait of a writer elsewhere %.2f s' % (took, w.longest))
 
 
+@test(timeout=60)
 def foreign_tree(c):
     """A database of another cluster is refused with words; its tree stays readable where it is."""
     c.wait_primary(ALL, 30, synced=3)
@@ -196,26 +226,7 @@ def foreign_tree(c):
     eq(c.read(3, 'while-foreign'), 'x')
 
 
-def interrupted_while_corosync_is_stopped(c):
-    """Who waits is interrupted and told that nobody knows; then its operation comes back after all, in the same view, and harms nobody."""
-    c.wait_primary(ALL, 30, synced=3)
-    epoch = c.status(1)['adopted']
-    write = 'import sys\nwith open(sys.argv[1], "w") as f: f.write("x" * int(sys.argv[2]))'
-    for attempt in range(10):
-        size = (1, 300000)[attempt % 2]
-        c.script('stop', 1, 'corosync')
-        p = subprocess.Popen([sys.executable, '-c', write, str(c.mnt(1) / ('interrupted-%d' % attempt)), str(size)], stderr=subprocess.DEVNULL)
-        time.sleep(0.2)
-        p.send_signal(signal.SIGINT)
-        time.sleep(0.5)
-        c.script('cont', 1, 'corosync')
-        c.wait_ended(p, 'who was interrupted ends')
-        c.wait_primary(ALL, 30, synced=3)
-        c.write(1, 'after-%d' % attempt, 'x')
-    c.wait_equal()
-    c.notes.append('epoch %d at first, %d at last' % (epoch, c.status(1)['adopted']))
-
-
+@test(timeout=180)
 def interrupted_while_the_disk_is_full(c):
     """What has begun on a node whose log finds no room waits for it, and who waits can go; what is then shown there is what all have."""
     c.wait_primary(ALL, 30, synced=3)
@@ -254,6 +265,7 @@ def interrupted_while_the_disk_is_full(c):
         eq([n for n in map(str, range(len(names) + 2)) if (c.mnt(2) / place / n).exists() != (n in names)], [], 'on node 2, in ' + place)
 
 
+@test(timeout=150)
 def stopped_at_full_speed(c):
     """What corosync keeps for a daemon that does not read is bounded: by the senders' window, then by the guardian, who ends the daemon."""
     c.wait_primary(ALL, 30, synced=3)
@@ -272,8 +284,3 @@ def stopped_at_full_speed(c):
     c.wait_equal(seconds=60)
     c.notes.append('corosync beside the stopped daemon: %d MiB at most; %d writes of 64 KiB' % (peak // 1024, sum(len(w.acknowledged) for w in writers)))
     at_most(peak / 1024, 512, 'MiB of corosync')
-
-
-TESTS = [(partition_of_one, 90), (partition_of_all, 90), (killed_daemon, 60), (killed_corosync, 60), (restarted_in_a_loop, 60),
-         (interrupted_while_corosync_is_stopped, 60), (late_and_empty, 60), (foreign_tree, 60),
-         (interrupted_while_the_disk_is_full, 180), (stopped_at_full_speed, 150)]

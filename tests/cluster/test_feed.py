@@ -4,7 +4,7 @@ import os
 import subprocess
 import threading
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
@@ -71,6 +71,7 @@ def work(c, node, rounds):
         os.rmdir(d)
 
 
+@test(timeout=120)
 def the_same_on_all_nodes(c):
     c.wait_primary(ALL, 30, synced=3)
     since = position(c, 1)
@@ -95,6 +96,7 @@ def the_same_on_all_nodes(c):
     c.wait_equal()
 
 
+@test(timeout=60)
 def there_when_the_call_returns(c):
     """A change is in the feed of its node when the call that made it has returned."""
     c.wait_primary(ALL, 30, synced=3)
@@ -110,6 +112,7 @@ def there_when_the_call_returns(c):
         os.close(fd)
 
 
+@test(timeout=120)
 def a_partition(c):
     """Whoever was cut off hears of the rest afterwards: in order, and without a gap."""
     c.wait_primary(ALL, 30, synced=3)
@@ -132,6 +135,7 @@ def a_partition(c):
     eq(got, lines_since(c, 1, since, 'after'))
 
 
+@test(timeout=120)
 def a_killed_daemon(c):
     """What it had applied is in its log, what it missed comes from the others: who watches there goes on without a gap."""
     c.wait_primary(ALL, 30, synced=3)
@@ -153,6 +157,7 @@ def a_killed_daemon(c):
     eq(got, lines_since(c, 3, since, 'third'))
 
 
+@test(timeout=180)
 def a_node_that_begins_anew(c):
     """It received the tree as a whole: what happened before is a gap, what comes after is as on the others."""
     c.wait_primary(ALL, 30, synced=3)
@@ -177,7 +182,3 @@ def a_node_that_begins_anew(c):
     eq(order_of(events[0]['position']) >= order_of(since), True)
     eq([e['path'] for e in events[1:]], ['/new'])
     eq(lines_since(c, 2, events[0]['position'], 'new'), lines_since(c, 1, events[0]['position'], 'new'))
-
-
-TESTS = [(the_same_on_all_nodes, 120), (there_when_the_call_returns, 60), (a_partition, 120), (a_killed_daemon, 120),
-         (a_node_that_begins_anew, 180)]

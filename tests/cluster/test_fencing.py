@@ -9,12 +9,11 @@ import time
 from contextlib import ExitStack, closing
 from pathlib import Path
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500
-LONG = bool(os.environ.get('COTERIE_LONG'))
 HOLDER = Path(__file__).resolve().parent / 'stale_holder.py'
 WAIT = 'echo ready; read go; '
 # Each is a shell command on the file $1. tee reports what close(2) returns; a builtin would not.
@@ -123,14 +122,22 @@ def paused_holders(c, what, restart=False):
     assert f'a lock on "/flock-{what}-back" was lost' in log_of(c, 3), log_of(c, 3)
 
 
+@test(timeout=120)
 def corosync_is_paused(c):
     paused_holders(c, 'corosync')
 
 
+@test(timeout=120)
+def rewrite_across_a_restart_of_corosync(c):
+    rewrite_across(c, 'restarted', ('kill', 3, 'corosync'), ('start', 3, 'corosync'))
+
+
+@test(timeout=120)
 def the_daemon_is_paused_between_restarts(c):
     paused_holders(c, 'daemon', restart=True)
 
 
+@test(timeout=120)
 def holders_outlive_their_daemon(c):
     """They write by path, to the next daemon's mount."""
     c.wait_primary(ALL, 30, synced=3)
@@ -159,6 +166,7 @@ def holders_outlive_their_daemon(c):
     c.wait(lambda: not any(listed.read_bytes()[24:]), 10, 'holders that have exited are forgotten')
 
 
+@test(timeout=120)
 def a_lease_expires_while_its_write_waits(c):
     c.wait_primary(ALL, 30, synced=3)
     c.write(1, 'leased', 'first\n')
@@ -210,15 +218,6 @@ def rewrite_across(c, name, fault, repair):
     eq(c.read(1, name + '.gap'), 'one\n')
 
 
-def rewrite_across_a_restart_of_corosync(c):
-    rewrite_across(c, 'restarted', ('kill', 3, 'corosync'), ('start', 3, 'corosync'))
-
-
+@test(timeout=120)
 def rewrite_across_a_partition(c):
     rewrite_across(c, 'cut', ('partition', '1,2', '3'), ('heal',))
-
-
-TESTS = [(corosync_is_paused, 120), (rewrite_across_a_restart_of_corosync, 120)]
-if LONG:
-    TESTS += [(the_daemon_is_paused_between_restarts, 120), (holders_outlive_their_daemon, 120),
-              (a_lease_expires_while_its_write_waits, 120), (rewrite_across_a_partition, 120)]

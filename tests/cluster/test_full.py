@@ -2,7 +2,7 @@
 import os
 
 from filler import leave_free, release
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 MIB = 1 << 20
@@ -59,15 +59,7 @@ def newcomer(c, busy):
     c.script('start', 3, 'daemon')
 
 
-def newcomer_in_a_quiet_cluster(c):
-    newcomer(c, busy=False)
-
-
-def newcomer_in_a_busy_cluster(c):
-    """It receives the whole tree, more messages than it can keep, and then a difference."""
-    newcomer(c, busy=True)
-
-
+@test(timeout=120)
 def member_starts_on_a_full_disk(c):
     """It serves reads, and stays out of the group until it can write."""
     c.wait_primary(ALL, 30, synced=3)
@@ -87,5 +79,12 @@ def member_starts_on_a_full_disk(c):
     eq(c.read(2, 'file'), 'new')
 
 
-TESTS = [(member_starts_on_a_full_disk, 120), (newcomer_in_a_quiet_cluster, 120),
-         (newcomer_in_a_busy_cluster, 240)]
+@test(timeout=120)
+def newcomer_in_a_quiet_cluster(c):
+    newcomer(c, busy=False)
+
+
+@test(timeout=240)
+def newcomer_in_a_busy_cluster(c):
+    """It receives the whole tree, more messages than it can keep, and then a difference."""
+    newcomer(c, busy=True)

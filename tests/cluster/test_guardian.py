@@ -5,7 +5,7 @@ import signal
 import subprocess
 import sys
 
-from harness import eq
+from harness import eq, test
 from machine import Skip
 
 ALL = (1, 2, 3)
@@ -106,14 +106,17 @@ def let_go(c, node, number, name):
     eq(sorted(os.listdir(c.mnt(node) / 'd')) in (['x'], []), True)
 
 
+@test(timeout=60)
 def killed(c):
     let_go(c, 2, signal.SIGKILL, 'was killed')
 
 
+@test(timeout=60)
 def crashed(c):
     let_go(c, 2, signal.SIGSEGV, 'crashed')
 
 
+@test(timeout=60)
 def without_it(c):
     """That the test would notice: with the guardian gone the daemon does not end, and the next start cuts it off. So on Linux 6.18;
     7.3 ends it by itself."""
@@ -136,6 +139,3 @@ def without_it(c):
     if not stuck:
         eq(os.uname().release.startswith('6.18.'), False, 'on Linux 6.18 the daemon must hang without its guardian')
         raise Skip('this kernel ends a killed daemon that waits in a notification by itself')
-
-
-TESTS = [(killed, 60), (crashed, 60), (without_it, 60)]

@@ -5,11 +5,13 @@ import shutil
 
 import damage
 from cluster import TWO_NODE, on
-from damage import (ALL, LONG, conflicts, faults, file_of, flip, flip_in, kill, run_dir, start,
+from damage import (ALL, conflicts, faults, file_of, flip, flip_in, kill, run_dir, start,
                     start_ok, status, stop, wait_reason, wait_reported, wait_whole)
 from flips import campaign
-from harness import eq
+from harness import eq, group_options, test, volume
 from test_upgrade import build_release
+
+group_options(__name__, long=True)
 
 OPTIONS = damage.OPTIONS
 TOKEN_MS = 3000
@@ -47,6 +49,7 @@ def assert_healed(c, node, nodes=ALL):
     eq((store['failed'], store['damaged'], store['healing']), (False, False, False))
 
 
+@test(timeout=120)
 def heals_when_a_source_appears(c):
     prepare(c)
     stop(c, 2)
@@ -112,10 +115,18 @@ def does_not_vouch(c, end, harm, restarts=()):
     eq([c.read(n, 'conf') for n in ALL], [mark] * 3)
 
 
+@test(timeout=120)
 def a_cut_log_does_not_vouch(c):
     does_not_vouch(c, kill, lambda mark, _: flip_in(file_of(c, 2, '-oplog'), mark), (kill, stop))
 
 
+@test(timeout=1200)
+def flipped_bits(c):
+    count = volume(6, 500)
+    campaign(c, count, int(os.environ.get('COTERIE_SEED', 1)))
+
+
+@test(timeout=300)
 def other_losses_do_not_vouch(c):
     def put_back(*suffixes):
         return lambda _, older: [file_of(c, 2, s).write_bytes(older[s]) for s in suffixes]
@@ -147,6 +158,7 @@ def other_losses_do_not_vouch(c):
         does_not_vouch(c, end, harm, (stop,))
 
 
+@test(timeout=300)
 def a_sound_node_vouches(c):
     for end in (kill, stop):
         mark = with_a_stale_peer(c, end, lambda *_: None)
@@ -155,24 +167,7 @@ def a_sound_node_vouches(c):
         start_ok(c, 1)
 
 
-def a_stale_peer_is_no_source(c):
-    mark = with_a_stale_peer(c, stop, lambda *_: damage_key(c, 2))
-    wait_reason(c, 2, 'lack writes that this node has acknowledged')
-    c.wait(lambda: any(m['damaged'] for m in status(c, 3)['members']), 10, 'node 3 knows')
-    eq((status(c, 3)['primary'], c.read(2, 'conf')), (False, mark))
-    eq('node 2 has a damaged database' in faults(c, 3), True)
-    told = faults(c, 2)
-    eq(('the database is damaged' in told, 'free space' in told), (True, False), told)
-    c.coterie(3, 'set', 'forgetful_wait=1ms')
-    c.coterie(2, 'cluster', 'force-quorum')
-    assert_healed(c, 2, (2, 3))
-    records = conflicts(c, 2)
-    eq([r['path'] for r in records], ['/conf'])
-    c.coterie(2, 'conflicts', 'apply', records[0]['id'])
-    eq(c.read(3, 'conf'), mark)
-    c.down()
-
-
+@test(timeout=300)
 def each_file_heals(c):
     def overwrite(suffix, data):
         with open(file_of(c, 2, suffix), 'r+b') as f:
@@ -206,41 +201,7 @@ def each_file_heals(c):
         eq((c.read(2, 'conf'), file_of(c, 2, '-aside/latest').exists()), ('new', True))
 
 
-def nothing_readable_is_no_empty_tree(c):
-    """Nor does it join the tree of another cluster, or nodes without one."""
-    prepare(c)
-    stop(c, *ALL)
-    file_of(c, 2).unlink()
-    for node in (1, 3):
-        for path in file_of(c, node).parent.glob('tree.db*'):
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
-    for node in ALL:
-        start_ok(c, node, '--forgetful-wait=1ms')
-    c.wait(lambda: len(status(c, 2)['members']) == 3, 20, 'all are online')
-    wait_reason(c, 2, 'no online member has a sound tree')
-    eq((error_of(os.listdir, c.mnt(2)), error_of(c.read, 2, 'conf')), (errno.EIO, errno.EIO))
-    c.coterie(1, 'cluster', 'init')
-    wait_whole(c, (1, 3))
-    c.write(1, 'other', 'x')
-    wait_reason(c, 2, 'belong to a different cluster')
-    eq((file_of(c, 2).exists(), error_of(c.read, 2, 'other')), (False, errno.EIO))
-    c.down()
-
-
-def two_damaged_nodes_heal_from_the_third(c):
-    prepare(c)
-    stop(c, *ALL)
-    for node in (2, 3):
-        damage_key(c, node)
-        start_ok(c, node, '--forgetful-wait=1ms')
-    c.wait(lambda: [m['damaged'] for m in status(c, 2)['members']] == [True] * 2, 20, 'both meet')
-    wait_reason(c, 3, 'no online member has a sound tree')
-    start_ok(c, 1)
-    for node in (2, 3):
-        assert_healed(c, node)
-    c.down()
-
-
+@test(timeout=300)
 def a_kill_at_each_step(c):
     prepare(c)
     steps = 11  # the passages of the failpoint
@@ -259,6 +220,7 @@ def a_kill_at_each_step(c):
             eq(file_of(c, 2, '-aside/latest/tree.db' + suffix).read_bytes() == data, True)
 
 
+@test(timeout=300)
 def a_dying_disk_is_not_tried_in_a_loop(c):
     prepare(c)
     stop(c, 2)
@@ -288,6 +250,7 @@ def a_dying_disk_is_not_tried_in_a_loop(c):
     start_ok(c, 2)
 
 
+@test(timeout=300)
 def a_full_disk_heals_when_there_is_room(c):
     prepare(c)
     stop(c, 2)
@@ -302,6 +265,7 @@ def a_full_disk_heals_when_there_is_room(c):
     assert_healed(c, 2)
 
 
+@test(timeout=300)
 def a_restart_keeps_the_mount(c):
     """Before and after healing."""
     prepare(c)
@@ -317,6 +281,63 @@ def a_restart_keeps_the_mount(c):
     wait_whole(c)
 
 
+@test(timeout=300)
+def a_stale_peer_is_no_source(c):
+    mark = with_a_stale_peer(c, stop, lambda *_: damage_key(c, 2))
+    wait_reason(c, 2, 'lack writes that this node has acknowledged')
+    c.wait(lambda: any(m['damaged'] for m in status(c, 3)['members']), 10, 'node 3 knows')
+    eq((status(c, 3)['primary'], c.read(2, 'conf')), (False, mark))
+    eq('node 2 has a damaged database' in faults(c, 3), True)
+    told = faults(c, 2)
+    eq(('the database is damaged' in told, 'free space' in told), (True, False), told)
+    c.coterie(3, 'set', 'forgetful_wait=1ms')
+    c.coterie(2, 'cluster', 'force-quorum')
+    assert_healed(c, 2, (2, 3))
+    records = conflicts(c, 2)
+    eq([r['path'] for r in records], ['/conf'])
+    c.coterie(2, 'conflicts', 'apply', records[0]['id'])
+    eq(c.read(3, 'conf'), mark)
+    c.down()
+
+
+@test(timeout=300)
+def nothing_readable_is_no_empty_tree(c):
+    """Nor does it join the tree of another cluster, or nodes without one."""
+    prepare(c)
+    stop(c, *ALL)
+    file_of(c, 2).unlink()
+    for node in (1, 3):
+        for path in file_of(c, node).parent.glob('tree.db*'):
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+    for node in ALL:
+        start_ok(c, node, '--forgetful-wait=1ms')
+    c.wait(lambda: len(status(c, 2)['members']) == 3, 20, 'all are online')
+    wait_reason(c, 2, 'no online member has a sound tree')
+    eq((error_of(os.listdir, c.mnt(2)), error_of(c.read, 2, 'conf')), (errno.EIO, errno.EIO))
+    c.coterie(1, 'cluster', 'init')
+    wait_whole(c, (1, 3))
+    c.write(1, 'other', 'x')
+    wait_reason(c, 2, 'belong to a different cluster')
+    eq((file_of(c, 2).exists(), error_of(c.read, 2, 'other')), (False, errno.EIO))
+    c.down()
+
+
+@test(timeout=300)
+def two_damaged_nodes_heal_from_the_third(c):
+    prepare(c)
+    stop(c, *ALL)
+    for node in (2, 3):
+        damage_key(c, node)
+        start_ok(c, node, '--forgetful-wait=1ms')
+    c.wait(lambda: [m['damaged'] for m in status(c, 2)['members']] == [True] * 2, 20, 'both meet')
+    wait_reason(c, 3, 'no online member has a sound tree')
+    start_ok(c, 1)
+    for node in (2, 3):
+        assert_healed(c, node)
+    c.down()
+
+
+@test(timeout=300)
 def heals_from_version_0_2_0(c):
     old = build_release(c, '0.2.0')
     c.down()
@@ -335,6 +356,7 @@ def heals_from_version_0_2_0(c):
     c.down()
 
 
+@test(timeout=300)
 @on(TWO_NODE)
 def one_of_two_heals(c):
     prepare(c, (1, 2))
@@ -344,17 +366,3 @@ def one_of_two_heals(c):
     wait_reason(c, 2, 'no online member has a sound tree')
     start_ok(c, 1)
     assert_healed(c, 2, (1, 2))
-
-
-def flipped_bits(c):
-    count = int(os.environ.get('COTERIE_FLIPS', 6))
-    campaign(c, count, int(os.environ.get('COTERIE_SEED', 1)))
-
-
-TESTS = [(heals_when_a_source_appears, 120), (a_cut_log_does_not_vouch, 120), (flipped_bits, 1200)]
-if LONG:
-    TESTS += [(test, 300) for test in (
-        other_losses_do_not_vouch, a_sound_node_vouches, each_file_heals, a_kill_at_each_step,
-        a_dying_disk_is_not_tried_in_a_loop, a_full_disk_heals_when_there_is_room,
-        a_restart_keeps_the_mount, a_stale_peer_is_no_source, nothing_readable_is_no_empty_tree,
-        two_damaged_nodes_heal_from_the_third, heals_from_version_0_2_0, one_of_two_heals)]

@@ -4,7 +4,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import eq
+from harness import eq, test
 from saving import save
 from versions import changes, listing, position, refused, state
 from workload import difference
@@ -32,6 +32,7 @@ def while_3_is_away(c, change):
     return result
 
 
+@test(timeout=240)
 def any_node_reverts_what_another_deleted(c):
     (c.mnt(1) / 'app/sub').mkdir(parents=True)
     c.write(1, 'app/sub/conf', 'good')
@@ -47,6 +48,7 @@ def any_node_reverts_what_another_deleted(c):
         eq(difference(state(c.mnt(n) / 'app'), wanted), '', 'node %d' % n)
 
 
+@test(timeout=240)
 def every_node_sees_one_version_per_save(c):
     ways = ('redirect', 'loop')  # the others need a pid, and the nodes cannot see this test's
     with tempfile.TemporaryDirectory() as scratch:
@@ -61,6 +63,7 @@ def every_node_sees_one_version_per_save(c):
                ['-old', '+new', '+lines'], way)
 
 
+@test(timeout=240)
 def a_node_that_was_away_says_so(c):
     (c.mnt(1) / 'away').mkdir()
     c.write(1, 'away/conf', 'before')
@@ -88,6 +91,7 @@ def a_node_that_was_away_says_so(c):
     eq(c.read(1, 'away/conf'), 'before')
 
 
+@test(timeout=240)
 def forget_reaches_all_nodes_and_one_that_was_away(c):
     c.write(1, 'secret', 'leaked')
     leaked = now(c)
@@ -99,6 +103,7 @@ def forget_reaches_all_nodes_and_one_that_was_away(c):
         refused(c.coterie(n, 'show', '/mnt/secret', '--at', leaked, check=False), 1)
 
 
+@test(timeout=240)
 def a_node_that_missed_a_file_can_forget_it(c):
     def change():
         c.write(1, 'missed', 'leaked')
@@ -115,6 +120,7 @@ def a_node_that_missed_a_file_can_forget_it(c):
         refused(c.coterie(n, 'show', '/mnt/missed', '--at', leaked, check=False), 1, 'pruned')
 
 
+@test(timeout=240)
 def a_position_that_never_existed_is_refused(c):
     c.write(1, 'epochs', 'old')
     old = now(c)
@@ -133,6 +139,7 @@ def a_position_that_never_existed_is_refused(c):
         c.coterie(1, 'sync', '--checkpoint')
 
 
+@test(timeout=240)
 def without_a_quorum_it_can_only_be_read(c):
     c.write(1, 'forgotten', 'one')
     c.write(1, 'alone', 'one')
@@ -153,12 +160,3 @@ def without_a_quorum_it_can_only_be_read(c):
     eq(c.read(1, 'alone'), 'two')
     c.boot(2, 3)
     c.wait_primary(ALL, 60, 3)
-
-
-TESTS = [(any_node_reverts_what_another_deleted, 240),
-         (every_node_sees_one_version_per_save, 240),
-         (a_node_that_was_away_says_so, 240),
-         (forget_reaches_all_nodes_and_one_that_was_away, 240),
-         (a_node_that_missed_a_file_can_forget_it, 240),
-         (a_position_that_never_existed_is_refused, 240),
-         (without_a_quorum_it_can_only_be_read, 240)]

@@ -12,7 +12,7 @@ from pathlib import Path
 import damage
 from cluster import FACTOR
 from daemon import process_state
-from harness import at_least, at_most, eq
+from harness import at_least, at_most, eq, test
 from machine import need_program
 
 ALL = (1, 2, 3)
@@ -213,6 +213,7 @@ def heard(w, d, directory, settle):
     return seen
 
 
+@test(timeout=60)
 def raises_what_linux_raises(c):
     """The same calls, made here on another filesystem and there on another node."""
     directory, d = fresh(c, 'raises')
@@ -238,29 +239,7 @@ def raises_what_linux_raises(c):
     c.wait_equal()
 
 
-def a_write_keeps_its_name_when_a_rename_follows(c):
-    """The rename is applied after the herald has taken the write from its queue."""
-    directory, d = fresh(c, 'renamed')
-    (d / 'first').write_text('before')
-    damage.stop(c, 2)
-    damage.start_ok(c, 2, failpoints='herald.taken=EIO@1+')
-    try:
-        c.wait_primary(ALL, 30, synced=3)
-        with Watcher(c, 2, directory) as w:
-            os.chmod(d, 0o700)
-            w.wait_for('ATTRIB', '')  # the herald knows of the watch
-            w.take()
-            (d / 'first').write_text('after')
-            all_told(c, 2)
-            os.rename(d / 'first', d / 'second')
-            eq([e[1:] for e in told(w.wait_for('MOVED_TO', 'second'))],
-               [('MODIFY', 'first'), ('CLOSE_WRITE', 'first'), ('MOVED_FROM', 'first'),
-                ('MOVED_TO', 'second')])
-    finally:
-        damage.stop(c, 2)
-        damage.start_ok(c, 2)
-
-
+@test(timeout=30)
 def only_elsewhere_and_only_once(c):
     """The kernel of the node that makes a change has raised its events. On a node where nobody watches that directory, nothing is called."""
     directory, d = fresh(c, 'once')
@@ -282,6 +261,7 @@ def only_elsewhere_and_only_once(c):
     at_most(grown[1].get('dropped', 0), 0, 'changes not told')
 
 
+@test(timeout=30)
 def everyday_watchers(c):
     """inotifywait(1), and what systemd asks for on behalf of a .path unit: of the path and of the directories on the way to it."""
     need_program('inotifywait')
@@ -352,6 +332,7 @@ def mounts_in(c, node, directory):
     return [line.split()[4] for line in c.inside(node, 'cat', '/proc/self/mountinfo').stdout.splitlines() if '/mnt/' + directory in line]
 
 
+@test(timeout=30)
 def what_is_in_use_stays(c):
     """A process with its working directory and an open file in a directory, and a mount below it, while it is made, moved and worked in elsewhere: they see
     where it is, and nothing else."""
@@ -395,6 +376,7 @@ def in_use(c):
         eq({s[2:] for s in seen}, {(2, 1, 4)})
 
 
+@test(timeout=30)
 def what_was_found_already(c):
     """A name that a process has in use before its events could be raised is told by another event, and stays as it is for that process."""
     for _ in range(10):
@@ -403,6 +385,30 @@ def what_was_found_already(c):
     else:
         raise AssertionError('the herald was replaced every time')
     at_least(counters(c, 2)['instead'], 1, 'told by another event')
+
+
+@test(timeout=60)
+def a_write_keeps_its_name_when_a_rename_follows(c):
+    """The rename is applied after the herald has taken the write from its queue."""
+    directory, d = fresh(c, 'renamed')
+    (d / 'first').write_text('before')
+    damage.stop(c, 2)
+    damage.start_ok(c, 2, failpoints='herald.taken=EIO@1+')
+    try:
+        c.wait_primary(ALL, 30, synced=3)
+        with Watcher(c, 2, directory) as w:
+            os.chmod(d, 0o700)
+            w.wait_for('ATTRIB', '')  # the herald knows of the watch
+            w.take()
+            (d / 'first').write_text('after')
+            all_told(c, 2)
+            os.rename(d / 'first', d / 'second')
+            eq([e[1:] for e in told(w.wait_for('MOVED_TO', 'second'))],
+               [('MODIFY', 'first'), ('CLOSE_WRITE', 'first'), ('MOVED_FROM', 'first'),
+                ('MOVED_TO', 'second')])
+    finally:
+        damage.stop(c, 2)
+        damage.start_ok(c, 2)
 
 
 def found_before_it_was_told(c):
@@ -434,6 +440,7 @@ def found_before_it_was_told(c):
 
 # --- the process
 
+@test(timeout=60)
 def stopped_and_killed(c):
     """Nobody waits for it: with the process stopped changes are acknowledged; it is noticed, replaced, and who watches is told to look."""
     directory, d = fresh(c, 'stopped')
@@ -468,6 +475,7 @@ def stopped_and_killed(c):
     eq(('is not responding' in log, 'has exited' in log), (True, True), log[-800:])
 
 
+@test(timeout=90)
 def in_service_of_its_own(c):
     """With the capabilities of the units: the daemon alone does not see who watches, nor act in others' directories; with the herald's service it does."""
     directory, d = fresh(c, 'service')
@@ -505,7 +513,3 @@ def in_service_of_its_own(c):
     finally:
         guest.kill()
         guest.wait()
-
-
-TESTS = [(raises_what_linux_raises, 60), (only_elsewhere_and_only_once, 30), (everyday_watchers, 30), (what_is_in_use_stays, 30), (what_was_found_already, 30),
-         (a_write_keeps_its_name_when_a_rename_follows, 60), (stopped_and_killed, 60), (in_service_of_its_own, 90)]

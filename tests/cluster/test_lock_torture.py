@@ -1,14 +1,15 @@
 """coterie lock on three nodes in a loop: never two holders, growing tokens, whatever is killed or cut off."""
-import os
 import random
 import subprocess
 
 from cluster import NO_QUORUM
-from harness import at_least, eq
+from harness import at_least, eq, group_options, test, volume
+
+group_options(__name__, long=True, serial_if_long=True)
 
 ALL = (1, 2, 3)
 WORKERS = 2  # on each node
-ROUNDS = int(os.environ.get('COTERIE_ROUNDS', '1'))
+ROUNDS = volume(1, 10)
 TTL = '6s'  # a machine that stands still for longer may have two holders (docs/reference/guarantees.md)
 
 # Who is in says so in a log that all nodes see, outside of the tree, and has a lock of the machine's kernel meanwhile: if that is
@@ -112,6 +113,7 @@ def node_cut_off(c, t):
     t.wait_for(ALL, 40)
 
 
+@test(timeout=120 + 60 * ROUNDS)
 def never_two_holders(c):
     c.wait_primary(ALL, 30, synced=3)
     t = Torture(c, 'locks')
@@ -122,6 +124,3 @@ def never_two_holders(c):
     t.end()
     c.wait(lambda: 'torture' not in c.coterie(1, 'locks', '--json').stdout, 10, 'nobody holds it or waits')
     c.wait_equal()
-
-
-TESTS = [(never_two_holders, 120 + 60 * ROUNDS)]

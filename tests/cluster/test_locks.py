@@ -1,6 +1,5 @@
 """Locks of flock(2) and fcntl(2) hold on all nodes, and end with their holders."""
 import json
-import os
 import select
 import signal
 import subprocess
@@ -9,11 +8,11 @@ import time
 from pathlib import Path
 
 from cluster import FACTOR
-from harness import at_most, eq
+from harness import at_most, eq, test
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
-COUNTS = int(os.environ.get('COTERIE_COUNTS', '60'))
+COUNTS = 60
 
 
 class Locker:
@@ -85,6 +84,7 @@ def end(*who):
         w.end()
 
 
+@test(timeout=60)
 def flock_excludes(c):
     """One holder at a time, shared or not, with and without waiting; who waits gets it in turn."""
     a, b, d = lockers(c, 'flock')
@@ -109,6 +109,7 @@ def flock_excludes(c):
     c.wait_equal()
 
 
+@test(timeout=60)
 def ranges_split(c):
     """Ranges of fcntl(2): splitting, joining, what F_GETLK says here and there, all gone at any close."""
     a, b, d = lockers(c, 'ranges')
@@ -134,6 +135,7 @@ def ranges_split(c):
     end(a, b, d, other)
 
 
+@test(timeout=60)
 def open_file_locks(c):
     """Those of an open file (F_OFD_SETLK) end with it."""
     a, b = lockers(c, 'ofd', (1, 2))
@@ -146,6 +148,7 @@ def open_file_locks(c):
     end(a, b)
 
 
+@test(timeout=60)
 def signals_interrupt(c):
     """A signal ends the waiting, and the request does not stay behind."""
     a, b, d = lockers(c, 'signals')
@@ -167,6 +170,7 @@ def signals_interrupt(c):
     end(a, b, d)
 
 
+@test(timeout=60)
 def deadlocks_are_found(c):
     """A circle over three nodes: the last request is refused, and the others go on."""
     a, b, d = lockers(c, 'deadlock')
@@ -184,6 +188,7 @@ def deadlocks_are_found(c):
     end(a, b, d)
 
 
+@test(timeout=120)
 def counters_add_up(c):
     """All nodes add to one number, each time under the lock: what was written under it is seen under it."""
     who = lockers(c, 'counter') + [Locker(c, 1, 'counter')]
@@ -198,6 +203,37 @@ def counters_add_up(c):
     end(*who)
 
 
+@test(timeout=60)
+def holders_are_shown(c):
+    """coterie locks and .coterie/locks: the same on all nodes."""
+    a, b = lockers(c, 'shown', (1, 2))
+    eq(a.do('lock', 'wr', 5, 10), 'ok')
+    b.ask('lock', 'rd', 5, 10)
+    waits(b)
+    c.wait_equal()
+    for n in ALL:
+        eq([(x['node'], x['kind'], x['mode'], x['state'], x['start'], x['end'], x['path']) for x in shown(c, n)],
+           [(1, 'range', 'exclusive', 'held', 5, 14, '/shown'), (2, 'range', 'shared', 'waits', 5, 14, '/shown')], 'locks on node %d' % n)
+        eq(len((c.mnt(n) / '.coterie/locks').read_text().splitlines()), 2, 'lines on node %d' % n)
+    eq(a.do('close'), 'ok')
+    eq(b.answer(), 'ok')
+    end(a, b)
+
+
+@test(timeout=30)
+def closes_cost_nothing(c):
+    """Closing a file through which nobody locked is no operation."""
+    c.wait_primary(ALL, 30, synced=3)
+    c.write(1, 'quiet', 'x')
+    c.wait(lambda: shown(c, 1) == [], 20, 'the locks of earlier processes are gone')
+    c.wait_equal()
+    before = c.status(1)['counters']['operations']
+    for _ in range(20):
+        c.read(1, 'quiet')
+    at_most(c.status(1)['counters']['operations'] - before, 0, 'operations')
+
+
+@test(timeout=90)
 def holders_die(c):
     """kill -9 of a process, then of a daemon, then of a whole node's network: others get the lock."""
     a, b, d = lockers(c, 'deaths')
@@ -223,6 +259,7 @@ def holders_die(c):
     c.wait_equal()
 
 
+@test(timeout=90)
 def cut_off_holder(c):
     """A holder on a node that is cut off loses its lock to the majority; back again, what it writes is refused until it has locked anew."""
     a, b, d = lockers(c, 'cut')
@@ -250,6 +287,7 @@ def cut_off_holder(c):
     c.wait_equal()
 
 
+@test(timeout=90)
 def waiting_survives(c):
     """Who waits on a node that is cut off goes on waiting, can be interrupted, and gets the lock when the node is back."""
     a, b, d = lockers(c, 'patience')
@@ -275,6 +313,7 @@ def waiting_survives(c):
     c.wait_equal()
 
 
+@test(timeout=120)
 def cold_start(c):
     """All daemons are killed: no lock survives them."""
     a, b, d = lockers(c, 'cold')
@@ -292,35 +331,3 @@ def cold_start(c):
     c.wait(lambda: b.do('lock', 'wr', 0, 0, 'nb') == 'ok', 10, 'the other one as well')
     end(a, b)
     c.wait_equal()
-
-
-def holders_are_shown(c):
-    """coterie locks and .coterie/locks: the same on all nodes."""
-    a, b = lockers(c, 'shown', (1, 2))
-    eq(a.do('lock', 'wr', 5, 10), 'ok')
-    b.ask('lock', 'rd', 5, 10)
-    waits(b)
-    c.wait_equal()
-    for n in ALL:
-        eq([(x['node'], x['kind'], x['mode'], x['state'], x['start'], x['end'], x['path']) for x in shown(c, n)],
-           [(1, 'range', 'exclusive', 'held', 5, 14, '/shown'), (2, 'range', 'shared', 'waits', 5, 14, '/shown')], 'locks on node %d' % n)
-        eq(len((c.mnt(n) / '.coterie/locks').read_text().splitlines()), 2, 'lines on node %d' % n)
-    eq(a.do('close'), 'ok')
-    eq(b.answer(), 'ok')
-    end(a, b)
-
-
-def closes_cost_nothing(c):
-    """Closing a file through which nobody locked is no operation."""
-    c.wait_primary(ALL, 30, synced=3)
-    c.write(1, 'quiet', 'x')
-    c.wait(lambda: shown(c, 1) == [], 20, 'the locks of earlier processes are gone')
-    c.wait_equal()
-    before = c.status(1)['counters']['operations']
-    for _ in range(20):
-        c.read(1, 'quiet')
-    at_most(c.status(1)['counters']['operations'] - before, 0, 'operations')
-
-
-TESTS = [(flock_excludes, 60), (ranges_split, 60), (open_file_locks, 60), (signals_interrupt, 60), (deadlocks_are_found, 60), (counters_add_up, 120),
-         (holders_are_shown, 60), (closes_cost_nothing, 30), (holders_die, 90), (cut_off_holder, 90), (waiting_survives, 90), (cold_start, 120)]

@@ -1,8 +1,7 @@
 """Each workload under each nemesis, with a history that is checked (client.py, nemesis.py, history.py).
 
-COTERIE_PAIRS chooses: `short` (each workload once, under one of four nemeses, 8 s each) or WORKLOAD:NEMESIS,... (60 s each), where either may be `*`. With `+` between them several workloads
-run at the same time under the same faults, each with its own clients and its own history; `grouped` is all of them, in two such groups.
-COTERIE_SECONDS and COTERIE_SEED choose more; the seed is printed. COTERIE_KEEP is a directory for the histories of what failed."""
+There is one test per nemesis. It runs a few workloads at the same time, each with its own clients and history; with --long, all of them.
+The seed is printed, and COTERIE_SEED repeats it. COTERIE_KEEP is a directory for the histories of what failed."""
 import os
 import random
 import subprocess
@@ -12,16 +11,19 @@ from pathlib import Path
 
 import history
 from cluster import FACTOR
+from harness import group_options, test, volume
 from nemesis import ALL, NEMESES
 
+group_options(__name__, long=True, serial_if_long=True, seconds=60, properties={'PROCESSORS': 2})
+
 HERE = Path(__file__).resolve().parent
-SHORT = [('files+locks+own_register', 'partition_of_one'), ('register+moves+entries', 'killed_daemon'), ('append+links+replaced+interrupted', 'stopped_daemon'),
-         ('claims+leases+large+fsynced', 'killed_corosync')]
+# The workloads of a short run. Any other nemesis gets `fsynced`.
+SHORT = {'partition_of_one': ['files', 'locks', 'own_register'], 'killed_daemon': ['register', 'moves', 'entries'],
+         'stopped_daemon': ['append', 'links', 'replaced', 'interrupted'], 'killed_corosync': ['claims', 'leases', 'large', 'fsynced']}
 GROUPS = 2
 ENOUGH = 10  # changes of a workload that are acknowledged at least
-CHOICE = os.environ.get('COTERIE_PAIRS', 'short')
 TOKEN_MS = 1000  # that what is cut off for a few seconds is missed
-SECONDS = float(os.environ.get('COTERIE_SECONDS', '8' if CHOICE == 'short' else '60'))
+SECONDS = volume(5, 60)
 
 
 def client(c, workload, n):
@@ -107,26 +109,19 @@ def workloads(nemesis):
     return [w for w in history.CHECKS if w in getattr(NEMESES[nemesis], 'only', history.CHECKS)]
 
 
-def groups(which, nemesis):
+def groups(nemesis):
     """What runs at the same time under this nemesis."""
     every = workloads(nemesis)
-    if which == 'grouped':
-        return ['+'.join(every[i::GROUPS]) for i in range(GROUPS) if every[i::GROUPS]]
-    return every if which == '*' else [which]
+    return volume([SHORT.get(nemesis, ['fsynced'])], [every[i::GROUPS] for i in range(GROUPS) if every[i::GROUPS]])
 
 
-def chosen():
-    if CHOICE == 'short':
-        return SHORT
-    wanted = [p.split(':') for p in CHOICE.split(',')]
-    return [(w, n) for which, nemesis in wanted for n in NEMESES if nemesis in ('*', n) for w in groups(which, n)]
+def add(nemesis):
+    def run(c):
+        for together in groups(nemesis):
+            pair(c, together, nemesis, int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32)))
+    run.__name__ = nemesis
+    test(run, timeout=volume(300, 2500))
 
 
-def test_of(workloads, nemesis):
-    def test(c):
-        pair(c, workloads.split('+'), nemesis, int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32)))
-    test.__name__ = '%s_%s' % (workloads, nemesis)
-    return test, 1200 + SECONDS
-
-
-TESTS = [test_of(w, n) for w, n in chosen()]
+for name in NEMESES:
+    add(name)

@@ -1,10 +1,9 @@
 """The cluster log is one on all nodes; what nodes say of themselves is seen by all and gone with them; who set a setting is known everywhere."""
 import json
-import os
 import re
 import time
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
@@ -23,6 +22,7 @@ def keys(c, node):
     return {m['name']: {k['key']: k['value'] for k in m['keys'] if k['key'] != 'version'} for m in json.loads(c.coterie(node, 'node', 'get', '--json').stdout)}
 
 
+@test(timeout=90)
 def one_order(c):
     c.wait_primary(ALL, 30, synced=3)
     for i in range(10):
@@ -40,6 +40,7 @@ def one_order(c):
         eq((changed['node'], changed['name'], changed['program']), (2, 'node2', 'coterie'))
 
 
+@test(timeout=60)
 def seen_by_all(c):
     c.wait_primary(ALL, 30, synced=3)
     for n in ALL:  # or it writes in between what was changed before
@@ -63,6 +64,7 @@ def seen_by_all(c):
     c.wait(lambda: 'load' not in keys(c, 3)['node1'], 5, 'a key that was taken back is gone everywhere')
 
 
+@test(timeout=90)
 def gone_with_the_node(c):
     """A node that leaves takes its keys along; one that comes back has none, and gets everybody's; and the others have said who left."""
     c.wait_primary(ALL, 30, synced=3)
@@ -88,6 +90,7 @@ def gone_with_the_node(c):
     eq(len([x for x in told if x == 'node 3 (node3) joined the cluster']) >= 1, True, told)
 
 
+@test(timeout=90)
 def a_cut_off_node_says_so_later(c):
     c.wait_primary(ALL, 30, synced=3)
     c.script('partition', '1,2', '3')
@@ -103,6 +106,3 @@ def a_cut_off_node_says_so_later(c):
     eq('nobody hears it' in texts(c, 3), False)
     c.wait(lambda: any(e['node'] == 3 and re.match('writable again after .* s: .*quorum', e['text']) for e in entries(c, 1)), 5,
            'it tells, and why: %s' % texts(c, 1, 'coteried'))
-
-
-TESTS = [(one_order, 90), (seen_by_all, 60), (gone_with_the_node, 90), (a_cut_off_node_says_so_later, 90)]

@@ -1,7 +1,7 @@
 """Random faults, one after another and overlapping, while every node writes; then all is healed, and nothing acknowledged may be missing.
 Some clients keep locks and descriptors across the faults; kept.py says what must hold for them.
 
-COTERIE_SEED and COTERIE_SECONDS choose the run; the seed is printed."""
+The seed is printed, and COTERIE_SEED repeats it."""
 import json
 import os
 import random
@@ -11,8 +11,10 @@ import time
 from pathlib import Path
 
 import kept
-from harness import at_least, eq
+from harness import at_least, eq, group_options, test, volume
 from test_faults import Writer
+
+group_options(__name__, long=True, serial_if_long=True)
 
 ALL = (1, 2, 3)
 TOKEN_MS = 1000  # a cut is noticed soon
@@ -110,9 +112,10 @@ class Register(Writer):
             eq(value == '' or int(value) >= self.acknowledged[-1], True, '%s holds %r, acknowledged was %d' % (self.name, value, self.acknowledged[-1]))
 
 
+@test(timeout=480)
 def anything(c):
     seed = int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32))
-    seconds = float(os.environ.get('COTERIE_SECONDS', '60'))
+    seconds = volume(15, 180)
     r = random.Random(seed)
     c.notes.append('seed %d' % seed)
     print('seed %d' % seed, flush=True)
@@ -140,6 +143,3 @@ def anything(c):
         w.check()
     keepers.check()
     c.notes.append('%d writes acknowledged, %d refused' % (sum(len(w.acknowledged) for w in writers), sum(w.refused for w in writers)))
-
-
-TESTS = [(anything, 300 + float(os.environ.get('COTERIE_SECONDS', '60')))]

@@ -1,11 +1,12 @@
 """The transport's contract on corosync: three members send at the same time, and deliver the same in the same order (tests/contract/net_member.c)."""
 import subprocess
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 
 
+@test(timeout=90)
 def contract(c):
     c.wait_primary(ALL, 30, synced=3)
     members = [subprocess.Popen(['nsenter', '-t', str(c.init_pid(n)), '-m', '-n', '-u', '-p', '--', str(c.bin / 'net_member'), 'corosync', '3', '500'],
@@ -15,6 +16,3 @@ def contract(c):
     eq([line[-1] for line in lines], ['ok'] * 3)
     eq(len({(line[3], line[5]) for line in lines}), 1, lines)
     eq(lines[0][3], '1500')
-
-
-TESTS = [(contract, 90)]

@@ -3,7 +3,7 @@ import json
 import os
 import struct
 
-from harness import eq
+from harness import eq, test
 from metrics import documented, parse
 
 ALL = (1, 2, 3)
@@ -39,6 +39,7 @@ def made(c, attempt):
     return {n: between(before[n], parts(c, n)) for n in ALL}, said(c) == own
 
 
+@test(timeout=90)
 def parts_are_counted(c):
     c.wait_primary(ALL, 30, synced=3)
     for n in ALL:
@@ -58,6 +59,7 @@ def parts_are_counted(c):
     eq(latency['request']['mkdir']['count'], 1 + 20 * (attempt + 1))
 
 
+@test(timeout=60)
 def everything_is_documented(c):
     c.wait_primary(ALL, 30, synced=3)
     for n in ALL:
@@ -81,6 +83,7 @@ def faults(c, node):
     return [f for f in json.loads(c.coterie(node, 'doctor', '--json', check=False).stdout) if f['level'] == 'fault']
 
 
+@test(timeout=120)
 def a_node_is_cut_off(c):
     c.wait_primary(ALL, 30, synced=3)
     eq([faults(c, n) for n in ALL], [[], [], []])
@@ -105,6 +108,7 @@ def set_clock(c, node, seconds):
     (c.dir / ('node%d/clock' % node)).write_bytes(struct.pack('=q', seconds))
 
 
+@test(timeout=120)
 def another_nodes_clock_is_wrong(c):
     c.down()
     c.up(preload=True)
@@ -124,6 +128,3 @@ def another_nodes_clock_is_wrong(c):
     set_clock(c, 2, 0)
     c.down()
     c.up()
-
-
-TESTS = [(parts_are_counted, 90), (everything_is_documented, 60), (a_node_is_cut_off, 120), (another_nodes_clock_is_wrong, 120)]

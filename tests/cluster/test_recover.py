@@ -1,7 +1,7 @@
 """A whole cluster comes back from a backup."""
 import json
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 DB = '/var/lib/coterie/tree.db'
@@ -12,6 +12,7 @@ def place(c, node):
     return c.mnt(node).parent / 'var/lib/coterie'
 
 
+@test(timeout=240)
 def cluster_from_a_backup(c):
     """A backup of one node makes a new cluster with the state at that position; the others receive it; a node of the old one is set aside."""
     c.wait_primary(ALL, 30, synced=3)
@@ -54,6 +55,3 @@ def cluster_from_a_backup(c):
     c.coterie(1, 'backup', '/var/lib/coterie/set-aside.backup')  # what it has can be saved, also without a quorum
     c.coterie(1, 'dump', '/var/lib/coterie/set-aside.tar', '--from', '/var/lib/coterie/set-aside.backup')
     c.down()
-
-
-TESTS = [(cluster_from_a_backup, 240)]

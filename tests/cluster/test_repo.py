@@ -1,10 +1,13 @@
 """Backups that the nodes of one cluster make into one repository."""
 import json
 
+from harness import test
+
 TOKEN_MS = 1000
 REPO = '/run/repo'
 
 
+@test(timeout=120)
 def a_node_without_quorum_does_not_make_the_latest_backup(c):
     c.write(1, 'conf', 'old')
     c.wait_equal()
@@ -31,6 +34,3 @@ def a_node_without_quorum_does_not_make_the_latest_backup(c):
     c.coterie(1, 'repo', 'restore', REPO, 'latest', '--to', '/run/files')
     assert (c.mnt(1).parent / 'run/files/conf').read_text() == 'new'
     c.script('heal')
-
-
-TESTS = [(a_node_without_quorum_does_not_make_the_latest_backup, 120)]

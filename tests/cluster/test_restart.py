@@ -1,4 +1,4 @@
-"""`coterie restart` in a cluster. COTERIE_LONG=1: 100 restarts under load, and the slow cases.
+"""`coterie restart` in a cluster.
 COTERIE_SEED repeats a run."""
 import errno
 import fcntl
@@ -11,17 +11,18 @@ from concurrent.futures import ThreadPoolExecutor
 
 import restart_load
 from cluster import TWO_NODE, on
-from harness import eq, fails
+from harness import eq, fails, group_options, test, volume
 from inotify_watch import IN_CREATE
 from open_files import Process, Python
 from redirect_cases import PAUSE
 from test_inotify import Watcher
 from test_upgrade import start_released
 
+group_options(__name__, long=True)
+
 # A restart that a loaded machine drags out must not count as a failure of the node.
 OPTIONS = ('--ack-timeout', '60s', '--read-only-grace', '120s')
-LONG = bool(os.environ.get('COTERIE_LONG'))
-RESTARTS = 100 if LONG else 5
+RESTARTS = volume(5, 100)
 
 
 def nodes(c):
@@ -68,6 +69,7 @@ def under_load(c, restarts):
                    % (len(pauses), steps, pauses[len(pauses) // 2], pauses[-1]))
 
 
+@test(timeout=120 + 5 * RESTARTS)
 def restarts_under_load_match_the_model(c):
     under_load(c, RESTARTS)
 
@@ -81,6 +83,7 @@ def lock_order(c):
             json.loads(c.coterie(2, 'locks', '--json').stdout)]
 
 
+@test(timeout=120)
 def locks_and_waiters_keep_their_place(c):
     trees = directory(c, 'locks')
     with open(trees[0] / 'file', 'w') as f:
@@ -100,6 +103,7 @@ def locks_and_waiters_keep_their_place(c):
     eq((trees[1] / 'order').read_text(), '1\n3\n')
 
 
+@test(timeout=120)
 def watchers_hear_of_every_remote_change(c):
     trees = directory(c, 'watched')
     names = []
@@ -120,6 +124,7 @@ def watchers_hear_of_every_remote_change(c):
         eq(heard(), sorted(names))
 
 
+@test(timeout=120)
 def a_mapping_keeps_its_claim(c):
     trees = directory(c, 'mapped')
     (trees[0] / 'f').write_bytes(b'.' * 4096)
@@ -137,6 +142,7 @@ def a_mapping_keeps_its_claim(c):
         c.wait(lambda: other(open_it + '; m = mmap.mmap(fd, 0)') == 'None', 30, 'the claim ends')
 
 
+@test(timeout=120)
 def a_redirection_stays_one_change(c):
     trees = directory(c, 'redirected')
     (trees[0] / 'conf').write_text('old\n')
@@ -181,6 +187,7 @@ def with_broken_successor(c, name, script):
     return directory(c, name)
 
 
+@test(timeout=120)
 def a_successor_that_dies_costs_no_lock_and_no_write(c):
     trees = with_broken_successor(c, 'dies', 'exit 1')
     load = restart_load.everything(trees, 1)
@@ -197,6 +204,26 @@ def a_successor_that_dies_costs_no_lock_and_no_write(c):
     c.boot(1)
 
 
+@test(timeout=120 + RESTARTS)
+@on(TWO_NODE)
+def two_nodes_restart_in_turn_and_together(c):
+    under_load(c, max(5, RESTARTS // 5))
+
+
+@test(timeout=120)
+@on(TWO_NODE)
+def the_last_of_two_nodes_stays_writable(c):
+    c.wait_primary(nodes(c), 60, c.count)
+    c.coterie(2, 'stop')
+    c.write(1, 'alone', 'before')
+    restart(c, 1)
+    c.write(1, 'alone', 'after')
+    c.boot(2)
+    c.wait_primary(nodes(c), 60, c.count)
+    eq(c.read(2, 'alone'), 'after')
+
+
+@test(timeout=120)
 def peers_go_on_without_a_successor_that_hangs(c):
     trees = with_broken_successor(c, 'hangs', 'exec sleep 1000')
     for n in nodes(c):
@@ -217,6 +244,7 @@ def peers_go_on_without_a_successor_that_hangs(c):
     c.down()
 
 
+@test(timeout=900)
 def locks_go_on_beside_the_first_release(c):
     start_released(c)
     c.coterie(1, 'stop')
@@ -233,33 +261,3 @@ def locks_go_on_beside_the_first_release(c):
         assert is_locked(trees[1] / 'lock')
     load.end()
     c.down()
-
-
-@on(TWO_NODE)
-def two_nodes_restart_in_turn_and_together(c):
-    under_load(c, max(5, RESTARTS // 5))
-
-
-@on(TWO_NODE)
-def the_last_of_two_nodes_stays_writable(c):
-    c.wait_primary(nodes(c), 60, c.count)
-    c.coterie(2, 'stop')
-    c.write(1, 'alone', 'before')
-    restart(c, 1)
-    c.write(1, 'alone', 'after')
-    c.boot(2)
-    c.wait_primary(nodes(c), 60, c.count)
-    eq(c.read(2, 'alone'), 'after')
-
-
-TESTS = [(restarts_under_load_match_the_model, 120 + 5 * RESTARTS),
-         (locks_and_waiters_keep_their_place, 120),
-         (watchers_hear_of_every_remote_change, 120),
-         (a_mapping_keeps_its_claim, 120),
-         (a_redirection_stays_one_change, 120),
-         (a_successor_that_dies_costs_no_lock_and_no_write, 120),
-         (two_nodes_restart_in_turn_and_together, 120 + RESTARTS),
-         (the_last_of_two_nodes_stays_writable, 120)]
-if LONG:
-    TESTS += [(peers_go_on_without_a_successor_that_hangs, 120),
-              (locks_go_on_beside_the_first_release, 900)]

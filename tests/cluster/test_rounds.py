@@ -3,7 +3,7 @@ import mmap
 import os
 import time
 
-from harness import at_least, at_most, eq
+from harness import at_least, at_most, eq, test
 
 ALL = (1, 2, 3)
 # No probes, no expulsions and no early publishing, however slow the machine is.
@@ -53,10 +53,17 @@ def check_rounds(c, write, rounds):
             at_most(after[n][name] - before[n][name], least + more, f'{name} of node {n}')
 
 
+@test(timeout=90)
 def an_overwrite_is_one_round(c):
     check_rounds(c, overwrite, 1)
 
 
+@test(timeout=90)
+def a_replace_is_three_rounds(c):
+    check_rounds(c, replace, 3)
+
+
+@test(timeout=90)
 def an_overwrite_with_fsync_is_one_round(c):
     """A member whose flush takes long acknowledges before and after it, and is asked again."""
     c.wait_primary(ALL, 30, synced=3)
@@ -76,6 +83,7 @@ def an_overwrite_with_fsync_is_one_round(c):
     c.notes.append(f'{slow} of {COUNT} were slow')
 
 
+@test(timeout=90)
 def opening_again_costs_nothing(c):
     """Each node in turn gets the claim, although the last one has kept it."""
     c.wait_primary(ALL, 30, synced=3)
@@ -89,23 +97,16 @@ def opening_again_costs_nothing(c):
         at_most(c.status(n)['counters']['operations'] - before, BACKGROUND, f'node {n}')
 
 
-def a_replace_is_three_rounds(c):
-    check_rounds(c, replace, 3)
-
-
+@test(timeout=180)
 def a_put_is_one_round(c):
     check_rounds(c, lambda path: c.inside(1, 'sh', '-c', 'date +%s%N | "$0" put /mnt/target',
                                           c.bin / 'coterie'), 1)
 
 
+@test(timeout=90)
 def a_replace_through_a_temporary_name_is_one_round(c):
     c.coterie(1, 'set', 'temp_names=*.tmp.*')
     try:
         check_rounds(c, replace, 1)
     finally:
         c.coterie(1, 'set', 'temp_names=')
-
-
-TESTS = [(an_overwrite_is_one_round, 90), (a_replace_is_three_rounds, 90),
-         (an_overwrite_with_fsync_is_one_round, 90), (opening_again_costs_nothing, 90),
-         (a_put_is_one_round, 180), (a_replace_through_a_temporary_name_is_one_round, 90)]

@@ -10,7 +10,7 @@ from errno import EACCES, EEXIST, ENOENT
 from pathlib import Path
 
 from cluster import TWO_NODE, on
-from harness import at_least, eq, fails
+from harness import at_least, eq, fails, test
 from test_inotify import Watcher
 
 ALL = (1, 2, 3)
@@ -55,6 +55,7 @@ def mode_of(path):
     return stat.S_IMODE(os.stat(path).st_mode)
 
 
+@test(timeout=300)
 def one_of_three_creators_wins(c):
     one, two, three = dirs = begin(c, 'ids', 'unique', '/ids/*/*.conf', dirs='abc')
     c.coterie(1, 'set', 'temp_names=*.tmp')
@@ -72,6 +73,7 @@ def one_of_three_creators_wins(c):
     c.wait_equal()
 
 
+@test(timeout=300)
 def a_transaction_races_with_a_creator(c):
     _, two, _ = begin(c, 'txn', 'unique', '/txn/*/*', dirs='abc')
     for i in range(8):
@@ -87,6 +89,7 @@ def a_transaction_races_with_a_creator(c):
         eq(sorted(race(lambda: put(1, 'a'), create, lambda: put(3, 'c'))), [0, EEXIST, EEXIST])
 
 
+@test(timeout=300)
 def a_move_leaves_no_gap_for_a_creator(c):
     one, two, three = begin(c, 'move', 'unique', '/move/*/*', dirs='abcd')
     for i in range(ROUNDS):
@@ -98,6 +101,7 @@ def a_move_leaves_no_gap_for_a_creator(c):
         eq((sorted(results[:2]), results[2]), ([0, ENOENT], EEXIST))
 
 
+@test(timeout=300)
 def a_new_rule_races_with_its_violation(c):
     one, two, _ = begin(c, 'late', dirs='ab')
     for i in range(6):
@@ -112,6 +116,7 @@ def a_new_rule_races_with_its_violation(c):
         eq((results[0], added[0].returncode) in ((0, 1), (EEXIST, 0)), True, added[0].stderr)
 
 
+@test(timeout=300)
 def every_kernel_shows_a_forced_mode_at_once(c):
     dirs = begin(c, 'modes', 'mode', '/modes/priv', 'file=0600', dirs=['priv'])
     for i in range(ROUNDS):
@@ -128,6 +133,7 @@ def every_kernel_shows_a_forced_mode_at_once(c):
     eq([mode_of(d / 'priv/f') for d in dirs], [0o400] * 3)
 
 
+@test(timeout=300)
 def only_its_node_renews_a_lock(c):
     dirs = begin(c, 'locks', 'lock', '/locks/*', 'after=1h')
     for i in range(ROUNDS // 2):
@@ -138,6 +144,7 @@ def only_its_node_renews_a_lock(c):
         (dirs[i % 3] / 'l').rmdir()
 
 
+@test(timeout=300)
 def a_renewal_races_with_two_breakers(c):
     one, two, three = dirs = begin(c, 'break', 'lock', '/break/*', 'after=1ms')
     for i in range(ROUNDS):
@@ -156,6 +163,7 @@ def a_renewal_races_with_two_breakers(c):
         (three / 'l').rmdir()
 
 
+@test(timeout=300)
 def watchers_on_every_node_see_a_lock_broken(c):
     one, two, _ = begin(c, 'watched', 'lock', '/watched/*', 'after=1ms')
     (one / 'l').mkdir()
@@ -165,6 +173,7 @@ def watchers_on_every_node_see_a_lock_broken(c):
         breaker.wait_for('DELETE', 'l', 60)
 
 
+@test(timeout=300)
 def a_dead_nodes_lock_is_broken_and_a_newcomer_gets_the_rules(c):
     one, two, _ = begin(c, 'dead', 'lock', '/dead/*', 'after=2s')
     (one / 'kept').mkdir()
@@ -186,6 +195,7 @@ def a_dead_nodes_lock_is_broken_and_a_newcomer_gets_the_rules(c):
     c.wait_equal()
 
 
+@test(timeout=300)
 def an_imported_database_founds_a_cluster(c):
     db = '/var/lib/coterie/tree.db'
     with tarfile.open(Path(__file__).parents[1] / 'data/pmxcfs/databases.tar.xz') as archive:
@@ -204,6 +214,7 @@ def an_imported_database_founds_a_cluster(c):
     fails(EEXIST, c.write, 1, 'nodes/birch/lxc/100.conf', '')
 
 
+@test(timeout=300)
 @on(TWO_NODE)
 def a_discarded_rule_is_a_conflict_record(c):
     one, two = begin(c, 'split', 'lock', '/split/*', 'after=1h')
@@ -224,13 +235,3 @@ def a_discarded_rule_is_a_conflict_record(c):
     records = {r['path']: r for r in json.loads(c.coterie(2, 'conflicts', '--json').stdout)}
     eq(sorted(records), ['/', '/split/lock'])
     eq('plain /loser' in c.coterie(2, 'conflicts', 'show', records['/']['id']).stdout, True)
-
-
-TESTS = [(test, 300) for test in (
-    one_of_three_creators_wins, a_transaction_races_with_a_creator,
-    a_move_leaves_no_gap_for_a_creator,
-    a_new_rule_races_with_its_violation, every_kernel_shows_a_forced_mode_at_once,
-    only_its_node_renews_a_lock, a_renewal_races_with_two_breakers,
-    watchers_on_every_node_see_a_lock_broken,
-    a_dead_nodes_lock_is_broken_and_a_newcomer_gets_the_rules,
-    an_imported_database_founds_a_cluster, a_discarded_rule_is_a_conflict_record)]

@@ -3,7 +3,7 @@ import json
 import os
 import shutil
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 OPTIONS = ('--log-size', '1M', '--ack-timeout', '3s')
@@ -17,6 +17,7 @@ def scrub(c, node):
     return json.loads(c.coterie(node, 'scrub', '--json', check=False).stdout)
 
 
+@test(timeout=120)
 def the_note_and_all_files_are_written_again(c):
     c.wait_primary(ALL, 30, synced=3)
     c.write(1, 'file', 'kept')
@@ -37,6 +38,7 @@ def the_note_and_all_files_are_written_again(c):
     eq(c.read(2, 'file'), 'kept')
 
 
+@test(timeout=120)
 def an_unrepaired_member_leaves_and_returns(c):
     c.wait_primary(ALL, 30, synced=3)
     obstacle = disk(c, 3) / 'tree.db-repair'
@@ -53,7 +55,3 @@ def an_unrepaired_member_leaves_and_returns(c):
     c.write(3, 'back', 'again')
     c.wait_equal()
     eq(c.read(3, 'file'), 'meanwhile')
-
-
-TESTS = [(the_note_and_all_files_are_written_again, 120),
-         (an_unrepaired_member_leaves_and_returns, 120)]

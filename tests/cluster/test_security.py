@@ -3,12 +3,13 @@ import os
 import stat
 import time
 
-from harness import eq
+from harness import eq, test
 
 ALL = (1, 2, 3)
 SECRET = 'the-secret-that-nobody-else-may-read-'
 
 
+@test(timeout=60)
 def nothing_listens(c):
     c.wait_primary(ALL, 30, synced=3)
     for n in ALL:
@@ -31,6 +32,7 @@ def open_to_others(root, wanted=b''):
     return found
 
 
+@test(timeout=60)
 def modes(c):
     """Database, log, control socket, backups and what is left of a lost write: for root alone."""
     c.wait_primary(ALL, 30, synced=3)
@@ -51,6 +53,7 @@ def modes(c):
     eq(c.inside(1, 'setpriv', '--reuid', '65534', '--regid', '65534', '--clear-groups', 'cat', '/mnt/secret', check=False).returncode != 0, True)
 
 
+@test(timeout=60)
 def secrets_are_not_told(c):
     """What a cut-off node had written under a file's mode stays out of its log and its conflict records' files."""
     c.wait_primary(ALL, 30, synced=3)
@@ -75,6 +78,3 @@ def secrets_are_not_told(c):
         eq(SECRET in (root / 'run/coterie/coteried.log').read_text(errors='replace'), False)
         eq(SECRET in c.coterie(n, 'trace', check=False).stdout, False)
     c.wait_equal()
-
-
-TESTS = [(nothing_listens, 60), (modes, 60), (secrets_are_not_told, 60)]

@@ -4,8 +4,10 @@ import json
 import shutil
 
 import web_servers
-from harness import eq
+from harness import eq, group_options, test
 from rollout import ALL, Rollout
+
+group_options(__name__, includes=[web_servers])
 
 # Each step appends "NODE STEP CONTENT" to the log. It fails if the content is "STEP-fails" or
 # "STEP-fails-on-NODE", and waits while there is a file "pause-STEP-NODE".
@@ -67,6 +69,7 @@ class App(Rollout):
         return {n['node']: (n['phase'], n['loaded'] is not None) for n in service['nodes']}
 
 
+@test(timeout=120)
 def nodes_take_turns_and_a_failure_ends_the_rollout(c):
     with App(c, health=True) as app:
         app.change('good', 2)
@@ -91,6 +94,7 @@ def nodes_take_turns_and_a_failure_ends_the_rollout(c):
         eq(app.take_log('reload'), [(broken, 'good')])  # the others still run it
 
 
+@test(timeout=120)
 def a_revert_returns_to_what_all_nodes_ran(c):
     with App(c, 'on_failure = revert') as app:
         for failing in ALL:
@@ -104,6 +108,7 @@ def a_revert_returns_to_what_all_nodes_ran(c):
             app.wait('app')
 
 
+@test(timeout=120)
 def a_burst_is_one_rollout_and_one_reload_catches_up(c):
     with App(c, settle='2s') as app:
         app.kill(3)
@@ -116,6 +121,7 @@ def a_burst_is_one_rollout_and_one_reload_catches_up(c):
         eq(sorted(app.take_log('reload')), [(n, 'v9') for n in ALL])
 
 
+@test(timeout=120)
 def a_killed_runner_is_no_success(c):
     with App(c, 'on_failure = revert') as app:
         victim, resume = app.pause_first('reload', 'good')
@@ -132,6 +138,7 @@ def a_killed_runner_is_no_success(c):
         eq(app.take_log('reload'), [(victim, 'good')])
 
 
+@test(timeout=180)
 def a_node_that_dies_in_its_turn_blocks_nobody(c):
     with App(c) as app:
         victim, resume = app.pause_first('reload', 'good')
@@ -151,6 +158,46 @@ def a_node_that_dies_in_its_turn_blocks_nobody(c):
         eq(app.take_log('reload'), [(victim, 'good')])
 
 
+@test(timeout=180)
+def a_failure_outlasts_its_node(c):
+    with App(c) as app:
+        app.change('reload-fails')
+        app.wait('app', 1)
+        (broken, _), = app.take_log('reload')
+        other = broken % 3 + 1
+        app.kill(broken)
+        c.shutdown(broken)
+        c.wait_primary([other], 30, synced=2)
+        eq('output of reload' in app.wait('app', 1, other), True)
+        c.boot(broken)
+        c.wait_primary(ALL, 30, synced=3)
+        app.start(broken)
+        c.wait(lambda: app.phases(other).get(broken) == ('failed', False), 30, 'it learns of it')
+        eq(app.take_log(), [])
+        app.change('good')
+        app.wait('app')
+        eq(app.take_log('reload')[0], (broken, 'good'))
+
+
+@test(timeout=240)
+def without_a_quorum_nothing_is_reloaded(c):
+    for text, final in (('good', 'good'), ('check-fails', 'start')):
+        with App(c, 'on_failure = revert') as app:
+            node, resume = app.pause_first('check', text)
+            c.script('partition', 1, 2, 3)
+            for n in ALL:
+                c.wait_not_primary(n, 30)
+            resume()
+            eq('no quorum' in app.wait('app', 1, node, '--timeout=4s'), True)
+            eq((app.take_log('reload'), c.read(node, 'app/conf')), ([], text))
+            c.script('heal')
+            c.wait_primary(ALL, 60, synced=3)
+            c.wait(lambda: set(app.phases(1).values()) == {('current', True)} and
+                   c.read(1, 'app/conf') == final, 60, lambda: str(app.phases(1)))
+            eq(sorted(app.take_log('reload')), [(n, 'good') for n in ALL if text == 'good'])
+
+
+@test(timeout=180)
 def a_node_without_a_report_is_no_success(c):
     with App(c) as app:
         app.kill(3)
@@ -176,49 +223,3 @@ def a_node_without_a_report_is_no_success(c):
         app.wait('app')
         (app.dir / 'removed').rename(definition)
         eq('node3 is still behind' in app.wait('app', 1, 3, '--timeout=2s'), True)
-
-
-def a_failure_outlasts_its_node(c):
-    with App(c) as app:
-        app.change('reload-fails')
-        app.wait('app', 1)
-        (broken, _), = app.take_log('reload')
-        other = broken % 3 + 1
-        app.kill(broken)
-        c.shutdown(broken)
-        c.wait_primary([other], 30, synced=2)
-        eq('output of reload' in app.wait('app', 1, other), True)
-        c.boot(broken)
-        c.wait_primary(ALL, 30, synced=3)
-        app.start(broken)
-        c.wait(lambda: app.phases(other).get(broken) == ('failed', False), 30, 'it learns of it')
-        eq(app.take_log(), [])
-        app.change('good')
-        app.wait('app')
-        eq(app.take_log('reload')[0], (broken, 'good'))
-
-
-def without_a_quorum_nothing_is_reloaded(c):
-    for text, final in (('good', 'good'), ('check-fails', 'start')):
-        with App(c, 'on_failure = revert') as app:
-            node, resume = app.pause_first('check', text)
-            c.script('partition', 1, 2, 3)
-            for n in ALL:
-                c.wait_not_primary(n, 30)
-            resume()
-            eq('no quorum' in app.wait('app', 1, node, '--timeout=4s'), True)
-            eq((app.take_log('reload'), c.read(node, 'app/conf')), ([], text))
-            c.script('heal')
-            c.wait_primary(ALL, 60, synced=3)
-            c.wait(lambda: set(app.phases(1).values()) == {('current', True)} and
-                   c.read(1, 'app/conf') == final, 60, lambda: str(app.phases(1)))
-            eq(sorted(app.take_log('reload')), [(n, 'good') for n in ALL if text == 'good'])
-
-
-TESTS = [(nodes_take_turns_and_a_failure_ends_the_rollout, 120),
-         (a_revert_returns_to_what_all_nodes_ran, 120),
-         (a_burst_is_one_rollout_and_one_reload_catches_up, 120),
-         (a_killed_runner_is_no_success, 120), (a_node_that_dies_in_its_turn_blocks_nobody, 180),
-         (a_failure_outlasts_its_node, 180), (without_a_quorum_nothing_is_reloaded, 240),
-         (a_node_without_a_report_is_no_success, 180),
-         (web_servers.nginx_and_haproxy_answer_throughout, 900)]

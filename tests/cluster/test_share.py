@@ -4,14 +4,17 @@ import json
 import os
 
 from cluster import NO_QUORUM
-from harness import eq, fails
+from harness import eq, fails, group_options, test, volume
 from syscalls import as_user
+
+group_options(__name__, long=['nothing_is_stale'], serial_if_long=True)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
-ROUNDS = int(os.environ.get('COTERIE_ROUNDS', '200'))  # eight observations each
+ROUNDS = volume(200, 2500)  # eight observations each
 
 
+@test(timeout=60)
 def up(c):
     """Writable on all nodes, from nothing."""
     c.down()
@@ -27,6 +30,7 @@ def up(c):
     c.notes.append('up in %.1f s' % took)
 
 
+@test(timeout=60)
 def everything_is_shared(c):
     """Each kind of change, made on one node, is seen on the others at once."""
     for n in ALL:
@@ -64,6 +68,7 @@ def everything_is_shared(c):
     c.wait_equal()
 
 
+@test(timeout=60 + ROUNDS)
 def nothing_is_stale(c):
     """A change is seen by whoever looks after the call that made it has returned, also where the kernel had cached the old state."""
     count = stale = 0
@@ -106,6 +111,7 @@ def nothing_is_stale(c):
     c.wait_equal()
 
 
+@test(timeout=60)
 def a_user_has_one_limit_on_all_nodes(c):
     """What is written at the same time on two nodes is refused where it comes second, by close(2) at the latest."""
     alice = 1010
@@ -140,6 +146,7 @@ def a_user_has_one_limit_on_all_nodes(c):
         os.close(fd)
 
 
+@test(timeout=30)
 def sync_reaches_all(c):
     """`coterie sync` returns when all members have it on the medium."""
     c.write(2, 'synced', 'x')
@@ -151,6 +158,7 @@ def sync_reaches_all(c):
         eq(m['flushed_sequence'] >= written, True, 'node %d, up to %d: %s' % (m['node'], written, members))
 
 
+@test(timeout=60)
 def one_of_three_is_no_quorum(c):
     """A node alone serves reads; what needs a quorum says so, with its own exit code."""
     c.write(1, 'before', 'x')
@@ -164,7 +172,3 @@ def one_of_three_is_no_quorum(c):
     c.script('heal')
     c.wait_primary(ALL, 20, synced=3)
     c.wait_equal()
-
-
-TESTS = [(up, 60), (everything_is_shared, 60), (nothing_is_stale, 60 + ROUNDS), (a_user_has_one_limit_on_all_nodes, 60),
-         (sync_reaches_all, 30), (one_of_three_is_no_quorum, 60)]

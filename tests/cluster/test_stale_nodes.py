@@ -3,6 +3,9 @@ import json
 import time
 
 from cluster import TWO_AND_DEVICE, TWO_NODE, on
+from harness import group_options, test
+
+group_options(__name__, seconds=140)
 
 TOKEN_MS = 1000
 DATA = '/var/lib/coterie'
@@ -39,6 +42,7 @@ def restart_daemon(c, node):
     c.boot(node)
 
 
+@test(timeout=240)
 @on(TWO_AND_DEVICE)
 def with_a_device_only_the_last_writer_starts_alone(c):
     c.shutdown(2)
@@ -61,6 +65,7 @@ def with_a_device_only_the_last_writer_starts_alone(c):
     all_have(c, 'newest')
 
 
+@test(timeout=240)
 @on(TWO_AND_DEVICE)
 def with_a_device_the_survivor_of_a_crash_goes_on(c):
     c.script('powercut', 1)
@@ -70,6 +75,7 @@ def with_a_device_the_survivor_of_a_crash_goes_on(c):
     all_have(c, 'survivor')
 
 
+@test(timeout=240)
 @on(TWO_AND_DEVICE)
 def a_node_that_was_cut_off_waits_and_can_be_forced_without_the_device(c):
     c.script('partition', 1, 2)
@@ -87,6 +93,7 @@ def a_node_that_was_cut_off_waits_and_can_be_forced_without_the_device(c):
     c.wait(lambda: c.status(2)['cluster']['votes_needed'] == 2, 30, 'the override has ended')
 
 
+@test(timeout=240)
 @on(TWO_NODE)
 def a_stale_daemon_waits_although_corosync_is_quorate(c):
     c.coterie(2, 'stop')
@@ -98,6 +105,7 @@ def a_stale_daemon_waits_although_corosync_is_quorate(c):
     all_have(c, 'newest')
 
 
+@test(timeout=240)
 @on(TWO_NODE)
 def both_commands_override_wait_for_all(c):
     for name in 'force-quorum', 'quorumtool':
@@ -125,6 +133,7 @@ def rejoin_after_idling(c):
     c.script('heal')
 
 
+@test(timeout=240)
 def an_empty_cluster_joins_the_one_with_data(c):
     work(c, 3, 'data')
     c.shutdown(1, 2)
@@ -135,6 +144,7 @@ def an_empty_cluster_joins_the_one_with_data(c):
     all_have(c, 'data')
 
 
+@test(timeout=240)
 def work_under_a_forced_quorum_survives(c):
     assert not json.loads(c.coterie(3, 'cluster', 'force-quorum', '--json').stdout)['forced']
     for n in 1, 2:
@@ -150,6 +160,7 @@ def work_under_a_forced_quorum_survives(c):
     all_have(c, 'forced')
 
 
+@test(timeout=240)
 def a_majority_restored_from_old_copies_loses(c):
     for n in 1, 2:
         c.coterie(n, 'stop')
@@ -163,11 +174,3 @@ def a_majority_restored_from_old_copies_loses(c):
         c.inside(n, 'sh', '-c', 'cd %s && mv copy/* .' % DATA)
     rejoin_after_idling(c)
     all_have(c, 'after-the-copy')
-
-
-TESTS = [(test, 240) for test in (
-    with_a_device_only_the_last_writer_starts_alone, with_a_device_the_survivor_of_a_crash_goes_on,
-    a_node_that_was_cut_off_waits_and_can_be_forced_without_the_device,
-    a_stale_daemon_waits_although_corosync_is_quorate, both_commands_override_wait_for_all,
-    an_empty_cluster_joins_the_one_with_data, work_under_a_forced_quorum_survives,
-    a_majority_restored_from_old_copies_loses)]

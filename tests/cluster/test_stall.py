@@ -7,14 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import FACTOR, NO_QUORUM
 from daemon import waits_in
-from harness import eq, fails
+from harness import eq, fails, test
 from metrics import parse
 from test_locks import Locker
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
 TOKEN_MS = 6000  # long enough for a stopped corosync to remain a member
-LONG = bool(os.environ.get('COTERIE_LONG'))
 
 
 def be_impatient(c):
@@ -66,6 +65,7 @@ def results(futures):
     return [f.result(60 * FACTOR) for f in futures]
 
 
+@test(timeout=180)
 def calls_fail_and_may_happen_later(c):
     c.wait_primary(ALL, 60, synced=3)
     top = c.mnt(3) / 'calls'
@@ -100,6 +100,7 @@ def calls_fail_and_may_happen_later(c):
     c.notes.append(f'after the stall: {seen(3)}')
 
 
+@test(timeout=180)
 def locks_fail_and_none_is_left_behind(c):
     c.wait_primary(ALL, 60, synced=3)
     holder = Locker(c, 1, 'held')
@@ -153,6 +154,7 @@ def set_port_mtu(c, mtu):
                    check=True)
 
 
+@test(timeout=300)
 def a_port_has_the_wrong_mtu(c):
     c.wait_primary(ALL, 60, synced=3)
     log = c.dir / 'node3/log/corosync.log'
@@ -174,6 +176,7 @@ def a_port_has_the_wrong_mtu(c):
     recover(c)
 
 
+@test(timeout=300)
 def packets_are_lost_one_way(c):
     """Corosync may form a ring without node 3, or none at all. The call ends either way."""
     c.wait_primary(ALL, 60, synced=3)
@@ -187,6 +190,7 @@ def packets_are_lost_one_way(c):
     eq(os.path.exists(c.mnt(3) / 'one-way'), os.path.exists(c.mnt(1) / 'one-way'))
 
 
+@test(timeout=120)
 def an_idle_node_notices_and_can_be_stopped(c):
     c.wait_primary(ALL, 60, synced=3)
     stalls = c.status(3)['counters']['stalls']
@@ -201,8 +205,3 @@ def an_idle_node_notices_and_can_be_stopped(c):
     eq((refused.returncode, 'the ring is stalled' in refused.stderr), (1, True), refused.stderr)
     c.coterie(3, 'stop')
     c.script('cont', 3, 'corosync')
-
-
-TESTS = [(calls_fail_and_may_happen_later, 180), (locks_fail_and_none_is_left_behind, 180),
-         *([(a_port_has_the_wrong_mtu, 300), (packets_are_lost_one_way, 300)] if LONG else []),
-         (an_idle_node_notices_and_can_be_stopped, 120)]

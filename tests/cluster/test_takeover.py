@@ -11,13 +11,15 @@ import sys
 import time
 
 from daemon import Control
-from harness import eq, fails
+from harness import eq, fails, group_options, test, volume
 from model_worker import Worker
 from test_guardian import daemon_of
 from workload import difference, snapshot
 
+group_options(__name__, long=True)
+
 ALL = (1, 2, 3)
-KILLS = int(os.environ.get('COTERIE_KILLS', '4'))
+KILLS = volume(4, 200)
 SEED = int(os.environ.get('COTERIE_SEED', '1'))
 # The load's priority from the kill to the takeover: on one emulated processor it starves the start.
 LOAD_NICE = int(os.environ.get('COTERIE_LOAD_NICE', '0'))
@@ -84,6 +86,7 @@ def waits(pid):
     return 'fuse' in stack or 'filemap_read' in stack
 
 
+@test(timeout=60)
 def waiting_calls_see_what_was_written_meanwhile(c):
     anew(c)
     here, there = c.mnt(2) / 'w', c.mnt(1) / 'w'
@@ -122,6 +125,7 @@ def waiting_calls_see_what_was_written_meanwhile(c):
     os.close(held)
 
 
+@test(timeout=60)
 def locks_end_with_the_daemon(c):
     anew(c)
     c.write(1, 'lock', 'content')
@@ -136,6 +140,7 @@ def locks_end_with_the_daemon(c):
     os.close(reader)
 
 
+@test(timeout=60)
 def without_a_quorum_the_old_tree_is_served(c):
     anew(c)
     c.write(1, 'alone', 'content')
@@ -148,6 +153,19 @@ def without_a_quorum_the_old_tree_is_served(c):
     c.script('start', 3, 'corosync')
 
 
+@test(timeout=60)
+def all_at_once(c):
+    """The first to start has no quorum, and must not wait for one while the others' time runs."""
+    anew(c)
+    for node in ALL:
+        kill(c, node, wait=False)
+    start(c, 1)
+    eq(logged(c, 1, 'serving before'), 0)
+    for node in (2, 3):
+        start(c, node)
+
+
+@test(timeout=60)
 def a_daemon_that_is_stopped_while_it_catches_up_is_reported(c):
     anew(c)
     kill(c, 3)
@@ -162,17 +180,6 @@ def a_daemon_that_is_stopped_while_it_catches_up_is_reported(c):
     c.inside(3, 'sh', '-c', signal_daemon % 'CONT')
     c.script('cont', 3, 'corosync')
     eq(c.wait_ended(starter, 'the start'), 0)
-
-
-def all_at_once(c):
-    """The first to start has no quorum, and must not wait for one while the others' time runs."""
-    anew(c)
-    for node in ALL:
-        kill(c, node, wait=False)
-    start(c, 1)
-    eq(logged(c, 1, 'serving before'), 0)
-    for node in (2, 3):
-        start(c, node)
 
 
 # --- under load
@@ -264,6 +271,7 @@ def kill_under_load(c, rng, number, workers, acknowledged):
         eq(difference(snapshot(c.mnt(node)), wanted), '', 'node %d against %d' % (node, other))
 
 
+@test(timeout=60 + 10 * KILLS)
 def kills_under_load_lose_nothing(c):
     anew(c)
     rng, acknowledged = random.Random(SEED), multiprocessing.RawValue('q', 0)
@@ -284,9 +292,3 @@ def kills_under_load_lose_nothing(c):
     c.wait_equal()
     anew(c)  # a restart waits for every notification, so none is left over
     c.notes.append('%d kills, %d operations' % (KILLS, sum(w.operations for w in workers.values())))
-
-
-TESTS = [(waiting_calls_see_what_was_written_meanwhile, 60), (locks_end_with_the_daemon, 60),
-         (without_a_quorum_the_old_tree_is_served, 60), (all_at_once, 60),
-         (a_daemon_that_is_stopped_while_it_catches_up_is_reported, 60),
-         (kills_under_load_lose_nothing, 60 + 10 * KILLS)]

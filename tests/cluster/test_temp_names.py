@@ -5,7 +5,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import TWO_NODE, on
-from harness import eq, fails
+from harness import eq, fails, test
 from replacing import costs, description, prepare, replace, reserve_numbers
 from syscalls import RENAME_NOREPLACE, renameat2
 from test_inotify import Watcher
@@ -34,6 +34,7 @@ def assert_same(dirs, *names):
             eq(description(other / name), description(dirs[0] / name), name)
 
 
+@test(timeout=300)
 def a_replace_is_one_operation(c):
     one, two, three = dirs = begin(c, 'replace')
     (one / 'sub').mkdir()
@@ -59,6 +60,7 @@ def a_replace_is_one_operation(c):
             eq((two / 'f').read_text(), str(i))
 
 
+@test(timeout=300)
 def all_nodes_use_one_temporary_name(c):
     dirs = begin(c, 'contended')
 
@@ -73,6 +75,7 @@ def all_nodes_use_one_temporary_name(c):
     eq(os.listdir(dirs[0]), ['f'])
 
 
+@test(timeout=300)
 def a_clash_loses_no_bytes(c):
     one, two, three = dirs = begin(c, 'clash')
     ino = prepare(one / 'f.tmp.1', b'one')
@@ -90,6 +93,7 @@ def a_clash_loses_no_bytes(c):
     assert_same(dirs, 'first', 'second')
 
 
+@test(timeout=300)
 def another_node_moves_or_removes_the_directory(c):
     one, two, _ = begin(c, 'parents')
     for name in ('moved', 'removed'):
@@ -106,6 +110,7 @@ def another_node_moves_or_removes_the_directory(c):
     eq(os.listdir(one), ['there'])
 
 
+@test(timeout=300)
 def watchers_and_the_feed_see_a_rename(c):
     one = begin(c, 'watched')[0]
     (one / 'f').write_text('old')
@@ -123,6 +128,7 @@ def watchers_and_the_feed_see_a_rename(c):
        [('/watched/f.tmp.1', '/watched/f', True), ('/watched/g.tmp.1', '/watched/g', False)])
 
 
+@test(timeout=300)
 def locks_follow_the_file(c):
     begin(c, 'locked')
     script = ('cd /mnt/locked; exec 9>f.tmp.1; flock 9; mv f.tmp.1 f; '
@@ -130,6 +136,7 @@ def locks_follow_the_file(c):
     eq(c.inside(1, 'sh', '-ec', script).stdout, 'held\n')
 
 
+@test(timeout=300)
 def the_quorum_is_lost_before_the_rename(c):
     one, two, _ = begin(c, 'cut')
     prepare(one / 'kept.tmp.1', b'kept')
@@ -148,6 +155,7 @@ def the_quorum_is_lost_before_the_rename(c):
     eq({p.name: p.read_text() for p in two.iterdir()}, {'kept': 'kept', 'meanwhile': 'x'})
 
 
+@test(timeout=300)
 def a_rename_happens_after_its_eio(c):
     *_, three = dirs = begin(c, 'late')
     prepare(three / 'f.tmp.1', b'bytes')
@@ -168,6 +176,7 @@ def a_rename_happens_after_its_eio(c):
     c.wait(lambda: description(three / name) == description(dirs[0] / name), 20, 'equal files')
 
 
+@test(timeout=300)
 def a_stop_publishes_and_a_newcomer_gets_the_setting(c):
     one, two, _ = begin(c, 'stopped')
     prepare(one / 'f.tmp.1', b'bytes')
@@ -182,6 +191,7 @@ def a_stop_publishes_and_a_newcomer_gets_the_setting(c):
     eq(c.coterie(1, 'get', 'temp_names').stdout, 'common,*.new\n')
 
 
+@test(timeout=300)
 @on(TWO_NODE)
 def a_discarded_replace_is_a_conflict_record(c):
     one, two = begin(c, 'split')
@@ -207,10 +217,3 @@ def a_discarded_replace_is_a_conflict_record(c):
     c.coterie(2, 'conflicts', 'apply', '--all')
     eq([(one / name).read_text() for name in ('f', 'waiting')], ['loser', 'waiting'])
     eq(c.coterie(1, 'get', 'temp_names').stdout, '*.tmp.*,*.loser\n')
-
-
-TESTS = [(test, 300) for test in (
-    a_replace_is_one_operation, all_nodes_use_one_temporary_name, a_clash_loses_no_bytes,
-    another_node_moves_or_removes_the_directory, watchers_and_the_feed_see_a_rename,
-    locks_follow_the_file, the_quorum_is_lost_before_the_rename, a_rename_happens_after_its_eio,
-    a_stop_publishes_and_a_newcomer_gets_the_setting, a_discarded_replace_is_a_conflict_record)]

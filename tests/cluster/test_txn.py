@@ -8,14 +8,14 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from cluster import NO_QUORUM, TWO_NODE, Cluster, on
-from harness import at_least, at_most, eq
+from harness import at_least, at_most, eq, test
 from test_inotify import Watcher
 from transactions import CONTENT_MAX, assert_equal, fill, snapshot
 
 ALL = (1, 2, 3)
 OPTIONS = ['--stall-timeout=3600s']
 BACKGROUND = 5  # operations of the daemons themselves
-INCREMENTS = int(os.environ.get('COTERIE_ROUNDS', '20'))
+INCREMENTS = 20
 INCREMENT = '''
 done=0 lost=0
 while [ $done -lt $1 ]; do
@@ -42,6 +42,7 @@ def counters(c: Cluster) -> dict[int, dict[str, int]]:
     return {n: c.status(n)['counters'] for n in ALL}
 
 
+@test(timeout=120)
 def every_node_sees_each_path_at_once(c: Cluster) -> None:
     c.wait_primary(ALL, 30, synced=3)
     c.coterie(1, 'apply', source(c, {'gone': '', 'text': '1', 'type/f': ''}), '--to', '/mnt/a')
@@ -62,6 +63,7 @@ def every_node_sees_each_path_at_once(c: Cluster) -> None:
     eq(len({e['position'] for e in events}), 1)
 
 
+@test(timeout=120)
 def watchers_on_all_nodes_hear_of_each_path(c: Cluster) -> None:
     c.wait_primary(ALL, 30, synced=3)
     c.coterie(1, 'apply', source(c, {'gone': '', 'text': '1', 'mode': ''}), '--to', '/mnt/w')
@@ -76,6 +78,7 @@ def watchers_on_all_nodes_hear_of_each_path(c: Cluster) -> None:
                 w.wait_for(flag, name, 30)
 
 
+@test(timeout=600)
 def compare_and_swap_loses_nothing(c: Cluster) -> None:
     c.wait_primary(ALL, 30, synced=3)
     c.write(1, 'counter', '0\n')
@@ -87,6 +90,47 @@ def compare_and_swap_loses_nothing(c: Cluster) -> None:
     c.notes.append(f'{3 * INCREMENTS} increments, {sum(lost)} failed conditions')
 
 
+@test(timeout=120)
+def a_node_without_quorum_refuses_and_catches_up(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    c.script('partition', '1,2', '3')
+    c.wait_not_primary(3, 60)
+    c.wait_primary([1, 2], 60, synced=2)
+    src = source(c, {})
+    fill(src, 200, 1 << 20)
+    for argv in (['put', '/mnt/b'], ['apply', src, '--to', '/mnt/b']):
+        done = c.coterie(3, *argv, check=False)
+        eq((done.returncode, done.stdout, done.stderr.count('\n'), 'quorum' in done.stderr),
+           (NO_QUORUM, '', 1, True), done.stderr)
+    eq((c.mnt(3) / 'b').exists(), False)
+    c.coterie(1, 'apply', src, '--to', '/mnt/b')
+    c.script('heal')
+    c.wait_primary(ALL, 60, synced=3)
+    assert_equal(c.mnt(3) / 'b', src)
+
+
+@test(timeout=120)
+@on(TWO_NODE)
+def a_lost_transaction_has_a_conflict_record_per_path(c: Cluster) -> None:
+    c.wait_primary([1, 2], 60, synced=2)
+    files = {'gone/f': '', 'text': '1', 'mode': '', 'same': ''}
+    c.coterie(1, 'apply', source(c, files), '--to', '/mnt/a')
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 60, synced=1)
+    src = source(c, {'new/f': 'n', 'text': '2', 'mode': '', 'same': ''})
+    (src / 'mode').chmod(0o600)
+    c.coterie(2, 'apply', src, '--to', '/mnt/a', '--delete')
+    for i in range(150):
+        c.write(1, 'winner', str(i))
+    c.script('heal')
+    c.wait_primary([1, 2], 60, synced=2)
+    eq(sorted(r['path'] for r in json.loads(c.coterie(2, 'conflicts', '--json').stdout)),
+       ['/a/gone', '/a/gone/f', '/a/mode', '/a/new', '/a/new/f', '/a/text'])
+    c.coterie(2, 'conflicts', 'apply', '--all')
+    assert_equal(c.mnt(1) / 'a', src)
+
+
+@test(tier='nightly', timeout=300)
 def ten_thousand_paths_and_64_mib(c: Cluster) -> None:
     c.wait_primary(ALL, 30, synced=3)
     src = source(c, {})
@@ -113,49 +157,3 @@ def ten_thousand_paths_and_64_mib(c: Cluster) -> None:
     c.notes.append(f'content file, log, database: {written} bytes')
     c.coterie(3, 'apply', source(c, {}), '--to', '/mnt/large', '--delete')
     eq([os.listdir(c.mnt(n) / 'large') for n in ALL], [[]] * 3)
-
-
-def a_node_without_quorum_refuses_and_catches_up(c: Cluster) -> None:
-    c.wait_primary(ALL, 30, synced=3)
-    c.script('partition', '1,2', '3')
-    c.wait_not_primary(3, 60)
-    c.wait_primary([1, 2], 60, synced=2)
-    src = source(c, {})
-    fill(src, 200, 1 << 20)
-    for argv in (['put', '/mnt/b'], ['apply', src, '--to', '/mnt/b']):
-        done = c.coterie(3, *argv, check=False)
-        eq((done.returncode, done.stdout, done.stderr.count('\n'), 'quorum' in done.stderr),
-           (NO_QUORUM, '', 1, True), done.stderr)
-    eq((c.mnt(3) / 'b').exists(), False)
-    c.coterie(1, 'apply', src, '--to', '/mnt/b')
-    c.script('heal')
-    c.wait_primary(ALL, 60, synced=3)
-    assert_equal(c.mnt(3) / 'b', src)
-
-
-@on(TWO_NODE)
-def a_lost_transaction_has_a_conflict_record_per_path(c: Cluster) -> None:
-    c.wait_primary([1, 2], 60, synced=2)
-    files = {'gone/f': '', 'text': '1', 'mode': '', 'same': ''}
-    c.coterie(1, 'apply', source(c, files), '--to', '/mnt/a')
-    c.script('partition', 1, 2)
-    c.wait_primary([1, 2], 60, synced=1)
-    src = source(c, {'new/f': 'n', 'text': '2', 'mode': '', 'same': ''})
-    (src / 'mode').chmod(0o600)
-    c.coterie(2, 'apply', src, '--to', '/mnt/a', '--delete')
-    for i in range(150):
-        c.write(1, 'winner', str(i))
-    c.script('heal')
-    c.wait_primary([1, 2], 60, synced=2)
-    eq(sorted(r['path'] for r in json.loads(c.coterie(2, 'conflicts', '--json').stdout)),
-       ['/a/gone', '/a/gone/f', '/a/mode', '/a/new', '/a/new/f', '/a/text'])
-    c.coterie(2, 'conflicts', 'apply', '--all')
-    assert_equal(c.mnt(1) / 'a', src)
-
-
-TESTS = [(every_node_sees_each_path_at_once, 120),
-         (watchers_on_all_nodes_hear_of_each_path, 120), (compare_and_swap_loses_nothing, 600),
-         (a_node_without_quorum_refuses_and_catches_up, 120),
-         (a_lost_transaction_has_a_conflict_record_per_path, 120)]
-if os.environ.get('COTERIE_LONG'):
-    TESTS.append((ten_thousand_paths_and_64_mib, 300))

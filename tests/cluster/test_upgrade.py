@@ -11,8 +11,10 @@ import time
 
 import restart_load
 from cluster import ROOT, TWO_NODE, on
-from harness import eq
+from harness import eq, group_options, test
 from machine import Skip
+
+group_options(__name__, seconds=140)
 
 TOKEN_MS = 1000
 DB = '/var/lib/coterie/tree.db'
@@ -118,6 +120,7 @@ def release_refuses(c, node, db, programs=None):
     assert before and c.inside(node, *checksums).stdout == before
 
 
+@test(timeout=600)
 def a_new_cluster_has_the_newest_level(c):
     assert [c.status(n)['feature_level'] for n in ALL] == [3, 3, 3]
     assert 'already' in c.coterie(1, 'cluster', 'upgrade').stdout
@@ -132,6 +135,7 @@ def a_new_cluster_has_the_newest_level(c):
     assert c.read(2, 'a') == 'a' and 'node 3 supports protocol versions 1 to 1' in daemon_log(c, 1)
 
 
+@test(timeout=120)
 def a_standalone_database_is_raised_on_request(c):
     db, run = '/var/lib/coterie/alone.db', ('--run-dir', '/run/alone')
     start = ('--standalone', '--db', db, *run, '/run/alone/mnt')
@@ -149,6 +153,7 @@ def a_standalone_database_is_raised_on_request(c):
     release_refuses(c, 1, db)
 
 
+@test(timeout=240)
 def a_cluster_is_upgraded_node_by_node(c):
     start_released(c)
     fall_behind(c, 1, 2)  # the new version catches up from the old
@@ -176,6 +181,7 @@ def a_cluster_is_upgraded_node_by_node(c):
     assert [c.status(n)['feature_level'] for n in ALL] == [3, 3, 3]
 
 
+@test(timeout=240)
 @on(TWO_NODE)
 def changes_that_lose_against_an_old_node_are_saved(c):
     start_released(c)
@@ -200,6 +206,7 @@ def changes_that_lose_against_an_old_node_are_saved(c):
     assert found == ('mine', 'theirs'), found
 
 
+@test(timeout=240)
 def doctor_pings_no_released_node(c):
     start_released(c)
     restart(c, 1)
@@ -226,6 +233,7 @@ def lock_holders(c, name):
     return [(lock['node'], lock['state']) for lock in locks if lock['path'].endswith(name)]
 
 
+@test(timeout=600)
 def version_0_2_0_hands_its_mounts_over(c):
     """Node by node, under load from all. Each has an open file, a lock, a waiter for another
     node's lock, and a mount inside the tree."""
@@ -273,6 +281,7 @@ def version_0_2_0_hands_its_mounts_over(c):
                 client.verify(tree)
 
 
+@test(timeout=600)
 def version_0_2_0_flushes_and_gets_claims(c):
     """It knows neither the barrier that a write carries nor claims that outlast the close."""
     with released(c, build_release(c, '0.2.0')):
@@ -307,6 +316,7 @@ def operations_of_load(c, name):
     return c.status(1)['sequence'] - before
 
 
+@test(timeout=600)
 def level_3_waits_for_the_last_node_of_0_2_0(c):
     old = build_release(c, '0.2.0')
     with released(c, old):
@@ -329,14 +339,3 @@ def level_3_waits_for_the_last_node_of_0_2_0(c):
     release_refuses(c, 3, DB, old)
     c.boot(3)
     settle(c)
-
-
-TESTS = [(a_new_cluster_has_the_newest_level, 600),
-         (a_standalone_database_is_raised_on_request, 120),
-         (a_cluster_is_upgraded_node_by_node, 240),
-         (changes_that_lose_against_an_old_node_are_saved, 240),
-         (doctor_pings_no_released_node, 240)]
-if os.environ.get('COTERIE_LONG'):  # builds another release
-    TESTS.append((version_0_2_0_hands_its_mounts_over, 600))
-    TESTS.append((version_0_2_0_flushes_and_gets_claims, 600))
-    TESTS.append((level_3_waits_for_the_last_node_of_0_2_0, 600))

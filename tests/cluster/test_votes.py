@@ -1,12 +1,11 @@
 """Status, metrics and doctor count votes as corosync does; healthy clusters raise no alert."""
 import json
-import os
 import re
 import subprocess
 import tempfile
 
 from cluster import ROOT, TWO_AND_DEVICE, TWO_NODE, Layout, on
-from harness import eq
+from harness import eq, test
 from machine import need_program
 
 GAUGES = ('votes', 'votes_expected', 'votes_needed', 'quorate')
@@ -73,11 +72,13 @@ def expect_alerts(c, nodes, *names):
     eq(done.returncode, 0, done.stdout + done.stderr)
 
 
+@test(timeout=120)
 def plain_majority(c):
     expect(c, (1, 2, 3), 3, 3, 2)
     expect_alerts(c, (1, 2, 3))
 
 
+@test(timeout=120)
 def votes_change_within_a_ring(c):
     c.inside(1, 'corosync-quorumtool', '-v', 3, '-n', 2)
     expect(c, (1, 2, 3), 5, 5, 3)
@@ -88,6 +89,7 @@ def votes_change_within_a_ring(c):
     expect(c, (1, 2, 3), 3, 3, 2)
 
 
+@test(timeout=120)
 def nodes_are_removed_and_quorum_is_forced(c):
     def without(node):
         return lambda text: re.sub(r'node {\nnodeid: %d\n[^}]*}\n' % node, '', text)
@@ -107,12 +109,14 @@ def nodes_are_removed_and_quorum_is_forced(c):
     c.down()
 
 
+@test(timeout=120)
 @on(TWO_NODE)
 def two_node(c):
     expect(c, (1, 2), 2, 2, 1, 'two_node')
     expect_alerts(c, (1, 2))
 
 
+@test(timeout=120)
 @on(TWO_AND_DEVICE)
 def device_registers_late(c):
     expect(c, (1, 2), 3, 3, 2, 'quorum device')
@@ -125,6 +129,19 @@ def device_registers_late(c):
     expect_alerts(c, (1, 2))
 
 
+@test(timeout=120)
+@on(Layout(2, votes=(1, 0)))
+def node_without_a_vote(c):
+    expect(c, (1, 2), 1, 1, 1)
+    eq([c.status(n)['cluster']['votes_own'] for n in (1, 2)], [1, 0])
+    eq('corosync expects' in doctor(c, 1), False)
+    c.coterie(1, 'stop')  # corosync stays quorate, but no daemon with a vote is left
+    c.wait(lambda: len(c.status(2)['members']) == 1, 20, 'node 1 has left')
+    eq(c.is_refused(2), True)
+    c.down()
+
+
+@test(timeout=120)
 @on(TWO_AND_DEVICE)
 def device_keeps_one_node_writable(c):
     c.shutdown(2)
@@ -143,27 +160,10 @@ def device_keeps_one_node_writable(c):
     expect(c, (1, 2), 3, 3, 2, 'quorum device')
 
 
-@on(Layout(2, votes=(1, 0)))
-def node_without_a_vote(c):
-    expect(c, (1, 2), 1, 1, 1)
-    eq([c.status(n)['cluster']['votes_own'] for n in (1, 2)], [1, 0])
-    eq('corosync expects' in doctor(c, 1), False)
-    c.coterie(1, 'stop')  # corosync stays quorate, but no daemon with a vote is left
-    c.wait(lambda: len(c.status(2)['members']) == 1, 20, 'node 1 has left')
-    eq(c.is_refused(2), True)
-    c.down()
-
-
+@test(timeout=120)
 def shrinking_and_tied_quorums(c):
     for mode in ('last_man_standing', 'allow_downscale', 'auto_tie_breaker'):
         c.use(Layout(2, quorum=(mode + '=1',)))
         c.up()
         expect(c, (1, 2), 2, 2, 2, mode)
         expect_alerts(c, (1, 2))
-
-
-TESTS = [(test, 120) for test in (
-    plain_majority, votes_change_within_a_ring, nodes_are_removed_and_quorum_is_forced, two_node,
-    device_registers_late, node_without_a_vote)]
-if os.environ.get('COTERIE_LONG'):
-    TESTS += [(device_keeps_one_node_writable, 120), (shrinking_and_tied_quorums, 120)]

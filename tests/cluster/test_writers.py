@@ -6,15 +6,17 @@ import sys
 import time
 from pathlib import Path
 
-from harness import at_least, eq
+from harness import at_least, eq, group_options, test, volume
 from shared_files import line
+
+group_options(__name__, labels=['tsan'], long=True, serial_if_long=True)
 
 ALL = (1, 2, 3)
 # However slow the machine is: a file that is open for long is not written before it is closed, and nobody is expelled.
 OPTIONS = ['--gather-time=60s', '--ack-timeout=60s']
-APPENDS = int(os.environ.get('COTERIE_APPENDS', '300'))
-CLAIMS = int(os.environ.get('COTERIE_CLAIMS', '150'))
-READS = int(os.environ.get('COTERIE_READS', '1500'))
+APPENDS = volume(150, 10000)
+CLAIMS = volume(150, 2000)
+READS = volume(750, 100000)
 PROGRAM = Path(__file__).parent / 'shared_files.py'
 
 
@@ -46,6 +48,7 @@ def whole_and_all_there(c, path, lengths, count):
         eq(len(lines), count * len(lengths), 'lines')
 
 
+@test(timeout=60 + APPENDS // 4)
 def appended_lines_are_whole(c):
     """Two nodes append to one file, each line by an open, a write and a close; then all three through one descriptor each, with fsync."""
     d, began = fresh(c, 'appends'), time.monotonic()
@@ -60,6 +63,7 @@ def appended_lines_are_whole(c):
     c.wait_equal()
 
 
+@test(timeout=60 + CLAIMS)
 def one_exclusive_creator_wins(c):
     """Two processes on one node and one on each other want the same names: each name has one owner, and his number in it everywhere."""
     d = fresh(c, 'claims')
@@ -75,6 +79,7 @@ def one_exclusive_creator_wins(c):
     c.notes.append('%d names: %s' % (CLAIMS, ', '.join('node %d won %d' % (n, len(names)) for n, names in won)))
 
 
+@test(timeout=60 + READS // 4)
 def replaced_files_are_whole(c):
     """Files that are replaced by rename all the time are never torn, missing or older than before, on any node, by read(2) or mmap(2)."""
     d = fresh(c, 'replaced')
@@ -100,6 +105,7 @@ def replaced_files_are_whole(c):
     c.notes.append('%s; versions written: %s' % (total, versions))
 
 
+@test(timeout=60)
 def in_place_changes_come_once(c):
     """A file rewritten in place, in several writes, is the old one on other nodes until it is closed: one operation each."""
     path = fresh(c, 'in-place') + '/file'
@@ -116,6 +122,7 @@ def in_place_changes_come_once(c):
     eq(sum(late), 0, 'looks after the close that do not show all of the new content')
 
 
+@test(timeout=60)
 def tail_follows(c):
     """tail -f on one node shows what the others append."""
     d = fresh(c, 'tail')
@@ -138,13 +145,9 @@ def tail_follows(c):
         tail.wait()
 
 
+@test(timeout=60)
 def signals_are_no_errors(c):
     """A program that is signalled all the time, and goes on after each signal, meets no EINTR while its calls wait for other nodes."""
     errors, signals = end(start(c, 'signalled', 1, fresh(c, 'signals'), 100))
     eq(errors, [], 'errors, among %d signals' % signals)
     at_least(signals, 100, 'signals')
-
-
-TESTS = [(appended_lines_are_whole, 60 + APPENDS // 4), (one_exclusive_creator_wins, 60 + CLAIMS), (replaced_files_are_whole, 60 + READS // 4),
-         (in_place_changes_come_once, 60), (tail_follows, 60),
-         (signals_are_no_errors, 60)]

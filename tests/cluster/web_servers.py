@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import sys
 
-from harness import at_least, eq
+from harness import at_least, eq, test
 from machine import need_program
 from rollout import ALL, Rollout
 
@@ -73,6 +73,7 @@ def prepare(r):
                    'haproxy -D -f /mnt/haproxy/conf -p /run/haproxy.pid')
 
 
+@test(tier='nightly', timeout=900)
 def nginx_and_haproxy_answer_throughout(c):
     need_program('nginx', 'haproxy', 'curl')
     r, rng = Rollout(c), random.Random(1)

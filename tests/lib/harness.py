@@ -4,9 +4,7 @@ Each group of tests runs as the first process of its own mount and PID namespace
 daemons) ends with it. Each test runs in a process of its own, with a temporary directory of its own, under a time limit; when that
 passes, the stacks of all processes are printed before they are ended. Exit status: 0 all passed, 1 some failed, 77 none ran.
 """
-import argparse
 import ctypes
-import importlib
 import json
 import os
 import shutil
@@ -18,22 +16,15 @@ import time
 import traceback
 from pathlib import Path
 
-from machine import Image, Skip, need_fuse, need_loop, need_root, run
+from machine import Image, Skip, need_fuse, need_loop, need_program, need_root, run
 import daemon as daemon_module
 import failures
+import registry
 from daemon import Daemon, process_state
+from registry import group_options, test, volume  # noqa: F401 - tests import them from here
 
-TESTS = []
 # Read once: a sanitizer obeys the last log_path, which must not be that of an earlier test.
 SANITIZER_OPTIONS = {name: os.environ.get(name) for name in ('ASAN_OPTIONS', 'UBSAN_OPTIONS', 'TSAN_OPTIONS')}
-
-
-def test(function=None, *, timeout=150, needs_fuse=True):
-    """Marks a test. needs_fuse=False: the test itself says what it needs."""
-    def mark(f):
-        TESTS.append((f.__module__, f.__name__, f, timeout, needs_fuse))
-        return f
-    return mark(function) if function else mark
 
 
 class Context:
@@ -110,14 +101,15 @@ def is_dead_mount(path):
 
 # --- one test, in its own process
 
-def run_one(function, directory, target, needs_fuse, report):
+def run_one(entry, directory, target, report):
     os.setsid()
     outcome = {'result': 'failed', 'why': '', 'short': [], 'notes': []}
     context = Context(directory, target, None)
     try:
-        if needs_fuse and target == 'coterie':
+        if entry.needs_fuse and target == 'coterie':
             need_fuse()
-        function(context)
+        need_program(*entry.programs)
+        entry.function(context)
         context.check_daemons()
         outcome['result'] = 'passed'
     except Skip as e:
@@ -229,8 +221,7 @@ WORK = ''
 
 
 def run_test(entry, target, keep):
-    module, name, function, timeout, needs_fuse = entry
-    timeout *= float(os.environ.get('COTERIE_TIMEOUT_FACTOR', '1'))
+    timeout = entry.timeout * volume(1, 10) * float(os.environ.get('COTERIE_TIMEOUT_FACTOR', '1'))
     home = tempfile.mkdtemp(prefix='t.', dir=WORK)
     os.chmod(home, 0o755)  # some tests act as another user
     directory = os.path.join(home, 'x')  # short: a socket's path has about 100 bytes
@@ -242,12 +233,12 @@ def run_test(entry, target, keep):
     pid = os.fork()
     if pid == 0:
         signal.pthread_sigmask(signal.SIG_SETMASK, [])
-        run_one(function, directory, target, needs_fuse, report)
+        run_one(entry, directory, target, report)
         sys.stdout.flush()
         os._exit(0)
     status = reap(pid, timeout)
     if status is None:
-        print('TIME OUT of %s after %g s' % (name, timeout))
+        print('TIME OUT of %s after %g s' % (entry.name, timeout))
         print_stacks()
         end_all()
         reap(pid, 5)
@@ -266,21 +257,21 @@ def run_test(entry, target, keep):
     return outcome
 
 
-def in_namespaces(options):
+def in_namespaces(options, tests):
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     make_work()
     counts = {'passed': 0, 'failed': 0, 'skipped': 0}
     try:
-        for entry in selected(options):
+        for entry in tests:
             outcome = run_test(entry, options.on, options.keep)
             counts[outcome['result']] += 1
-            print('%-8s %s (%.2f s)%s' % (outcome['result'], entry[1], outcome['seconds'],
+            print('%-8s %s (%.2f s)%s' % (outcome['result'], entry.name, outcome['seconds'],
                                           '  ' + outcome['why'] if outcome['result'] == 'skipped' else ''))
             for note in outcome['notes']:
                 print('         %s' % note)
             if outcome['result'] == 'failed':
                 print(outcome['why'])
-                failures.remember(entry[1], outcome['short'][0], [*outcome['short'][1:], *outcome['notes']])
+                failures.remember(entry.name, outcome['short'][0], [*outcome['short'][1:], *outcome['notes']])
             sys.stdout.flush()
     finally:
         remove_work(options.keep and counts['failed'])
@@ -343,50 +334,27 @@ def finish(counts):
     return 0 if counts['passed'] else 77
 
 
-def selected(options):
-    chosen = [t for t in TESTS if t[0].removeprefix('test_') in options.groups and (not options.only or t[1] in options.only)]
-    unknown = set(options.only) - {t[1] for t in TESTS}
-    if unknown:
-        sys.exit('no such test: %s' % ' '.join(sorted(unknown)))
-    return chosen
-
-
 def main(where):
     """`where`: the folder with the groups, test_GROUP.py each."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument('groups', nargs='+', metavar='GROUP')
-    parser.add_argument('--bin', help='directory of coteried and coterie')
+    parser = registry.argument_parser(__doc__)
     parser.add_argument('--on', choices=['coterie', 'ext4'], default='coterie', help='what to test: ext4 tests the tests')
-    parser.add_argument('--only', action='append', default=[], metavar='TEST')
     parser.add_argument('--keep', action='store_true', help='keep the directories of failed tests')
-    parser.add_argument('--list', action='store_true')
-    parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if options.bin:
-        daemon_module.BIN = Path(options.bin).resolve()
-        os.environ['COTERIE_BIN'] = str(daemon_module.BIN)
+    daemon_module.BIN = Path(options.bin)
+    os.environ['COTERIE_BIN'] = options.bin
     sys.path.insert(0, str(where))
-    for group in options.groups:
-        if not (Path(where) / ('test_%s.py' % group)).exists():
-            known = sorted(p.stem[5:] for p in Path(where).glob('test_*.py'))
-            sys.exit('unknown group %s; there are: %s' % (group, ' '.join(known)))
-        importlib.import_module('test_' + group)
-        if not any(t[0].removeprefix('test_') == group for t in TESTS):
-            sys.exit('group %s has no tests' % group)
-    if options.list:
-        print('\n'.join(t[1] for t in TESTS))
-        return 0
+    tests = [entry for _, _, entries in registry.select(options, registry.groups_in(where)) for entry in entries]
     if options.inner:
-        return in_namespaces(options)
+        return in_namespaces(options, tests)
     try:
         need_root()
         if options.on == 'ext4':
             need_loop()
         enter_namespaces()
     except Skip as e:
-        for entry in selected(options):
-            print('skipped  %s  %s' % (entry[1], e))
-        return finish({'passed': 0, 'failed': 0, 'skipped': len(selected(options))})
+        for entry in tests:
+            print('skipped  %s  %s' % (entry.name, e))
+        return finish({'passed': 0, 'failed': 0, 'skipped': len(tests)})
 
 
 # --- assertions

@@ -10,8 +10,10 @@ import time
 from pathlib import Path
 
 from files import get, put, tree_of
-from harness import at_least, at_most, eq, fails, test
+from harness import at_least, at_most, eq, fails, group_options, test
 from syscalls import as_user, link_fd
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 
 @test

@@ -6,9 +6,11 @@ import subprocess
 import time
 
 from daemon import wait_until
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import libc
 from syscalls import as_user
+
+group_options(__name__, labels=['asan-nightly'])
 
 CLONE_NEWNS = 0x20000
 

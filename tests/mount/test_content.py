@@ -5,8 +5,10 @@ import os
 import stat
 
 from files import get, put
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
 from syscalls import FALLOC_COLLAPSE, fallocate, link_fd
+
+group_options(__name__, tier='quick', labels=['asan', 'tsan'])
 
 
 @test

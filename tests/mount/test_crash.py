@@ -11,12 +11,14 @@ import time
 from pathlib import Path
 
 from daemon import wait_until
-from harness import at_most, eq, fails, test
+from harness import at_most, eq, fails, group_options, test, volume
 from machine import need_program, run
 from model_worker import Worker
 from workload import difference, snapshot
 
-KILLS = int(os.environ.get('COTERIE_KILLS', '200'))
+group_options(__name__, long=True)
+
+KILLS = volume(30, 3000)
 
 
 @test(timeout=900)

@@ -11,7 +11,9 @@ import threading
 import time
 
 from daemon import wait_until, waits_in
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan', 'tsan-nightly'])
 
 
 def events_of(d):

@@ -1,15 +1,17 @@
-"""Nearly full and full filesystems below the database. COTERIE_SWEEP=1 selects the long sweep."""
+"""Nearly full and full filesystems below the database."""
 import errno
 import os
 
 from daemon import wait_until
 from filler import leave_free, release
-from harness import at_least, at_most, eq, test
+from harness import at_least, at_most, eq, group_options, test, volume
 from machine import syncfs
 from workload import difference, snapshot
 
+group_options(__name__, long=True)
+
 KIB, MIB = 1 << 10, 1 << 20
-LONG = os.environ.get('COTERIE_SWEEP') == '1'
+LONG = volume(False, True)
 
 
 def fits(path, data, chunk=MIB):

@@ -6,8 +6,10 @@ import signal
 from pathlib import Path
 
 from daemon import wait_until, waits_in
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test
 from lock_actors import EX, FREE, NB, OFD, POSIX, RD, SH, UN, WR, Actor
+
+group_options(__name__, labels=['asan'])
 
 MAX = (1 << 63) - 1
 FLOCKS = {SH: 'SH', EX: 'EX', UN: 'UN', SH | NB: 'SH|NB', EX | NB: 'EX|NB'}

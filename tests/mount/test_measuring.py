@@ -6,8 +6,10 @@ import signal
 import subprocess
 
 from daemon import BIN, wait_until
-from harness import at_least, at_most, eq, test
+from harness import at_least, at_most, eq, group_options, test
 from machine import need_program, run
+
+group_options(__name__, tier='nightly')
 
 MIB = 1 << 20
 METHODS = ('fdatasync', 'fsync', 'open_datasync', 'open_sync', 'syncfs')

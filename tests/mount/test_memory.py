@@ -4,9 +4,11 @@ import re
 import time
 
 from daemon import wait_until
-from harness import at_most, test
+from harness import at_most, group_options, test
 from machine import need_plain_build
 from transactions import fill
+
+group_options(__name__, tier='nightly')
 
 PER_INODE, FIXED = 300, 10 * 1000 * 1000
 

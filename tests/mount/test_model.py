@@ -1,11 +1,12 @@
 """Random operations on the mount and on ext4: the same answers, the same tree; also after a restart and a checkpoint."""
-import os
 from pathlib import Path
 
-from harness import eq, test
+from harness import eq, group_options, test, volume
 from workload import Generator, carry_out, difference, snapshot
 
-ROUNDS = int(os.environ.get('COTERIE_MODEL_OPERATIONS', '4000'))
+group_options(__name__, labels=['asan'], long=True)
+
+ROUNDS = volume(4000, 200000)
 
 
 @test(timeout=240)

@@ -7,8 +7,10 @@ import stat
 
 from daemon import Meter
 from files import get, put
-from harness import at_most, eq, fails, test
+from harness import at_most, eq, fails, group_options, test
 from syscalls import RENAME_EXCHANGE, RENAME_NOREPLACE, renameat2
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 
 # --- names

@@ -14,11 +14,13 @@ import sys
 import time
 
 from daemon import Daemon
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test, volume
 from machine import Image, run, syncfs
 from workload import Generator, Journal, Stopped, carry_out, difference, outcomes, snapshot
 
-ROUNDS = int(os.environ.get('COTERIE_POWERCUTS', '5'))
+group_options(__name__, long=True)
+
+ROUNDS = volume(5, 50)
 SEQUENCE = 'user.sequence'
 
 

@@ -8,12 +8,14 @@ import time
 from pathlib import Path
 
 from daemon import Daemon, wait_until
-from harness import Context, at_least, eq, test
+from harness import Context, at_least, eq, group_options, test, volume
 from machine import Image
 from test_powercut import fork, write_back
 from transactions import assert_equal
 
-ROUNDS = int(os.environ.get('COTERIE_POWERCUTS', '2'))
+group_options(__name__, long=True)
+
+ROUNDS = volume(2, 30)
 
 
 def generation(root: Path, number: int) -> Path:

@@ -6,9 +6,11 @@ import sqlite3
 import subprocess
 import sys
 
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import need_program
 from programs import sh, shows
+
+group_options(__name__, tier='nightly')
 
 
 @test

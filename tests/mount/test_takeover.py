@@ -16,13 +16,15 @@ import sys
 import time
 
 from daemon import BIN, process_state, wait_until
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test, volume
 from inotify_watch import IN_CREATE, Watch
 from machine import run
 from model_worker import Worker
 
+group_options(__name__, labels=['asan-nightly'], long=True)
+
 QUICK_S = 2  # a daemon that dies sooner after its start has crashed quickly
-KILLS = int(os.environ.get('COTERIE_KILLS', '3'))
+KILLS = volume(3, 200)
 TOOK_OVER = 'took over the mount of the crashed daemon'
 WATERMARK_RECORD = struct.pack('<BBHI', 14, 0, 24, 32)
 # Dirty data of a test must stay in the daemon's memory.

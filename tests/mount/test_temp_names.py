@@ -7,10 +7,12 @@ import re
 import subprocess
 
 from daemon import Meter, wait_until
-from harness import at_most, eq, fails, test
+from harness import at_most, eq, fails, group_options, test
 from machine import need_program
 from replacing import costs, description, operations, prepare, replace, reserve_numbers
 from syscalls import RENAME_EXCHANGE, RENAME_NOREPLACE, as_user, renameat2
+
+group_options(__name__, labels=['asan'])
 
 
 def begin(t, patterns='*.tmp.*', **kw):

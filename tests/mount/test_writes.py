@@ -6,7 +6,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from daemon import Meter, wait_until
-from harness import at_least, at_most, eq, test
+from harness import at_least, at_most, eq, group_options, test
+
+group_options(__name__, tier='quick', labels=['asan'])
 
 METHODS = ('fdatasync', 'fsync', 'open_datasync', 'open_sync', 'syncfs')
 

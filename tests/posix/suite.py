@@ -57,7 +57,7 @@ def compare(t, family, least, settings=()):
     eq((done.returncode, done.stderr), (0, ''), 'coterie check: ' + done.stdout)
 
 
-def add(family, least, module=__name__):
+def add(family, least, module):
     """Makes a family of checks a test; `least`: the lines that it has at least."""
     def run(t):
         compare(t, family, least)

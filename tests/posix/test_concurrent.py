@@ -7,9 +7,11 @@ import random
 import struct
 import zlib
 
-from harness import at_least, eq, test
+from harness import at_least, eq, group_options, test, volume
 
-ROUNDS = int(os.environ.get('COTERIE_CONCURRENT_ROUNDS', '300'))
+group_options(__name__, labels=['asan', 'tsan'], long=True)
+
+ROUNDS = volume(150, 10000)
 Process = multiprocessing.get_context('fork').Process
 
 

@@ -1,14 +1,15 @@
 """Random calls: on one file against a model in memory, with restarts of the daemon between; and by several processes on one tree, which must be
 what it was after a restart, and whole."""
-import os
 import subprocess
 from pathlib import Path
 
 import daemon as daemon_module
-from harness import eq, test
+from harness import eq, group_options, test, volume
 from workload import difference, snapshot
 
-CALLS = int(os.environ.get('COTERIE_EXERCISE_CALLS', '2500'))
+group_options(__name__, labels=['asan-nightly'], long=True)
+
+CALLS = volume(2500, 200000)
 
 
 def program(*argv, timeout=3000):

@@ -1,6 +1,8 @@
 """The families of the POSIX suite, one test each: see suite.py."""
-from harness import eq, test
+from harness import eq, group_options, test
 from suite import add, differences
+
+group_options(__name__, labels=['asan-nightly'])
 
 FAMILIES = {  # and how many lines they have at least
     'open': 5000, 'paths': 1900, 'perm': 2800, 'create': 5500, 'link': 500, 'rename': 3000, 'unlink': 120, 'attr': 2900, 'times': 850,
@@ -8,7 +10,7 @@ FAMILIES = {  # and how many lines they have at least
 }
 
 for name, least in FAMILIES.items():
-    add(name, least)
+    add(name, least, __name__)
 
 
 @test(needs_fuse=False)

@@ -2,7 +2,9 @@
 
 The family `times` is left out: a temporary file does not change the times of its directory."""
 import suite
-from harness import test
+from harness import group_options, test
+
+group_options(__name__, tier='nightly')
 
 FAMILIES = ('open', 'paths', 'perm', 'create', 'link', 'rename', 'unlink', 'attr', 'xattr', 'acl',
             'content', 'suid', 'dir', 'limits', 'handle', 'lock', 'map')

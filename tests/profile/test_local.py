@@ -12,9 +12,11 @@ import time
 import client
 import daemon
 import recordings
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
 from hosts import DATABASE, PATIENCE, WWW_DATA, Host, corosync_conf, wait_until
 from machine import need_program
+
+group_options(__name__, labels=['asan'])
 
 FILES = {'.version': client.VERSIONS, '.members': client.MEMBERS, '.vmlist': client.GUESTS}
 LINKS = {'local': '', 'qemu-server': '/qemu-server', 'lxc': '/lxc', 'openvz': '/openvz'}
