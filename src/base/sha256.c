@@ -2,6 +2,7 @@
 #include "base/sha256.h"
 
 #include <nettle/sha2.h>
+#include <nettle/version.h>
 
 _Static_assert(sizeof(struct sha256) >= sizeof(struct sha256_ctx), "Nettle's state fits");
 _Static_assert(_Alignof(struct sha256) >= _Alignof(struct sha256_ctx), "and is aligned");
@@ -16,5 +17,9 @@ void sha256_add(struct sha256 *h, const void *p, size_t n) {
 }
 
 void sha256_end(struct sha256 *h, uint8_t ret[SHA256_SIZE]) {
+#if NETTLE_VERSION_MAJOR >= 4
+        sha256_digest((struct sha256_ctx *)h, ret);
+#else
         sha256_digest((struct sha256_ctx *)h, SHA256_SIZE, ret);
+#endif
 }

@@ -146,8 +146,8 @@ static void waiting(int fd) {
                 (void)close(go[1]);
                 (void)posix_write();
                 (void)flock_exclusive();
-                (void)write(ready[1], "x", 1);
-                (void)read(go[0], &byte, 1);
+                if (write(ready[1], "x", 1) != 1 || read(go[0], &byte, 1) < 0)
+                        _exit(1);
                 wait_until_it_waits(getppid(), SYS_fcntl);
                 _exit(0);
         }
@@ -178,7 +178,8 @@ static void circle(int fd) {
         if (pid == 0) {
                 int mine = open("f", O_RDWR);
                 (void)range(mine, F_SETLK, F_WRLCK, 1, 1);
-                (void)write(ready[1], "x", 1);
+                if (write(ready[1], "x", 1) != 1)
+                        _exit(1);
                 (void)range(mine, F_SETLKW, F_WRLCK, 0, 1);
                 _exit(0);
         }
