@@ -1,24 +1,26 @@
 #!/bin/bash
 # Installs the Debian packages that building (and with --tests: testing) Coterie needs; only those that are missing. Root.
+# Their services are neither started nor enabled: the tests run their own, in namespaces.
 # usage: tools/install-packages.sh [--tests [quick|full|nightly]]
 set -euo pipefail
 
 build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev nettle-dev
        libarchive-dev zlib1g-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev libqb-dev librrd-dev systemtap-sdt-dev check sqlite3 python3"
-tests="acl attr bindfs binutils bpftrace ca-certificates corosync e2fsprogs fuse3 git gnuplot-nox iproute2 jq kmod libacl1-dev man-db procps prometheus psmisc rsync shellcheck util-linux util-linux-extra xfsprogs zstd
-       ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
-       moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
-       age btrfs-progs bzip2 fish restic rrdcached rrdtool strace xz-utils zsh"
+quick="acl attr binutils e2fsprogs fish kmod procps util-linux zsh zstd"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
-full="clang clang-format-19 clang-tidy-19 corosync-qdevice corosync-qnetd flake8 libnghttp2-dev mypy systemd"
+full="bindfs bpftrace ca-certificates corosync corosync-qdevice corosync-qnetd git gnuplot-nox iproute2 jq libacl1-dev man-db prometheus psmisc rsync systemd util-linux-extra xfsprogs
+      ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
+      moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
+      age btrfs-progs bzip2 restic rrdcached rrdtool strace xz-utils
+      clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
 nightly="cppcheck curl dbus haproxy lintian nginx openssh-server qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in
 "") ;;
-"--tests quick") wanted="$build $tests" ;;
---tests | "--tests full") wanted="$build $tests $full" ;;
-"--tests nightly") wanted="$build $tests $full $nightly" ;;
+"--tests quick") wanted="$build $quick" ;;
+--tests | "--tests full") wanted="$build $quick $full" ;;
+"--tests nightly") wanted="$build $quick $full $nightly" ;;
 *)
         echo "usage: tools/install-packages.sh [--tests [quick|full|nightly]]" >&2
         exit 2
@@ -40,29 +42,15 @@ if [ "$(id -u)" -ne 0 ]; then
 fi
 export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp)
-temporary=("$log")
-trap 'rm -f "${temporary[@]}"' EXIT
-# The tests run their own quorum device, rrdcached and servers in namespaces: keep the packages from starting one on the host.
-device_services=()
-for package in "${missing[@]}"; do
-        case $package in
-        corosync-q* | rrdcached | haproxy | lsyncd | nginx) device_services+=("$package") ;;
-        openssh-server) device_services+=(ssh) ;;
-        esac
-done
-policy=/usr/sbin/policy-rc.d
-if [ ${#device_services[@]} -gt 0 ] && [ ! -e $policy ] && [ ! -L $policy ]; then
-        temporary+=("$policy")
-        printf '#!/bin/sh\ncase "$*" in *corosync-q* | *rrdcached* | *haproxy* | *lsyncd* | *nginx* | *ssh*) exit 101 ;; esac\n' >$policy
-        chmod 755 $policy
-fi
-echo "installing: ${missing[*]}"
-if ! { apt-get update -qq && apt-get install -y -qq --no-install-recommends "${missing[@]}"; } >"$log" 2>&1; then
+trap 'rm -f "$log"' EXIT
+without_services=$(dirname "$0")/without-services.sh
+install=(install -y -qq --no-install-recommends --no-remove "${missing[@]}")
+echo "installing, without starting or enabling their services: ${missing[*]}"
+# Finishes a run that was killed. What dpkg cannot configure yet, apt-get completes or reports.
+"$without_services" dpkg --configure --pending >"$log" 2>&1 || true
+# The download is a step of its own, because the installation cannot be interrupted.
+if ! { apt-get update -qq && apt-get --download-only "${install[@]}" && "$without_services" apt-get "${install[@]}"; } >>"$log" 2>&1; then
         tail -n 20 "$log" >&2
         echo "install-packages: apt-get could not install ${missing[*]}; its last lines are above" >&2
         exit 1
 fi
-for service in "${device_services[@]}"; do
-        update-rc.d "$service" disable # also disables the systemd unit
-        [ ! -d /run/systemd/system ] || systemctl stop "$service" # the host's own policy may have allowed the start
-done

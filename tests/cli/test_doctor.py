@@ -134,7 +134,7 @@ def what_corosync_conf_has(t):
     eq([level for level, what in of(ask(t)[1], 'corosync') if 'cannot be used' in what], ['fault'])
 
 
-@test(timeout=120)
+@test(tier='full', timeout=120)
 def btrfs_is_recognised(t):
     """Also in a subvolume, whose device number is that of no mount."""
     image = t.image(size=256 << 20, fs='btrfs')

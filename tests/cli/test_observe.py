@@ -40,7 +40,7 @@ def some_of_each(d):
     d.coterie('sync', '--checkpoint')
 
 
-@test
+@test(tier='full')
 def metrics_as_prometheus_wants_them(t):
     if not shutil.which('promtool'):
         raise Skip('no promtool (package prometheus)')
@@ -150,7 +150,7 @@ def probes_are_documented(t):
     eq({name: len(arguments.split(', ')) for name, arguments in rows}, found)
 
 
-@test
+@test(tier='full')
 def probes_fire(t):
     found = probes()
     if not shutil.which('bpftrace'):
