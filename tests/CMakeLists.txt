@@ -77,6 +77,10 @@ foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli pac
   add_subdirectory(${kind})
 endforeach()
 
+# Starts first, so that the tests of upgrades seldom wait for the earlier releases.
+add_test(NAME lib.releases COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lib/releases.py ${CMAKE_BINARY_DIR})
+set_tests_properties(lib.releases PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 1000 PROCESSORS 2)
+
 # What the runners and tools/test.sh say about what failed.
 add_test(NAME lib.failures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/check_failures.py)
 set_tests_properties(lib.failures PROPERTIES LABELS quick SKIP_RETURN_CODE 77 TIMEOUT 60)

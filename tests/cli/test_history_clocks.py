@@ -9,11 +9,10 @@ import struct
 import subprocess
 import time
 import uuid
-from pathlib import Path
 
+import releases
 from daemon import BIN, wait_until
 from harness import eq, group_options, test, volume
-from machine import Skip
 from test_history import history, now, shown
 from versions import changes, refused, state
 from workload import Generator, carry_out, difference
@@ -202,21 +201,11 @@ def model_a_time_gives_its_tree_or_offers_its_position(t):
         eq(d.check().returncode, 0)
 
 
-def released(version):
-    directory = BIN.parent / 'releases'
-    script = Path(__file__).resolve().parents[1] / 'cluster/build-release.sh'
-    done = subprocess.run([script, directory, version], capture_output=True, text=True)
-    if done.returncode == 77:
-        raise Skip('needs a clone with the full git history')
-    eq(done.returncode, 0, done.stdout[-3000:])
-    return directory / version / 'build/bin'
-
-
 @test(timeout=600)
 def a_history_of_0_2_0_goes_on_and_is_dropped_for_a_downgrade(t):
     c = Clocked(t)
     d, conf, saved = c.d, c.d.mnt / 'conf', []
-    ours, old = d.command, released('0.2.0')
+    ours, old = d.command, releases.programs(BIN.parent, '0.2.0')
     for i, version in enumerate(('old', 'old', 'new', 'new')):
         d.command = ours if version == 'new' else lambda: [str(old / 'coteried'), *ours()[1:]]
         c.start()

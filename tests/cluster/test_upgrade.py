@@ -9,10 +9,10 @@ import tarfile
 import threading
 import time
 
+import releases
 import restart_load
-from cluster import ROOT, TWO_NODE, on
+from cluster import TWO_NODE, on
 from harness import eq, group_options, test
-from machine import Skip
 
 group_options(__name__, seconds=140)
 
@@ -22,13 +22,7 @@ ALL = 1, 2, 3
 
 
 def build_release(c, version):
-    directory = c.bin.parent / 'releases'
-    done = subprocess.run([ROOT / 'tests/cluster/build-release.sh', directory, version], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    if done.returncode == 77:
-        raise Skip('needs a clone with the full git history')
-    assert done.returncode == 0, done.stdout[-3000:]
-    return directory / version / 'build/bin'
+    return releases.programs(c.bin.parent, version)
 
 
 @contextlib.contextmanager
@@ -233,11 +227,10 @@ def lock_holders(c, name):
     return [(lock['node'], lock['state']) for lock in locks if lock['path'].endswith(name)]
 
 
-@test(timeout=600)
-def version_0_2_0_hands_its_mounts_over(c):
+def hand_mounts_over(c, release):
     """Node by node, under load from all. Each has an open file, a lock, a waiter for another
     node's lock, and a mount inside the tree."""
-    old, installed = build_release(c, '0.2.0'), c.dir.parent / 'installed'
+    old, installed = build_release(c, release), c.dir.parent / 'installed'
     version = c.coterie(1, '--version').stdout.split()[1]
     install(old, installed)
     with released(c, installed):
@@ -264,7 +257,7 @@ def version_0_2_0_hands_its_mounts_over(c):
             if upgraded:
                 c.coterie(upgraded, 'restart', '--within', 120)
             eq([c.status(n)['version'] for n in ALL],
-               [version] * upgraded + ['0.2.0'] * (3 - upgraded))
+               [version] * upgraded + [release] * (3 - upgraded))
             before = load.steps()
             c.wait(lambda: all(a > b for a, b in zip(load.steps(), before)), 60, 'all clients work')
             eq([lock_holders(c, 'held%d' % n) for n in ALL], locks)
@@ -279,6 +272,11 @@ def version_0_2_0_hands_its_mounts_over(c):
         for client in load.clients:
             for tree in trees:
                 client.verify(tree)
+
+
+@test(timeout=600)
+def version_0_2_0_hands_its_mounts_over(c):
+    hand_mounts_over(c, '0.2.0')
 
 
 @test(timeout=600)

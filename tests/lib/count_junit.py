@@ -90,7 +90,7 @@ def allowed_by(path):
         return lambda name, why: True
     with open(path, 'rb') as f:
         listed = {(name, skip['message']) for skip in tomllib.load(f)['skip'] for name in skip['entries']}
-    return lambda name, why: (name, why) in listed
+    return lambda name, why: (name, why) in listed or ('*', why) in listed
 
 
 def print_slowest(reports):

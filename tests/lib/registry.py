@@ -22,7 +22,7 @@ ENTRY_SECONDS = {'quick': 900, 'full': 1800, 'nightly': 4 * 3600}
 class Test:
     function: Callable
     tier: str | None = None  # None: the default of its group
-    timeout: float = 150  # seconds
+    timeout: float = 150  # seconds; tests/package limits each command instead
     needs_fuse: bool = True  # False: the test itself checks what it needs
     programs: Sequence[str] = ()  # it is skipped without them
 
@@ -39,6 +39,7 @@ class Group:
     serial: bool = False  # it affects the whole machine, so nothing runs beside it
     serial_if_long: bool = False
     seconds: int = 0  # about how long it takes; long entries start first
+    steps: bool = False  # each test needs those before it
     includes: Sequence = ()  # modules whose tests follow its own
     properties: dict = dataclasses.field(default_factory=dict)  # further ones for CTest
 
@@ -160,6 +161,9 @@ def select(options, groups):
     chosen = []
     for name, module in modules.items():
         tests = [t for t in tests_of(module) if t.name in wanted and options.tier in (None, t.tier)]
+        if tests and _groups[module.__name__].steps:
+            every = tests_of(module)
+            tests = every[:every.index(tests[-1]) + 1]
         if tests:
             chosen.append((name, module, tests))
     if options.list:

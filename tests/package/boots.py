@@ -1,14 +1,9 @@
-#!/usr/bin/env python3
-"""The order of boot and shutdown, under a real systemd in namespaces.
-
-usage: boots.py BUILD [TEST...]      exit status 77: nothing to test with
-"""
-import sys
-
-sys.dont_write_bytecode = True
-import roots  # noqa: E402
-from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests, seen, wait_writable  # noqa: E402
-from units import wait  # noqa: E402
+"""The order of boot and shutdown, under a real systemd in namespaces."""
+import releases
+import roots
+from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests, seen, wait_writable
+from roots import test
+from units import wait
 
 BOOTS = 10
 EARLY = 'DefaultDependencies=no\nRequiresMountsFor="%s"'
@@ -56,33 +51,7 @@ def check_services(m):
     assert m.sh('stat -c %a ' + TREE) == '751\n', 'systemd-tmpfiles changed the root of the tree'
 
 
-def services_find_the_tree(host):
-    """The services' units are Debian's. Every other boot, the daemon is late."""
-    host.found_cluster()
-    host.reader('reader', TREE)
-    host.service('writer', WRITER)
-    with host.booted() as m:
-        wait_writable(m)
-        m.sh(MOVE_IN)
-    written = 1
-    for state in ('writable', 'no quorum', 'not connected'):
-        host.set_quorum(state == 'writable')
-        host.systemctl('disable' if state == 'not connected' else 'enable', 'corosync')
-        for boot in range(BOOTS):
-            host.delay('coterie', boot % 2 * 0.5)
-            with host.booted() as m:
-                check_services(m)
-                wait(lambda: state in m.show('coterie', 'StatusText'), 30,
-                     lambda: m.show('coterie', 'StatusText'))
-                assert m.sh('cat %s/stops' % TREE) == 'stop\n' * written, 'a last write is missing'
-                if state != 'writable':  # its write would only wait, and fail
-                    m.sh('mount -o remount,bind,ro ' + TREE)
-            written += state == 'writable'
-    stops = (host.root / 'var/log/stops').read_text().count('from the tree')
-    assert stops == 1 + 3 * BOOTS, stops
-    return '%d boots; %d stopping services read the tree, %d wrote' % (3 * BOOTS, stops, written)
-
-
+@test
 def mount_units_wait_for_their_trees(host):
     other = '/srv/other tree-1'
     host.mkdir(other, '/srv/bound', '/srv/broken', '/srv/disk')
@@ -103,6 +72,7 @@ def mount_units_wait_for_their_trees(host):
         m.sh('mountpoint /srv/disk; test -f /srv/disk/tree.db')
 
 
+@test(tier='nightly')
 def dependents_outlive_a_crash(host):
     host.reader('reader', TREE, 'RequiresMountsFor=' + TREE)
     with host.booted() as m:
@@ -120,6 +90,7 @@ def dependents_outlive_a_crash(host):
             assert m.sh('cat %s/file' % TREE) == 'kept\n'
 
 
+@test(tier='nightly', programs=('ssh', 'sshd'))
 def boots_without_the_tree(host):
     host.systemctl('enable', 'ssh')
     roots.run('ssh-keygen', '-A', '-f', host.root)
@@ -140,6 +111,7 @@ def boots_without_the_tree(host):
             assert 'publickey' in login_methods(m), line
 
 
+@test(tier='nightly', programs=('ssh', 'sshd', 'strace'))
 def a_hanging_daemon_lets_users_in(host):
     """Every start stops at its first read of the database. sshd is set up as the guide says, and
     logins wait for remote-fs.target."""
@@ -169,6 +141,7 @@ def a_hanging_daemon_lets_users_in(host):
     return 'logins after ' + ' and '.join(delays)
 
 
+@test(tier='nightly', programs=('strace',))
 def a_large_database_gets_more_time(host):
     """strace makes the first read of the database take longer than the unit allows."""
     host.reader('reader', TREE)
@@ -182,6 +155,7 @@ def a_large_database_gets_more_time(host):
         assert (seen(m, 'reader'), m.show('coterie', 'NRestarts')) == ('fuse', '0')
 
 
+@test(tier='nightly')
 def boots_with_any_filesystem(host):
     """A tmpfs with _netdev is a network filesystem to systemd."""
     host.reader('plain', TREE)
@@ -204,9 +178,11 @@ def boots_with_any_filesystem(host):
             assert m.sh('findmnt -n -o TARGET -T /var/lib/coterie/tree.db').strip() == where
 
 
+@test(tier='nightly', programs=('corosync', 'git'))
 def an_upgrade_needs_no_new_enable(host):
     """The unit of 0.2.0 is enabled and running when the package's files and postinst arrive."""
-    released = roots.run('git', '-C', SOURCE, 'show', '2baf113:systemd/coterie.service').stdout
+    commit = releases.commit_of('0.2.0')
+    released = releases.git('show', commit + ':systemd/coterie.service').decode()
     unit = 'lib/systemd/system/coterie.service'
     generator = 'lib/systemd/system-generators/coterie-generator'
     host.write('root/coterie.service', (host.root / unit).read_text())
@@ -232,14 +208,32 @@ def an_upgrade_needs_no_new_enable(host):
         wait_writable(m)
 
 
-TESTS = (mount_units_wait_for_their_trees, dependents_outlive_a_crash, boots_without_the_tree,
-         a_hanging_daemon_lets_users_in, a_large_database_gets_more_time, boots_with_any_filesystem,
-         an_upgrade_needs_no_new_enable, services_find_the_tree)
-PROGRAMS = {services_find_the_tree: ('corosync', 'ssh', 'sshd', 'nginx', 'haproxy'),
-            an_upgrade_needs_no_new_enable: ('corosync', 'git'),
-            a_large_database_gets_more_time: ('strace',),
-            a_hanging_daemon_lets_users_in: ('ssh', 'sshd', 'strace'),
-            boots_without_the_tree: ('ssh', 'sshd')}
+@test(tier='nightly', programs=('corosync', 'ssh', 'sshd', 'nginx', 'haproxy'))
+def services_find_the_tree(host):
+    """The services' units are Debian's. Every other boot, the daemon is late."""
+    host.found_cluster()
+    host.reader('reader', TREE)
+    host.service('writer', WRITER)
+    with host.booted() as m:
+        wait_writable(m)
+        m.sh(MOVE_IN)
+    written = 1
+    for state in ('writable', 'no quorum', 'not connected'):
+        host.set_quorum(state == 'writable')
+        host.systemctl('disable' if state == 'not connected' else 'enable', 'corosync')
+        for boot in range(BOOTS):
+            host.delay('coterie', boot % 2 * 0.5)
+            with host.booted() as m:
+                check_services(m)
+                wait(lambda: state in m.show('coterie', 'StatusText'), 30,
+                     lambda: m.show('coterie', 'StatusText'))
+                assert m.sh('cat %s/stops' % TREE) == 'stop\n' * written, 'a last write is missing'
+                if state != 'writable':  # its write would only wait, and fail
+                    m.sh('mount -o remount,bind,ro ' + TREE)
+            written += state == 'writable'
+    stops = (host.root / 'var/log/stops').read_text().count('from the tree')
+    assert stops == 1 + 3 * BOOTS, stops
+    return '%d boots; %d stopping services read the tree, %d wrote' % (3 * BOOTS, stops, written)
 
-if __name__ == '__main__':
-    roots.exit_with(lambda: run_tests(TESTS, PROGRAMS))
+
+main = run_tests

@@ -1,16 +1,12 @@
-#!/usr/bin/env python3
-"""Packages of this version in WORK/now; from its source tarball, as packages are made anywhere, those of a later version in WORK/next.
-
-usage: build.py SOURCE WORK      exit status 77: nothing to build with
-"""
+"""Packages of this version in BUILD/package-test/now; from its source tarball, as packages are made anywhere, those of a later version in BUILD/package-test/next."""
 import re
 import shutil
-import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-from roots import exit_with, need_programs, need_root, run
+from roots import group_options, run, test
+
+group_options(__name__, properties={'FIXTURES_SETUP': 'packages'})
 
 NAMES = ['coterie-dbgsym', 'coterie-doc', 'coterie-pmxcfs-dbgsym', 'coterie-pmxcfs', 'coterie', 'coteried-dbgsym', 'coteried']
 
@@ -28,10 +24,8 @@ def keep_results(place):
             shutil.rmtree(path) if path.is_dir() else path.unlink()
 
 
-def main():
-    source, work = map(Path, sys.argv[1:])
-    need_root()
-    need_programs('dpkg-deb', 'cpack')
+@test(tier='nightly', programs=('dpkg-deb', 'cpack'))
+def the_source_and_its_tarball_give_packages(source, work):
     for name in ('now', 'next'):
         shutil.rmtree(work / name, ignore_errors=True)
     make(source, work / 'now')
@@ -44,9 +38,8 @@ def main():
     for name in ('now', 'next'):
         keep_results(work / name)
     assert len(list((work / 'next').glob('coteried_*.99-1_*.deb'))) == 1, list((work / 'next').glob('*'))
-    print('packages of two versions; the tarball builds')
-    return 0
 
 
-if __name__ == '__main__':
-    exit_with(main)
+def main(tests, functions, build):
+    for function in functions:
+        tests.run(function, Path(__file__).resolve().parents[2], build / 'package-test')

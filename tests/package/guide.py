@@ -1,17 +1,11 @@
-#!/usr/bin/env python3
-"""Runs every command of docs/guide/services.md, with nginx and sshd under a real systemd.
-
-usage: guide.py BUILD      exit status 77: nothing to test with
-"""
+"""Runs every command of docs/guide/services.md, with nginx and sshd under a real systemd."""
 import re
-import sys
 import time
 
-sys.dont_write_bytecode = True
-import roots  # noqa: E402
-from boots import login_methods  # noqa: E402
-from hosts import CLUSTERED, SOURCE, TREE, run_tests, wait_writable  # noqa: E402
-from units import wait  # noqa: E402
+from boots import login_methods
+from hosts import CLUSTERED, SOURCE, TREE, run_tests, wait_writable
+from roots import test
+from units import wait
 
 CERTIFICATE = ('cd /root; openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout key.pem '
                '-out fullchain.pem')
@@ -112,6 +106,8 @@ def lose_the_mount(m, guide):
     check_site(m)
 
 
+@test(tier='nightly',
+      programs=('corosync', 'curl', 'haproxy', 'nginx', 'openssl', 'ssh', 'sshd', 'visudo'))
 def the_guide_works(host):
     guide = Guide()
     host.found_cluster()
@@ -134,7 +130,4 @@ def the_guide_works(host):
     assert not any(guide.left.values()), guide.left
 
 
-if __name__ == '__main__':
-    PROGRAMS = {the_guide_works: ('corosync', 'curl', 'haproxy', 'nginx', 'openssl', 'ssh', 'sshd',
-                                  'visudo')}
-    roots.exit_with(lambda: run_tests([the_guide_works], PROGRAMS))
+main = run_tests

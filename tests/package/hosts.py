@@ -4,7 +4,6 @@ import os
 import re
 import shutil
 import signal
-import sys
 import tempfile
 from pathlib import Path
 
@@ -22,7 +21,7 @@ PROGRAMS = {'coteried': 'usr/sbin', 'mount.coterie': 'usr/sbin', 'coterie': 'usr
 
 class Host:
     def __init__(self, root, build):
-        self.root = root
+        self.root, self.build = root, build
         strip_services(root)
         for name, directory in PROGRAMS.items():
             shutil.copy(build / 'bin' / name, root / directory)
@@ -119,23 +118,15 @@ def wait_writable(m):
          lambda: m.show('coterie', 'StatusText'))
 
 
-def run_tests(functions, programs):
-    """Gives each test a new host. Arguments: the build directory, and names of tests or none."""
-    roots.need_root()
+def run_tests(tests, functions, build):
+    """Gives each test a new host."""
     roots.need_programs('systemctl', 'unshare', 'nsenter', 'pivot_root', 'ip')
     if not os.path.exists('/lib/systemd/systemd') or not os.path.exists('/dev/fuse'):
         raise Skip('needs systemd and /dev/fuse')
-    roots.enter_namespaces()
-    by_name = {function.__name__: function for function in functions}
-    chosen = [by_name[name] for name in sys.argv[2:] or by_name]
-    for function in chosen:
-        roots.need_programs(*programs.get(function, ()))
-    tests = roots.Tests()
-    for function in chosen:
+    for function in functions:
         work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
         try:
-            tests.run(function, Host(roots.make_root(work), Path(sys.argv[1])))
+            tests.run(function, Host(roots.make_root(work), build))
         finally:
             roots.run('umount', '-l', work, check=False)
             work.rmdir()
-    return tests.finish()

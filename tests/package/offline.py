@@ -1,27 +1,26 @@
-#!/usr/bin/env python3
 """What needs no booted machine: that the manual's procedures have tests, and that purging disables.
-
-usage: offline.py      exit status 77: nothing to test with
 """
 import os
 import shutil
-import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-import manual  # noqa: E402
-import operations  # noqa: E402
-import roots  # noqa: E402
-from hosts import SOURCE  # noqa: E402
+import manual
+import operations
+import registry
+import roots
+from hosts import SOURCE
+from roots import test
 
 
+@test
 def every_procedure_has_a_test():
     assert not manual.disagreements(), manual.disagreements()
-    listed = {heading for test in operations.TESTS for heading in test.headings}
+    listed = {heading for t in registry.tests_of(operations) for heading in t.function.headings}
     assert set(manual.CLAIMS) - listed == set(operations.procedures_setup.ELSEWHERE)
 
 
+@test
 def a_new_procedure_is_noticed():
     page, block = manual.read(), '\n```sh\ncoterie stop\n```\n'
     for text, wanted in ((page + '\n## New\n' + block, 'no test runs "New"'),
@@ -31,6 +30,7 @@ def a_new_procedure_is_noticed():
         assert wanted in ' '.join(manual.disagreements(text)), wanted
 
 
+@test
 def purging_leaves_no_enabled_unit():
     with tempfile.TemporaryDirectory(prefix='coterie-test.') as work:
         root = Path(work)
@@ -53,14 +53,7 @@ def purging_leaves_no_enabled_unit():
         assert links_after('purge') == ['coterie-local.service']
 
 
-def main():
+def main(tests, functions, build):
     roots.need_programs('systemctl')
-    tests = roots.Tests()
-    for test in (every_procedure_has_a_test, a_new_procedure_is_noticed,
-                 purging_leaves_no_enabled_unit):
-        tests.run(test)
-    return tests.finish()
-
-
-if __name__ == '__main__':
-    roots.exit_with(main)
+    for function in functions:
+        tests.run(function)

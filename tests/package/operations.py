@@ -1,10 +1,7 @@
-#!/usr/bin/env python3
 """Runs the procedures of docs/guide as printed, on machines with systemd and sshd.
 
 A test returns the nodes that its procedure leaves. They must be a whole and writable cluster,
 before and after all of them reboot. The next test takes that cluster over if it is like a new one.
-
-usage: operations.py BUILD [TEST...]      exit status 77: nothing to test with
 """
 import inspect
 import os
@@ -13,15 +10,17 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-import manual  # noqa: E402
-import procedures_change  # noqa: E402
-import procedures_recover  # noqa: E402
-import procedures_setup  # noqa: E402
-import roots  # noqa: E402
-from network import CONF, NAMES, TREE, Network, Node, on_all  # noqa: E402
+import manual
+import procedures_change
+import procedures_recover
+import procedures_setup
+import registry
+import roots
+from network import CONF, NAMES, TREE, Network, Node, on_all
+from roots import group_options
 
-TESTS = procedures_setup.TESTS + procedures_change.TESTS + procedures_recover.TESTS
+group_options(__name__, tier='nightly', includes=[procedures_setup, procedures_change,
+              procedures_recover])
 
 
 def check_whole(nodes):
@@ -86,26 +85,16 @@ class Runner:
         assert not left, left
 
 
-def main():
-    roots.need_root()
+def main(tests, functions, build):
     roots.need_programs('systemctl', 'nsenter', 'pivot_root', 'corosync', 'ip', 'ssh', 'sshd')
     if not os.path.exists('/lib/systemd/systemd') or not os.path.exists('/dev/fuse'):
         raise roots.Skip('needs systemd and /dev/fuse')
-    roots.enter_namespaces()
-    by_name = {test.__name__: test for test in TESTS}
-    chosen = [by_name[name] for name in sys.argv[2:] or by_name]
-    tests = roots.Tests()
     with tempfile.TemporaryDirectory(prefix='coterie-test.') as work:
-        runner = Runner(Network(Path(work), Path(sys.argv[1]).resolve()))
+        runner = Runner(Network(Path(work), build))
         try:
-            for test in chosen:
+            for test in functions:
                 tests.run(runner.named(test))
         finally:
             runner.network.clear()
-    if chosen == TESTS:
+    if len(functions) == len(registry.tests_of(sys.modules[__name__])):
         tests.run(runner.every_block_has_run)
-    return tests.finish()
-
-
-if __name__ == '__main__':
-    roots.exit_with(main)

@@ -1,14 +1,12 @@
-#!/usr/bin/env python3
-"""The packages: lintian finds no error; installed in a copy of this system they run, upgrade and purge.
-
-usage: package.py PACKAGES      exit status 77: nothing to test with
-"""
-import os
+"""The packages: lintian finds no error; installed in a copy of this system they run, upgrade and purge."""
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
+
+from roots import Skip, group_options, need_programs, run, test
+
+group_options(__name__, tier='nightly', properties={'FIXTURES_REQUIRED': 'packages'})
 
 IN_ROOT = r'''
 set -eu
@@ -81,20 +79,13 @@ fi
 '''
 
 
-def run(*argv, **kw):
-    done = subprocess.run([str(a) for a in argv], capture_output=True, text=True, stdin=subprocess.DEVNULL, **kw)
-    if done.returncode != 0:
-        sys.exit('%s: exit %d\n%s%s' % (' '.join(map(str, argv)), done.returncode, done.stdout[-4000:], done.stderr[-4000:]))
-    return done.stdout
+@test
+def lint(work):
+    need_programs('lintian')
+    return run('lintian', '--allow-root', '--fail-on', 'error', *sorted(work.glob('*.deb')), timeout=1800).stdout
 
 
-def lint(packages):
-    if not shutil.which('lintian'):
-        print('skipped  needs the program lintian')
-        return
-    print(run('lintian', '--allow-root', '--fail-on', 'error', *packages) or 'lintian says nothing')
-
-
+@test
 def install(work):
     """In an overlay of this system's root, in namespaces of its own: nothing of it is changed."""
     script = work / 'in-root.sh'
@@ -111,27 +102,16 @@ chroot over/root bash /packages/in-root.sh /packages
     done = subprocess.run(['unshare', '--mount', '--net', '--pid', '--fork', '--kill-child', 'bash', '-c', outer, 'bash', str(work)], capture_output=True, text=True,
                           stdin=subprocess.DEVNULL)
     if done.returncode == 77:
-        print('skipped  needs an overlay of the root filesystem')
-    elif done.returncode != 0:
-        sys.exit('installing: exit %d\n%s%s' % (done.returncode, done.stdout[-6000:], done.stderr[-6000:]))
-    else:
-        print('installed, started, upgraded, purged: nothing is left')
+        raise Skip('needs an overlay of the root filesystem')
+    assert done.returncode == 0, 'installing: exit %d\n%s%s' % (done.returncode, done.stdout[-6000:], done.stderr[-6000:])
 
 
-def main():
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
-    packages = sorted(Path(sys.argv[1]).glob('*.deb'))
-    if os.geteuid() != 0 or not packages:
-        print('skipped  needs root, and packages that package.build made')
-        return 77
-    lint(packages)
+def main(tests, functions, build):
+    packages = sorted(build.glob('package-test/now/*.deb'))
+    if not packages:
+        raise Skip('needs the packages that package.build makes')
     with tempfile.TemporaryDirectory(prefix='coterie-test.') as work:
         for package in packages:
             shutil.copy(package, work)
-        install(Path(work))
-    return 0
-
-
-if __name__ == '__main__':
-    sys.exit(main())
+        for function in functions:
+            tests.run(function, Path(work))

@@ -1,18 +1,15 @@
-#!/usr/bin/env python3
 """The unit of the pmxcfs profile under a real systemd, with the commands of
-docs/guide/pmxcfs.md. A unit that only sleeps stands in for pmxcfs.
-
-usage: pmxcfs.py PACKAGES      exit status 77: nothing to test with
-"""
+docs/guide/pmxcfs.md. A unit that only sleeps stands in for pmxcfs."""
 import os
 import re
-import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-import roots  # noqa: E402
-from units import Machine, strip_services, wait  # noqa: E402
+import roots
+from roots import group_options, test
+from units import Machine, strip_services, wait
+
+group_options(__name__, tier='nightly', steps=True, properties={'FIXTURES_REQUIRED': 'packages'})
 
 ROOT = Path(__file__).resolve().parents[2]
 STAND_IN = '[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n'
@@ -25,11 +22,13 @@ def follow(m, heading):
     m.sh(''.join(re.findall(r'```sh\n(.*?) *```', text, re.S)), timeout=300)
 
 
+@test
 def is_off_until_chosen(m):
     assert m.show(ALIAS, 'Id') == ALIAS and m.show(ALIAS, 'ActiveState') == 'active'
     assert m.show('coterie-pmxcfs.service', 'ActiveState') == 'inactive'
 
 
+@test
 def switches(m):
     follow(m, 'Switch')
     assert m.show(ALIAS, 'Id') == 'coterie-pmxcfs.service'
@@ -37,6 +36,7 @@ def switches(m):
     m.sh('grep -q keyboard /etc/pve/datacenter.cfg; echo new >/etc/pve/new')
 
 
+@test
 def restarts(m):
     m.sh('exec 3</etc/pve/new; coterie restart; grep -q new <&3')
     wait(lambda: m.show(ALIAS, 'MainPID') == m.sh('cat /run/pve-cluster.pid').strip(), 60,
@@ -48,6 +48,7 @@ def restarts(m):
     m.sh('grep -q new /etc/pve/new')
 
 
+@test
 def goes_back(m):
     follow(m, 'Go back')
     is_off_until_chosen(m)
@@ -67,29 +68,21 @@ def prepare(root, packages):
     roots.run('sqlite3', state / 'config.db', "delete from tree where name = 'corosync.conf'")
 
 
-def main():
-    roots.need_root()
+def main(tests, functions, build):
     roots.need_programs('dpkg', 'systemctl', 'unshare', 'nsenter', 'pivot_root', 'sqlite3', 'ip')
     if not os.path.exists('/lib/systemd/systemd') or not os.path.exists('/dev/fuse'):
         raise roots.Skip('needs systemd and /dev/fuse')
-    roots.enter_namespaces()
-    packages = roots.packages_of(sys.argv[1], ('coterie', 'coterie-pmxcfs'))
-    work, tests = Path(tempfile.mkdtemp(prefix='coterie-test.')), roots.Tests()
+    packages = roots.packages_of(build / 'package-test/now', ('coterie', 'coterie-pmxcfs'))
+    work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
     try:
         root = roots.make_root(work)
         prepare(root, packages)
         m = Machine(root)
         try:
-            steps = (is_off_until_chosen, switches, restarts, goes_back)
-            if not all(tests.run(step, m) for step in steps):
+            if not all(tests.run(step, m) for step in functions):
                 print(m.inside('journalctl', '--no-pager', '-n', '60', check=False).stdout)
         finally:
             m.end()
     finally:
         roots.run('umount', '-l', work, check=False)
         work.rmdir()
-    return tests.finish()
-
-
-if __name__ == '__main__':
-    roots.exit_with(main)

@@ -4,6 +4,7 @@ import json
 from manual import follows
 from network import CONF, TREE
 from procedures_setup import read, spoils
+from roots import test
 
 
 def running(node, key):
@@ -35,6 +36,7 @@ def add(member, node):
     return member.run('coterie cluster add %s.example.org' % node.name)
 
 
+@test
 @follows(('Change corosync.conf', 2), ('Change what corosync cannot reload', 1))
 def change_corosync_conf(cluster, page, restarting):
     nodes = one, two, three = list(cluster.nodes.values())
@@ -51,6 +53,7 @@ def change_corosync_conf(cluster, page, restarting):
     return nodes
 
 
+@test
 @follows(('Change corosync.conf', 2))
 def a_node_misses_a_change(cluster, page):
     nodes = one, two, three = list(cluster.nodes.values())
@@ -68,6 +71,7 @@ def a_node_misses_a_change(cluster, page):
     return nodes
 
 
+@test
 @follows(('Remove a node', 1))
 def remove_nodes_down_to_one(cluster, page):
     nodes = one, two, three = list(cluster.nodes.values())
@@ -87,6 +91,7 @@ def remove_nodes_down_to_one(cluster, page):
     return nodes
 
 
+@test
 @follows(('Remove a node', 1), ('A node that ssh does not reach', 2))
 def remove_nodes_without_ssh(cluster, page, unreached):
     nodes = one, two, three = list(cluster.nodes.values())
@@ -114,6 +119,7 @@ def remove_nodes_without_ssh(cluster, page, unreached):
     return nodes
 
 
+@test
 @follows(('Remove a node', 1))
 def remove_nodes_on_a_bad_day(cluster, page):
     """A daemon is paused; the command is killed; another machine has the node's address."""
@@ -145,6 +151,19 @@ def remove_nodes_on_a_bad_day(cluster, page):
     return nodes
 
 
+@test
+@spoils
+@follows(('Rename a node', 1))
+def rename_a_node(cluster, page):
+    nodes = one, two, _ = list(cluster.nodes.values())
+    one.run('mkdir -p {0}/nodes/two; echo own >{0}/nodes/two/file'.format(TREE))
+    page.run(1, one, NODE='two', NAME='second')
+    two.wait(lambda s: 'second' in [member['name'] for member in s['members']])
+    assert read(two, '.coterie/local/file') == read(one, 'nodes/second/file') == 'own\n'
+    return nodes
+
+
+@test
 @spoils
 @follows(('Replace a node', 1), ('Remove a node', 1))
 def replace_nodes(cluster, page, removing):
@@ -160,18 +179,3 @@ def replace_nodes(cluster, page, removing):
     removing.run(1, one, NODE='three')
     page.run(1, one, HOST='three.example.org')
     return [one, two, three]
-
-
-@spoils
-@follows(('Rename a node', 1))
-def rename_a_node(cluster, page):
-    nodes = one, two, _ = list(cluster.nodes.values())
-    one.run('mkdir -p {0}/nodes/two; echo own >{0}/nodes/two/file'.format(TREE))
-    page.run(1, one, NODE='two', NAME='second')
-    two.wait(lambda s: 'second' in [member['name'] for member in s['members']])
-    assert read(two, '.coterie/local/file') == read(one, 'nodes/second/file') == 'own\n'
-    return nodes
-
-
-TESTS = [change_corosync_conf, a_node_misses_a_change, remove_nodes_down_to_one,
-         remove_nodes_without_ssh, remove_nodes_on_a_bad_day, rename_a_node, replace_nodes]

@@ -5,6 +5,7 @@ from manual import follows
 from network import CONF, SETTINGS, TREE
 from procedures_change import add, wait_alone
 from procedures_setup import DB, read, single_node, spoils
+from roots import test
 
 BACKUP = '/root/tree.backup'
 
@@ -31,6 +32,22 @@ def lose_all_but_one(network):
     return one
 
 
+@test
+@follows(('On a single node', 3), ('A standalone node', 1))
+def mend_a_single_node(blank, damaged, restoring):
+    one = single_node(blank)
+    take_backup(one)
+    damage_a_file(one)
+    assert 'victim' in damaged.run(1, one, status=1)
+    assert 'victim' in damaged.run(2, one, status=6)
+    damaged.run(3, one)
+    assert one.run('ls ' + TREE) == 'kept\n'
+    one.run('rm %s/kept' % TREE)
+    restoring.run(1, one, FILE=BACKUP)
+    return [one]
+
+
+@test
 @follows(('The majority is gone', 3))
 def one_survivor_of_three(cluster, page):
     one = lose_all_but_one(cluster)
@@ -43,21 +60,7 @@ def one_survivor_of_three(cluster, page):
     return [one, two, three]
 
 
-@spoils
-@follows(('The majority is gone', 3))
-def one_survivor_and_new_addresses(cluster, page):
-    one = lose_all_but_one(cluster)
-    assert 'force-quorum' in page.run(3, one, NODE='two three', status=4)
-    page.run(1, one)
-    two, three = cluster.install('two', 'three', first_address=21)
-    said = page.run(2, one, HOST='two.example.org', status=1)
-    assert '`coterie cluster remove two three`' in said, said
-    page.run(3, one, NODE='two three')
-    add(one, two)
-    add(one, three)
-    return [one, two, three]
-
-
+@test
 @follows(('The majority is gone', 3))
 def one_survivor_of_five(cluster, page):
     for node in cluster.install('four', 'five'):
@@ -71,39 +74,7 @@ def one_survivor_of_five(cluster, page):
     return [one, two, three]
 
 
-@spoils
-@follows(('A node waits for another', 1), ('Change what corosync cannot reload', 1),
-         ('Replace a node', 1))
-def the_last_writer_of_two_is_lost(cluster, page, restarting, replacing):
-    one, two, three = cluster.nodes.values()
-    one.run('coterie cluster remove three')
-    restarting.run(1, one, two, FILE=one.edit(CONF, 'quorum {\n', 'quorum {\n    two_node: 1\n'))
-    one.wait_writable(2)
-    one.shut_down()
-    two.wait_writable(1)
-    (two,) = cluster.install('two')
-    one.boot()
-    one.wait(lambda s: 'waiting for node' in s['reason'])
-    page.run(1, one)
-    replacing.run(1, one, HOST='two.example.org')
-    add(one, three)
-    return [one, two, three]
-
-
-@spoils
-@follows(('All nodes are lost', 1))
-def all_nodes_are_lost(cluster, page):
-    """First at the same addresses, then at others."""
-    for first_address in (1, 21):
-        backup = take_backup(cluster.nodes['one'])
-        cluster.clear()
-        nodes = cluster.install('one', 'two', 'three', first_address=first_address)
-        nodes[0].file(BACKUP).write_bytes(backup)
-        assert 'described the previous cluster' in page.run(1, nodes[0], FILE=BACKUP)
-        assert read(nodes[2], 'corosync.conf') == nodes[0].file(CONF).read_text()
-    return nodes
-
-
+@test
 @follows(('A whole cluster', 3))
 def restore_a_whole_cluster(cluster, page):
     nodes = one, two, _ = list(cluster.nodes.values())
@@ -115,6 +86,7 @@ def restore_a_whole_cluster(cluster, page):
     return nodes
 
 
+@test
 @follows(('One node of a cluster', 1), ('In a cluster', 0), ('If a repair fails', 0))
 def mend_one_member(cluster, afresh, _healing, repair):
     nodes = one, two, three = list(cluster.nodes.values())
@@ -134,20 +106,7 @@ def mend_one_member(cluster, afresh, _healing, repair):
     return nodes
 
 
-@follows(('On a single node', 3), ('A standalone node', 1))
-def mend_a_single_node(blank, damaged, restoring):
-    one = single_node(blank)
-    take_backup(one)
-    damage_a_file(one)
-    assert 'victim' in damaged.run(1, one, status=1)
-    assert 'victim' in damaged.run(2, one, status=6)
-    damaged.run(3, one)
-    assert one.run('ls ' + TREE) == 'kept\n'
-    one.run('rm %s/kept' % TREE)
-    restoring.run(1, one, FILE=BACKUP)
-    return [one]
-
-
+@test
 @follows(('Deleted or overwritten files', 1))
 def undo_a_deletion(cluster, page):
     """The test cannot wait for ten minutes, so it names the moment by its position."""
@@ -161,6 +120,7 @@ def undo_a_deletion(cluster, page):
     return nodes
 
 
+@test
 @follows(('Conflicts', 1))
 def resolve_conflicts(cluster, page):
     nodes = one, _, three = list(cluster.nodes.values())
@@ -188,6 +148,7 @@ def run_standalone(node, name):
     node.run('echo alone >%s/%s' % (TREE, name))
 
 
+@test
 @follows(('Rejoin the cluster', 2), ('Continue with its tree', 3))
 def a_member_ran_standalone(cluster, rejoining, continuing):
     nodes = one, two, three = list(cluster.nodes.values())
@@ -205,6 +166,52 @@ def a_member_ran_standalone(cluster, rejoining, continuing):
     return nodes
 
 
-TESTS = [mend_a_single_node, one_survivor_of_three, one_survivor_of_five, restore_a_whole_cluster,
-         mend_one_member, undo_a_deletion, resolve_conflicts, a_member_ran_standalone,
-         all_nodes_are_lost, one_survivor_and_new_addresses, the_last_writer_of_two_is_lost]
+@test
+@spoils
+@follows(('All nodes are lost', 1))
+def all_nodes_are_lost(cluster, page):
+    """First at the same addresses, then at others."""
+    for first_address in (1, 21):
+        backup = take_backup(cluster.nodes['one'])
+        cluster.clear()
+        nodes = cluster.install('one', 'two', 'three', first_address=first_address)
+        nodes[0].file(BACKUP).write_bytes(backup)
+        assert 'described the previous cluster' in page.run(1, nodes[0], FILE=BACKUP)
+        assert read(nodes[2], 'corosync.conf') == nodes[0].file(CONF).read_text()
+    return nodes
+
+
+@test
+@spoils
+@follows(('The majority is gone', 3))
+def one_survivor_and_new_addresses(cluster, page):
+    one = lose_all_but_one(cluster)
+    assert 'force-quorum' in page.run(3, one, NODE='two three', status=4)
+    page.run(1, one)
+    two, three = cluster.install('two', 'three', first_address=21)
+    said = page.run(2, one, HOST='two.example.org', status=1)
+    assert '`coterie cluster remove two three`' in said, said
+    page.run(3, one, NODE='two three')
+    add(one, two)
+    add(one, three)
+    return [one, two, three]
+
+
+@test
+@spoils
+@follows(('A node waits for another', 1), ('Change what corosync cannot reload', 1),
+         ('Replace a node', 1))
+def the_last_writer_of_two_is_lost(cluster, page, restarting, replacing):
+    one, two, three = cluster.nodes.values()
+    one.run('coterie cluster remove three')
+    restarting.run(1, one, two, FILE=one.edit(CONF, 'quorum {\n', 'quorum {\n    two_node: 1\n'))
+    one.wait_writable(2)
+    one.shut_down()
+    two.wait_writable(1)
+    (two,) = cluster.install('two')
+    one.boot()
+    one.wait(lambda s: 'waiting for node' in s['reason'])
+    page.run(1, one)
+    replacing.run(1, one, HOST='two.example.org')
+    add(one, three)
+    return [one, two, three]

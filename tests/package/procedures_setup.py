@@ -4,6 +4,7 @@ import textwrap
 
 from manual import CLAIMS, follows
 from network import CONF, SETTINGS, TREE
+from roots import test
 
 KEY = '/etc/corosync/authkey'
 DB = '/var/lib/coterie/tree.db'
@@ -12,10 +13,10 @@ ELSEWHERE = {'As Debian packages': 1, 'From the build directory': 1}
 CLAIMS.update(ELSEWHERE)
 
 
-def spoils(test):
+def spoils(function):
     """Marks a test whose cluster differs too much from a new one to be used again."""
-    test.spoils = True
-    return test
+    function.spoils = True
+    return function
 
 
 def keep_something(node):
@@ -34,6 +35,7 @@ def single_node(network):
     return one
 
 
+@test
 @follows(('Set up a single node', 2), ('Without root', 0))
 def set_up_a_single_node(blank, page, without_root):
     (one,) = blank.install('one')
@@ -49,14 +51,6 @@ def set_up_a_single_node(blank, page, without_root):
     return [one]
 
 
-@follows(('Make a cluster', 1))
-def make_a_cluster(blank, page):
-    nodes = blank.install('one', 'two', 'three')
-    assert 'the cluster has 3 nodes' in page.run(1, nodes[0])
-    keep_something(nodes[0])
-    return nodes
-
-
 def node_section(node, number):
     return '    node {\n        nodeid: %d\n        name: %s\n        ring0_addr: %s\n    }\n' % (
         number, node.name, node.address)
@@ -66,6 +60,7 @@ def copy_corosync_files(source, target):
     source.run('tar -c %s %s | ssh %s tar -x -C /' % (CONF, KEY, target.address))
 
 
+@test
 @spoils
 @follows(('Without systemd', 2), ('Add a node', 0))
 def make_a_cluster_by_hand(blank, page, adding):
@@ -95,6 +90,16 @@ def make_a_cluster_by_hand(blank, page, adding):
     return nodes
 
 
+@test
+@follows(('Make a cluster', 1))
+def make_a_cluster(blank, page):
+    nodes = blank.install('one', 'two', 'three')
+    assert 'the cluster has 3 nodes' in page.run(1, nodes[0])
+    keep_something(nodes[0])
+    return nodes
+
+
+@test
 @follows(('Restart', 1), ('Upgrade', 1), ('After a crash', 1), ('Scrubs and repairs', 1))
 def restart_and_crash(cluster, restart, upgrade, crash, scrub):
     """package.rolling upgrades to other packages."""
@@ -119,6 +124,7 @@ def restart_and_crash(cluster, restart, upgrade, crash, scrub):
     return nodes
 
 
+@test
 @follows(('Sync level', 1), ('Temporary names', 1), ('Quotas', 1))
 def choose_settings(cluster, level, names, quotas):
     nodes = one, two, _ = list(cluster.nodes.values())
@@ -131,6 +137,7 @@ def choose_settings(cluster, level, names, quotas):
     return nodes
 
 
+@test
 @spoils
 @follows(('Move a database', 1))
 def move_the_databases(cluster, page):
@@ -141,7 +148,3 @@ def move_the_databases(cluster, page):
         assert node.status()['database'] == '/srv/coterie/tree.db'
         assert not list(node.file('/var/lib/coterie').glob('tree.db*'))
     return nodes
-
-
-TESTS = [set_up_a_single_node, make_a_cluster_by_hand, make_a_cluster, restart_and_crash,
-         choose_settings, move_the_databases]

@@ -1,23 +1,18 @@
-#!/usr/bin/env python3
-"""A cluster of three is upgraded by packages from the programs of version 0.2.0 to this version, and then to a later one, node after node, while
-programs on all nodes write without trying anything twice: no call fails, nothing is lost, and all end with the same digest.
-
-usage: rolling.py PACKAGES      PACKAGES/now and PACKAGES/next; exit status 77: nothing to test with
-"""
+"""A cluster of three is upgraded by packages from the programs of the last release to this version, and then to a later one, node after node, while
+programs on all nodes write without trying anything twice: no call fails, nothing is lost, and all end with the same digest."""
 import fcntl
 import os
 import re
-import sys
 import tempfile
 import threading
 import time
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.dont_write_bytecode = True
-sys.path += [str(HERE.parent / 'cluster'), str(HERE.parent / 'lib')]
+import releases
 from cluster import Cluster
-from roots import Skip, Tests, enter_namespaces, exit_with, need_programs, need_root, packages_of, run
+from roots import Skip, group_options, need_programs, packages_of, run, test
+
+group_options(__name__, tier='nightly', steps=True, properties={'FIXTURES_REQUIRED': 'packages'})
 
 NODES = (1, 2, 3)
 # What dpkg writes to, of this node alone; /etc hides what cluster.sh put there.
@@ -86,15 +81,9 @@ def versions(cluster):
     return [re.search(r'\d+\.\d+\.\d+', cluster.coterie(n, 'status', '--json').stdout.split('"version"')[1]).group() for n in NODES]
 
 
-def build_release(directory):
-    built = run(HERE.parent / 'cluster/build-release.sh', directory, '0.2.0', check=False, timeout=1800)
-    if built.returncode == 77:
-        raise Skip('needs a clone with the full git history')
-    assert built.returncode == 0, built.stdout[-3000:]
-    return directory / '0.2.0/build/bin'
-
-
-def three_nodes_run_the_release(cluster, packages, release):
+@test
+def three_nodes_run_the_release(cluster, build):
+    packages, release = packages_of(build / 'package-test/now'), releases.programs(build, releases.LAST)
     cluster.script('up', len(NODES), '--no-daemon')
     cluster.is_up = True
     for node in NODES:
@@ -106,7 +95,7 @@ def three_nodes_run_the_release(cluster, packages, release):
     for node in NODES:
         start(cluster, node)
     cluster.wait_primary(NODES, 60, synced=len(NODES))
-    assert versions(cluster) == ['0.2.0'] * len(NODES), versions(cluster)
+    assert versions(cluster) == [releases.LAST] * len(NODES), versions(cluster)
 
 
 def upgraded_one_after_the_other_no_write_fails(cluster, packages):
@@ -153,36 +142,34 @@ def upgraded_one_after_the_other_no_write_fails(cluster, packages):
         before[0], after[0], sum(w.count for w in writers.values()), sum(during), max(w.slowest for w in writers.values()))
 
 
-def stopped_their_databases_are_sound(cluster):
+@test
+def upgraded_to_this_version(cluster, build):
+    return upgraded_one_after_the_other_no_write_fails(cluster, packages_of(build / 'package-test/now'))
+
+
+@test
+def upgraded_to_a_later_version(cluster, build):
+    return upgraded_one_after_the_other_no_write_fails(cluster, packages_of(build / 'package-test/next'))
+
+
+@test
+def stopped_their_databases_are_sound(cluster, build):
     for node in NODES:
         cluster.coterie(node, 'stop')
         cluster.coterie(node, 'check', '/var/lib/coterie/tree.db', timeout=60)
 
 
-def main():
-    need_root()
+def main(tests, functions, build):
     need_programs('dpkg', 'corosync', 'ip', 'nsenter', 'losetup', 'mkfs.ext4')
     if not os.path.exists('/dev/fuse'):
         raise Skip('needs /dev/fuse')
-    now, later = (packages_of(Path(sys.argv[1]).resolve() / name) for name in ('now', 'next'))
-    release = build_release(Path(sys.argv[1]).resolve().parent / 'releases')
-    enter_namespaces()
     work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
     run('mount', '-t', 'tmpfs', '-o', 'mode=755', 'coterie-test', work)
     cluster = Cluster(work / 'cluster', '/usr/bin')
-    tests = Tests()
     try:
-        if tests.run(three_nodes_run_the_release, cluster, now, release) and all(
-                tests.run(upgraded_one_after_the_other_no_write_fails, cluster, packages) for packages in (now, later)):
-            tests.run(stopped_their_databases_are_sound, cluster)
-        if tests.counts['failed'] and cluster.is_up:
+        if not all(tests.run(function, cluster, build) for function in functions) and cluster.is_up:
             print(cluster.logs())
     finally:
         cluster.down()
         run('umount', '-l', work, check=False)
         work.rmdir()
-    return tests.finish()
-
-
-if __name__ == '__main__':
-    exit_with(main)

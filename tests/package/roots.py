@@ -5,9 +5,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-
-class Skip(Exception):
-    """The machine lacks something; the text says what."""
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+from machine import Skip
+from registry import group_options, test  # noqa: F401 - tests import them from here
 
 
 def run(*argv, check=True, timeout=120, **kw):
@@ -83,11 +83,15 @@ class Tests:
     """Named steps that build on each other; counts, and says what failed."""
 
     def __init__(self):
-        self.counts = {'passed': 0, 'failed': 0}
+        self.counts = {'passed': 0, 'failed': 0, 'skipped': 0}
 
     def run(self, function, *args):
         try:
             note = function(*args)
+        except Skip as e:
+            self.counts['skipped'] += 1
+            print('skipped  %s  %s' % (function.__name__, e), flush=True)
+            return False
         except Exception as e:  # noqa: BLE001 - a test may fail in any way
             self.counts['failed'] += 1
             print('failed   %s: %s: %s' % (function.__name__, type(e).__name__, e))
@@ -98,8 +102,8 @@ class Tests:
         return self.counts['failed'] == 0
 
     def finish(self):
-        print('%(passed)d passed, %(failed)d failed' % self.counts)
-        return 1 if self.counts['failed'] else 0
+        print('%(passed)d passed, %(failed)d failed, %(skipped)d skipped' % self.counts)
+        return 1 if self.counts['failed'] else 0 if self.counts['passed'] else 77
 
 
 def exit_with(main):

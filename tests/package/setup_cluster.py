@@ -1,22 +1,17 @@
-#!/usr/bin/env python3
 """`coterie cluster create` and `add` on three machines with real systemd and sshd, in namespaces.
 
 Each machine is an overlay of this system's root on which Debian's corosync runs as it comes. The
-ssh server is unpacked only there, so that none starts on this system.
-
-usage: setup_cluster.py BUILD-DIR      exit status 77: nothing to test with
-"""
+ssh server is unpacked only there, so that none starts on this system."""
 import json
 import os
 import re
-import sys
 import tempfile
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-from roots import (Skip, Tests, enter_namespaces, exit_with, make_root, need_programs,  # noqa: E402
-                   need_root, run)
-from units import CLUSTER, Machine, strip_services, wait  # noqa: E402
+from roots import Skip, group_options, make_root, need_programs, run, test
+from units import CLUSTER, Machine, strip_services, wait
+
+group_options(__name__, tier='nightly', steps=True)
 
 NAMES = ('one', 'two', 'three')
 CONF = '/etc/corosync/corosync.conf'
@@ -107,6 +102,7 @@ def status(m):
     return json.loads(m.inside('coterie', 'status', '--json').stdout)
 
 
+@test
 def doctor_finds_debians_example(one, two, three):
     refused(two, ['add', address('three')], 'cluster create')
     two.sh('mkdir -p %s; systemctl start coterie' % CLUSTER)
@@ -116,6 +112,7 @@ def doctor_finds_debians_example(one, two, three):
     refused(two, ['add', address('three')], 'cluster create')
 
 
+@test
 def create_checks_first(one, two, three):
     one.sh('mkdir -p {0}; echo "standalone = yes" >>{1}; systemctl start coterie; '
            'echo mine >{0}/kept'.format(CLUSTER, SETTINGS))
@@ -128,6 +125,7 @@ def create_checks_first(one, two, three):
     assert snapshot(one) == before
 
 
+@test
 def create_goes_on_after_a_failure(one, two, three):
     one.sh(BREAK_COROSYNC)
     refused(one, ['create', 'example'], 'run this again')
@@ -144,6 +142,7 @@ def create_goes_on_after_a_failure(one, two, three):
     assert snapshot(one) == before
 
 
+@test
 def add_checks_first(one, two, three):
     before = [snapshot(m) for m in (one, two)]
     two.sh('echo precious >%s/data' % CLUSTER)
@@ -163,6 +162,7 @@ def add_checks_first(one, two, three):
     assert [snapshot(m) for m in (one, two)] == before
 
 
+@test
 def add_never_ends_the_quorum(one, two, three):
     """A writer on the first node sees no error, also while the second cannot start."""
     one.inside('systemd-run', 'sh', '-c', WRITER.replace('%', '%%'))
@@ -181,6 +181,7 @@ def add_never_ends_the_quorum(one, two, three):
     assert one.path('/run/errors').read_text() == ''
 
 
+@test
 def the_cluster_is_whole(one, two, three):
     for m in (one, two, three):
         assert m.sh('cd %s; hostname >>log; cat kept' % CLUSTER) == 'mine\n'
@@ -196,6 +197,7 @@ def the_cluster_is_whole(one, two, three):
     three.sh('for i in $(seq 60); do echo x >%s/new && exit; sleep 1; done; false' % CLUSTER)
 
 
+@test
 def a_broken_file_fails_the_reload(one, two, three):
     three.sh('echo "sync_level = loud" >>' + SETTINGS)
     assert three.systemctl('reload', 'coterie', check=False).returncode != 0
@@ -203,20 +205,13 @@ def a_broken_file_fails_the_reload(one, two, three):
     assert re.search('fault +configuration', three.inside('coterie', 'doctor', check=False).stdout)
 
 
-TESTS = (doctor_finds_debians_example, create_checks_first, create_goes_on_after_a_failure,
-         add_checks_first, add_never_ends_the_quorum, the_cluster_is_whole,
-         a_broken_file_fails_the_reload)
-
-
-def main():
-    need_root()
+def main(tests, functions, build):
     need_programs('apt-get', 'systemctl', 'nsenter', 'pivot_root', 'corosync', 'ip', 'ssh')
     if not os.path.exists('/lib/systemd/systemd') or not os.path.exists('/dev/fuse'):
         raise Skip('needs systemd and /dev/fuse')
-    enter_namespaces()
     work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
     run('mount', '-t', 'tmpfs', '-o', 'mode=755', 'coterie-test', work)
-    tests, machines = Tests(), []
+    machines = []
     try:
         run('apt-get', '-o', 'APT::Sandbox::User=root', 'download', 'openssh-server', 'libwrap0',
             cwd=work)
@@ -226,8 +221,8 @@ def main():
         (work / 'keys/authorized_keys').write_text(public)
         (work / 'keys/known_hosts').write_text('10.79.0.* ' + public)
         for name in NAMES:
-            boot(name, Path(sys.argv[1]).resolve(), work, machines)
-        if not all(tests.run(function, *machines) for function in TESTS):
+            boot(name, build, work, machines)
+        if not all(tests.run(function, *machines) for function in functions):
             for m in machines:
                 print(m.inside('journalctl', '--no-pager', '-n', '40', check=False).stdout)
     finally:
@@ -235,8 +230,3 @@ def main():
             m.end()
         run('umount', '-l', work, check=False)
         work.rmdir()
-    return tests.finish()
-
-
-if __name__ == '__main__':
-    exit_with(main)

@@ -1,18 +1,12 @@
-#!/usr/bin/env python3
-"""The order of shutdown in a cluster of three machines, each under a real systemd in namespaces.
-
-usage: shutdown.py BUILD      exit status 77: nothing to test with
-"""
+"""The order of shutdown in a cluster of three machines, each under a real systemd in namespaces."""
 import contextlib
 import json
 import subprocess
-import sys
-from pathlib import Path
 
-sys.dont_write_bytecode = True
-import roots  # noqa: E402
-from hosts import CLUSTERED, TREE, Host, power_off, run_tests  # noqa: E402
-from units import COROSYNC_CONF, wait  # noqa: E402
+import roots
+from hosts import CLUSTERED, TREE, Host, power_off, run_tests
+from roots import test
+from units import COROSYNC_CONF, wait
 
 NODELIST = 'nodelist {\n%s}\n' % ''.join(
     'node {\nnodeid: %d\nname: n%d\nring0_addr: 10.79.0.%d\n}\n' % (n, n, n) for n in (1, 2, 3))
@@ -64,8 +58,9 @@ def has_written(host):
     return said.endswith('written\n')
 
 
+@test(tier='nightly', programs=('corosync',))
 def services_stop_before_the_tree(first):
-    hosts = [first] + [Host(roots.make_root(first.root.parent / name), Path(sys.argv[1]))
+    hosts = [first] + [Host(roots.make_root(first.root.parent / name), first.build)
                        for name in ('two', 'three')]
     for host in hosts:
         host.write('etc/coterie/coterie.conf', CLUSTERED)
@@ -91,6 +86,4 @@ def services_stop_before_the_tree(first):
             assert m.sh('coterie conflicts --json | grep -c at-once || true') == '0\n'
 
 
-if __name__ == '__main__':
-    PROGRAMS = {services_stop_before_the_tree: ('corosync',)}
-    roots.exit_with(lambda: run_tests(list(PROGRAMS), PROGRAMS))
+main = run_tests

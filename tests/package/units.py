@@ -1,23 +1,19 @@
-#!/usr/bin/env python3
-"""The units under a real systemd: the packages are installed into a copy of this system's root, and systemd boots there in namespaces of its own.
-
-usage: units.py PACKAGES      exit status 77: nothing to test with
-"""
+"""The units under a real systemd: the packages are installed into a copy of this system's root, and systemd boots there in namespaces of its own."""
 import json
 import os
 import pty
 import re
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-from roots import Skip, Tests, enter_namespaces, exit_with, install, make_root, need_programs, need_root, packages_of, run
+from roots import Skip, group_options, install, make_root, need_programs, packages_of, run, test
+import releases  # after roots, which extends the path
+
+group_options(__name__, tier='nightly', steps=True, properties={'FIXTURES_REQUIRED': 'packages'})
 
 HERE = Path(__file__).resolve().parent
 CLUSTER = '/etc/cluster.d'  # what the package's own configuration mounts
@@ -213,6 +209,7 @@ def prepare(root, packages):
 
 # --- what is tested, in this order
 
+@test
 def starts_with_the_system(m):
     for unit in ('corosync.service', 'coterie.service', 'coterie@solo.service', 'srv-unit.mount', 'srv-table.mount'):
         m.wait_active(unit)
@@ -223,6 +220,7 @@ def starts_with_the_system(m):
         m.sh('echo hello >%s/file; grep -q hello %s/file' % (where, where))
 
 
+@test
 def begins_before_corosync(m):
     order = [int(m.show('coterie.service', 'ActiveEnterTimestampMonotonic')), int(m.show('corosync.service', 'ExecMainStartTimestampMonotonic'))]
     assert order == sorted(order), order
@@ -232,6 +230,7 @@ def begins_before_corosync(m):
     assert 'one' in members, members
 
 
+@test
 def has_no_network_but_for_corosync(m):
     pid = m.outer_pid(m.show('coterie.service', 'MainPID'))
     system = os.readlink('/proc/%d/ns/net' % m.pid)
@@ -244,6 +243,7 @@ def has_no_network_but_for_corosync(m):
     assert not said, said
 
 
+@test
 def is_fenced(m):
     """What the unit takes away is not there, what is needed is."""
     pid = m.outer_pid(m.show('coterie.service', 'MainPID'))
@@ -261,6 +261,7 @@ def is_fenced(m):
     return 'devices: ' + ', '.join('%s %s' % a for a in answers.items())
 
 
+@test
 def a_group_may_look(m):
     """Without CAP_CHOWN, and with a group that the package has made."""
     drop = ['setpriv', '--reuid', 'nobody', '--regid', 'nogroup']
@@ -272,6 +273,7 @@ def a_group_may_look(m):
     assert outside.returncode == 1 and 'permission denied' in outside.stderr, outside.stderr
 
 
+@test
 def the_timer_backs_up(m):
     assert m.systemctl('is-enabled', 'coterie-backup.timer', check=False).stdout.strip() == 'disabled'
     assert m.systemctl('start', 'coterie-backup.service', check=False).returncode != 0, 'without a repository'
@@ -288,6 +290,7 @@ def herald_is(m):
     return json.loads(m.inside('coterie', 'status', '--json').stdout)['notify']
 
 
+@test
 def herald_is_a_service(m):
     """It comes with the daemon, has what the daemon may not have and nothing else, and is back when it was killed."""
     wait(lambda: herald_is(m)['service'], 10, lambda: m.inside('journalctl', '-u', 'coterie-herald', '-n', '30', '--no-pager', check=False).stdout)
@@ -300,6 +303,7 @@ def herald_is_a_service(m):
     wait(lambda: m.show('coterie-herald@solo.service', 'ActiveState') == 'active', 20, 'the herald of the standalone tree, for transactions')
 
 
+@test
 def killed_is_back(m):
     m.sh('echo kept >%s/kept' % CLUSTER)
     before = m.show('coterie.service', 'MainPID')
@@ -312,6 +316,7 @@ def killed_is_back(m):
     return 'readable and writable again %s ms after kill -9, in a cluster of one' % took.strip()
 
 
+@test
 def killed_standalone_is_back(m):
     before = m.show('coterie@solo.service', 'MainPID')
     took = m.sh('a=$(date +%%s%%N); kill -9 %s; until [ "$(cat /srv/solo/file 2>/dev/null)" = hello ] && echo x >/srv/solo/after 2>/dev/null; do '
@@ -320,6 +325,7 @@ def killed_standalone_is_back(m):
     return 'readable and writable again %s ms after kill -9, standalone' % took.strip()
 
 
+@test
 def watchdog_ends_one_that_hangs(m):
     before = m.show('coterie@solo.service', 'MainPID')
     restarts = int(m.show('coterie@solo.service', 'NRestarts'))
@@ -337,6 +343,7 @@ def watchdog_ends_one_that_hangs(m):
     assert m.show('coterie@solo.service', 'MainPID') == now
 
 
+@test
 def journal_has_fields(m):
     lines = m.journal('COTERIE_MOUNTPOINT=%s' % CLUSTER)
     mounted = [line for line in lines if line['MESSAGE'].startswith('mounted ')]
@@ -349,12 +356,14 @@ def journal_has_fields(m):
     assert {line['COTERIE_MOUNTPOINT'] for line in m.journal('_SYSTEMD_UNIT=coterie@solo.service', 'SYSLOG_IDENTIFIER=coteried')} == {'/srv/solo'}
 
 
+@test
 def reload_reads_the_file_again(m):
     m.sh('echo "log_level = debug" >>/etc/coterie/solo.conf')
     m.systemctl('reload', 'coterie@solo')
     wait(lambda: [line for line in m.journal('-u', 'coterie@solo') if 'log_level changed from info to debug' in line['MESSAGE']], 10, 'the change is told')
 
 
+@test
 def path_unit_sees_the_tree(m):
     m.wait_active('watched.path')
     m.sh('echo first >%s/watched' % CLUSTER)
@@ -363,6 +372,7 @@ def path_unit_sees_the_tree(m):
     wait(lambda: 'second' in m.path('/run/triggered').read_text(), 10, 'triggered by a rename')
 
 
+@test
 def mount_units_stop_and_start(m):
     for unit, where in (('srv-table.mount', '/srv/table'), ('srv-unit.mount', '/srv/unit')):
         m.systemctl('stop', unit)
@@ -374,6 +384,7 @@ def mount_units_stop_and_start(m):
     m.sh('umount /srv/table; mount /srv/table; grep -q hello /srv/table/file')
 
 
+@test
 def stop_leaves_nothing(m):
     m.systemctl('stop', 'coterie')
     result = m.show('coterie.service', 'Result')
@@ -407,6 +418,7 @@ def lives_of_services(m):
     return [m.show(unit, name) for unit in ('coterie.service', 'coterie@solo.service') for name in ('InvocationID', 'NRestarts', 'ActiveState')]
 
 
+@test
 def upgrade_keeps_the_mounts(m):
     lives, pid = lives_of_services(m), m.show('coterie.service', 'MainPID')
     while_in_use(m, 'dpkg -i /packages/coteried_*.deb')
@@ -418,6 +430,7 @@ def upgrade_keeps_the_mounts(m):
     has_no_network_but_for_corosync(m)
 
 
+@test
 def a_successor_that_dies_leaves_the_service_running(m):
     lives = lives_of_services(m)
     m.sh('mv /usr/sbin/coteried /usr/sbin/coteried.real')
@@ -436,20 +449,18 @@ def a_successor_that_dies_leaves_the_service_running(m):
     assert m.show('coterie.service', 'Result') == 'success'
 
 
+@test
 def upgrade_from_the_first_release_restarts_the_service(m):
-    directory = Path(sys.argv[1]).resolve().parents[1] / 'releases'
-    built = run(HERE.parent / 'cluster/build-release.sh', directory, '0.1.0', check=False, timeout=1800)
-    if built.returncode == 77:
-        raise Skip('needs a clone with the full git history')
-    assert built.returncode == 0, built.stdout[-3000:]
+    old = releases.programs(m.build, '0.1.0')
     m.sh('printf "standalone = yes\\ndb = /var/lib/coterie/old.db\\nmountpoint = /srv/old\\n" >/etc/coterie/old.conf; mkdir /srv/old; rm /usr/sbin/coteried')
-    shutil.copy(directory / '0.1.0/build/bin/coteried', m.path('/usr/sbin/coteried'))
+    shutil.copy(old / 'coteried', m.path('/usr/sbin/coteried'))
     m.systemctl('start', 'coterie@old')
     m.sh('echo old >/srv/old/file; dpkg -i /packages/coteried_*.deb', timeout=300)
     assert runs_the_installed_program(m, '/run/coterie-old')
     assert m.sh('cat /srv/old/file') == 'old\n'
 
 
+@test
 def purge_stops_and_keeps_databases(m):
     m.systemctl('stop', 'srv-table.mount', 'srv-unit.mount')
     m.sh('dpkg --purge coterie coteried coterie-doc', timeout=300)
@@ -459,28 +470,20 @@ def purge_stops_and_keeps_databases(m):
     assert m.sh('grep -c fuse.coterie /proc/mounts || true') == '0\n'
 
 
-TESTS = (starts_with_the_system, begins_before_corosync, has_no_network_but_for_corosync, is_fenced, a_group_may_look, the_timer_backs_up, herald_is_a_service, killed_is_back, killed_standalone_is_back,
-         watchdog_ends_one_that_hangs, journal_has_fields, reload_reads_the_file_again, path_unit_sees_the_tree, mount_units_stop_and_start,
-         stop_leaves_nothing, upgrade_keeps_the_mounts, a_successor_that_dies_leaves_the_service_running,
-         upgrade_from_the_first_release_restarts_the_service, purge_stops_and_keeps_databases)
-
-
-def main():
-    need_root()
+def main(tests, functions, build):
     need_programs('dpkg', 'systemctl', 'unshare', 'nsenter', 'pivot_root', 'corosync', 'ip')
     if not os.path.exists('/lib/systemd/systemd') or not os.path.exists('/dev/fuse'):
         raise Skip('needs systemd and /dev/fuse')
-    enter_namespaces()
-    packages = packages_of(sys.argv[1])
+    packages = packages_of(build / 'package-test/now')
     work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
-    tests = Tests()
     try:
         root = make_root(work)
         prepare(root, packages)
         m = Machine(root)
+        m.build = build
         try:
-            for function in TESTS:
-                if not tests.run(function, m) and function is TESTS[0]:
+            for function in functions:
+                if not tests.run(function, m) and function is functions[0]:
                     break  # the others need it
             if tests.counts['failed']:
                 print(m.inside('journalctl', '--no-pager', '-n', '200', check=False).stdout)
@@ -489,8 +492,3 @@ def main():
     finally:
         run('umount', '-l', work, check=False)
         work.rmdir()
-    return tests.finish()
-
-
-if __name__ == '__main__':
-    exit_with(main)

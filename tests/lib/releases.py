@@ -1,0 +1,76 @@
+"""The real programs of released versions, built once from the git history.
+
+usage: releases.py BUILD-DIR      builds them all, ahead of the tests that need them
+"""
+import fcntl
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from machine import Skip, need_program
+
+ROOT = Path(__file__).resolve().parents[2]
+COMMITS = {'0.1.0': '8b1c4ec', '0.2.0': '2baf113', '0.3.0': 'd8b9809f'}
+LAST = list(COMMITS)[-1]
+NO_HISTORY = 'needs the commits of earlier releases, which a tarball or shallow clone lacks'
+
+
+def git(*words, check=True):
+    return subprocess.run(['git', '-c', f'safe.directory={ROOT}', '-C', ROOT, *words],
+                          stdout=subprocess.PIPE, check=check).stdout
+
+
+def commit_of(version):
+    if not (ROOT / '.git').exists():
+        raise Skip(NO_HISTORY)
+    need_program('git')
+    commit = COMMITS[version]
+    if git('rev-parse', '--quiet', '--verify', commit + '^{commit}', check=False):
+        return commit
+    if git('rev-parse', '--is-shallow-repository').strip() == b'true':
+        raise Skip(NO_HISTORY)
+    raise Skip(f'this repository lacks {commit}, the commit of {version}')  # CI does not allow it
+
+
+def build(commit, directory):
+    shutil.rmtree(directory, ignore_errors=True)  # an interrupted build
+    directory.mkdir()
+    subprocess.run(['tar', '-x', '-C', directory], input=git('archive', commit), check=True)
+    # Without optimization for speed, and without -Werror for compilers newer than the release.
+    for command in (['cmake', '-B', 'build', '-G', 'Ninja', '-DBUILD_TESTING=OFF',
+                     '-DCMAKE_BUILD_TYPE=Debug', '-DCMAKE_C_FLAGS_DEBUG=-w -pipe',
+                     '-DCOTERIE_WERROR=OFF'],
+                    ['ninja', '-C', 'build', 'coteried', 'coterie']):
+        done = subprocess.run(command, cwd=directory, text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT)
+        assert done.returncode == 0, done.stdout[-3000:]
+
+
+def programs(build_dir, version):
+    """The directory with coteried and coterie of `version`, below BUILD-DIR/releases."""
+    directory = Path(build_dir) / 'releases' / version
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with open(f'{directory}.lock', 'w') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side share the build
+        if not (directory / 'built').exists():
+            build(commit_of(version), directory)
+            (directory / 'built').touch()
+    return directory / 'build/bin'
+
+
+def main():
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    try:
+        for version in COMMITS:
+            said = subprocess.check_output([programs(sys.argv[1], version) / 'coteried',
+                                            '--version'], text=True)
+            assert version in said.split(), said
+    except Skip as e:
+        print(f'skipped: {e}')
+        sys.exit(77)
+
+
+if __name__ == '__main__':
+    main()
