@@ -3,7 +3,8 @@
  * a daemon in the background does not have. */
 #include "base/fusermount.h"
 
-#include <fcntl.h>
+#include "base/child.h"
+
 #include <glib.h>
 #include <stdio.h>
 #include <string.h>
@@ -26,28 +27,23 @@ bool fusermount_is_installed(void) {
         return path != NULL;
 }
 
-/* In the child. glib has marked all descriptors close-on-exec by now. */
-static void keep_socket(void *ctx) {
-        const int *socket_fd = ctx;
-
-        if (*socket_fd >= 0)
-                (void)fcntl(*socket_fd, F_SETFD, 0); /* else the helper says what is wrong */
-}
-
-/* socket_fd: -1 if the helper has nothing to send. */
+/* socket_fd: CHILD_NULL if the helper has nothing to send. */
 static errint_t run_helper(const char *const *argv, int socket_fd,
                            char message[FUSERMOUNT_MESSAGE_SIZE]) {
-        char number[16];
-        g_autofree char *said = NULL;
-        g_autoptr(GError) error = NULL;
-        int status = 0;
+        g_auto(GStrv) env = g_environ_setenv(g_get_environ(), "_FUSE_COMMFD", "3", TRUE);
+        char said[FUSERMOUNT_MESSAGE_SIZE];
+        const struct child c = {.argv = argv,
+                                .env = env,
+                                .fds = {CHILD_NULL, 0, 0, socket_fd},
+                                .isolated = true,
+                                .output = said,
+                                .output_size = sizeof(said)};
+        int status = -1;
+        errint_t r = child_run(&c, &status);
 
-        (void)snprintf(number, sizeof(number), "%d", socket_fd);
-        g_auto(GStrv) environment = g_environ_setenv(g_get_environ(), "_FUSE_COMMFD", number, TRUE);
-        g_auto(GStrv) words = g_strdupv((char **)argv);
-        if (!g_spawn_sync(NULL, words, environment, G_SPAWN_SEARCH_PATH, keep_socket, &socket_fd,
-                          NULL, &said, &status, &error)) {
-                (void)snprintf(message, FUSERMOUNT_MESSAGE_SIZE, "%s", error->message);
+        if (r < 0) {
+                (void)snprintf(message, FUSERMOUNT_MESSAGE_SIZE, "cannot run " HELPER ": %s",
+                               strerror(-r));
                 return -ENOENT;
         }
         (void)snprintf(message, FUSERMOUNT_MESSAGE_SIZE, "%s",
@@ -97,8 +93,8 @@ errint_t fusermount_unmount(const char *path, int flags) {
                 return 0;
         if (errno != EPERM || geteuid() == 0)
                 return -errno;
-        if (run_helper((const char *const[]){HELPER, lazy ? "-uz" : "-u", "--", path, NULL}, -1,
-                       message) == 0)
+        if (run_helper((const char *const[]){HELPER, lazy ? "-uz" : "-u", "--", path, NULL},
+                       CHILD_NULL, message) == 0)
                 return 0;
         return lazy ? -EPERM : -EBUSY;
 }

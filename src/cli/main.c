@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "common/progress.h"
 
+#include "base/child.h"
 #include "base/nearest.h"
 #include "base/resolve.h"
 #include "base/user_dirs.h"
@@ -84,6 +85,7 @@ int main(int argc, char **argv) {
         CLEANUP(arguments_done) struct arguments a = {0};
         struct cli cli = {0};
 
+        child_init();
         open_standard_files();
         g_autofree char *error = arguments_parse(&command_coterie, argv + (argc > 0), &a);
         if (error)

@@ -1,7 +1,7 @@
 /* corosync_check.c: see corosync_check.h. */
 #include "config/corosync_check.h"
 
-#include "config/program.h"
+#include "base/program.h"
 
 #include <glib.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 /* program.c: from the command line to the exit code. */
+#include "base/child.h"
 #include "daemon/daemon.h"
 #include "inotify/process.h"
 
@@ -20,6 +21,7 @@ static void open_standard_files(void) {
 
 bool daemon_program_begin(int argc, char **argv, const struct extension *extension,
                           int *ret_status) {
+        child_init();
         if (argc > 1 && (strcmp(argv[1], HERALD_ARGUMENT) == 0 ||
                          strcmp(argv[1], HERALD_GUEST_ARGUMENT) == 0)) {
                 *ret_status = herald_process(argc, argv);

@@ -1,6 +1,7 @@
 /* mount.c: mounting by mount(2) on a descriptor of /dev/fuse or through fusermount3, dead mounts, unmounting. */
 #include "edge.h"
 
+#include "base/child.h"
 #include "base/fusermount.h"
 #include "base/log.h"
 #include "base/mounts.h"
@@ -10,16 +11,13 @@
 #include <glib.h>
 #include <limits.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define FSTYPE             "fuse.coterie"
@@ -80,24 +78,18 @@ static errint_t resolve(const char *mountpoint, char **ret, bool *ret_is_dir) {
 
 enum answer { ANSWER_LIVING, ANSWER_DEAD, ANSWER_NONE };
 
+static int ask_in_child(void *path) {
+        struct statfs st;
+        (void)close_range(0, UINT_MAX, 0); /* locks of ours would live as long as it is left behind */
+        return statfs(*(const char **)path, &st) < 0 && (errno == ENOTCONN || errno == ECONNABORTED) ? ANSWER_DEAD : ANSWER_LIVING;
+}
+
 /* The root's attributes may be cached for ever, so stat(2) proves nothing; statfs(2) always asks the daemon, and waits for it. So another
  * process does; one that is left behind ends when the daemon goes on or dies. */
 static enum answer ask(const char *path) {
-        pid_t pid = fork();
-        if (pid == 0) {
-                struct statfs st;
-                (void)close_range(0, UINT_MAX, 0); /* locks of ours would live as long as it is left behind */
-                _exit(statfs(path, &st) < 0 && (errno == ENOTCONN || errno == ECONNABORTED) ? ANSWER_DEAD : ANSWER_LIVING);
-        }
-        cleanup_fd int fd = pid > 0 ? pidfd_open(pid, 0) : -1;
-        struct pollfd end = {.fd = fd, .events = POLLIN};
-        int status = 0;
-        if (fd < 0 || poll(&end, 1, ANSWER_MS) != 1) {
-                if (pid > 0)
-                        (void)kill(pid, SIGKILL);
-                return ANSWER_NONE;
-        }
-        return waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? (enum answer)WEXITSTATUS(status) : ANSWER_NONE;
+        const struct child c = {.run = ask_in_child, .ctx = &path, .timeout_ms = ANSWER_MS};
+        int status = -1;
+        return child_run(&c, &status) == 0 && WIFEXITED(status) ? (enum answer)WEXITSTATUS(status) : ANSWER_NONE;
 }
 
 /* ret_dead: a daemon died here. Otherwise nothing of ours is in the way, or the error says what is. */

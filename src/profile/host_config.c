@@ -1,6 +1,7 @@
 /* host_config.c: see host_config.h. */
 #include "host_config.h"
 
+#include "base/child.h"
 #include "base/waker.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
@@ -9,8 +10,6 @@
 #include "stored.h"
 
 #include <glib.h>
-#include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define RELOAD_DELAY_MS 1000u /* for the other nodes to install their files */
@@ -156,31 +155,21 @@ static void reload_failed(const char *reason) {
                   reason);
 }
 
-static void unblock_signals(void *unused) {
-        sigset_t none;
-
-        (void)unused;
-        (void)sigemptyset(&none); /* neither can fail */
-        (void)sigprocmask(SIG_SETMASK, &none, NULL);
-}
-
 static void start_reload(struct host_config *h) {
-        char program[] = "corosync-cfgtool", flag[] = "-R";
-        char *argv[] = {program, flag, NULL};
-        const int flags =
-                G_SPAWN_SEARCH_PATH | G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_STDOUT_TO_DEV_NULL;
-        g_autoptr(GError) error = NULL;
+        const struct child c = {.argv = CHILD_ARGV("corosync-cfgtool", "-R"),
+                                .fds = {CHILD_NULL, CHILD_NULL},
+                                .isolated = true};
+        errint_t r = child_start(&c, &h->reloader);
 
         h->reload_at_ms = 0;
-        /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are flags. */
-        if (!g_spawn_async(NULL, argv, NULL, flags, unblock_signals, NULL, &h->reloader, &error))
-                reload_failed(error->message);
+        if (r < 0)
+                reload_failed(r == -ENOENT ? "corosync-cfgtool is not installed" : strerror(-r));
 }
 
 static void reap_reloader(struct host_config *h) {
         int status = 0;
 
-        if (h->reloader == 0 || waitpid(h->reloader, &status, WNOHANG) == 0)
+        if (h->reloader == 0 || !child_has_ended(h->reloader, &status))
                 return;
         h->reloader = 0;
         if (status != 0)

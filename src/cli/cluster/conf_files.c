@@ -3,10 +3,10 @@
 
 #include "base/env.h"
 #include "base/io.h"
+#include "base/program.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
-#include "config/program.h"
 #include "running_conf.h"
 
 #include <glib.h>

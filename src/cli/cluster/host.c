@@ -3,9 +3,9 @@
 
 #include "base/io.h"
 #include "base/keyfile.h"
+#include "base/program.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
-#include "config/program.h"
 
 #include <string.h>
 #include <sys/mman.h>

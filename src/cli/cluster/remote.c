@@ -1,14 +1,14 @@
 /* remote.c: see remote.h. */
 #include "remote.h"
 
+#include "base/child.h"
 #include "base/io.h"
-#include "config/program.h"
+#include "base/program.h"
 
 #include <glib.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define SSH_FAILED 255
@@ -22,12 +22,27 @@ static const char command[] = "sh -c 'command -v coterie >/dev/null || exit 127;
 struct remote {
         const struct cli *cli; /* NULL: quiet */
         char *host;
-        GPid pid; /* 0: has ended */
+        pid_t pid; /* 0: has ended */
         int to;
         FILE *from;    /* NULL: ssh could not be run */
         int errors;    /* a file that receives ssh's standard error, or -1 */
         char *problem; /* the last one */
 };
+
+static errint_t connect_to(struct remote *r, const char *const *argv) {
+        int in[2] = {-1, -1}, out[2] = {-1, -1};
+        errint_t error = pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0 ? -errno : 0;
+        cleanup_fd int its_in = in[0], to = in[1], from = out[0], its_out = out[1];
+        const struct child c = {
+                .argv = argv, .fds = {its_in, its_out, MAX_OF(r->errors, 0)}, .isolated = true};
+
+        if (error < 0 || (error = child_start(&c, &r->pid)) < 0)
+                return error;
+        r->to = steal_fd(&to);
+        r->from = fdopen(steal_fd(&from), "r");
+        POST(r->from);
+        return 0;
+}
 
 static struct remote *spawn(const struct cli *cli, const char *ssh, const char *host) {
         g_autoptr(GError) error = NULL;
@@ -36,27 +51,18 @@ static struct remote *spawn(const struct cli *cli, const char *ssh, const char *
         struct remote r = {.cli = cli,
                            .host = g_strdup(host),
                            .errors = cli ? -1 : memfd_create("ssh", MFD_CLOEXEC)};
-        int from = -1;
+        errint_t failure = 0;
 
         (void)signal(SIGPIPE, SIG_IGN);
         if (g_shell_parse_argv(ssh, NULL, &words, &error)) {
                 g_strv_builder_addv(builder, (const char **)(uintptr_t)words);
                 g_strv_builder_add_many(builder, host, command, NULL);
                 g_auto(GStrv) argv = g_strv_builder_end(builder);
-                g_autofree char *path = g_find_program_in_path(argv[0]);
-                if (path) {
-                        g_free(argv[0]);
-                        argv[0] = steal_pointer(&path);
-                }
-                (void)g_spawn_async_with_pipes_and_fds(
-                        NULL, (const char *const *)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL,
-                        NULL, -1, -1, r.errors, NULL, NULL, 0, &r.pid, &r.to, &from, NULL, &error);
+                failure = connect_to(&r, (const char *const *)argv);
         }
-        if (error)
-                r.problem = g_strdup_printf("cannot run ssh: %s", error->message);
-        else if (from >= 0)
-                r.from = fdopen(from, "r");
-        POST(error || r.from);
+        if (!r.from)
+                r.problem = g_strdup_printf("cannot run ssh: %s: %s", ssh,
+                                            error ? error->message : strerror(-failure));
         return g_memdup2(&r, sizeof(r));
 }
 
@@ -80,12 +86,10 @@ const char *remote_problem(const struct remote *r) {
 
 /* Returns the exit status of ssh, or -1. */
 static int end(struct remote *r) {
-        int status = 0;
-
         if (r->pid == 0)
                 return -1;
         (void)close(r->to); /* the other side ends on that */
-        (void)TEMP_FAILURE_RETRY(waitpid(r->pid, &status, 0));
+        const int status = child_wait(r->pid);
         r->pid = 0;
         return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }

@@ -2,15 +2,15 @@
  * so a child process asks. */
 #include "running_conf.h"
 
+#include "base/child.h"
+
 #include <corosync/cmap.h>
 #include <glib.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define ANSWER_S 5
+#define ANSWER_MS 5000
 
 /* NULL for the types that no compared key has. */
 static json_t *value_of(cmap_handle_t map, const char *key, cmap_value_types_t type) {
@@ -31,7 +31,7 @@ static json_t *value_of(cmap_handle_t map, const char *key, cmap_value_types_t t
 }
 
 /* The connection ends with the child process. */
-static bool dump(int fd) {
+static int dump(void *fd) {
         json_auto_t *keys = json_object();
         char key[CMAP_KEYNAME_MAXLEN + 1];
         cmap_value_types_t type = CMAP_VALUETYPE_BINARY;
@@ -39,29 +39,22 @@ static bool dump(int fd) {
         cmap_handle_t map = 0;
 
         if (cmap_initialize(&map) != CS_OK)
-                return false;
+                return 1;
         cs_error_t code = cmap_iter_init(map, NULL, &iter);
         while (code == CS_OK && (code = cmap_iter_next(map, iter, key, NULL, &type)) == CS_OK)
                 if (!g_str_has_prefix(key, "runtime.") || g_str_has_prefix(key, "runtime.members."))
                         (void)json_object_set_new(keys, key, /* fails unless it is UTF-8 */
                                                   value_of(map, key, type) ?: json_null());
-        if (code != CS_ERR_NO_SECTIONS)
-                return false;
-        return json_dumpfd(keys, fd, 0) == 0;
+        return code == CS_ERR_NO_SECTIONS && json_dumpfd(keys, *(int *)fd, 0) == 0 ? 0 : 1;
 }
 
 json_t *running_conf_read(void) {
         cleanup_fd int fd = memfd_create("cmap", MFD_CLOEXEC);
-        pid_t pid = fd < 0 ? -1 : fork();
-        int status = 0;
+        const struct child c = {
+                .run = dump, .ctx = &fd, .death_signal = SIGKILL, .timeout_ms = ANSWER_MS};
+        int status = -1;
 
-        if (pid == 0) {
-                (void)signal(SIGALRM, SIG_DFL);
-                (void)alarm(ANSWER_S);
-                _exit(dump(fd) ? 0 : 1);
-        }
-        if (pid < 0 || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || status != 0 ||
-            lseek(fd, 0, SEEK_SET) < 0)
+        if (fd < 0 || child_run(&c, &status) < 0 || status != 0 || lseek(fd, 0, SEEK_SET) < 0)
                 return NULL;
         return json_loadfd(fd, 0, NULL);
 }

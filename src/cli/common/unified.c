@@ -1,13 +1,12 @@
 /* unified.c: see unified.h. */
 #include "unified.h"
 
+#include "base/child.h"
 #include "base/io.h"
 
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 static errint_t fill(int fd, const struct blob *content) {
         const uint8_t *p = NULL;
@@ -30,13 +29,9 @@ int cli_unified_diff(const struct cli *cli, const char *old_label, const struct 
         (void)snprintf(a, sizeof(a), "/proc/self/fd/%d", before);
         (void)snprintf(b, sizeof(b), "/proc/self/fd/%d", after);
         (void)fflush(stdout); /* main checks the stream */
-        pid_t pid = fork();
-        if (pid == 0) {
-                (void)execlp("diff", "diff", "-u", "--label", old_label, "--label", new_label, a, b,
-                             (char *)NULL);
-                _exit(127);
-        }
-        const bool ended = pid > 0 && waitpid(pid, &status, 0) == pid;
+        const struct child diff = {
+                .argv = CHILD_ARGV("diff", "-u", "--label", old_label, "--label", new_label, a, b)};
+        const bool ended = child_run(&diff, &status) == 0;
         if (ended && WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE)
                 (void)raise(SIGPIPE); /* the reader has left, as head(1) or a pager does */
         if (!ended || !WIFEXITED(status) || WEXITSTATUS(status) > 2)

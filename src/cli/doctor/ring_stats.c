@@ -2,15 +2,13 @@
  * a child process asks, and leaves its result in shared memory. */
 #include "ring_stats.h"
 
+#include "base/child.h"
+
 #include <corosync/cmap.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define TOKEN_WAIT_MS UINT64_C(2500) /* an idle ring holds the token for a fifth of its timeout */
@@ -134,28 +132,11 @@ static errint_t ask_corosync(struct ring_stats *stats) {
         return 0;
 }
 
-static errint_t ask_in_child(struct answer *answer) {
-        int fds[2];
+static int ask(void *shared) {
+        struct answer *answer = shared;
 
-        if (pipe2(fds, O_CLOEXEC) < 0)
-                return -errno;
-        cleanup_fd int ended = fds[0];
-        pid_t pid = fork();
-        if (pid == 0) {
-                (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* in case the command is interrupted */
-                answer->error = ask_corosync(&answer->stats);
-                _exit(0);
-        }
-        errint_t error = pid < 0 ? -errno : 0;
-        (void)close(fds[1]);
-        if (error < 0)
-                return error;
-        struct pollfd end = {.fd = ended, .events = POLLIN};
-        bool answered = TEMP_FAILURE_RETRY(poll(&end, 1, RING_ANSWER_MS)) == 1;
-        if (!answered)
-                (void)kill(pid, SIGKILL);
-        (void)waitpid(pid, NULL, 0); /* its result is in `answer` */
-        return answered ? answer->error : -ETIMEDOUT;
+        answer->error = ask_corosync(&answer->stats);
+        return 0;
 }
 
 errint_t ring_stats_read(struct ring_stats *ret) {
@@ -165,7 +146,9 @@ errint_t ring_stats_read(struct ring_stats *ret) {
         if (answer == MAP_FAILED)
                 return -errno;
         answer->error = -EIO; /* if the child dies */
-        errint_t error = ask_in_child(answer);
+        const struct child c = {
+                .run = ask, .ctx = answer, .death_signal = SIGKILL, .timeout_ms = RING_ANSWER_MS};
+        errint_t error = child_run(&c, NULL) ?: answer->error;
         if (error == 0)
                 *ret = answer->stats;
         (void)munmap(answer, sizeof(*answer));

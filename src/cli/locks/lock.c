@@ -3,6 +3,7 @@
  *
  * The command inherits the connection: if we are killed, the kernel kills the command as well, and the daemon, which gives a lease up when
  * its connection is closed, does so when that is done. */
+#include "base/child.h"
 #include "commands.h"
 #include "common/progress.h"
 
@@ -13,7 +14,6 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -187,12 +187,9 @@ static int catch_signals(struct lock *k) {
         return k->signals >= 0 ? 0 : cli_fail(k->cli, CTL_FAILED, "signalfd: %s", strerror(errno));
 }
 
-static _Noreturn void run_child(const struct lock *k, pid_t parent) {
-        if (k->own_group)
-                (void)setpgid(0, 0);
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (getppid() != parent)
-                _exit(CTL_FAILED);
+static int run_child(void *lock) {
+        const struct lock *k = lock;
+
         (void)setenv("COTERIE_LOCK_NAME", k->name, 1);
         (void)setenv("COTERIE_LOCK_TOKEN", k->token, 1);
         (void)fcntl(k->fd, F_SETFD, 0);
@@ -202,22 +199,15 @@ static _Noreturn void run_child(const struct lock *k, pid_t parent) {
         char quoted[256];
         (void)cli_fail(k->cli, CTL_FAILED, "%s: %s", log_quote(k->command[0], strlen(k->command[0]), quoted, sizeof(quoted)),
                        strerror(error));
-        _exit(error == ENOENT ? 127 : 126); /* as shells do */
+        return error == ENOENT ? 127 : 126; /* as shells do */
 }
 
 static int start(struct lock *k) {
-        pid_t parent = getpid();
-
         k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
         (void)fflush(stdout);
-        k->child = fork();
-        if (k->child == 0)
-                run_child(k, parent);
-        if (k->child < 0)
-                return cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(errno));
-        if (k->own_group)
-                (void)setpgid(k->child, k->child); /* whoever of the two comes first */
-        return 0;
+        const struct child c = {.run = run_child, .ctx = k, .own_group = k->own_group, .death_signal = SIGKILL};
+        errint_t r = child_start(&c, &k->child);
+        return r < 0 ? cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(-r)) : 0;
 }
 
 static void take_signals(struct lock *k) {
@@ -225,7 +215,7 @@ static void take_signals(struct lock *k) {
 
         while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s)) {
                 if (s.ssi_signo == SIGCHLD)
-                        k->ended = k->ended || waitpid(k->child, &k->status, WNOHANG) == k->child;
+                        k->ended = k->ended || child_has_ended(k->child, &k->status);
                 else if (!k->ended && (k->own_group || s.ssi_code <= 0)) /* what a terminal sends, it sends to both */
                         signal_command(k, (int)s.ssi_signo);
         }

@@ -2,6 +2,7 @@
  * told; when it goes away, watching goes on from there as soon as one is back. */
 #include "commands.h"
 
+#include "base/child.h"
 #include "base/resolve.h"
 #include "core/feed.h"
 #include "common/interrupt.h"
@@ -11,7 +12,6 @@
 #include <limits.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,8 +82,15 @@ static void set_bytes(const char *name, const json_t *o, const char *key) {
         (void)setenv(name, bytes, 1);
 }
 
+struct event {
+        const struct watch *watch;
+        const json_t *json;
+};
+
 /* In the child: what happened is told in variables, so that no name is ever taken for a part of a command. */
-static void set_environment(const struct watch *w, const json_t *o) {
+static int set_environment(void *event) {
+        const struct watch *w = ((struct event *)event)->watch;
+        const json_t *o = ((struct event *)event)->json;
         cleanup_free char *path = bytes_of(o, "path");
         g_autofree char *file = g_strconcat(path[0] ? w->mountpoint : "", strcmp(path, "/") == 0 ? "" : path, NULL);
 
@@ -102,26 +109,19 @@ static void set_environment(const struct watch *w, const json_t *o) {
         set_number("COTERIE_GID", o, "gid");
         set_number("COTERIE_PID", o, "pid");
         set_bytes("COTERIE_PROGRAM", o, "program");
+        return 0;
 }
 
 static void run(const struct watch *w, const json_t *o) {
+        const struct child c = {.argv = CHILD_ARGV("sh", "-c", w->exec), .program = "/bin/sh", .fds = {CHILD_NULL},
+                                .run = set_environment, .ctx = &(struct event){w, o}};
         int status = 0;
-        (void)fflush(stdout);
-        pid_t child = fork();
 
-        if (child == 0) {
-                set_environment(w, o);
-                int null = open("/dev/null", O_RDONLY);
-                if (null >= 0)
-                        (void)dup2(null, STDIN_FILENO);
-                (void)execl("/bin/sh", "sh", "-c", w->exec, (char *)NULL);
-                _exit(127);
-        }
-        while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-                ;
+        (void)fflush(stdout);
+        errint_t r = child_run(&c, &status);
         const char *position = cli_text(o, "position");
-        if (child < 0)
-                (void)cli_fail(w->cli, CTL_FAILED, "%s: the command could not be started: %s", position, strerror(errno));
+        if (r < 0)
+                (void)cli_fail(w->cli, CTL_FAILED, "%s: the command could not be started: %s", position, strerror(-r));
         else if (WIFSIGNALED(status) && !interrupted())
                 (void)cli_fail(w->cli, CTL_FAILED, "%s: the command was killed by signal %d", position, WTERMSIG(status));
         else if (WIFEXITED(status) && WEXITSTATUS(status) != 0)

@@ -2,36 +2,28 @@
  * command starts would get SIGPIPE later. */
 #include "command.h"
 
-#include "base/env.h"
+#include "base/child.h"
 #include "base/io.h"
 #include "base/text.h"
 
 #include <glib.h>
-#include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define POLL_MS        10U
-#define POLLS_PER_TICK 10U
-#define REAP_POLLS     200U /* a process in state D outlasts SIGKILL */
+#define TICK_MS 100U
 
-static _Noreturn void run_child(const struct command *c, int output, pid_t parent) {
-        const int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+struct running {
+        const struct command *command;
+        int output;
+        unsigned ticks;
+};
 
-        (void)setpgid(0, 0);
-        if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
-            dup2(output, STDERR_FILENO) < 0 || chdir("/") < 0 ||
-            (c->prepare && !c->prepare(c->ctx)))
-                _exit(126);
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        if (getppid() == parent)
-                (void)execl("/bin/sh", "sh", "-c", c->text, (char *)NULL);
-        _exit(127);
+static int prepare(void *running) {
+        const struct command *c = ((struct running *)running)->command;
+
+        return chdir("/") < 0 || (c->prepare && !c->prepare(c->ctx)) ? 126 : 0;
 }
 
 /* Frees all but the tail of the output, and returns where that begins. */
@@ -67,57 +59,43 @@ static void take_output(int output, char ret[COMMAND_OUTPUT_MAX + 1]) {
         (void)g_strlcpy(ret, start, COMMAND_OUTPUT_MAX + 1);
 }
 
-static void kill_group(pid_t child) {
-        (void)kill(-child, SIGKILL);
-        for (unsigned i = 0; i < REAP_POLLS && waitpid(child, NULL, WNOHANG) == 0; i++)
-                g_usleep(POLL_MS * 1000);
-}
+static bool tick(void *running) {
+        struct running *r = running;
+        const struct command *c = r->command;
 
-static void supervise(const struct command *c, pid_t child, int output, struct command_result *r) {
-        const uint64_t deadline = env_now_ms() + c->timeout_ms;
-        int status = -1;
-
-        for (unsigned i = 1; waitpid(child, &status, WNOHANG) == 0; i++) {
-                if (env_now_ms() >= deadline) {
-                        (void)snprintf(r->reason, sizeof(r->reason), "did not finish within %.4g s",
-                                       (double)c->timeout_ms / 1000);
-                        kill_group(child);
-                        return;
-                }
-                if (i % POLLS_PER_TICK == 0 && c->tick && !c->tick(c->ctx)) {
-                        r->end = COMMAND_CANCELED;
-                        kill_group(child);
-                        return;
-                }
-                (void)trim(output);
-                g_usleep(POLL_MS * 1000);
-        }
-        if (status == 0)
-                r->end = COMMAND_SUCCEEDED;
-        else if (WIFEXITED(status))
-                (void)snprintf(r->reason, sizeof(r->reason), "exited with status %d",
-                               WEXITSTATUS(status));
-        else
-                (void)snprintf(r->reason, sizeof(r->reason), "was killed by signal %d",
-                               WTERMSIG(status));
+        (void)trim(r->output);
+        return ++r->ticks % (TICK_MS / CHILD_TICK_MS) != 0 || !c->tick || c->tick(c->ctx);
 }
 
 void command_run(const struct command *c, struct command_result *ret) {
         cleanup_fd int output = memfd_create("output", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-        const pid_t parent = getpid();
+        const struct child child = {.argv = CHILD_ARGV("sh", "-c", c->text),
+                                    .program = "/bin/sh",
+                                    .fds = {CHILD_NULL, output, output},
+                                    .run = prepare,
+                                    .own_group = true,
+                                    .death_signal = SIGKILL,
+                                    .timeout_ms = c->timeout_ms,
+                                    .tick = tick,
+                                    .ctx = &(struct running){.command = c, .output = output}};
+        const size_t size = sizeof(ret->reason);
+        int status = -1;
 
         *ret = (struct command_result){.end = COMMAND_FAILED};
-        (void)signal(SIGCHLD, SIG_DFL); /* if it were ignored, there would be no exit status */
         (void)fflush(stdout);
-        const pid_t child = output < 0 ? -1 : fork();
-        if (child == 0)
-                run_child(c, output, parent);
-        if (child < 0) {
-                (void)snprintf(ret->reason, sizeof(ret->reason), "could not be started: %s",
-                               strerror(errno));
-                return;
-        }
-        (void)setpgid(child, child); /* whichever of the two comes first */
-        supervise(c, child, output, ret);
+        errint_t r = output < 0 ? -errno : child_run(&child, &status);
+        if (r == -ECANCELED)
+                ret->end = COMMAND_CANCELED;
+        else if (r == -ETIMEDOUT)
+                (void)snprintf(ret->reason, size, "did not finish within %.4g s",
+                               (double)c->timeout_ms / 1000);
+        else if (r < 0)
+                (void)snprintf(ret->reason, size, "could not be started: %s", strerror(-r));
+        else if (status == 0)
+                ret->end = COMMAND_SUCCEEDED;
+        else if (WIFEXITED(status))
+                (void)snprintf(ret->reason, size, "exited with status %d", WEXITSTATUS(status));
+        else
+                (void)snprintf(ret->reason, size, "was killed by signal %d", WTERMSIG(status));
         take_output(output, ret->output);
 }

@@ -1,5 +1,6 @@
 /* edit.c: `coterie edit`: an editor on a private copy, the services' checks, a compare-and-swap.
  * The copy is removed only when the tree has its content, or when it was not changed. */
+#include "base/child.h"
 #include "base/io.h"
 #include "check.h"
 #include "commands.h"
@@ -9,7 +10,6 @@
 
 #include <signal.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 struct edit {
@@ -84,17 +84,13 @@ static bool run_editor(const struct edit *e) {
         const char *visual = getenv("VISUAL"), *editor = getenv("EDITOR");
         const char *chosen = visual && visual[0] ? visual : editor && editor[0] ? editor : "vi";
         g_autofree char *script = g_strconcat("trap : INT QUIT; ", chosen, " \"$1\"", NULL);
-        int status = -1;
+        const struct child c = {.argv = CHILD_ARGV("sh", "-c", script, "sh", e->copy),
+                                .program = "/bin/sh"};
+        pid_t pid = 0;
 
-        (void)signal(SIGCHLD, SIG_DFL);
-        const pid_t child = fork();
-        if (child == 0) {
-                (void)execl("/bin/sh", "sh", "-c", script, "sh", e->copy, (char *)NULL);
-                _exit(127);
-        }
+        errint_t r = child_start(&c, &pid);
         const sighandler_t interrupt = signal(SIGINT, SIG_IGN), quit = signal(SIGQUIT, SIG_IGN);
-        if (child > 0)
-                (void)TEMP_FAILURE_RETRY(waitpid(child, &status, 0));
+        const int status = r < 0 ? -1 : child_wait(pid);
         (void)signal(SIGINT, interrupt);
         (void)signal(SIGQUIT, quit);
         if (status != 0)

@@ -1,4 +1,5 @@
 /* run.c: `coterie service run`: one process per service, so that none can hold up another. */
+#include "base/child.h"
 #include "common/interrupt.h"
 #include "roster.h"
 #include "runner.h"
@@ -10,8 +11,6 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define LOOK_MS    500
@@ -94,20 +93,18 @@ static void report_problems(const struct run *r) {
         }
 }
 
-static pid_t start(const struct run *r, const struct definition *d) {
-        const pid_t parent = getpid();
-        const pid_t child = fork();
+struct service {
+        struct cli cli;
+        const struct definition *definition;
+};
 
-        if (child != 0)
-                return MAX_OF(child, 0);
-        char label[sizeof("service ") + SERVICE_NAME_MAX];
-        struct cli cli = *r->cli;
-        (void)snprintf(label, sizeof(label), "service %s", d->name);
-        cli.command = label;
-        (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
-        if (getppid() == parent)
-                runner_run(&cli, d);
-        _exit(0);
+static int run_service(void *service) {
+        struct service *s = service;
+        g_autofree char *label = g_strconcat("service ", s->definition->name, NULL);
+
+        s->cli.command = label;
+        runner_run(&s->cli, s->definition);
+        return 0;
 }
 
 static void supervise(const struct run *r) {
@@ -116,11 +113,14 @@ static void supervise(const struct run *r) {
         while (!interrupted()) {
                 for (guint i = 0; i < n; i++) {
                         const struct definition *d = r->definitions->pdata[i];
-                        if (r->runners[i] && waitpid(r->runners[i], NULL, WNOHANG) != 0) {
+                        if (r->runners[i] && child_has_ended(r->runners[i], NULL)) {
                                 (void)cli_fail(r->cli, 0, "%s: its process has ended", d->name);
                                 r->runners[i] = 0;
                         } else if (!r->runners[i] && definition_name_is_valid(d->name)) {
-                                r->runners[i] = start(r, d);
+                                const struct child c = {.run = run_service,
+                                                        .ctx = &(struct service){*r->cli, d},
+                                                        .death_signal = SIGTERM};
+                                (void)child_start(&c, &r->runners[i]); /* else in the next round */
                         }
                 }
                 (void)poll(NULL, 0, LOOK_MS * 2);

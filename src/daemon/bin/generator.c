@@ -13,6 +13,8 @@
  * nothing but readlink(2) on the configured paths. */
 #include "config/options.h"
 
+#include "base/child.h"
+
 #include <glib.h>
 #include <libmount.h>
 #include <string.h>
@@ -256,6 +258,7 @@ static void generate_trees(struct generator *g, bool enabled) {
 }
 
 int main(int argc, char **argv) {
+        child_init();
         if (argc != 2 && argc != 4) {
                 g_printerr("usage: coterie-generator DIRECTORY [EARLY LATE]\n");
                 return 2;

@@ -1,5 +1,6 @@
 /* mount_coterie.c: mount.coterie, what mount(8) runs for `mount -t coterie SOURCE DIRECTORY` and for lines of fstab: turns them into a
  * coteried in the background. SOURCE is the database, or a configuration file when its name ends with ".conf". */
+#include "base/child.h"
 #include "base/mounts.h"
 #include "config/options.h"
 
@@ -56,6 +57,7 @@ int main(int argc, char **argv) {
         bool fake = false;
         int n = 0, taken = 0;
 
+        child_init();
         args[taken++] = "coteried";
         args[taken++] = source;
         for (int i = 1; i < argc; i++) {

@@ -1,18 +1,12 @@
 /* successor.c: see successor.h. */
 #include "successor.h"
 
-#include "base/env.h"
+#include "base/child.h"
 
 #include <fcntl.h>
 #include <glib.h>
 #include <limits.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
-
-#define HEARTBEAT_MS 20
 
 bool successor_link_take(const char *variable, struct successor_link *ret) {
         const char *text = getenv(variable);
@@ -33,47 +27,16 @@ bool successor_link_take(const char *variable, struct successor_link *ret) {
 
 /* --- the probe */
 
-static errint_t spawn_probe(const char *program, int file, int output, pid_t *ret) {
-        char name[] = "coteried";
-        char argument[] = PROBE_ARGUMENT;
-        char number[16];
-        char *argv[] = {name, argument, number, NULL};
-        posix_spawn_file_actions_t actions;
-
-        (void)snprintf(number, sizeof(number), "%d", file);
-        if (posix_spawn_file_actions_init(&actions) != 0)
-                return -ENOMEM;
-        int r = posix_spawn_file_actions_adddup2(&actions, file, file); /* clears close-on-exec */
-        for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO && r == 0; fd++)
-                r = posix_spawn_file_actions_adddup2(&actions, output, fd);
-        if (r == 0)
-                r = posix_spawn(ret, program, &actions, NULL, argv, environ);
-        (void)posix_spawn_file_actions_destroy(&actions);
-        return -r;
-}
-
-struct probe {
-        int output; /* -1 after its end */
-        char text[1024];
-        size_t len;
+struct heartbeat {
+        void (*beat)(void *ctx);
+        void *ctx;
 };
 
-/* Keeps the beginning of the output. False: there was none within the time. */
-static bool probe_read(struct probe *p, int wait_ms) {
-        struct pollfd output = {.fd = p->output, .events = POLLIN};
-        char piece[512];
+static bool tick(void *heartbeat) {
+        const struct heartbeat *h = heartbeat;
 
-        if (poll(&output, 1, wait_ms) <= 0)
-                return false;
-        ssize_t n = read(p->output, piece, sizeof(piece));
-        if (n <= 0) {
-                p->output = -1;
-                return false;
-        }
-        size_t kept = MIN_OF((size_t)n, sizeof(p->text) - 1 - p->len);
-        memcpy(p->text + p->len, piece, kept);
-        p->len += kept;
-        return kept > 0;
+        h->beat(h->ctx);
+        return true;
 }
 
 static errint_t probe_result(const char *program, int status, char *output, struct fault *f) {
@@ -95,30 +58,23 @@ static errint_t probe_result(const char *program, int status, char *output, stru
 
 errint_t successor_probe(const char *program, int file, uint64_t timeout_ms,
                          void (*heartbeat)(void *ctx), void *ctx, struct fault *f) {
-        uint64_t deadline_ms = env_monotonic_ms(env_system()) + timeout_ms;
-        int ends[2] = {-1, -1};
-        int status = 0;
-        pid_t pid = 0;
-        errint_t r =
-                pipe2(ends, O_CLOEXEC) < 0 ? -errno : spawn_probe(program, file, ends[1], &pid);
-        cleanup_fd int output = ends[0];
-        struct probe p = {.output = output};
+        char text[1024];
+        const struct child c = {.argv = CHILD_ARGV("coteried", PROBE_ARGUMENT, "3"),
+                                .program = program,
+                                .fds = {[3] = file},
+                                .timeout_ms = MAX_OF(timeout_ms, 1U),
+                                .tick = tick,
+                                .ctx = &(struct heartbeat){heartbeat, ctx},
+                                .output = text,
+                                .output_size = sizeof(text)};
+        int status = -1;
+        errint_t r = child_run(&c, &status);
 
-        cleanup_fdp_(&ends[1]);
+        if (r == -ETIMEDOUT)
+                return fault_set(f, 1, r, "%s did not respond in time", program);
         if (r < 0)
                 return fault_set(f, 1, r, "cannot run %s: %s", program, strerror(-r));
-        while (waitpid(pid, &status, WNOHANG) == 0) {
-                if (env_monotonic_ms(env_system()) >= deadline_ms) {
-                        (void)kill(pid, SIGKILL); /* not reaped yet, so it is still ours */
-                        (void)waitpid(pid, NULL, 0);
-                        return fault_set(f, 1, -ETIMEDOUT, "%s did not respond in time", program);
-                }
-                (void)probe_read(&p, p.output < 0 ? 1 : HEARTBEAT_MS);
-                heartbeat(ctx);
-        }
-        while (probe_read(&p, 0))
-                ;
-        return probe_result(program, status, p.text, f);
+        return probe_result(program, status, text, f);
 }
 
 /* --- starting a successor or a standby */
@@ -145,19 +101,13 @@ static struct fdlist inherited(const struct successor_call *call) {
 
 errint_t successor_spawn_standby(const struct successor_call *call, pid_t *ret) {
         CLEANUP(fdlist_done) struct fdlist all = inherited(call);
-        posix_spawn_file_actions_t actions;
-        int r = posix_spawn_file_actions_init(&actions);
+        g_auto(GStrv) env = environment(ENV_STANDBY, call);
+        const struct child c = {.argv = (const char *const *)call->argv,
+                                .program = "/proc/self/exe",
+                                .env = env,
+                                .keep = &all};
 
-        if (r != 0)
-                return -r;
-        for (size_t i = 0; i < all.n && r == 0; i++)
-                r = posix_spawn_file_actions_adddup2(&actions, all.fds[i], all.fds[i]);
-        char **env = environment(ENV_STANDBY, call);
-        if (r == 0)
-                r = posix_spawn(ret, "/proc/self/exe", &actions, NULL, call->argv, env);
-        g_strfreev(env);
-        (void)posix_spawn_file_actions_destroy(&actions);
-        return -r;
+        return child_start(&c, ret);
 }
 
 errint_t successor_exec(const char *program, const struct successor_call *call) {

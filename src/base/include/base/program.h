@@ -1,4 +1,4 @@
-/* program.h: runs other programs, without a shell. Any thread; the calls block. */
+/* program.h: runs system tools, without a shell. Any thread; the calls block. */
 #pragma once
 
 /* Looks in PATH, then in the sbin directories. Returns NULL or a path, which the caller frees. */
