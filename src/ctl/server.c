@@ -1,11 +1,11 @@
 /* server.c: the control socket's thread. */
 #include "access.h"
 #include "base/attachment.h"
-#include "reader_thread.h"
 
 #include "base/env.h"
 #include "base/thread.h"
 #include "base/waker.h"
+#include "base/work_queue.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -63,7 +63,7 @@ struct ctl_server {
         bool paused, drained;      /* protected by lock */
         uint64_t paused_ms;        /* protected by lock: since when */
         pthread_cond_t changed;
-        struct reader_thread *readers;
+        struct work_queue *readers; /* commands of the control group, so that none keeps root waiting */
         _Atomic uint64_t turns;
         _Atomic uint32_t group; /* CTL_NO_GROUP: none */
         /* The thread's own: */
@@ -372,16 +372,21 @@ static void take_answers(struct ctl_server *s) {
         }
 }
 
+static void run_for_reader(void *unused, void *call) {
+        (void)unused;
+        ((struct ctl_call *)call)->command->run(call);
+}
+
 static void run_next_reader(struct ctl_server *s) {
         struct client *next = NULL;
 
         for (struct client *c = s->clients; c < s->clients + CTL_CLIENTS_MAX; c++)
                 if (c->queued && (!next || c->queued->number < next->queued->number))
                         next = c;
-        if (!next || !reader_thread_is_idle(s->readers))
+        if (!next || !work_queue_is_idle(s->readers))
                 return;
         struct ctl_call *call = steal_pointer(&next->queued);
-        errint_t error = reader_thread_run(s->readers, call->command->run, call);
+        errint_t error = work_queue_add(s->readers, call);
         if (error < 0)
                 ctl_call_fail(call, CTL_FAILED, "the command cannot be run: %s", strerror(-error));
 }
@@ -423,7 +428,7 @@ static uint64_t closes_at_ms(const struct ctl_server *s, const struct client *c)
 
 /* True: it is paused. */
 static bool drain(struct ctl_server *s, struct poll_set *p, uint64_t now) {
-        bool no_reader_runs = reader_thread_is_idle(s->readers);
+        bool no_reader_runs = work_queue_is_idle(s->readers);
 
         (void)pthread_mutex_lock(&s->lock);
         bool paused = s->paused;
@@ -556,11 +561,11 @@ errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, 
                 error = -errno;
         if (error == 0)
                 error = waker_open(&s->wake);
-        s->readers = reader_thread_new(s->wake);
+        s->readers = work_queue_new("control-reader", run_for_reader, NULL, s->wake);
         if (error == 0)
                 error = thread_start("control", server_main, s, &s->thread);
         if (error < 0) {
-                reader_thread_free(s->readers);
+                work_queue_free(s->readers);
                 if (s->listener >= 0)
                         (void)unlink(s->path);
                 cleanup_fdp_(&s->listener);
@@ -619,7 +624,7 @@ void ctl_server_stop(struct ctl_server *s) {
         while (!s->quiet)
                 (void)pthread_cond_wait(&s->changed, &s->lock);
         (void)pthread_mutex_unlock(&s->lock);
-        reader_thread_wait(s->readers);
+        work_queue_wait(s->readers);
 }
 
 void ctl_server_free(struct ctl_server *s) {
@@ -631,7 +636,7 @@ void ctl_server_free(struct ctl_server *s) {
         (void)pthread_mutex_unlock(&s->lock);
         waker_wake(s->wake);
         (void)pthread_join(s->thread, NULL);
-        reader_thread_free(s->readers);
+        work_queue_free(s->readers);
         take_answers(s);
         for (size_t i = 0; i < CTL_CLIENTS_MAX; i++) {
                 if (s->clients[i].out)

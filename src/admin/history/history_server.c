@@ -2,7 +2,7 @@
 #include "history_query.h"
 
 #include "admin/caller.h"
-#include "base/thread.h"
+#include "base/work_queue.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -10,14 +10,8 @@
 struct history_server {
         const struct cluster *cluster;
         struct history_sources sources;
-        pthread_t thread;
-        bool started; /* the control thread's */
-
         pthread_mutex_t answering; /* held while sources are in use */
-        pthread_mutex_t lock;
-        pthread_cond_t changed;
-        GQueue calls; /* protected by lock; at most one per client */
-        bool ending;  /* protected by lock */
+        struct work_queue *calls;  /* at most one per client */
 };
 
 static void answer_hold(const struct history_sources *s, struct ctl_call *c) {
@@ -56,6 +50,14 @@ static const struct query_kind *kind_of(const struct ctl_call *c) {
         return NULL;
 }
 
+static void answer(void *server, void *call) {
+        struct history_server *s = server;
+
+        (void)pthread_mutex_lock(&s->answering);
+        kind_of(call)->answer(&s->sources, call);
+        (void)pthread_mutex_unlock(&s->answering);
+}
+
 struct history_server *history_server_new(const struct cluster *cluster, struct shared_state *state,
                                           struct history *history) {
         struct history_server *s = NEW(struct history_server);
@@ -63,8 +65,7 @@ struct history_server *history_server_new(const struct cluster *cluster, struct 
         s->cluster = cluster;
         s->sources = (struct history_sources){.state = state, .history = history};
         (void)pthread_mutex_init(&s->answering, NULL);
-        (void)pthread_mutex_init(&s->lock, NULL);
-        (void)pthread_cond_init(&s->changed, NULL);
+        s->calls = work_queue_new("history", answer, s, -1);
         return s;
 }
 
@@ -74,50 +75,10 @@ void history_server_set(struct history_server *s, struct history *history) {
         (void)pthread_mutex_unlock(&s->answering);
 }
 
-/* NULL: the server ends. */
-static struct ctl_call *next_call(struct history_server *s) {
-        (void)pthread_mutex_lock(&s->lock);
-        while (g_queue_is_empty(&s->calls) && !s->ending)
-                (void)pthread_cond_wait(&s->changed, &s->lock);
-        GList *link = g_queue_pop_head_link(&s->calls);
-        (void)pthread_mutex_unlock(&s->lock);
-        struct ctl_call *c = link ? link->data : NULL;
-        free(link);
-        return c;
-}
-
-static void *serve(void *server) {
-        struct history_server *s = server;
-
-        for (struct ctl_call *c; (c = next_call(s));) {
-                (void)pthread_mutex_lock(&s->answering);
-                kind_of(c)->answer(&s->sources, c);
-                (void)pthread_mutex_unlock(&s->answering);
-        }
-        return NULL;
-}
-
-/* NULL ends the thread once nothing waits. */
-static void post(struct history_server *s, struct ctl_call *c) {
-        (void)pthread_mutex_lock(&s->lock);
-        if (c) {
-                GList *link = NEW(GList);
-                link->data = c;
-                g_queue_push_tail_link(&s->calls, link);
-        }
-        s->ending = !c;
-        (void)pthread_cond_signal(&s->changed);
-        (void)pthread_mutex_unlock(&s->lock);
-}
-
 void history_server_free(struct history_server *s) {
         if (!s)
                 return;
-        post(s, NULL);
-        if (s->started)
-                (void)pthread_join(s->thread, NULL);
-        (void)pthread_cond_destroy(&s->changed);
-        (void)pthread_mutex_destroy(&s->lock);
+        work_queue_free(s->calls);
         (void)pthread_mutex_destroy(&s->answering);
         free(s);
 }
@@ -184,10 +145,7 @@ void history_command(struct history_server *s, struct ctl_call *c) {
                         "size|forget ...");
                 return;
         }
-        int error = s->started ? 0 : thread_start("history", serve, s, &s->thread);
-        s->started = error == 0;
-        if (s->started)
-                post(s, c);
-        else
+        errint_t error = work_queue_add(s->calls, c);
+        if (error < 0)
                 ctl_call_fail(c, CTL_FAILED, "the history cannot be read: %s", strerror(-error));
 }
