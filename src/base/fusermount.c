@@ -3,7 +3,9 @@
  * a daemon in the background does not have. */
 #include "base/fusermount.h"
 
+#include "base/attachment.h"
 #include "base/child.h"
+#include "base/io.h"
 
 #include <glib.h>
 #include <stdio.h>
@@ -51,24 +53,6 @@ static errint_t run_helper(const char *const *argv, int socket_fd,
         return status == 0 ? 0 : -EPERM;
 }
 
-static errint_t receive_fd(int socket_fd, int *ret_fd) {
-        char byte = 0;
-        struct iovec iov = {.iov_base = &byte, .iov_len = 1};
-        _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))];
-        struct msghdr m = {.msg_iov = &iov,
-                           .msg_iovlen = 1,
-                           .msg_control = space,
-                           .msg_controllen = sizeof(space)};
-
-        if (recvmsg(socket_fd, &m, MSG_CMSG_CLOEXEC | MSG_DONTWAIT) <= 0)
-                return -EPROTO;
-        const struct cmsghdr *c = CMSG_FIRSTHDR(&m);
-        if (!c || c->cmsg_type != SCM_RIGHTS || c->cmsg_len != CMSG_LEN(sizeof(int)))
-                return -EPROTO;
-        memcpy(ret_fd, CMSG_DATA(c), sizeof(int));
-        return 0;
-}
-
 errint_t fusermount_mount(const char *path, const char *options, int *ret_fd,
                           char message[FUSERMOUNT_MESSAGE_SIZE]) {
         int fds[2];
@@ -82,7 +66,13 @@ errint_t fusermount_mount(const char *path, const char *options, int *ret_fd,
         cleanup_fd int theirs = fds[1];
         errint_t error = run_helper((const char *const[]){HELPER, "-o", options, "--", path, NULL},
                                     theirs, message);
-        return error < 0 ? error : receive_fd(ours, ret_fd);
+        int fd = -1;
+        if (error == 0 && io_is_readable(ours, 0))
+                (void)attachment_receive(ours, &(char){0}, 1, &fd); /* fd tells */
+        if (fd < 0)
+                return error ?: -EPROTO;
+        *ret_fd = fd;
+        return 0;
 }
 
 errint_t fusermount_unmount(const char *path, int flags) {

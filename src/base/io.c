@@ -2,6 +2,7 @@
 #include "base/io.h"
 
 #include <glib.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -60,6 +61,10 @@ errint_t io_read_text(int dir, const char *path, char *buf, size_t size) {
 
         buf[n] = '\0';
         return r;
+}
+
+bool io_is_readable(int fd, int wait_ms) {
+        return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
 errint_t io_read_fd(int fd, size_t max, char **ret, size_t *ret_len) {

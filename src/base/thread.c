@@ -1,6 +1,8 @@
 /* thread.c: see base/thread.h. */
 #include "base/thread.h"
 
+#include "base/waker.h"
+
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -46,6 +48,9 @@ void altstack_set(void) {
                 give_back(p);
 }
 
+/* Blocked, these would end the process without the program's handler. */
+static const int own_faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGTRAP, SIGSYS};
+
 struct start {
         const char *name;
         void *(*run)(void *arg);
@@ -65,12 +70,35 @@ static void *begin(void *p) {
 errint_t thread_start(const char *name, void *(*run)(void *arg), void *arg, pthread_t *ret) {
         struct start *s = NEW(struct start);
         pthread_t detached;
+        sigset_t blocked, before;
 
+        (void)sigfillset(&blocked); /* none of these calls can fail */
+        for (size_t i = 0; i < ARRAY_LEN(own_faults); i++)
+                (void)sigdelset(&blocked, own_faults[i]);
+        (void)pthread_sigmask(SIG_BLOCK, &blocked, &before);
         *s = (struct start){name, run, arg};
         errint_t r = -pthread_create(ret ? ret : &detached, NULL, begin, s);
+        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (r < 0)
                 free(s);
         else if (!ret)
                 (void)pthread_detach(detached); /* cannot fail for a new thread */
         return r;
+}
+
+errint_t thread_loop_start(struct thread_loop *l, const char *name, void *(*run)(void *),
+                           void *arg) {
+        errint_t r = l->running ? 0 : thread_start(name, run, arg, &l->thread);
+
+        l->running = r == 0;
+        return r;
+}
+
+void thread_loop_pause(struct thread_loop *l) {
+        if (!l->running)
+                return;
+        l->ending = true;
+        waker_wake(l->wake);
+        (void)pthread_join(l->thread, NULL); /* it is joinable */
+        l->ending = l->running = false;
 }

@@ -76,9 +76,6 @@ static struct timespec after_ms(uint64_t ms) {
 
 /* --- threads --- */
 
-/* Blocked, these would end the process without the program's handler. */
-static const int own_faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT, SIGTRAP, SIGSYS};
-
 static unsigned thread_count(const struct fuse_edge_config *config) {
         long cores = sysconf(_SC_NPROCESSORS_ONLN);
         unsigned n = config->threads ? config->threads : (unsigned)MAX_OF(cores, 1) + 2;
@@ -128,31 +125,17 @@ static errint_t wait_ready(struct fuse_edge *e) {
         return error;
 }
 
-/* Signals are the program's business, not that of the threads started after this. */
-static sigset_t block_signals(void) {
-        sigset_t all, was;
-        sigfillset(&all);
-        for (size_t i = 0; i < ARRAY_LEN(own_faults); i++)
-                sigdelset(&all, own_faults[i]);
-        (void)pthread_sigmask(SIG_SETMASK, &all, &was);
-        return was;
-}
-
 static errint_t notifier_start(struct fuse_edge *e) {
-        sigset_t was = block_signals();
         e->notify = notify_start(e);
-        (void)pthread_sigmask(SIG_SETMASK, &was, NULL);
         crew_start(&e->crew, e->fd, e->n_workers - 1, e->config.quick_wakeup);
         return e->notify ? 0 : -EAGAIN;
 }
 
 static errint_t workers_start(struct fuse_edge *e, unsigned count) {
-        sigset_t was = block_signals();
         errint_t r = 0;
         for (unsigned i = 0; r == 0 && i < count; i++)
                 if (!e->workers[i].started)
                         r = worker_start(&e->workers[i]);
-        (void)pthread_sigmask(SIG_SETMASK, &was, NULL);
         return r;
 }
 

@@ -86,13 +86,8 @@ static void *life_main(void *arg) {
 /* --- */
 
 static errint_t start_thread(struct guardian *g) {
-        sigset_t all, was;
-        errint_t error;
+        errint_t error = thread_start("guardian-link", life_main, g, &g->thread);
 
-        (void)sigfillset(&all);
-        (void)pthread_sigmask(SIG_SETMASK, &all, &was); /* signals are for the main loop; a blocked SIGKILL there is not */
-        error = thread_start("guardian-link", life_main, g, &g->thread);
-        (void)pthread_sigmask(SIG_SETMASK, &was, NULL);
         if (error < 0)
                 return error;
         (void)pthread_mutex_lock(&g->lock);

@@ -1,6 +1,7 @@
 /* group_watch.c: see net/group_watch.h. */
 #include "net/group_watch.h"
 
+#include "base/io.h"
 #include "base/thread.h"
 #include "base/waker.h"
 #include "corosync_link.h"
@@ -22,10 +23,6 @@ struct group_watch {
         cpg_handle_t cpg;
         bool connected;
 };
-
-static bool is_woken(int waker, int wait_ms) {
-        return poll(&(struct pollfd){.fd = waker, .events = POLLIN}, 1, wait_ms) > 0;
-}
 
 static void set_connected(struct group_watch *w, bool wanted) {
         if (w->connected == wanted)
@@ -62,7 +59,7 @@ static void *watch(void *arg) {
                 if (w->connected)
                         ask(w);
                 waker_wake(w->tried);
-        } while (!is_woken(w->stop, PERIOD_MS));
+        } while (!io_is_readable(w->stop, PERIOD_MS));
         set_connected(w, false);
         waker_wake(w->ended);
         return NULL;
@@ -97,7 +94,7 @@ errint_t group_watch_start(const char *name, size_t len, int wake, struct group_
                 release(w);
                 return r;
         }
-        (void)is_woken(w->tried, PATIENCE_MS); /* else the answer is unknown for longer */
+        (void)io_is_readable(w->tried, PATIENCE_MS); /* else the answer is unknown for longer */
         *ret = w;
         return 0;
 }
@@ -110,7 +107,7 @@ void group_watch_stop(struct group_watch *w) {
         if (!w)
                 return;
         waker_wake(w->stop);
-        if (!is_woken(w->ended, PATIENCE_MS)) {
+        if (!io_is_readable(w->ended, PATIENCE_MS)) {
                 (void)pthread_detach(w->thread); /* it keeps w until the process ends */
                 return;
         }

@@ -1,12 +1,12 @@
 /* placeholder.c: see net/placeholder.h. */
 #include "net/placeholder.h"
 
+#include "base/io.h"
 #include "base/thread.h"
 #include "base/waker.h"
 
 #include <corosync/cpg.h>
 #include <poll.h>
-#include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -18,8 +18,8 @@
 struct placeholder {
         struct cpg_name group;
         int network;
-        int joined, left, stop; /* wakers */
-        pthread_t thread;
+        int joined, left; /* wakers */
+        struct thread_loop loop;
         /* The thread's own: */
         cpg_handle_t cpg;
         unsigned node;
@@ -58,22 +58,17 @@ static void on_confchg(cpg_handle_t handle, const struct cpg_name *group,
         }
 }
 
-static bool is_stopped(const struct placeholder *p, int wait_ms) {
-        struct pollfd stop = {.fd = p->stop, .events = POLLIN};
-
-        return poll(&stop, 1, wait_ms) > 0;
-}
-
 static void stay_in_group(struct placeholder *p) {
-        struct pollfd fds[2] = {{.events = POLLIN}, {.fd = p->stop, .events = POLLIN}};
+        struct pollfd fds[2] = {{.events = POLLIN}, {.fd = p->loop.wake, .events = POLLIN}};
         cs_error_t r = CS_ERR_TRY_AGAIN;
 
         if (cpg_local_get(p->cpg, &p->node) != CS_OK || cpg_fd_get(p->cpg, &fds[0].fd) != CS_OK)
                 return;
         do
                 r = cpg_join(p->cpg, &p->group);
-        while (r == CS_ERR_TRY_AGAIN && !is_stopped(p, RETRY_MS));
-        while ((r == CS_OK || r == CS_ERR_TRY_AGAIN) && !p->replaced && !is_stopped(p, 0)) {
+        while (r == CS_ERR_TRY_AGAIN && !io_is_readable(p->loop.wake, RETRY_MS));
+        while ((r == CS_OK || r == CS_ERR_TRY_AGAIN) && !p->replaced &&
+               !io_is_readable(p->loop.wake, 0)) {
                 (void)poll(fds, ARRAY_LEN(fds), -1); /* either way, look at both */
                 r = cpg_dispatch(p->cpg, CS_DISPATCH_ALL);
         }
@@ -93,35 +88,24 @@ static void *placeholder_main(void *arg) {
         return NULL;
 }
 
-static void placeholder_free(struct placeholder *p) {
-        cleanup_fdp_(&p->joined);
-        cleanup_fdp_(&p->left);
-        cleanup_fdp_(&p->stop);
-        free(p);
-}
-
 errint_t placeholder_start(const char *group, int network, struct placeholder **ret) {
         struct placeholder *p = NEW(struct placeholder);
 
-        *p = (struct placeholder){.network = network, .joined = -1, .left = -1, .stop = -1};
+        *p = (struct placeholder){.network = network, .joined = -1, .left = -1, .loop.wake = -1};
         p->group.length = (uint32_t)MIN_OF(strlen(group), sizeof(p->group.value));
         memcpy(p->group.value, group, p->group.length);
         errint_t r = waker_open(&p->joined);
         if (r == 0)
                 r = waker_open(&p->left);
         if (r == 0)
-                r = waker_open(&p->stop);
+                r = waker_open(&p->loop.wake);
         if (r == 0)
-                r = thread_start("placeholder", placeholder_main, p, &p->thread);
-        if (r < 0) {
-                placeholder_free(p);
-                return r;
-        }
+                r = thread_loop_start(&p->loop, "placeholder", placeholder_main, p);
         struct pollfd fds[2] = {{.fd = p->joined, .events = POLLIN},
                                 {.fd = p->left, .events = POLLIN}};
-        if (poll(fds, ARRAY_LEN(fds), JOIN_MS) <= 0 || fds[1].revents) {
+        if (r < 0 || poll(fds, ARRAY_LEN(fds), JOIN_MS) <= 0 || fds[1].revents) {
                 placeholder_stop(p);
-                return -ENOTCONN;
+                return r ?: -ENOTCONN;
         }
         *ret = p;
         return 0;
@@ -130,7 +114,9 @@ errint_t placeholder_start(const char *group, int network, struct placeholder **
 void placeholder_stop(struct placeholder *p) {
         if (!p)
                 return;
-        waker_wake(p->stop);
-        (void)pthread_join(p->thread, NULL);
-        placeholder_free(p);
+        thread_loop_pause(&p->loop);
+        cleanup_fdp_(&p->joined);
+        cleanup_fdp_(&p->left);
+        cleanup_fdp_(&p->loop.wake);
+        free(p);
 }

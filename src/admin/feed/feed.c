@@ -37,18 +37,15 @@ struct watcher {
 struct feed_server {
         struct feed *feed;
         struct fs *fs;
-        int wake; /* a waker */
-        pthread_t thread;
-        bool running; /* the thread; for whoever starts and stops it */
+        struct thread_loop loop;
         pthread_mutex_t lock;
         struct watcher *arrived; /* protected by lock, and what follows */
         unsigned n_watchers;
-        bool ending;
         struct watcher *watchers; /* the thread's own */
 };
 
 static void wake(void *ctx) {
-        waker_wake(((struct feed_server *)ctx)->wake);
+        waker_wake(((struct feed_server *)ctx)->loop.wake);
 }
 
 /* --- one connection */
@@ -114,7 +111,7 @@ static bool watcher_has_left(const struct watcher *w, short revents) {
 static bool take_arrived(struct feed_server *s, bool *ret_ending) {
         (void)pthread_mutex_lock(&s->lock);
         struct watcher *list = steal_pointer(&s->arrived);
-        *ret_ending = s->ending;
+        *ret_ending = s->loop.ending;
         (void)pthread_mutex_unlock(&s->lock);
         bool any = list != NULL;
         while (list) {
@@ -157,7 +154,7 @@ static bool anybody_waits(const struct feed_server *s) {
 static nfds_t fill(struct feed_server *s, struct pollfd *fds) {
         nfds_t n = 0;
 
-        fds[n++] = (struct pollfd){.fd = s->wake, .events = POLLIN};
+        fds[n++] = (struct pollfd){.fd = s->loop.wake, .events = POLLIN};
         for (const struct watcher *w = s->watchers; w; w = w->next)
                 fds[n++] = (struct pollfd){.fd = w->fd, .events = (short)(POLLIN | (w->at < w->out.len ? POLLOUT : 0))};
         return n;
@@ -188,20 +185,13 @@ static void *server_main(void *arg) {
                         for (nfds_t i = 0; i < n; i++)
                                 fds[i].revents = 0;
                 if (fds[0].revents)
-                        waker_clear(s->wake); /* what it stands for is looked at in any case */
+                        waker_clear(s->loop.wake); /* what it stands for is looked at in any case */
         }
         return NULL;
 }
 
 errint_t feed_server_continue(struct feed_server *s) {
-        if (s->running)
-                return 0;
-        (void)pthread_mutex_lock(&s->lock);
-        s->ending = false;
-        (void)pthread_mutex_unlock(&s->lock);
-        errint_t error = thread_start("feed", server_main, s, &s->thread);
-        s->running = error == 0;
-        return error;
+        return thread_loop_start(&s->loop, "feed", server_main, s);
 }
 
 errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server **ret) {
@@ -210,13 +200,11 @@ errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server 
         s->feed = feed;
         s->fs = fs;
         (void)pthread_mutex_init(&s->lock, NULL);
-        errint_t error = waker_open(&s->wake);
+        errint_t error = waker_open(&s->loop.wake);
         if (error == 0)
                 error = feed_server_continue(s);
         if (error < 0) {
-                cleanup_fdp_(&s->wake);
-                (void)pthread_mutex_destroy(&s->lock);
-                free(s);
+                feed_server_stop(s);
                 return error;
         }
         feed_on_wake(feed, wake, s);
@@ -225,14 +213,7 @@ errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server 
 }
 
 void feed_server_pause(struct feed_server *s) {
-        if (!s->running)
-                return;
-        (void)pthread_mutex_lock(&s->lock);
-        s->ending = true;
-        (void)pthread_mutex_unlock(&s->lock);
-        wake(s);
-        (void)pthread_join(s->thread, NULL);
-        s->running = false;
+        thread_loop_pause(&s->loop);
 }
 
 void feed_server_stop(struct feed_server *s) {
@@ -242,7 +223,7 @@ void feed_server_stop(struct feed_server *s) {
         while (s->watchers)
                 drop(s, &s->watchers);
         feed_on_wake(s->feed, NULL, NULL);
-        cleanup_fdp_(&s->wake);
+        cleanup_fdp_(&s->loop.wake);
         (void)pthread_mutex_destroy(&s->lock);
         free(s);
 }
@@ -315,7 +296,7 @@ void feed_command(struct feed_server *s, struct ctl_call *c) {
 /* --- restarts */
 
 void feed_server_save(struct feed_server *s, struct enc *e, struct fdlist *fds) {
-        PRE(!s->running && !s->arrived);
+        PRE(!s->loop.running && !s->arrived);
         for (const struct watcher *w = s->watchers; w; w = w->next) {
                 enc_fd(e, fds, w->fd);
                 feed_cursor_save(&w->cursor, e);
@@ -338,7 +319,7 @@ static void load_filters(struct watcher *w, struct dec *d) {
 }
 
 void feed_server_load(struct feed_server *s, struct dec *d, const struct fdlist *fds) {
-        PRE(!s->running);
+        PRE(!s->loop.running);
         while (!d->err && dec_left(d) > 0) {
                 size_t len = 0;
                 if (!reserve(s)) {

@@ -5,7 +5,6 @@
 #include "base/thread.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -123,15 +122,9 @@ static void *draw_all(void *unused) {
         return NULL;
 }
 
-/* Signals stay with the main thread. */
 static bool start(void) {
-        sigset_t all, before;
-
         env_cond_init(&p.wake);
-        (void)sigfillset(&all);
-        (void)pthread_sigmask(SIG_BLOCK, &all, &before);
         int error = thread_start("progress", draw_all, NULL, &p.thread);
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (error != 0)
                 (void)pthread_cond_destroy(&p.wake);
         return error == 0;

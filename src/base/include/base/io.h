@@ -18,6 +18,9 @@ errint_t io_pread_all(int fd, void *p, size_t n, uint64_t offset, size_t *ret_n)
 /* The start of a file, such as one in /proc, as a string. It is empty after a failure. */
 errint_t io_read_text(int dir, const char *path, char *buf, size_t size);
 
+/* Waits for input, a hang-up, or the end of a pidfd's process. A signal ends the wait. */
+bool io_is_readable(int fd, int wait_ms);
+
 /* --- Everything up to the end of the file, malloc'ed, with a NUL after it. -EFBIG: there are more
  * than max bytes. ret_len may be NULL. */
 
