@@ -52,7 +52,7 @@ coterie_unit(inotify inotify)
 coterie_unit(guardian guardian)
 coterie_unit(doctor base) # a part of the command, which is no library
 target_sources(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/doctor/ring_suspect.c)
-target_include_directories(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/doctor)
+target_include_directories(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli ${CMAKE_SOURCE_DIR}/src/cli/doctor)
 coterie_unit(arguments arguments_rig)
 coterie_unit(admin admin memstore)
 target_sources(unit_admin PRIVATE unit/engine/engine_rig.c)

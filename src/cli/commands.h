@@ -26,6 +26,6 @@ extern const struct command_group command_groups[]; /* ended by one without a ti
 
 int cluster_status(struct cli *cli); /* observe/status.c */
 
-/* options/help.c */
+/* help/help.c */
 void help_print_overview(FILE *f);
 void help_print_command(const struct cli_command *c);

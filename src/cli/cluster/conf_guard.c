@@ -4,7 +4,7 @@
 
 #include "conf_keys.h"
 #include "config/conf_needs.h"
-#include "doctor/ring_stats.h"
+#include "ring_stats.h"
 #include "running_conf.h"
 
 #include <glib.h>

@@ -1,7 +1,7 @@
 /* ring_suspect.h: which link corosync's statistics point to. Private to `coterie doctor`. */
 #pragma once
 
-#include "ring_stats.h"
+#include "cluster/ring_stats.h"
 
 /* Ordered by how well each explains a ring without progress. */
 enum link_symptom {

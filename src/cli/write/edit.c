@@ -2,9 +2,9 @@
  * The copy is removed only when the tree has its content, or when it was not changed. */
 #include "base/child.h"
 #include "base/io.h"
-#include "check.h"
 #include "commands.h"
 #include "mounted/mounted.h"
+#include "service/check.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 

@@ -1,9 +1,9 @@
 /* put.c: `coterie put`: replaces one file, optionally as a compare-and-swap. */
 #include "base/io.h"
 #include "commands.h"
-#include "plan.h"
 #include "service/check.h"
-#include "submit.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
 
 #include <glib.h>
 #include <unistd.h>

@@ -3,9 +3,9 @@
 #include "commands.h"
 #include "core/rule_shape.h"
 #include "mounted/mounted.h"
-#include "plan.h"
 #include "service/check.h"
-#include "submit.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
 
 #include <fcntl.h>
 #include <unistd.h>

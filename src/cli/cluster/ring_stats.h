@@ -1,5 +1,5 @@
-/* ring_stats.h: corosync's statistics of the ring and of this node's knet links, for `coterie
- * doctor`. Private to the command, which has one thread. */
+/* ring_stats.h: corosync's statistics of the ring and of this node's knet links.
+ * Main thread only. */
 #pragma once
 
 #include "base/base.h"
