@@ -43,6 +43,7 @@ void cli_dump_json(const json_t *j, FILE *f, size_t flags); /* with a newline */
 #define cli_print_json(j) cli_dump_json(j, stdout, JSON_INDENT(2))
 const char *cli_text(const json_t *o, const char *key); /* "" if it has none */
 uint64_t cli_number(const json_t *o, const char *key);  /* 0 likewise */
+const json_t *cli_node(const json_t *list, uint64_t node); /* the entry with that "node", or NULL */
 #define cli_flag(o, key) json_is_true(json_object_get(o, key))
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */
 

@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "core/feature.h"
 #include "core/rule_shape.h"
+#include "mounted/mounted.h"
 #include "repo/inode_writer.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -65,11 +66,6 @@ static bool is_served_by(int root, const json_t *status) {
                json_equal(json_object_get(shown, "database"), json_object_get(status, "database"));
 }
 
-static int by_path(const void *a, const void *b, void *ctx) {
-        (void)ctx;
-        return txn_path_cmp(a, b);
-}
-
 struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, void *ctx) {
         cleanup_free char *here = realpath(".", NULL), *mountpoint = NULL;
         cleanup_fd int root = -1;
@@ -100,7 +96,7 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
                                 .umask = umask(0),
                                 .sets_atime = level >= FEATURE_LEVEL_ATIME,
                                 .rules = steal_pointer(&rules),
-                                .entries = g_tree_new_full(by_path, NULL, g_free, g_free)};
+                                .entries = g_tree_new_full(path_compare, NULL, g_free, g_free)};
         (void)umask(b->umask);
         return b;
 }

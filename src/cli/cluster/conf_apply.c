@@ -107,12 +107,8 @@ int conf_put(const struct cli *cli, const struct where *w, const struct conf_fil
 
 /* This node's value in an answer to `node get`; "" if it has none. */
 static const char *value_of(const json_t *answer, uint64_t node) {
-        for (size_t i = 0; i < json_array_size(answer); i++) {
-                const json_t *entry = json_array_get(answer, i);
-                if (cli_number(entry, "node") == node)
-                        return cli_text(json_array_get(json_object_get(entry, "keys"), 0), "value");
-        }
-        return "";
+        return cli_text(json_array_get(json_object_get(cli_node(answer, node), "keys"), 0),
+                        "value");
 }
 
 /* What follows the request in this node's reply; NULL if it has not replied to it. */

@@ -42,12 +42,7 @@ const json_t *where_cluster(const struct where *w, const char *key) {
 }
 
 const json_t *where_member(const struct where *w, uint32_t node) {
-        const json_t *members = json_object_get(w->status, "members");
-
-        for (size_t i = 0; i < json_array_size(members); i++)
-                if (cli_number(json_array_get(members, i), "node") == node)
-                        return json_array_get(members, i);
-        return NULL;
+        return cli_node(json_object_get(w->status, "members"), node);
 }
 
 void conf_file_free(struct conf_file *f) {

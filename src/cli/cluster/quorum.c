@@ -12,12 +12,7 @@ bool quorum_is_forced(const struct where *w) {
 }
 
 static bool is_known(const struct where *w, uint32_t node) {
-        const json_t *offline = json_object_get(w->status, "offline");
-
-        for (size_t i = 0; i < json_array_size(offline); i++)
-                if (cli_number(json_array_get(offline, i), "node") == node)
-                        return true;
-        return where_member(w, node) != NULL;
+        return cli_node(json_object_get(w->status, "offline"), node) || where_member(w, node);
 }
 
 bool quorum_knows_all(const struct where *w, const struct conf *c) {

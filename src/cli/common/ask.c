@@ -159,6 +159,13 @@ uint64_t cli_number(const json_t *o, const char *key) {
         return (uint64_t)json_integer_value(json_object_get(o, key));
 }
 
+const json_t *cli_node(const json_t *list, uint64_t node) {
+        for (size_t i = 0; i < json_array_size(list); i++)
+                if (cli_number(json_array_get(list, i), "node") == node)
+                        return json_array_get(list, i);
+        return NULL;
+}
+
 void cli_dump_json(const json_t *j, FILE *f, size_t flags) {
         cleanup_free char *json = json_dumps(j, flags);
         const char *end = json ? json + strlen(json) : NULL;

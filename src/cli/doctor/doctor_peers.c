@@ -28,10 +28,7 @@ static bool send_ping(const struct doctor *d) {
 }
 
 static const json_t *keys_of(const json_t *nodes, uint64_t node) {
-        for (size_t i = 0; i < json_array_size(nodes); i++)
-                if (cli_number(json_array_get(nodes, i), "node") == node)
-                        return json_object_get(json_array_get(nodes, i), "keys");
-        return NULL;
+        return json_object_get(cli_node(nodes, node), "keys");
 }
 
 static const char *value_of(const json_t *keys, const char *key) {

@@ -368,11 +368,6 @@ static void step_clear(void *step) {
         g_free(((struct move *)step)->to);
 }
 
-static gint by_path(gconstpointer a, gconstpointer b, gpointer unused) {
-        (void)unused;
-        return txn_path_cmp(a, b);
-}
-
 static gboolean add_absent(gpointer path, gpointer change, gpointer rest) {
         struct path_change *c = g_memdup2(change, sizeof(*c));
 
@@ -435,7 +430,7 @@ void moves_find(GTree *changes, struct moves_options options, struct moves *ret)
                         unblock(&m, g);
         if (ret->steps->len == 0)
                 return;
-        ret->rest = g_tree_new_full(by_path, NULL, g_free, g_free);
+        ret->rest = g_tree_new_full(path_compare, NULL, g_free, g_free);
         g_tree_foreach(changes, add_absent, ret->rest);
         add_present(ret->rest, node_at(&m, "/"), path);
 }

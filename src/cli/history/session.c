@@ -255,11 +255,6 @@ static void change_free(void *change) {
         free(change);
 }
 
-static gint by_path(gconstpointer a, gconstpointer b, gpointer unused) {
-        (void)unused;
-        return txn_path_cmp(a, b);
-}
-
 struct comparison {
         const struct session *session;
         GTree *changes;
@@ -326,7 +321,7 @@ static int refuse_excluded(const struct session *s, const char *path) {
 }
 
 int session_compare(struct session *s, const char *from, const char *to, GTree **ret) {
-        g_autoptr(GTree) changes = g_tree_new_full(by_path, NULL, NULL, change_free);
+        g_autoptr(GTree) changes = g_tree_new_full(path_compare, NULL, NULL, change_free);
         int exit = session_ask(s, (const char *const[]){"compare", s->path, from, to}, 4, false,
                                take_change, &(struct comparison){s, changes, NULL});
 

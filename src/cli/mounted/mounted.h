@@ -11,6 +11,7 @@
 
 /* Whether `path` lies strictly below `directory`. */
 bool path_is_below(const char *path, const char *directory);
+int path_compare(const void *a, const void *b, void *unused); /* txn_path_cmp for a GTree */
 
 /* Opens the parent with O_PATH; *ret_name points into path, or is "." for the root.
  * -ENOTDIR: a component is a symlink or a file; -EINVAL: not a path of the tree. */

@@ -20,6 +20,11 @@ bool path_is_below(const char *path, const char *directory) {
         return directory[0] && strncmp(path, directory, n) == 0 && path[n] == '/' && path[n + 1];
 }
 
+int path_compare(const void *a, const void *b, void *unused) {
+        (void)unused;
+        return txn_path_cmp(a, b);
+}
+
 static int open_name(int parent, const char *name, int flags) {
         struct open_how how = {.flags = (uint64_t)(flags | O_NOFOLLOW | O_CLOEXEC),
                                .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};

@@ -140,11 +140,6 @@ static errint_t show(const struct preview *p, const char *path, const struct txn
         return r ?: bind(tree_parent, parent, name);
 }
 
-static int by_path(const void *a, const void *b, void *unused) {
-        (void)unused;
-        return txn_path_cmp(a, b);
-}
-
 static errint_t cover(const char *mountpoint, int *ret_tree, int *ret_copy) {
         errint_t r = unshare_mounts();
 
@@ -159,7 +154,7 @@ static errint_t cover(const char *mountpoint, int *ret_tree, int *ret_copy) {
 }
 
 char *preview_enter(const char *mountpoint, const struct txn_entry *entries, size_t n) {
-        g_autoptr(GTree) paths = g_tree_new_full(by_path, NULL, g_free, NULL);
+        g_autoptr(GTree) paths = g_tree_new_full(path_compare, NULL, g_free, NULL);
         g_autoptr(GHashTable) opened = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         cleanup_fd int tree = -1, copy = -1;
         errint_t r = cover(mountpoint, &tree, &copy);

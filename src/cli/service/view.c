@@ -145,10 +145,7 @@ const char *view_refresh(struct view *v) {
 }
 
 const char *view_node_name(const struct view *v, uint64_t id) {
-        for (size_t i = 0; i < json_array_size(v->members); i++)
-                if (cli_number(json_array_get(v->members, i), "node") == id)
-                        return cli_text(json_array_get(v->members, i), "name");
-        return NULL;
+        return cli_node(v->members, id) ? cli_text(cli_node(v->members, id), "name") : NULL;
 }
 
 char *view_missing_path(const struct view *v, const json_t *report) {
