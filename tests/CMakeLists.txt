@@ -20,7 +20,7 @@ function(coterie_unit name)
     target_link_libraries(unit_${name} PRIVATE coterie_${layer})
   endforeach()
   target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK)
-  target_link_options(unit_${name} PRIVATE -Wl,--wrap=_mark_point) # unit.c
+  target_link_options(unit_${name} PRIVATE -Wl,--wrap=_mark_point,--wrap=_tcase_add_test) # unit.c
   target_include_directories(unit_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/unit
     ${CMAKE_SOURCE_DIR}/src/${name}) # private headers of the layer under test
   target_compile_definitions(unit_${name} PRIVATE TEST_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")

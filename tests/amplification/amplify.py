@@ -40,6 +40,7 @@ def parse():
     parser.add_argument('--short', action='store_true')
     parser.add_argument('--real', action='store_true')
     parser.add_argument('--only', action='append', default=[], help='with --short, --named or --real: only this one')
+    parser.add_argument('--list', action='store_true', help='print the names that --only takes')
     parser.add_argument('--out', default=str(HERE.parents[1] / 'build' / 'amplification'))
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     return parser.parse_args()
@@ -60,6 +61,11 @@ def matrix(options, directory, told):
     return outcome
 
 
+def cases(options):
+    import bounds
+    return bounds.real_sweep(options.fs) if options.real else bounds.cases(options.fs, options.named)
+
+
 def run(options, directory):
     import bounds
     import plot
@@ -73,10 +79,8 @@ def run(options, directory):
             print(report.row(result), flush=True)
         for fault in faults:
             print('EXCEEDED  ' + fault, flush=True)
-    if options.real:
-        outcome = bounds.run_all(directory, told, bounds.real_sweep(options.fs), options.only)
-    elif options.short or options.named:
-        outcome = bounds.run_all(directory, told, bounds.cases(options.fs, options.named), options.only)
+    if options.real or options.short or options.named:
+        outcome = bounds.run_all(directory, told, cases(options), options.only)
     else:
         outcome = matrix(options, directory, told)
     results = [r for _, r, _ in outcome if r]
@@ -92,6 +96,12 @@ def main():
     options = parse()
     daemon.BIN = Path(options.bin)
     os.environ['COTERIE_BIN'] = options.bin
+    names = [case.name for case in cases(options)]
+    if options.list:
+        print('\n'.join(names))
+        return 0
+    if unknown := set(options.only) - set(names):
+        return 'no such case: %s; see --list' % ', '.join(sorted(unknown))
     try:
         if not options.inner:
             machine.need_fuse()

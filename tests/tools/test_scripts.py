@@ -1,6 +1,7 @@
 """The project's scripts fail when they should. Each test runs them in a small project."""
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -11,7 +12,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
           'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
-          'tools/test.sh')
+          'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py')
 NULL_DEREFERENCE = 'int f(void) {\n        int *p = 0;\n        return *p;\n}\n'
 UNTYPED = 'def f(x):\n    return x\n'
 FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
@@ -124,6 +125,51 @@ class Tier(Project):
         self.assertEqual((lines[-13], lines[-1]), ('slowest entries:', '11 passed, 0 failed'))
 
 
+class Registry(Project):
+    RUN = (sys.executable, 'tests/lib/run.py')
+
+    def prepare(self, options='', tier='nightly'):
+        self.write(self.RUN[1], 'from registry import *\n'
+                   'options = argument_parser("").parse_args()\n'
+                   'for _, _, tests in select(options, groups_in("tests/lib")):\n'
+                   '    print("ran", *(t.function() for t in tests), end=".")\n')
+        self.write('tests/lib/test_g.py',
+                   f'from registry import *\ngroup_options(__name__, {options})\n'
+                   '@test\ndef a(): return volume("small", "large")\n'
+                   f'@test(tier="{tier}")\ndef b(): return "b"\n')
+
+    def test_each_tier_runs_its_tests(self):
+        for options, nightly in (('', ['b']), ('long=True', ['large b']),
+                                 ('long=["a"]', ['b', 'large']), ('steps=True', ['small b'])):
+            self.prepare(options)
+            self.write('CTestTestfile.cmake', self.expect(0, '', *self.RUN, '--ctest'))
+            for tier, wanted in ('full', ['small']), ('nightly', nightly):
+                said = self.expect(0, '', 'ctest', '-V', '-L', tier)
+                self.assertEqual(re.findall(r': ran (.*)\.', said), wanted)
+
+    def test_list_and_run_one(self):
+        self.prepare()
+        self.expect(0, 'g a full\ng b nightly\n', *self.RUN, '--list')
+        self.expect(0, 'ran b.', *self.RUN, '--only', 'b')
+        self.expect(1, 'no such test: c', *self.RUN, '--only', 'c')
+        self.expect(1, 'choose no test', *self.RUN, 'g', '--tier', 'quick')
+
+    def test_unknown_tier_fails(self):
+        self.prepare(tier='weekly')
+        self.expect(1, "unknown tier 'weekly'", *self.RUN, '--ctest')
+
+
+class Releases(Project):
+    def test_missing_commits_are_explained(self):
+        script, reason = 'tests/lib/releases.py', 'which a tarball or shallow clone lacks'
+        self.expect(77, reason, sys.executable, script, 'build')
+        self.expect(0, '', 'sh', '-ec', 'git init; git add tests; for n in 1 2; do git '
+                    '-c user.name=a -c user.email=a@example.org commit --allow-empty -m $n; done; '
+                    'git clone --depth 1 "file://$PWD" shallow')
+        self.expect(77, reason, sys.executable, 'shallow/' + script, 'build')
+        self.expect(77, 'this repository lacks', sys.executable, script, 'build')
+
+
 class Cluster(Project):
     def test_missing_programs_are_named_first(self):
         path = self.path_with('dirname', 'corosync', 'mount', 'umount', 'losetup', 'unshare',
@@ -135,4 +181,9 @@ class Cluster(Project):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    if sys.argv[1:] == ['--list']:  # each name is an argument that runs only this test
+        for suite in unittest.defaultTestLoader.loadTestsFromModule(sys.modules[__name__]):
+            for case in suite:
+                print(case.id().removeprefix('__main__.'))
+    else:
+        unittest.main()

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SUITES_MAX 32u
 #define TIMEOUT_S  "600"
@@ -21,6 +22,17 @@ void __wrap__mark_point(const char *file, int line) {
                 __real__mark_point(file, line);
 }
 
+/* libcheck selects only whole suites and cases. COTERIE_ONLY names one test, and COTERIE_LIST prints the names instead of running any. */
+void __real__tcase_add_test(TCase *tc, const TTest *test, int signal, int exit_value, int start, int end);
+void __wrap__tcase_add_test(TCase *tc, const TTest *test, int signal, int exit_value, int start, int end);
+void __wrap__tcase_add_test(TCase *tc, const TTest *test, int signal, int exit_value, int start, int end) {
+        const char *only = getenv("COTERIE_ONLY");
+        if (getenv("COTERIE_LIST"))
+                puts(test->name);
+        else if (!only || strcmp(only, test->name) == 0)
+                __real__tcase_add_test(tc, test, signal, exit_value, start, end);
+}
+
 void unit_add(Suite *(*make)(void)) {
         if (n_makers == SUITES_MAX)
                 abort();
@@ -34,8 +46,15 @@ int unit_run(void) {
         SRunner *runner = srunner_create(makers[0]());
         for (size_t i = 1; i < n_makers; i++)
                 srunner_add_suite(runner, makers[i]());
-        srunner_run_all(runner, CK_ENV);
-        int failed = srunner_ntests_failed(runner);
+        return unit_run_suites(runner);
+}
+
+int unit_run_suites(SRunner *runner) {
+        bool failed = false;
+        if (!getenv("COTERIE_LIST")) {
+                srunner_run_all(runner, CK_ENV);
+                failed = srunner_ntests_failed(runner) > 0 || srunner_ntests_run(runner) == 0;
+        }
         srunner_free(runner);
         return failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }

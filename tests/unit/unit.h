@@ -14,6 +14,8 @@ void unit_add(Suite *(*make)(void));
         __attribute__((constructor)) static void make##_register(void) { unit_add(make); }
 /* Returns the exit code: 1 also when nothing is registered, so that a program without tests is noticed. */
 int unit_run(void);
+/* The same for a runner that the caller has filled. Frees it. */
+int unit_run_suites(SRunner *runner);
 
 /* Returns `met`. If that is false, reports the running test as skipped because it needs `what`;
  * the test must then return. */

@@ -327,7 +327,7 @@ static void run(uint64_t from) {
 }
 
 START_TEST(the_kernel_is_never_stale) {
-        const char *from = getenv("COTERIE_TEST_SEED");
+        const char *from = getenv("COTERIE_SEED");
         run(from ? strtoull(from, NULL, 10) : (uint64_t)_i * 7919 + 1);
 }
 END_TEST

@@ -1,5 +1,6 @@
 /* main.c: runs all suites of the replication machine. */
 #include "suites.h"
+#include "unit.h"
 
 int main(void) {
         SRunner *r = srunner_create(suite_alone());
@@ -21,8 +22,5 @@ int main(void) {
         srunner_add_suite(r, suite_founding());
         srunner_add_suite(r, suite_vouch());
         srunner_add_suite(r, suite_explore());
-        srunner_run_all(r, CK_NORMAL);
-        int failed = srunner_ntests_failed(r);
-        srunner_free(r);
-        return failed == 0 ? 0 : 1;
+        return unit_run_suites(r);
 }

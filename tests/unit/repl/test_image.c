@@ -1,5 +1,5 @@
 /* test_image.c: a state with something of everything as one stream, and what it has besides its tree. The bytes are pinned by image/small
- * and rest/small in tests/fuzz/corpus, which are also what the fuzz targets begin from; COTERIE_GOLDEN_WRITE=1 writes those that are
+ * and rest/small in tests/fuzz/corpus, which are also what the fuzz targets begin from; COTERIE_WRITE_GOLDEN=1 writes those that are
  * missing. */
 #include "image_take.h"
 #include "repl/image.h"
@@ -129,13 +129,13 @@ static void world_done(struct world *w) {
 static size_t corpus_bytes(const char *name, const struct enc *e, uint8_t *buf, size_t size) {
         char path[300];
         (void)snprintf(path, sizeof(path), "%s/../fuzz/corpus/%s", TEST_DATA_DIR, name);
-        FILE *f = getenv("COTERIE_GOLDEN_WRITE") ? fopen(path, "wbx") : NULL;
+        FILE *f = getenv("COTERIE_WRITE_GOLDEN") ? fopen(path, "wbx") : NULL;
         if (f) {
                 ck_assert_uint_eq(fwrite(e->data, 1, e->len, f), e->len);
                 ck_assert_int_eq(fclose(f), 0);
         }
         f = fopen(path, "rb");
-        ck_assert_msg(f != NULL, "%s is missing; COTERIE_GOLDEN_WRITE=1 writes it", path);
+        ck_assert_msg(f != NULL, "%s is missing; COTERIE_WRITE_GOLDEN=1 writes it", path);
         size_t n = fread(buf, 1, size, f);
         (void)fclose(f); /* read only */
         return n;

@@ -1,4 +1,4 @@
-/* test_wire.c: the bytes of each version, pinned by tests/data/wire (one hex line per file; COTERIE_GOLDEN_WRITE=1 writes those that are
+/* test_wire.c: the bytes of each version, pinned by tests/data/wire (one hex line per file; COTERIE_WRITE_GOLDEN=1 writes those that are
  * missing), and what is no message. */
 #include "core/nodestatus.h"
 #include "suites.h"
@@ -40,7 +40,7 @@ static void golden(unsigned version, const char *name, const struct enc *e) {
         strcpy(line + 2 * e->len, "\n");
         snprintf(path, sizeof(path), "%s/wire/v%u/%s.hex", TEST_DATA_DIR, version, name);
         FILE *f = fopen(path, "r");
-        if (!f && getenv("COTERIE_GOLDEN_WRITE")) {
+        if (!f && getenv("COTERIE_WRITE_GOLDEN")) {
                 f = fopen(path, "w");
                 ck_assert_ptr_nonnull(f);
                 fputs(line, f);
