@@ -17,6 +17,7 @@ struct cli {
         const char *command;
         struct arguments args;
         void (*before_message)(void); /* NULL; else leaves a screen on which the line would be lost */
+        char **error; /* if set, cli_fail prints nothing, and returns the first failure here; g_free it */
 };
 
 /* One line on standard error; returns the exit code. */
@@ -45,6 +46,8 @@ const char *cli_text(const json_t *o, const char *key); /* "" if it has none */
 uint64_t cli_number(const json_t *o, const char *key);  /* 0 likewise */
 const json_t *cli_node(const json_t *list, uint64_t node); /* the entry with that "node", or NULL */
 #define cli_flag(o, key) json_is_true(json_object_get(o, key))
+/* Daemons up to 0.3.0 lack some flags. Only then does this match a text against a shell pattern. */
+bool cli_flag_or_text(const json_t *o, const char *key, const char *text_key, const char *pattern);
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */
 
 /* "1 backup", "2 backups". */

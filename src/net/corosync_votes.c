@@ -67,7 +67,8 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         q.total_votes = present + q.device_votes;
 
         uint64_t all = absent_votes(v) + present + info.qdevice_votes;
-        q.lowered = !(info.flags & VOTEQUORUM_INFO_TWONODE) && 2 * (uint64_t)info.quorum <= all;
+        q.two_node = info.flags & VOTEQUORUM_INFO_TWONODE;
+        q.lowered = !q.two_node && 2 * (uint64_t)info.quorum <= all;
         q.weak_reason = weak_reason_of(v, info.flags, q.lowered);
         q.weak = q.weak_reason[0] != '\0';
 

@@ -92,6 +92,7 @@ static void refresh_info(struct net_corosync *c) {
                                         .expected_votes = q->expected_votes,
                                         .weak = q->weak,
                                         .lowered = q->lowered,
+                                        .two_node = q->two_node,
                                         .weak_reason = q->weak_reason};
 
         c->link.info_new = false;

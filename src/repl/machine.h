@@ -135,6 +135,7 @@ enum choice_kind { CHOICE_READY, CHOICE_MINORITY, CHOICE_HOLD };
 struct choice {
         enum choice_kind kind;
         const char *why; /* not READY */
+        bool few_votes; /* that is why */
         enum aside aside[REPL_MEMBERS_MAX];
         uint8_t cluster_id[16];
         uint8_t version;

@@ -506,6 +506,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .primary = is_primary(r),
                 .reason = role_reason(r),
                 .stalled = stall_reason(r) != NULL,
+                .few_votes = r->choice.few_votes && role_reason(r) == r->choice.why,
                 .stall_timeout_ms = r->config.stall_timeout_ms,
                 .epoch = r->state->pos.epoch,
                 .seq = r->state->pos.seq,

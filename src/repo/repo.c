@@ -286,7 +286,8 @@ static errint_t open_directory(struct repo *r, bool create) {
         if (error < 0)
                 return repo_fail(r, error, "cannot open the repository %s: %s%s", r->shown, why,
                                  error == -ENOENT ? "; " CHECK_MOUNT
-                                 : strcmp(why, strerror(EACCES)) == 0
+                                 : error == -EACCES &&
+                                                 !resolve_refuses(r->path, (char[RESOLVE_WHY]){0})
                                          ? "; only its owner can read it"
                                          : "");
         if (fstat(r->fd, &st) < 0)

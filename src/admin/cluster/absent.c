@@ -66,8 +66,7 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
         else if (waits)
                 engine_force(cluster->engine);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
-        cluster_reason(cluster, &s, reason, sizeof(reason));
-        bool few_votes = strcmp(reason, REPL_FEW_VOTES_REASON) == 0;
+        bool few_votes = cluster_reason(cluster, &s, reason, sizeof(reason)) && s.repl.few_votes;
         json_t *o =
                 json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
                           inquorate || waits, "quorate", info.connected && info.quorate,

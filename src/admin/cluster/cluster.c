@@ -32,9 +32,10 @@ static void waiting_reason(const struct cluster *cluster, const struct repl_stat
 }
 
 /* Without a connection the transport knows better than the machine why. */
-void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
+bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
         struct net_cluster_info info = {0};
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
+        const char *own = NULL;
 
         if (s->repl.damaged)
                 (void)snprintf(buf, size, "%s; healing: %s", s->store_reason,
@@ -47,16 +48,15 @@ void cluster_reason(const struct cluster *cluster, const struct engine_status *s
                 waiting_reason(cluster, &s->repl, buf, size);
         else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
                 (void)snprintf(buf, size, "no quorum; this node is empty and waits for the cluster's tree");
-        else if (empty)
-                (void)snprintf(
-                        buf, size,
-                        "%s; this node is empty and waits for the cluster's tree; to create a cluster, run `coterie cluster init` on one "
-                        "node",
-                        s->repl.reason);
-        else if (g_str_has_suffix(s->repl.reason, "conflicts directory beside the database")) /* replication knows no paths */
-                (void)snprintf(buf, size, "%s (%s" CONFLICTS_SUFFIX ")", s->repl.reason, cluster->db);
         else
-                (void)snprintf(buf, size, "%s", s->repl.reason);
+                own = s->repl.reason;
+        if (own && s->repl.progress.save_failed && !s->repl.stalled) /* replication knows no paths */
+                (void)snprintf(buf, size, "%s (%s" CONFLICTS_SUFFIX ")", own, cluster->db);
+        else if (own)
+                (void)snprintf(buf, size, "%s%s", own,
+                               empty ? "; this node is empty and waits for the cluster's tree; to create a cluster, run "
+                                       "`coterie cluster init` on one node" : "");
+        return own != NULL;
 }
 
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error, const char *what) {

@@ -80,7 +80,7 @@ static int check_cluster(struct adding *a) {
         (void)conf_copies_read(a->cli, &a->where, false, &copies); /* only warns */
         if ((exit = conf_copies_need_one(a->cli, &copies)) != 0)
                 return exit;
-        if (quorum_is_forced(&a->where) &&
+        if (quorum_is_forced(a->where.status) &&
             json_array_size(json_object_get(a->where.status, "offline")) > 0)
                 a->forced = json_incref(json_object_get(a->where.status, "members"));
         const struct conf_file *base =
@@ -391,7 +391,8 @@ static int join(struct adding *a) {
                 conf_warn_of_absent(a->cli, &a->where, &a->file->conf);
         else if (absent[0])
                 (void)cli_fail(a->cli, 0, "still offline: %s%s", absent,
-                               quorum_is_forced(&a->where) ? "; the quorum is still forced" : "");
+                               quorum_is_forced(a->where.status) ? "; the quorum is still forced"
+                                                                 : "");
         return cli_done(a->cli, "%s is synced; the cluster has %zu nodes%s", a->name, n,
                         n == 2 ? ". It needs both to be writable, so add a third" : "");
 }

@@ -103,8 +103,8 @@ static bool can_split(const struct conf *c) {
 }
 
 static int check_two_node(const struct cli *cli, const struct where *w, const struct conf *c) {
-        const bool is_on = g_str_has_prefix(
-                json_string_value(where_cluster(w, "weak_quorum")) ?: "", "two_node");
+        const bool is_on = cli_flag_or_text(json_object_get(w->status, "cluster"), "two_node",
+                                            "weak_quorum", "two_node*");
         const bool could_split =
                 is_on && json_integer_value(where_cluster(w, "votes_expected")) > 2;
 

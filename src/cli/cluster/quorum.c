@@ -3,12 +3,9 @@
 
 #include <glib.h>
 
-static const char *weakness(const struct where *w) {
-        return json_string_value(where_cluster(w, "weak_quorum")) ?: "";
-}
-
-bool quorum_is_forced(const struct where *w) {
-        return g_str_has_prefix(weakness(w), "forced quorum");
+bool quorum_is_forced(const json_t *status) {
+        return cli_flag_or_text(json_object_get(status, "cluster"), "quorum_lowered", "weak_quorum",
+                                "forced quorum*");
 }
 
 static bool is_known(const struct where *w, uint32_t node) {
@@ -23,7 +20,8 @@ bool quorum_knows_all(const struct where *w, const struct conf *c) {
 }
 
 bool quorum_holds_under(const struct where *w, const struct conf *c) {
-        const bool breaks_ties = weakness(w)[0] && !quorum_is_forced(w);
+        const bool breaks_ties = json_string_length(where_cluster(w, "weak_quorum")) > 0 &&
+                                 !quorum_is_forced(w->status);
         uint64_t listed = 0;
         uint64_t present = 0;
 

@@ -1,11 +1,12 @@
-/* quorum.h: what `cluster add` and `remove` ask about votes and absent nodes. Private to the
- * command. All answers come from the status in `w`. */
+/* quorum.h: what `cluster add` and `remove` ask about votes and absent nodes. All answers
+ * come from the daemon's status. */
 #pragma once
 
 #include "conf_files.h"
 
-/* Whether `coterie cluster force-quorum` is in effect. A reload of corosync.conf would end it. */
-bool quorum_is_forced(const struct where *w);
+/* Whether half of the listed votes, or fewer, make a quorum: after `coterie cluster force-quorum`,
+ * or when corosync has lowered it in the same way. A reload of corosync.conf would end that. */
+bool quorum_is_forced(const json_t *status);
 /* Whether every node of `c` is in the node list of the running corosync. */
 bool quorum_knows_all(const struct where *w, const struct conf *c);
 /* Whether the members that `c` lists would have a quorum under it. */

@@ -284,7 +284,7 @@ static bool has_forgotten_leavers(const struct removal *r) {
         for (size_t i = 0; i < json_array_size(offline); i++)
                 if (is_leaver(r, cli_number(json_array_get(offline, i), "node")))
                         return false;
-        return !has_online_leaver(r) && !quorum_is_forced(&r->where);
+        return !has_online_leaver(r) && !quorum_is_forced(r->where.status);
 }
 
 static int apply(struct removal *r) {

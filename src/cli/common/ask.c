@@ -10,15 +10,18 @@
 int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) {
         va_list ap;
 
+        va_start(ap, fmt);
+        g_autofree char *text = g_strdup_vprintf(fmt, ap);
+        va_end(ap);
+        if (cli->error && exit != 0 && !*cli->error)
+                *cli->error = steal_pointer(&text);
+        if (cli->error)
+                return exit;
         if (cli->before_message)
                 cli->before_message();
         progress_pause();
         (void)fflush(stdout);
-        (void)fprintf(stderr, "coterie%s%s: ", cli->command ? " " : "", cli->command ? cli->command : "");
-        va_start(ap, fmt);
-        (void)vfprintf(stderr, fmt, ap);
-        va_end(ap);
-        (void)fputc('\n', stderr);
+        (void)fprintf(stderr, "coterie%s%s: %s\n", cli->command ? " " : "", cli->command ? cli->command : "", text);
         progress_resume();
         return exit;
 }
@@ -157,6 +160,10 @@ const char *cli_text(const json_t *o, const char *key) {
 
 uint64_t cli_number(const json_t *o, const char *key) {
         return (uint64_t)json_integer_value(json_object_get(o, key));
+}
+
+bool cli_flag_or_text(const json_t *o, const char *key, const char *text_key, const char *pattern) {
+        return json_object_get(o, key) ? cli_flag(o, key) : g_pattern_match_simple(pattern, cli_text(o, text_key));
 }
 
 const json_t *cli_node(const json_t *list, uint64_t node) {

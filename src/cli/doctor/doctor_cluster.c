@@ -1,5 +1,6 @@
 /* doctor_cluster.c: corosync: its configuration, and what of it is in effect; the other nodes. */
 #include "base/proc.h"
+#include "cluster/quorum.h"
 #include "doctor.h"
 #include "base/io.h"
 #include "cluster/addresses.h"
@@ -133,7 +134,7 @@ void check_quorum(struct doctor *d) {
                       cli_number(c, "votes"), counted(expected, "vote", "votes").text);
         else
                 found(d, LEVEL_OK, "quorum", "", "all votes present (%" PRIu64 ")", expected);
-        if (strstr(cli_text(c, "weak_quorum"), "forced quorum")) { /* a reload would end it */
+        if (quorum_is_forced(d->status)) { /* a reload would end it */
                 found(d, LEVEL_ADVICE, "quorum", "bring the missing nodes back, replace them with `coterie cluster add`, or `coterie cluster remove` them",
                       "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
                 return;

@@ -69,7 +69,7 @@ static const char *read_only_remedy(const struct doctor *d) {
 
         if (c && !cli_flag(c, "connected"))
                 return "see the corosync check below";
-        if (strstr(cli_text(d->status, "reason"), "pmxcfs runs on "))
+        if (cli_flag_or_text(d->status, "foreign_member", "reason", "*pmxcfs runs on *"))
                 return "follow \"Switch\" in guide/pmxcfs.md on that node";
         if (c && !cli_flag(c, "quorate"))
                 return "see the members and quorum checks below";

@@ -53,7 +53,7 @@ static void state_row(struct table *t, const json_t *s) {
         const char *reason = cli_text(s, "reason");
         const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
 
-        if (cli_flag(s, "stalled") && g_str_has_prefix(reason, "stalled"))
+        if (cli_flag_or_text(s, "reason_is_stall", "reason", "stalled*"))
                 state = "";
         else if (!cli_flag(s, "writable"))
                 state = "read-only";

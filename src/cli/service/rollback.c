@@ -2,7 +2,6 @@
  * state in between. */
 #include "rollback.h"
 
-#include "base/io.h"
 #include "base/resolve.h"
 #include "history/restoration.h"
 #include "mounted/mounted.h"
@@ -10,8 +9,8 @@
 #include "txn/submit.h"
 
 #include <string.h>
-#include <sys/mman.h>
-#include <unistd.h>
+
+#define ERROR_MAX 380U /* bytes in a report */
 
 struct rollback {
         const struct view *view;
@@ -115,21 +114,16 @@ static int revert(const struct view *v, const json_t *failure, const char *good)
         return plan_submit(plan);
 }
 
-/* The history's and the plan's functions print their errors, and the report needs the text. */
 char *rollback(const struct view *v, const json_t *failure, const char *good) {
-        cleanup_fd int saved = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
-        cleanup_fd int errors = memfd_create("errors", MFD_CLOEXEC);
-        char text[400] = "";
-        size_t n = 0;
+        g_autofree char *error = NULL;
+        struct cli cli = *v->cli;
+        struct view quiet = *v;
 
         if (!good[0])
                 return g_strdup("no earlier state is known to be good");
-        if (saved < 0 || errors < 0 || dup2(errors, STDERR_FILENO) < 0)
-                return g_strdup(strerror(errno));
-        const int exit = revert(v, failure, good);
-        (void)dup2(saved, STDERR_FILENO);
-        (void)io_pread_all(errors, text, sizeof(text) - 1, 0, &n); /* or no text */
-        text[strcspn(text, "\n")] = '\0';
-        const char *colon = strstr(text, ": "); /* after the program's name */
-        return exit == 0 ? NULL : g_utf8_make_valid(colon ? colon + 2 : text, -1);
+        cli.error = &error;
+        quiet.cli = &cli;
+        if (revert(&quiet, failure, good) == 0)
+                return NULL;
+        return error ? g_utf8_make_valid(error, (gssize)strnlen(error, ERROR_MAX)) : g_strdup("");
 }

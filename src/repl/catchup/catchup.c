@@ -26,6 +26,7 @@ void catchup_stop(struct repl *r, bool keep_staged) {
         free(c->begin_bytes);
         c->begin_bytes = NULL;
         c->transfer = 0;
+        c->save_failed = false;
         if (keep_staged)
                 return;
         staged_done(&c->staged);
@@ -308,6 +309,7 @@ void catchup_progress(const struct repl *r, struct repl_progress *ret) {
         ret->to_seq = c->stage > CATCHUP_BEGIN ? c->begin.pos.seq : 0;
         ret->by_log = c->stage == CATCHUP_LOG;
         ret->known = c->n_out + (c->n_wants - c->wants_at);
+        ret->save_failed = c->save_failed;
         ret->writing = c->stage == CATCHUP_REPLACING;
 }
 

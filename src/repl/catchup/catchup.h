@@ -50,6 +50,7 @@ struct catchup {
         struct state built;
         bool has_built;
         uint64_t save_tag;       /* of the EFFECT_SAVE under way; 0: none */
+        bool save_failed;
         uint64_t saved_from_seq; /* it covers recent operations from here on */
         uint64_t lost_ino;       /* as in EFFECT_REPLACE */
 };

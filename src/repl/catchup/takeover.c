@@ -99,6 +99,7 @@ void catchup_saved(struct repl *r, const struct repl_event *ev) {
                 mark_built(r);
                 return;
         }
+        c->save_failed = true;
         repl_set_reason(r,
                         "cannot save the changes that the cluster lacks: %s; free space in, or "
                         "repair, the conflicts directory beside the database",

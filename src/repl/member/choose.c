@@ -139,8 +139,9 @@ static bool choose_quorum(const struct member *members, size_t n, bool forgive, 
         }
         c->needed = (uint32_t)needed;
         c->extra = (uint32_t)extra;
-        if (votes + extra < needed)
-                return minority(c, REPL_FEW_VOTES_REASON);
+        c->few_votes = votes + extra < needed;
+        if (c->few_votes)
+                return minority(c, "the online members do not have enough votes for a quorum");
         c->beginning = is_beginning(members, n, c);
         /* A device remembers nothing: a majority may share only a forgetful member with the last epoch. */
         bool unsure = c->weak && 2 * remember <= expected && may_be_stale(members, n, c);

@@ -21,8 +21,8 @@ bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret);
 #define CLUSTER_LABEL_SIZE 280u
 const char *cluster_label(const struct cluster *cluster, uint32_t node,
                           char buf[CLUSTER_LABEL_SIZE]);
-/* Why the node is not writable, or "". */
-void cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf,
+/* Why the node is not writable, or "". Returns whether that begins with s->repl.reason. */
+bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf,
                     size_t size);
 /* Fails the call, adding the reason to -EROFS. `what` prefixes the message unless it is "". */
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error,

@@ -31,6 +31,7 @@ struct net_quorum {
         const char *weak_reason; /* in words, or ""; static */
         uint32_t node_votes, quorum_votes, device_votes; /* this node's own; how many make a quorum; a quorum device's in total_votes. 0 means 0 */
         bool lowered; /* weak because quorum_votes has fallen to half of all votes or less; never with two_node */
+        bool two_node;
 };
 #define NET_NODES_MAX 384u /* corosync's limit */
 /* The configured nodes, running or not. About 100 KB: allocate it on the heap. */
@@ -93,7 +94,7 @@ struct net_cluster_info {
         bool quorate; /* what votequorum said last, of whatever ring */
         uint32_t node_votes, total_votes, quorum_votes, expected_votes;
         const char *weak_reason; /* static; "" or NULL: quorums intersect */
-        bool weak, lowered;      /* as in struct net_quorum */
+        bool weak, lowered, two_node; /* as in struct net_quorum */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
 /* Asks corosync to call the present nodes quorate. Any thread; returns at once, and a failure is logged. */

@@ -230,14 +230,15 @@ struct repl_progress { /* of catching up; donor 0: none is under way */
         bool by_log;       /* else by difference, with so many objects asked for or known to be missing: */
         uint64_t known;
         bool writing; /* all is here and being written */
+        bool save_failed; /* the status's reason is that conflict records cannot be saved */
 };
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
-#define REPL_FEW_VOTES_REASON "the online members do not have enough votes for a quorum" /* although corosync is quorate */
 struct repl_status {
         const char *state; /* the machine's state in words */
         bool primary;
         const char *reason; /* why not, else "" */
         bool stalled;       /* that reason is a ring without progress */
+        bool few_votes;     /* the members lack votes, although corosync is quorate */
         uint64_t stall_timeout_ms;
         uint64_t epoch, seq, stable_seq, promised, adopted;
         struct repl_ring ring;
