@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""structure.py SRC: the folders of cli and admin include each other in one direction, and threads,
+child processes and /proc/PID are each handled in one place. Planted offences must be found."""
+import posixpath
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+Sources = dict[str, str]  # path below src -> text
+
+# A folder may include those before it. '' is the layer's own directory.
+ORDER = {
+    'admin': ['common', 'cluster', 'feed', 'history', 'images', 'leases', 'scrub', 'settings',
+              'report', ''],
+    'cli': ['options', 'common', 'mounted', 'txn', 'history', 'service', 'write', 'conflicts',
+            'archive', 'pmxcfs', 'repo', 'measure', 'cluster', 'observe', 'control', 'locks',
+            'rule', 'doctor', 'help', ''],
+}
+# A public header counts for the folder of the source with its name, except for these.
+HOMES = {'cli/cli.h': 'common', 'cli/commands.h': 'common',
+         'admin/include/admin/history.h': 'history'}
+
+# What to look for, the module that does it, and the files that are exempt.
+PLUMBING = [
+    (r'\b(pthread_create|thrd_create|g_thread_(try_|pool_)?new)\s*\(', 'base/thread.c', []),
+    (r'\b(v?fork|_Fork|clone3?|posix_spawnp?|g_spawn_\w+|popen|system)\(', 'base/child.c',
+     # These processes outlive their parent.
+     ['daemon/launch.c', 'fuse/interim.c', 'guardian/guardian.c', 'inotify/herald_caller.c']),
+    (r'"(/proc/[^\n,]*|%[sd])/(stat|status|comm)"', 'base/proc.c', []),
+]
+
+PLANTED = [
+    ('cli/txn/x.c', '#include "service/check.h"', 'may not include'),
+    ('cli/mounted/x.h', '# include <conflicts/item.h>', 'may not include'),
+    ('cli/cli.h', '#include "txn/plan.h"', 'may not include'),
+    ('admin/scrub/x.c', '#include "report/report_locks.h"', 'may not include'),
+    ('admin/include/admin/scrubber.h', '#include "admin/report.h"', 'may not include'),
+    ('cli/new/x.c', '', 'ORDER'),
+    ('fs/x.c', 'pthread_create(&t, NULL, run, NULL);', 'base/thread.c'),
+    ('fs/x.c', 'pid = fork();', 'base/child.c'),
+    ('fs/x.c', 'g_spawn_sync(NULL);', 'base/child.c'),
+    ('fs/x.c', 'f("/proc/%" PRId32 "/status", pid);', 'base/proc.c'),
+    ('daemon/bin/x.c', 'int main(void) {}', 'child_init'),
+]
+
+
+def folder_of(sources: Sources, path: str) -> str:
+    layer, *folders, name = path.split('/')
+    if path in HOMES:
+        return HOMES[path]
+    if folders[:1] == ['include']:
+        return next((folder for folder in ORDER[layer]
+                     if posixpath.join(layer, folder, name[:-1] + 'c') in sources), 'include')
+    return folders[0] if folders else ''
+
+
+def wrong_includes(sources: Sources, path: str, code: str) -> Iterator[str]:
+    layer = path.split('/')[0]
+    order, own = ORDER[layer], folder_of(sources, path)
+    if own not in order:
+        yield 'it needs a place in ORDER or HOMES of tests/layers/structure.py'
+        return
+    for header in re.findall(r'^\s*#\s*include\s*["<](.*?)[">]', code, re.M):
+        places = (f'{d}/{header}' for d in (posixpath.dirname(path), layer, f'{layer}/include'))
+        found = next((place for place in places if place in sources), None)
+        if found and folder_of(sources, found) in order[order.index(own) + 1:]:
+            yield f'{layer}/{own} may not include {header}'
+
+
+def offences(sources: Sources, path: str, text: str) -> Iterator[str]:
+    code = re.sub(r'("(?:\\.|[^"\\\n])*")|/\*.*?\*/', lambda m: m[1] or '', text, flags=re.S)
+    if path.split('/')[0] in ORDER:
+        yield from wrong_includes(sources, path, code)
+    for pattern, module, exempt in PLUMBING:
+        if path not in (module, *exempt) and (match := re.search(pattern, code)):
+            yield f'{match[0]}: use {module}'
+    if 'int main(' in code and not re.search(r'(child_init|daemon_program|launcher_main)\(', code):
+        yield 'a program must call child_init()'
+
+
+def main() -> int:
+    src = Path(sys.argv[1])
+    sources = {str(p.relative_to(src)): p.read_text('utf-8') for p in sorted(src.rglob('*.[ch]'))}
+    bad = [f'{path}: {offence}' for path, text in sources.items()
+           for offence in offences(sources, path, text)]
+    bad += [f'not found in {path}: {text}' for path, text, expected in PLANTED
+            if not any(expected in offence for offence in offences(sources, path, text))]
+    for line in bad:
+        print(line)
+    return 1 if bad else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())
