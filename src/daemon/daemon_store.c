@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "engine/note.h"
 #include "rundir.h"
+#include "store/exchange.h"
 #include "store/set_aside.h"
 
 #include <stdio.h>
@@ -101,21 +102,16 @@ static struct store_config store_config_of(const struct daemon *d) {
 }
 
 bool daemon_heals(const struct daemon *d) {
-        return d->loaded.read_only && !d->options->standalone.number && d->options->heal.number;
+        return d->loaded.read_only && !d->looks && !d->options->standalone.number &&
+               d->options->heal.number;
 }
 
 errint_t daemon_load_store(struct daemon *d, struct fault *f) {
         const struct options *o = d->options;
         struct store_config config = store_config_of(d);
-        int exchanged = config.read_only ? 0 : set_aside_finish(o->db.text);
 
-        if (exchanged < 0)
-                return fault_set(f, 1, exchanged,
-                                 "database %s: cannot move the healed files into place: %s",
-                                 o->db.text, strerror(-exchanged));
-        d->exchanged = exchanged && !o->standalone.number;
         config.may_wait = true;
-        config.salvage = !config.read_only;
+        config.salvage = true;
         config.salvage_any = !o->standalone.number;
         config.replayed = replayed;
         config.vouches = o->standalone.number ? NULL : vouches;
@@ -140,12 +136,19 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
                                : fault_set(f, 1, error, "database %s: %s", o->db.text,
                                            strerror(-error));
         d->looks = d->loaded.read_only && !d->loaded.reason[0];
-        if (d->looks)
+        d->exchanged = !o->standalone.number &&
+                       exchange_is_marked(config.disk, config.path, EXCHANGE_HEALING);
+        if (d->looks && config.read_only)
                 (void)snprintf(d->loaded.reason, sizeof(d->loaded.reason),
                                "mounted with --standalone --read-only");
-        else if (d->loaded.read_only)
+        else if (d->looks)
+                (void)snprintf(d->loaded.reason, sizeof(d->loaded.reason),
+                               "%s: is on a read-only filesystem; check the disk, make it "
+                               "writable, then restart coteried",
+                               config.path);
+        if (d->loaded.read_only && !(d->looks && config.read_only))
                 log_error("mounted read-only for rescue: database %s", d->loaded.reason);
-        else if (d->loaded.unclean)
+        else if (d->loaded.unclean && !d->looks)
                 log_notice(
                         "database was not closed properly; operations replayed from the log: %llu",
                         (unsigned long long)d->loaded.replayed);

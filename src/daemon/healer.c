@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/waker.h"
+#include "store/exchange.h"
 #include "store/set_aside.h"
 
 #include <glib.h>
@@ -61,7 +62,7 @@ static bool check_obstacles(struct healer *h) {
                                "paused for %llu s after %u attempts in a row: the disk may be "
                                "failing; replace it",
                                (unsigned long long)(h->pause_ms + 999) / 1000, h->attempts);
-        else if (set_aside_missing_space(store->path, store->log_size) > 0)
+        else if (!exchange_healing_fits(store->disk, store->path, store->log_size))
                 (void)g_strlcpy(text, "the disk has no room for a second database; free some space",
                                 sizeof(text));
         if (strcmp(text, h->obstacle) != 0) {
@@ -75,24 +76,14 @@ static bool check_obstacles(struct healer *h) {
 
 /* --- the new database */
 
-static struct store_config staging_config(const struct healer *h, const char *path) {
-        struct store_config config = h->config.store;
-
-        config.path = path;
-        config.history = false;
-        return config;
-}
-
 /* On success, the caller closes *ret. Any damage is an error. */
-static errint_t open_sound(const struct store_config *config, struct hash128 *ret_digest,
-                           struct store **ret) {
+static errint_t open_sound(const struct store_config *config, struct store **ret) {
         struct store_loaded loaded = {0};
         struct store *store = NULL;
         struct state state;
 
         state_init(&state);
         errint_t r = store_open_sqlite(config, &state, &loaded, &store);
-        *ret_digest = state_digest(&state);
         state_done(&state);
         free(loaded.damaged);
         if (r == 0 && loaded.reason[0]) {
@@ -108,8 +99,7 @@ static errint_t open_sound(const struct store_config *config, struct hash128 *re
 static errint_t write_database(const struct store_config *config,
                                const struct engine_rebuild *what) {
         struct store *store = NULL;
-        struct hash128 digest;
-        errint_t r = open_sound(config, &digest, &store);
+        errint_t r = open_sound(config, &store);
 
         if (r == 0 && what->promised > 0)
                 r = store->ops->set_promised(store, what->promised);
@@ -125,61 +115,36 @@ static errint_t write_database(const struct store_config *config,
         return r < 0 ? r : failpoint("heal.write");
 }
 
-static void drop_cache(const char *db, const char *suffix) {
-        g_autofree char *path = g_strconcat(db, suffix, NULL);
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-        if (fd >= 0)
-                (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* else the cache is verified */
-}
-
-/* A disk that damages what it is given must not cost the old files their place. */
-static errint_t verify_database(struct store_config config, struct hash128 expected) {
-        struct store *store = NULL;
-        struct hash128 digest;
-
-        drop_cache(config.path, "");
-        drop_cache(config.path, CONTENT_SUFFIX);
-        config.read_only = true;
-        errint_t r = open_sound(&config, &digest, &store);
-        if (r < 0)
-                return r == -EBADMSG ? -EIO : r;
-        store->ops->close(store);
-        return hash128_equal(digest, expected) ? 0 : -EIO;
-}
-
 static errint_t stage_database(struct healer *h, const struct engine_rebuild *what) {
-        const char *db = h->config.store.path;
-        const struct hash128 digest = state_digest(what->state);
-        g_autofree char *path = NULL;
-        errint_t r = set_aside_begin(db, &path);
+        struct store_config config = h->config.store;
+        const char *db = config.path;
+        const struct scrub_expectation expected = {.digest = state_digest(what->state)};
+        g_autofree char *path = exchange_staged_path(db, EXCHANGE_HEALING);
+        struct scrub_findings findings;
+        errint_t r = exchange_begin(config.disk, db, EXCHANGE_HEALING);
 
+        if (r == 0)
+                r = set_aside_count_attempt(db);
         if (r < 0) {
                 what->captured(what->ctx);
                 return r;
         }
-        const struct store_config config = staging_config(h, path);
-        g_autofree char *ballast = g_strconcat(path, BALLAST_SUFFIX, NULL);
+        config.path = path;
+        config.history = false;
         r = write_database(&config, what);
-        (void)unlink(ballast); /* the next opening makes one, if there is room */
         if (r == 0)
-                r = verify_database(config, digest);
-        if (r == 0)
-                r = set_aside_commit(db);
+                r = exchange_commit(config.disk, db, EXCHANGE_HEALING, &expected, &findings);
         if (r < 0)
-                set_aside_abort(db);
+                exchange_discard(config.disk, db);
         return r;
 }
 
 errint_t healer_rebuild(struct healer *h, const struct engine_rebuild *what, struct store **ret) {
         const char *db = h->config.store.path;
-        struct hash128 digest;
         errint_t r = stage_database(h, what);
 
-        if (r == 0)
-                r = set_aside_finish(db);
-        if (r >= 0)
-                r = open_sound(&h->config.store, &digest, ret);
+        if (r == 0) /* the opening completes the exchange */
+                r = open_sound(&h->config.store, ret);
         if (r == 0)
                 log_notice("healed: the database was rebuilt from the other members; the damaged "
                            "files are in %s-aside/latest",
@@ -229,7 +194,8 @@ int healer_tick(struct healer *h) {
                 scrubber_record_healing(h->config.scrubber, h->config.damage
                                                                     ? h->config.damage
                                                                     : "the database was damaged");
-                set_aside_forget(h->config.store.path);
+                /* If this fails, the next start reports it once more. */
+                (void)exchange_unmark(h->config.store.disk, h->config.store.path, EXCHANGE_HEALING);
                 h->stage = STAGE_OVER;
                 return -1;
         default:

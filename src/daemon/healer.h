@@ -6,7 +6,7 @@
  *    too full. The machine waits for a sound source (repl/member/healing.h), fetches the tree,
  *    saves conflict records and takes the tree over in memory.
  * 3. healer_rebuild writes a new database beside the damaged one, reads it back, and exchanges the
- *    two (store/set_aside.h).
+ *    two (store/exchange.h).
  * 4. When the node is writable, the healer says so in the cluster log.
  *
  * What can fail:

@@ -86,24 +86,20 @@ static void describe_damage(const struct engine *e, char ret[STORE_DAMAGE_MAX]) 
                                e->config.note_db);
 }
 
-/* The new files are read back, as the disk may be failing. */
 static errint_t repair_store(struct engine *e, struct repair_report *report) {
-        struct scrub_findings findings;
-        errint_t r = store_repair(e->config.store, &report->lost_versions);
+        struct scrub_findings findings = {0};
+        errint_t r = store_repair(e->config.store, &report->lost_versions, &findings);
 
-        if (r < 0) {
-                (void)snprintf(report->failure, sizeof(report->failure), "%s",
-                               r == -EBUSY ? "another process uses a database at that path"
-                                           : strerror(-r));
-                return r;
-        }
-        r = store_verify(e->config.store, &(struct scrub_request){.exclusive = true}, &findings);
-        report->damaged_versions = r == 0 ? findings.damaged_versions : 0;
-        if (r < 0 || findings.damage[0])
+        report->damaged_versions = findings.damaged_versions;
+        if (findings.damage[0])
                 (void)snprintf(report->failure, sizeof(report->failure),
-                               "the new files cannot be read back: %.400s",
-                               r < 0 ? strerror(-r) : findings.damage);
-        return report->failure[0] ? -EIO : 0;
+                               "the new files cannot be read back: %.400s", findings.damage);
+        else if (r < 0)
+                (void)snprintf(report->failure, sizeof(report->failure), "%s",
+                               r == -EBUSY       ? "another process uses a database at that path"
+                               : r == -ENOMEDIUM ? "its filesystem was unmounted; mount it again"
+                                                 : strerror(-r));
+        return r;
 }
 
 static errint_t repair_note(struct engine *e, struct repair_report *report) {

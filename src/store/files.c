@@ -2,6 +2,7 @@
 #include "store/files.h"
 
 #include "base/io.h"
+#include "store/exchange.h"
 
 #include <glib.h>
 #include <unistd.h>
@@ -46,9 +47,9 @@ errint_t store_files_move_at(int from_dir, const char *from, int to_dir, const c
 unsigned store_files_absent(const char *db) {
         unsigned mask = 0;
         struct stat st;
-        g_autofree char *repaired = g_strconcat(db, REPAIRED_SUFFIX, NULL);
+        cleanup_free char *located = exchange_locate(disk_system(), db, "");
 
-        if (lstat(repaired, &st) == 0) /* opening makes that the database */
+        if (strcmp(located, db) != 0) /* opening makes that the database */
                 return 0;
         for (size_t i = 0; i < STORE_FILES; i++) {
                 g_autofree char *path = g_strconcat(db, store_files[i].suffix, NULL);

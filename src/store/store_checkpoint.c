@@ -368,10 +368,14 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
         if (r == 0)
                 r = history_write_contents(s->history);
         if (r == 0)
+                pairing_announce(s, &c->meta);
+        if (r == 0)
                 r = c->kind == CHECKPOINT_NORMAL ? store_flush_all(s, &seq)
                                                  : store_flush_content(s); /* else the log is not needed any more */
         if (r < 0)
                 return r;
+        if (c->kind == CHECKPOINT_NORMAL)
+                pairing_log_flushed(s, &c->meta);
         memcpy(c->meta.cluster_id, s->deferred ? s->cluster_id : s->meta.cluster_id, sizeof(c->meta.cluster_id));
         memcpy(c->meta.database_id, s->meta.database_id, sizeof(c->meta.database_id));
         store_boot_mark(s, c->meta.boot_id);
@@ -552,6 +556,7 @@ errint_t store_checkpoint_run(struct store *base) {
         capture_done(c);
         (void)pthread_mutex_unlock(&s->lock);
         if (r == 0 && !nothing) {
+                s->pairing.database_durable = s->meta.pairing.generation;
                 store_history_committed(s, tick);
                 content_home_durable(s->content, tick);
                 metric_add(s->metrics, METRIC_CHECKPOINTS, 1);

@@ -181,6 +181,7 @@ struct sqlite_store {
         pthread_mutex_t home_lock;
         struct home *home;     /* protected by home_lock */
         struct home_meta meta; /* what the durable home says; protected by home_lock */
+        struct pairing_state pairing;
         bool home_doubtful;    /* a transaction failed: open it again before the next; protected by home_lock */
         bool deferred;         /* opened without writing, and no checkpoint has succeeded since; protected by home_lock */
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* while deferred: the one that the first checkpoint writes; protected by home_lock */
@@ -347,7 +348,7 @@ errint_t store_replay(struct sqlite_store *s, const struct store_config *config,
                       struct replayed *ret); /* files whose durable content is damaged are added to loaded->damaged */
 
 /* store_salvage.c: see store_config.salvage. */
-bool store_has_companions(const struct sqlite_store *s); /* the log or the content file has Coterie's header */
+bool store_has_companions(const struct sqlite_store *s); /* the log or the content file has Coterie's header, or a repair has begun */
 bool store_home_is_lost(const struct sqlite_store *s);   /* missing or empty */
 /* The opening has failed with `error` and out->reason. If that is damage, *s becomes a store that is open for rescue. */
 errint_t store_salvage(struct sqlite_store **s, const struct store_config *config, struct state *state, struct store_loaded *out, errint_t error);

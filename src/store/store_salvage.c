@@ -1,5 +1,5 @@
 /* store_salvage.c: a database that is known to be ours, and cannot be opened the ordinary way. */
-#include "scrub/repair_files.h"
+#include "store/exchange.h"
 #include "store_private.h"
 
 #include <endian.h>
@@ -25,13 +25,13 @@ bool store_has_companions(const struct sqlite_store *s) {
                 if (read_at(s->disk, paths[i], 0, head, sizeof(head)) &&
                     memcmp(head, MAGIC_PREFIX, sizeof(head)) == 0)
                         return true;
-        return false;
+        return exchange_is_marked(s->disk, s->path, EXCHANGE_REPAIR);
 }
 
 /* This is no interrupted creation: a database is complete before its companions are made. */
 bool store_home_is_lost(const struct sqlite_store *s) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
-        cleanup_free char *path = repair_files_locate(s->disk, s->path, "");
+        cleanup_free char *path = exchange_locate(s->disk, s->path, "");
         uint64_t size = 0;
         errint_t r = disk_open(s->disk, path, DISK_READ_ONLY, &f);
 

@@ -1,10 +1,10 @@
 /* store_sqlite.c: the store of store.h: log, content file and home put together; see store_private.h for how. Opening. */
 #include "cut_copy.h"
-#include "scrub/repair_files.h"
 #include "history/history_scan.h"
 #include "store_private.h"
 
 #include "base/log.h"
+#include "store/exchange.h"
 #include "store/files.h"
 #include "store/set_aside.h"
 #include <stdio.h>
@@ -118,6 +118,8 @@ void sqlite_store_free(struct sqlite_store *s) {
 
 /* --- opening --- */
 
+#define SEE_MISMATCH "see \"Files that do not belong together\" in guide/recover.md"
+
 struct opening {
         struct sqlite_store *s;
         const struct store_config *config;
@@ -149,7 +151,8 @@ static errint_t refuse_foreign(struct opening *o, const char *path, const char *
                 return refuse(o, -EBADMSG, o->s->path,
                               "is missing or empty, but its log or content file exists; put it back, or move those away to start with "
                               "an empty tree");
-        return refuse(o, -EBADMSG, path, why);
+        g_autofree char *text = g_strconcat(why, "; " SEE_MISMATCH, NULL);
+        return refuse(o, -EBADMSG, path, text);
 }
 /* Damage: it is opened for rescue. */
 static void damaged(struct opening *o, const char *path, const char *why) {
@@ -312,6 +315,22 @@ static errint_t open_log(struct opening *o) {
         return r < 0 ? refuse(o, r, s->log_path, r == -EINVAL ? "sync method, padding and log size are incompatible" : strerror(-r)) : 0;
 }
 
+/* Returns whether one of the files is an older copy. A member goes on, as it gets what it lacks from the others. */
+static bool check_pairing(struct opening *o) {
+        struct sqlite_store *s = o->s;
+        const char *older = s->log && !home_damage(s->home) ? pairing_load(s) : NULL;
+        if (!older)
+                return false;
+        g_autofree char *why = g_strdup_printf("is older than its %s, or from another copy of the tree: synced changes may be missing",
+                                               older == s->path ? "log" : "database");
+        g_autofree char *advised = g_strconcat(why, ". Nothing was changed; put the right file back, or " SEE_MISMATCH, NULL);
+        if (o->config->vouches)
+                say(o, older, why);
+        else
+                damaged(o, older, advised);
+        return true;
+}
+
 static errint_t load(struct opening *o, struct state *state, uint64_t **ret_bad, size_t *ret_n_bad) {
         struct sqlite_store *s = o->s;
         struct home_load_ops ops = {.fault = on_fault, .piece = on_piece, .ctx = o, .progress = o->config->progress, .share = s->share};
@@ -380,6 +399,15 @@ static void save_cut(struct sqlite_store *s, const struct replayed *x) {
                                          .other_half_follows = half == first});
 }
 
+static errint_t announce_in_log(struct opening *o, struct home_meta *meta) {
+        pairing_announce(o->s, meta);
+        errint_t r = oplog_flush(o->s->log, NULL);
+        if (r < 0)
+                return refuse(o, r, o->s->log_path, strerror(-r));
+        pairing_log_flushed(o->s, meta);
+        return 0;
+}
+
 /* The first thing that a running store writes anew: that it is running, in which boot, and a new salt for each half without records, so
  * that nothing that an earlier life left there can ever fit. */
 static errint_t announce(struct opening *o, const struct replayed *x) {
@@ -390,12 +418,16 @@ static errint_t announce(struct opening *o, const struct replayed *x) {
         for (unsigned h = 0; h < 2; h++)
                 if (!x->used[h])
                         meta.salt[h] = store_random();
-        errint_t r = home_begin(s->home);
+        errint_t r = announce_in_log(o, &meta);
+        if (r < 0)
+                return r;
+        r = home_begin(s->home);
         if (r == 0)
                 r = home_commit(s->home, &meta);
         if (r < 0)
                 return refuse(o, r, s->path, strerror(-r));
         s->meta = meta;
+        s->pairing.database_durable = meta.pairing.generation;
         s->salt[0] = meta.salt[0];
         s->salt[1] = meta.salt[1];
         return 0;
@@ -406,7 +438,11 @@ static errint_t come_home(struct opening *o, const struct state *state) {
         struct sqlite_store *s = o->s;
         s->half = s->meta.half;
         s->dirty.other = true;
-        errint_t r = store_prepare(&s->base, state, CHECKPOINT_RESCUE);
+        struct home_meta meta = s->meta;
+        errint_t r = announce_in_log(o, &meta); /* a rescue does not flush the log */
+        if (r < 0)
+                return r;
+        r = store_prepare(&s->base, state, CHECKPOINT_RESCUE);
         if (r == 0)
                 r = store_checkpoint_run(&s->base);
         return r < 0 ? refuse(o, r, s->path, strerror(-r)) : 0;
@@ -461,18 +497,21 @@ static errint_t start_deferred(struct opening *o) {
         return 0;
 }
 
-/* A repair that was committed is completed. A reader opens its files where they are. */
+/* An exchange that was committed is completed. A reader opens its files where they are. */
 static errint_t find_files(struct opening *o) {
         struct sqlite_store *s = o->s;
         if (s->read_only) {
                 cleanup_free char *path = s->path, *log_path = s->log_path, *content_path = s->content_path;
-                s->path = repair_files_locate(s->disk, path, "");
-                s->log_path = repair_files_locate(s->disk, path, OPLOG_SUFFIX);
-                s->content_path = repair_files_locate(s->disk, path, CONTENT_SUFFIX);
+                s->path = exchange_locate(s->disk, path, "");
+                s->log_path = exchange_locate(s->disk, path, OPLOG_SUFFIX);
+                s->content_path = exchange_locate(s->disk, path, CONTENT_SUFFIX);
                 return 0;
         }
-        errint_t r = repair_files_finish(s->disk, s->path, true);
-        return r < 0 ? refuse(o, r, s->path, r == -EBUSY ? "is in use by another process" : strerror(-r)) : 0;
+        errint_t r = exchange_finish(s->disk, s->path, true);
+        if (r == 0)
+                return 0;
+        g_autofree char *why = g_strdup_printf("cannot move the new files into place: %s", strerror(-r));
+        return refuse(o, r, s->path, r == -EBUSY ? "is in use by another process" : why);
 }
 
 static errint_t open_all(struct opening *o, struct state *state) {
@@ -480,6 +519,8 @@ static errint_t open_all(struct opening *o, struct state *state) {
         struct store_loaded *out = o->out;
         struct replayed x = {0};
         errint_t r = find_files(o);
+        if (r == 0 && exchange_is_marked(s->disk, s->path, EXCHANGE_REPAIR) && store_home_is_lost(s))
+                r = refuse(o, -EBADMSG, s->path, "is missing or empty, and its repair was interrupted; " SEE_MISMATCH);
         if (r == 0)
                 r = open_home(o, &out->fresh);
         s->ballast = ballast_new(s->disk, s->path, s->log_size);
@@ -487,6 +528,7 @@ static errint_t open_all(struct opening *o, struct state *state) {
                 r = open_content(o, out->fresh);
         if (r == 0)
                 r = open_log(o);
+        const bool mismatched = r == 0 && check_pairing(o);
         if (r == 0)
                 r = load(o, state, &out->damaged, &out->n_damaged);
         if (r == 0 && o->config->history && s->content && o->faults == 0)
@@ -500,8 +542,8 @@ static errint_t open_all(struct opening *o, struct state *state) {
         bool forgetful = s->meta.boot_id[0] == BOOT_FORGETFUL, flushed = s->meta.boot_id[0] == BOOT_FLUSHES;
         out->boot_changed = out->unclean && strcmp(s->meta.boot_id + (forgetful || flushed), s->boot_id) != 0;
         out->forgetful = s->forgetful = out->fresh || forgetful || (out->boot_changed && !flushed);
-        const bool unrepaired = repair_files_marked(s->disk, s->path); /* the files may be an older copy */
-        out->forgetful = s->forgetful = s->forgetful || unrepaired;
+        const bool unrepaired = exchange_is_marked(s->disk, s->path, EXCHANGE_REPAIR); /* the files may be an older copy */
+        out->forgetful = s->forgetful = s->forgetful || unrepaired || mismatched;
         out->replayed = x.operations;
         memcpy(out->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
         out->promised = s->promised;
@@ -517,10 +559,10 @@ static errint_t open_all(struct opening *o, struct state *state) {
         s->feature_level = state_feature_level(state);
         s->record_max = MIN_OF(OPLOG_RECORD_MAX, oplog_half_size(s->log) / 8);
         if (unrepaired)
-                repair_files_discard(s->disk, s->path);
+                exchange_discard(s->disk, s->path);
         r = s->deferred ? start_deferred(o) : start(o, state, &x);
         if (r == 0 && unrepaired && !s->deferred)
-                (void)repair_files_unmark(s->disk, s->path); /* else the next start is careful, too */
+                (void)exchange_unmark(s->disk, s->path, EXCHANGE_REPAIR); /* else the next start is careful, too */
         return r;
 }
 
@@ -581,7 +623,7 @@ errint_t store_open_sqlite(const struct store_config *config, struct state *stat
         const bool ours = config->salvage && store_has_companions(s);
         struct store_config own = *config;
         errint_t r = -ENOENT;
-        own.salvage = ours;
+        own.salvage = false; /* until the ordinary way has failed */
         config = &own;
         if (ours && config->salvage_any && store_home_is_lost(s)) {
                 *ret_loaded = (struct store_loaded){0};
@@ -599,6 +641,12 @@ errint_t store_open_sqlite(const struct store_config *config, struct state *stat
                 s->deferred = true;
                 r = store_open_once(s, config, state, ret_loaded);
         }
+        if (r == -EROFS && may_wait && !store_home_is_lost(s)) {
+                own.read_only = true;
+                s = store_begin_again(s, config);
+                r = store_open_once(s, config, state, ret_loaded);
+        }
+        own.salvage = ours;
         if (r < 0 && ours)
                 r = store_salvage(&s, config, state, ret_loaded, r);
         if (r < 0)

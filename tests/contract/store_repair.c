@@ -27,6 +27,7 @@ static const char *const files[] = {"d/db", "d/db-oplog", "d/db-content"};
 struct run {
         struct rig rig;
         struct simdisk *disk;
+        struct scrub_findings findings;
         uint64_t seed, at;
 };
 
@@ -126,7 +127,7 @@ static uint64_t cut_everywhere(uint64_t seed) {
 
         begin_damaged(x, seed);
         const uint64_t first = simdisk_position(x->disk);
-        CHECK(store_repair(x->rig.store, &lost) == 0 && is_sound(x));
+        CHECK(store_repair(x->rig.store, &lost, &x->findings) == 0 && is_sound(x));
         const uint64_t last = simdisk_position(x->disk);
         for (x->at = first; x->at <= last; x->at++) {
                 if (marked_at == 0 && start_after_cut(x, x->at, SIMDISK_LOST).forgetful)
@@ -152,12 +153,12 @@ static uint64_t fail_everywhere(uint64_t seed, uint64_t stride) {
                                                               .nth = nth,
                                                               .sticky = nth % 2 == seed % 2,
                                                               .error = nth % 3 ? -EIO : -ENOSPC});
-                errint_t r = store_repair(x->rig.store, &lost);
+                errint_t r = store_repair(x->rig.store, &lost, &x->findings);
                 hits = simdisk_fault_hits(x->disk);
                 simdisk_fail(x->disk, NULL);
                 failures += r < 0;
                 CHECK(store_is_damaged(x->rig.store, NULL) == (r < 0));
-                CHECK(r == 0 || store_repair(x->rig.store, &lost) == 0);
+                CHECK(r == 0 || store_repair(x->rig.store, &lost, &x->findings) == 0);
                 CHECK(rig_create(&x->rig, "next", 0100644) == 0 && rig_barrier(&x->rig) == 0);
                 CHECK(start_after_cut(x, SIMDISK_NOW, SIMDISK_LOST).complete);
                 end(x);

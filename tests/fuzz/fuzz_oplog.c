@@ -106,6 +106,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                 oplog_header_encode(header, id, log_size);
                 POST(memcmp(header, data, sizeof(header)) == 0);
         }
+        const struct pairing pairing = pairing_decode(data, size);
+        uint8_t record[PAIRING_SIZE];
+        pairing_encode(&pairing, record);
+        POST(pairing.generation == 0 || memcmp(record, data, sizeof(record)) == 0);
         dec_init(&d, data, size);
         bool framed = dec_u8(&d) & 1;
         uint8_t salt = dec_u8(&d);

@@ -23,6 +23,27 @@ struct sim_name *sim_name_find(const struct simdisk *d, const char *path) {
         return NULL;
 }
 
+static bool is_below(const char *path, const char *dir) {
+        return g_str_has_prefix(path, dir) && path[strlen(dir)] == '/';
+}
+
+static struct sim_name *find_below(const struct simdisk *d, const char *dir) {
+        for (guint i = 0; i < d->names->len; i++) {
+                struct sim_name *n = d->names->pdata[i];
+                if (is_below(n->path, dir))
+                        return n;
+        }
+        return NULL;
+}
+
+void sim_path_move(char **path, const char *from, const char *to) {
+        if (!is_below(*path, from))
+                return;
+        g_autofree char *moved = g_strconcat(to, *path + strlen(from), NULL);
+        free(*path);
+        *path = xstrdup(moved);
+}
+
 void sim_name_remove(struct simdisk *d, struct sim_name *n) {
         g_ptr_array_remove(d->names, n);
         n->inode->names--;
@@ -162,6 +183,30 @@ static errint_t sim_unlink(struct disk *disk, const char *path) {
         return 0;
 }
 
+static errint_t rename_dir(struct simdisk *d, const char *from, const char *to) {
+        if (!find_below(d, from))
+                return -ENOENT;
+        if (find_below(d, to))
+                return -ENOTEMPTY;
+        emit_names(d, EVENT_RENAME, 0, from, to);
+        for (guint i = 0; i < d->names->len; i++)
+                sim_path_move(&((struct sim_name *)d->names->pdata[i])->path, from, to);
+        return 0;
+}
+
+/* It is durable at once: directories have no identity here that would keep the old files out of a new one of that name. */
+static errint_t sim_remove_dir(struct disk *disk, const char *path) {
+        LOCKED(d, of_disk(disk));
+        g_autofree char *dir = g_strconcat(path, "/", NULL);
+        errint_t r = fault_check(d, SIMDISK_UNLINK, path);
+        for (struct sim_name *n; r == 0 && (n = find_below(d, path));) {
+                emit_names(d, EVENT_UNLINK, 0, n->path, NULL);
+                emit_names(d, EVENT_SYNC_DIR, 0, dir, NULL);
+                sim_name_remove(d, n);
+        }
+        return r;
+}
+
 static errint_t sim_rename(struct disk *disk, const char *from, const char *to) {
         LOCKED(d, of_disk(disk));
         errint_t r = fault_check(d, SIMDISK_RENAME, from);
@@ -169,7 +214,7 @@ static errint_t sim_rename(struct disk *disk, const char *from, const char *to) 
                 return r;
         struct sim_name *n = sim_name_find(d, from), *old = sim_name_find(d, to);
         if (!n)
-                return -ENOENT;
+                return rename_dir(d, from, to);
         if (n == old)
                 return 0;
         emit_names(d, EVENT_RENAME, 0, from, to);
@@ -185,7 +230,7 @@ static errint_t sim_exists(struct disk *disk, const char *path, bool *ret) {
         errint_t r = fault_check(d, SIMDISK_QUERY, path);
         if (r < 0)
                 return r;
-        *ret = sim_name_find(d, path) != NULL;
+        *ret = sim_name_find(d, path) || find_below(d, path);
         return 0;
 }
 
@@ -469,6 +514,8 @@ const struct disk_ops sim_ops = {
         .rename = sim_rename,
         .exists = sim_exists,
         .sync_dir = sim_sync_dir,
+        .make_dir = sim_sync_dir,
+        .remove_dir = sim_remove_dir,
         .info = sim_info,
         .close = sim_close,
         .pread = sim_pread,

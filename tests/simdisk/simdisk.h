@@ -17,7 +17,8 @@
  *
  * Every event goes into a journal; with `history` a power cut can be placed at any earlier point of it. Everything follows from the seeds:
  * the same calls give the same bytes. Paths are names in one flat space; the directory of a path is the part before its last slash, and
- * every directory exists. Thread-safe (one lock), but kill, crash and free only
+ * every directory can be written to. `exists`, `rename` and `remove_dir` know a directory by the files in it.
+ * Thread-safe (one lock), but kill, crash and free only
  * while no other thread is in a call. */
 #pragma once
 

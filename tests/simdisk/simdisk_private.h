@@ -11,6 +11,9 @@
 
 uint64_t sim_random(uint64_t *state); /* splitmix64 */
 
+/* Replaces the directory `from` by `to` in *path, if it is there. */
+void sim_path_move(char **path, const char *from, const char *to);
+
 /* Bytes that grow; beyond `size` up to `cap` all is zero. */
 struct image {
         uint8_t *data;

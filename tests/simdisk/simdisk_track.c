@@ -289,6 +289,9 @@ static void name_apply(struct track *t, const struct event *e) {
         } else if (name_take(t, e->path, &inode) && e->kind == EVENT_RENAME) {
                 (void)name_take(t, e->path2, &old); /* replaced */
                 name_put(t, e->path2, inode);
+        } else if (e->kind == EVENT_RENAME) { /* of a directory */
+                for (guint i = 0; i < t->names->len; i++)
+                        sim_path_move(&((struct medium_name *)t->names->pdata[i])->path, e->path, e->path2);
         }
 }
 

@@ -5,6 +5,7 @@
 #include "base/env.h"
 #include "base/resolve.h"
 #include "disk_mapped.h"
+#include <dirent.h>
 #include <fcntl.h>
 #include <glib.h>
 #include <limits.h>
@@ -65,6 +66,34 @@ static errint_t system_sync_dir(struct disk *d, const char *path_in_it) {
         if (r < 0)
                 return r;
         return fsync(fd) < 0 ? -errno : 0;
+}
+
+static errint_t system_make_dir(struct disk *d, const char *path) {
+        g_autofree char *parent = g_path_get_dirname(path);
+        struct stat st;
+        errint_t r = mkdir(path, 0700) < 0 ? -errno : 0;
+        if (r == -ENOENT && (r = system_make_dir(d, parent)) == 0)
+                r = mkdir(path, 0700) < 0 ? -errno : 0;
+        if (r == -EEXIST && lstat(path, &st) == 0 && S_ISDIR(st.st_mode))
+                r = 0;
+        return r < 0 ? r : system_sync_dir(d, path);
+}
+
+static errint_t system_remove_dir(struct disk *d, const char *path) {
+        (void)d;
+        char why[RESOLVE_WHY];
+        cleanup_fd int fd = -1;
+        errint_t r = resolve_open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0, &fd, why);
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        DIR *dir = fdopendir(fd);
+        if (!dir)
+                return -errno;
+        const int owned = steal_fd(&fd);
+        for (const struct dirent *e; (e = readdir(dir));)
+                (void)unlinkat(owned, e->d_name, 0); /* what stays makes the removal below fail */
+        (void)closedir(dir);
+        return rmdir(path) < 0 ? -errno : 0;
 }
 
 static errint_t system_info(struct disk *d, const char *path, struct disk_info *ret) {
@@ -288,6 +317,8 @@ static const struct disk_ops system_ops = {
         .rename = system_rename,
         .exists = system_exists,
         .sync_dir = system_sync_dir,
+        .make_dir = system_make_dir,
+        .remove_dir = system_remove_dir,
         .info = system_info,
         .close = system_close,
         .pread = system_pread,

@@ -343,6 +343,24 @@ static void bind_hash(struct bind *b, struct hash128 v, uint8_t buf[16]) {
         bind_bytes(b, buf, 16);
 }
 
+/* The column is added when it is first needed. It shares the row's page, and older programs leave it alone. */
+static errint_t put_pairing(struct home *h, const struct pairing *p) {
+        uint8_t bytes[PAIRING_SIZE];
+        struct bind b = {.h = h};
+        errint_t r = home_exec(h, "SELECT pairing FROM meta LIMIT 0");
+        if (r == -EBADMSG)
+                r = home_exec(h, "ALTER TABLE meta ADD COLUMN pairing BLOB");
+        if (r == 0)
+                r = home_error(h, sqlite3_prepare_v2(h->db, "UPDATE meta SET pairing = ?1", -1, &b.st, NULL));
+        if (r < 0)
+                return r;
+        pairing_encode(p, bytes);
+        bind_bytes(&b, bytes, sizeof(bytes));
+        r = run(&b);
+        (void)sqlite3_finalize(b.st); /* repeats the error of step */
+        return r;
+}
+
 errint_t home_write_meta(struct home *h, const struct home_meta *m) {
         uint8_t history[16], digest[16];
         struct bind b = bind_start(h, ST_PUT_META);
@@ -363,7 +381,8 @@ errint_t home_write_meta(struct home *h, const struct home_meta *m) {
         bind_number(&b, m->log_size);
         bind_number(&b, m->content_size);
         bind_number(&b, home_meta_crc(m));
-        return run(&b);
+        errint_t r = run(&b);
+        return r < 0 ? r : put_pairing(h, &m->pairing);
 }
 
 errint_t home_commit(struct home *h, const struct home_meta *meta) {

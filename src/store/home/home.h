@@ -45,6 +45,7 @@ struct home_meta {
         uint64_t salt[2];
         uint64_t log_size;
         uint64_t content_size;
+        struct pairing pairing; /* in an optional column, with its own checksum */
 };
 
 struct home;

@@ -5,10 +5,10 @@
  * database gets. The VFS is frozen first: the file does not change. */
 #include "home_private.h"
 
-/* One flipped bit leaves the name or the definition, and either identifies the row. */
+/* One flipped bit leaves the name or the type and table, and either identifies the row. */
 static const char restore_sql[] =
         "UPDATE sqlite_master SET type = ?1, name = ?2, tbl_name = ?3, sql = ?4"
-        " WHERE (name = ?2 OR sql = ?4)"
+        " WHERE (name = ?2 OR (type = ?1 AND tbl_name = ?3))"
         " AND NOT (type IS ?1 AND name IS ?2 AND tbl_name IS ?3 AND sql IS ?4)";
 
 static int restore_definition(void *ctx, int n, char **values, char **names) {

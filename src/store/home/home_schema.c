@@ -128,6 +128,14 @@ static bool all_zeros(const uint8_t *p, size_t n) {
         return n == 0;
 }
 
+/* One wrong byte is damage. */
+static bool has_magic(const uint8_t *head) {
+        unsigned wrong = 0;
+        for (size_t i = 0; i < sizeof(VFS_MAGIC); i++)
+                wrong += head[i] != (uint8_t)VFS_MAGIC[i];
+        return wrong <= 1;
+}
+
 /* known: it is ours and only read, whatever its header says. ret_new: it does not exist, or holds nothing yet. */
 static errint_t peek(struct home *h, bool known, bool *ret_new, char *ret_reason, size_t reason_size) {
         bool exists = false;
@@ -149,9 +157,11 @@ static errint_t peek(struct home *h, bool known, bool *ret_new, char *ret_reason
                 (void)snprintf(ret_reason, reason_size, "%s: does not exist", h->path);
                 return -ENOENT;
         }
+        if (known)
+                vfs_overlook_header(h->vfs);
         if (known || all_zeros(head, got))
                 return 0;
-        if (got < sizeof(head) || memcmp(head, "SQLite format 3", 16) != 0 || be32(head + 68) != HOME_APPLICATION_ID) {
+        if (got < sizeof(head) || !has_magic(head) || be32(head + 68) != HOME_APPLICATION_ID) {
                 (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database; left unchanged", h->path);
                 return -EBADMSG;
         }
@@ -161,7 +171,7 @@ static errint_t peek(struct home *h, bool known, bool *ret_new, char *ret_reason
                                h->path, be32(head + 60), HOME_SCHEMA_MAX);
                 return -ENOTSUP;
         }
-        if (head[18] > 2) { /* the write version; SQLite would call the file read-only */
+        if (vfs_mend_header(head)) {
                 (void)snprintf(ret_reason, reason_size, "%s: is damaged: its header or structure is invalid", h->path);
                 return -EBADMSG;
         }
@@ -347,6 +357,11 @@ static errint_t meta_from_row(sqlite3_stmt *st, struct home_meta *ret) {
         m.content_size = column_u64(st, 15);
         if (column_u64(st, 16) != home_meta_crc(&m) || m.half > 1)
                 return -EBADMSG;
+        for (int i = 0; i < sqlite3_column_count(st); i++) {
+                uint8_t pairing[PAIRING_SIZE];
+                if (sqlite3_stricmp(sqlite3_column_name(st, i), "pairing") == 0 && column_bytes(st, i, pairing, sizeof(pairing)))
+                        m.pairing = pairing_decode(pairing, sizeof(pairing));
+        }
         *ret = m;
         return 0;
 }
@@ -356,7 +371,7 @@ errint_t home_read_meta(struct home *h, struct home_meta *ret) {
         int code =
                 sqlite3_prepare_v2(h->db,
                                    "SELECT epoch, sequence, history, digest, next_ino, promised, adopted, cluster_id, database_id, boot_id,"
-                                   " clean, log_half, log_salt_0, log_salt_1, log_size, content_size, crc FROM meta WHERE id = 1",
+                                   " clean, log_half, log_salt_0, log_salt_1, log_size, content_size, crc, * FROM meta WHERE id = 1",
                                    -1, &st, NULL);
         if (code == SQLITE_OK)
                 code = sqlite3_step(st);

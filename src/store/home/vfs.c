@@ -1,6 +1,8 @@
 /* vfs.c: see vfs.h. */
 #include "vfs.h"
 
+#include "home.h"
+
 #include <glib.h>
 #include <pthread.h>
 #include <sqlite3.h>
@@ -8,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define HEAD_BYTES 24u
 #define BLOCK      4096u
 #define CACHE_PAGE 4096u /* what the kernel writes back at least */
 
@@ -32,7 +35,7 @@ struct vfs {
         _Atomic uint64_t database_size;
         uint8_t first_page[BLOCK];
         size_t first_page_len;
-        bool recalls;
+        bool recalls, overlooks_header;
         vfs_read_fn watch;
         void *watch_ctx;
         struct layer *layers;
@@ -201,6 +204,22 @@ static void keep_first_page(struct vfs_file *f, const void *p, size_t n, sqlite3
         f->vfs->first_page_len = n;
 }
 
+/* The magic, the page size, the write and read versions, reserved bytes, and three constants. */
+bool vfs_mend_header(uint8_t *head) {
+        uint8_t sound[HEAD_BYTES] = VFS_MAGIC;
+        const bool sized = head[17] == 0 ? head[16] > 1 && __builtin_popcount(head[16]) == 1 : head[16] == 0 && head[17] == 1;
+        memcpy(sound + 16, (const uint8_t[]){HOME_PAGE_SIZE >> 8, 0, head[18] > 2 ? 1 : head[18], head[19] > 2 ? 1 : head[19], 0, 64, 32, 32}, 8);
+        if (sized)
+                memcpy(sound + 16, head + 16, 2);
+        const bool wrong = memcmp(head, sound, sizeof(sound)) != 0;
+        memcpy(head, sound, sizeof(sound));
+        return wrong;
+}
+
+void vfs_overlook_header(struct vfs *v) {
+        v->overlooks_header = true;
+}
+
 static int file_read(sqlite3_file *base, void *buf, int n, sqlite3_int64 offset) {
         struct vfs_file *f = file_of(base);
         size_t got = 0;
@@ -212,6 +231,8 @@ static int file_read(sqlite3_file *base, void *buf, int n, sqlite3_int64 offset)
                               : disk_pread(f->file, buf, (size_t)n, (uint64_t)offset, &got);
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_READ);
+        if (f->database && f->vfs->overlooks_header && offset == 0 && got >= HEAD_BYTES)
+                (void)vfs_mend_header(buf); /* the opening has reported it */
         if (got > f->vfs->first_page_len)
                 keep_first_page(f, buf, got, offset);
         if (f->vfs->watch)

@@ -14,6 +14,8 @@
 #include "base/metrics.h"
 #include "store/disk.h"
 
+#define VFS_MAGIC "SQLite format 3"
+
 struct vfs;
 struct vfs *vfs_new(struct disk *disk, struct metrics *metrics, bool frozen);
 void vfs_free(struct vfs *v); /* after the connection is closed */
@@ -26,6 +28,9 @@ typedef void (*vfs_read_fn)(void *ctx, uint64_t bytes);
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx);
 /* While on, the first page of the database is read as it was first read or last written. Without it SQLite reads no other. */
 void vfs_recall_first_page(struct vfs *v, bool on);
+/* Corrects what SQLite demands of the first 24 bytes of a database. True: something was wrong. */
+bool vfs_mend_header(uint8_t *head);
+void vfs_overlook_header(struct vfs *v); /* for rescue: SQLite reads the corrected header */
 /* The size of the database file as SQLite has last seen or made it. Any thread. */
 uint64_t vfs_database_size(const struct vfs *v);
 /* The first error that the disk answered since the last call; 0 for none. SQLite's own codes say less. */

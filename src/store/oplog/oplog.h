@@ -15,6 +15,7 @@
  * old half is written before what follows). oplog_set_level, oplog_drop_pending and oplog_replay: while no other call runs. */
 #pragma once
 
+#include "pairing.h"
 #include "store/store.h"
 
 #define OPLOG_RECORD_MAX (256 * KIB) /* of a whole record, its head, payload or extent list included */
@@ -69,6 +70,9 @@ struct oplog_config {
  * refuses falls back with one log line. */
 errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog **ret);
 void oplog_close(struct oplog *l); /* drops what is pending; NULL is fine */
+struct pairing oplog_read_pairing(struct oplog *l); /* as the opening found it */
+/* Writes the header again, with that record. It is on disk after the next oplog_flush. An error is not remembered. */
+errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p);
 /* Reads `half` with its salt, calling fn for each good record; ret_end: where the good part ends, ret_chain: the CRC there; ret_torn: the
  * reason in words when bytes follow that look like a damaged record of this chain, else empty. fn's error ends replay and is returned.
  * ADOPTED and PROMISED come in their place among the operations; operations come in unbroken sequence within a half. */

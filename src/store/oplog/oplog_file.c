@@ -1,4 +1,5 @@
 /* oplog_file.c: the log's file: creation with zeros, opening, descriptors for each level and method. */
+#include "hold.h"
 #include "oplog_private.h"
 
 #include "base/env.h"
@@ -154,15 +155,15 @@ errint_t oplog_writer_open(struct oplog *l, enum sync_level level, enum sync_met
 }
 
 static errint_t check_header(struct oplog *l, const struct oplog_config *config) {
-        uint8_t header[OPLOG_HEADER_SIZE], id[OPLOG_ID_SIZE];
+        uint8_t id[OPLOG_ID_SIZE];
         uint64_t file_size = 0, size;
         size_t got = 0;
         errint_t r = l->reader->ops->size(l->reader, &file_size);
         if (r == 0)
-                r = disk_pread(l->reader, header, sizeof header, 0, &got);
+                r = disk_pread(l->reader, l->header, sizeof l->header, 0, &got);
         if (r < 0)
                 return r;
-        if (got < sizeof header || oplog_header_decode(header, id, &size) < 0)
+        if (got < OPLOG_HEADER_SIZE || oplog_header_decode(l->header, id, &size) < 0)
                 return -EBADMSG;
         if (memcmp(id, config->id, sizeof id) != 0)
                 return -EXDEV;
@@ -213,6 +214,22 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
         }
         *ret = l;
         return 0;
+}
+
+struct pairing oplog_read_pairing(struct oplog *l) {
+        return pairing_decode(l->header + OPLOG_HEADER_SIZE, PAIRING_SIZE);
+}
+
+errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p) {
+        cleanup_free uint8_t *page = page_alloc(OPLOG_PAGE);
+        memcpy(page, l->header, OPLOG_HEADER_SIZE);
+        pairing_encode(p, page + OPLOG_HEADER_SIZE);
+        HOLD(&l->writing);
+        errint_t r = disk_pwrite(l->writer, page, l->unit, 0);
+        oplog_count(l, METRIC_LOG_BYTES, l->unit);
+        HOLD_AS(hold_lock, &l->lock);
+        l->writes++;
+        return r;
 }
 
 errint_t oplog_write_again(struct oplog *l, unsigned half, uint64_t end) {

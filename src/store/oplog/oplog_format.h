@@ -1,7 +1,8 @@
 /* oplog_format.h (private to store): the bytes of PATH-oplog. Pure: memory in, memory out. docs/internals/format.md says the same in words.
  *
  * File: one header page, then half 0, then half 1, each (size / 2) bytes.
- *   header   "CoterieO"  u32 version (1)  16 bytes id  u64 size of both halves  u32 CRC-32C of what is before it; zeros to 4096
+ *   header   "CoterieO"  u32 version (1)  16 bytes id  u64 size of both halves  u32 CRC-32C of what is before it; the record of
+ *            pairing.h, if any; zeros to 4096
  *
  * A half: records. After a record that ends at offset p of the half the next one lies at p, or, after a flush, a restart or padding, at
  * one of the multiples of 512 behind p up to the next multiple of 4096: at the first place where a record fits.

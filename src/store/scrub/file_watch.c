@@ -20,6 +20,8 @@ struct identity {
 struct file_watch {
         char *paths[WATCH_FILES];
         int inotify; /* -1: none was to be had */
+        char *directory; /* of the database, without symlinks; NULL: unknown */
+        size_t mount_point_len;
 
         pthread_mutex_t lock; /* guards what follows */
         struct identity files[WATCH_FILES];
@@ -34,6 +36,27 @@ static errint_t identify(const char *path, struct identity *ret, uint64_t *ret_s
         *ret = (struct identity){true, makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino};
         *ret_size = st.stx_size;
         return 0;
+}
+
+/* The length of the longest prefix of a canonical path that is a mount point. Before Linux 5.8,
+ * only another device than the parent's tells one. */
+static size_t mount_point_len(const char *path) {
+        g_autofree char *parent = g_path_get_dirname(path);
+        struct statx st, above;
+
+        if (strcmp(path, parent) == 0)
+                return 0;
+        if (statx(AT_FDCWD, path, 0, 0, &st) < 0 || statx(AT_FDCWD, parent, 0, 0, &above) < 0)
+                return mount_point_len(parent);
+        const bool mounted = st.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT
+                                     ? st.stx_attributes & STATX_ATTR_MOUNT_ROOT
+                                     : st.stx_dev_major != above.stx_dev_major ||
+                                               st.stx_dev_minor != above.stx_dev_minor;
+        return mounted ? strlen(path) : mount_point_len(parent);
+}
+
+bool file_watch_unmounted(const struct file_watch *w) {
+        return w->directory && mount_point_len(w->directory) < w->mount_point_len;
 }
 
 struct file_watch *file_watch_new(const char *database_path) {
@@ -55,14 +78,19 @@ void file_watch_free(struct file_watch *w) {
                 return;
         for (size_t i = 0; i < WATCH_FILES; i++)
                 g_free(w->paths[i]);
+        free(w->directory);
         cleanup_fdp_(&w->inotify);
         (void)pthread_mutex_destroy(&w->lock); /* nobody holds it */
         free(w);
 }
 
 void file_watch_reset(struct file_watch *w) {
+        g_autofree char *directory = g_path_get_dirname(w->paths[WATCH_DATABASE]);
         bool watched = true;
 
+        free(w->directory);
+        w->directory = realpath(directory, NULL);
+        w->mount_point_len = w->directory ? mount_point_len(w->directory) : 0;
         for (size_t i = 0; i < WATCH_FILES; i++) {
                 struct identity found = {0};
                 uint64_t size = 0;

@@ -22,6 +22,9 @@ const char *file_watch_path(const struct file_watch *w, enum watched_file file);
 /* -ESTALE: another file has the name. Other errors are those of statx(2). A file that did not
  * exist at the last reset always passes, with the size UINT64_MAX. */
 errint_t file_watch_check(struct file_watch *w, enum watched_file file, uint64_t *ret_size);
+/* True: the filesystem that had the database's directory was unmounted, and no other has taken its
+ * place, so the path leads below the mount point. Not while a reset runs. */
+bool file_watch_unmounted(const struct file_watch *w);
 /* True: file_watch_check or file_watch_take_closed would find something. */
 bool file_watch_changed(struct file_watch *w);
 /* True: a writer has closed one of the files since the last call. */

@@ -6,12 +6,12 @@
  *    Old versions keep their offsets in the content file, so their rows need no change.
  * 3. It writes the whole state to that store, as a takeover does.
  * 4. The running store takes over the new files. A checkpoint adds the pending old versions.
- * 5. It renames the new files to the names of the old ones (repair_files.h), and removes the mark.
+ * 5. It verifies and exchanges the files (store/exchange.h), and removes the mark.
  *
  * What can fail:
  * - Up to step 3, the new files are removed, and the store keeps the old ones open.
  * - After that, the store keeps the new ones open, and the next attempt copies the history from
- *   them. In both cases it stays damaged.
+ *   them, or goes on with them if only space was short. In all cases it stays damaged.
  * - A crash leaves either the old files with the mark, or a repair that the next start completes.
  * - Rows of the history that cannot be read are left out. */
 #include "content/content_move.h"
@@ -20,8 +20,7 @@
 #include "hold.h"
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
-#include "repair_files.h"
-#include "store/files.h"
+#include "store/exchange.h"
 #include "store_private.h"
 #include "swap.h"
 
@@ -39,10 +38,12 @@ static errint_t next_step(errint_t r) {
 }
 
 /* After the directory was renamed, another daemon may have been started at the path. */
-static errint_t check_path_is_free(struct sqlite_store *s) {
+static errint_t check_path(struct sqlite_store *s) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         uint64_t size = 0;
 
+        if (s->scrub->watch && file_watch_unmounted(s->scrub->watch))
+                return -ENOMEDIUM;
         if (!s->scrub->watch || file_watch_check(s->scrub->watch, WATCH_DATABASE, &size) != -ESTALE)
                 return 0;
         if (s->scrub->committed || disk_open(s->disk, s->path, DISK_READ_ONLY, &f) < 0)
@@ -62,17 +63,20 @@ static errint_t check_room(struct sqlite_store *s) {
 }
 
 static errint_t prepare(struct sqlite_store *s) {
-        errint_t r = check_path_is_free(s);
+        errint_t r = exchange_begin(s->disk, s->path, EXCHANGE_REPAIR);
 
-        if (r == 0)
-                r = repair_files_mark(s->disk, s->path);
-        if (r == 0)
-                r = repair_files_finish(s->disk, s->path, false);
         if (r < 0)
                 return r;
-        repair_files_discard(s->disk, s->path);
         store_check_ballast(s);
         return check_room(s);
+}
+
+/* New files that the store has open cannot be freed, so another set would need room beside them. */
+static bool may_resume(const struct sqlite_store *s) {
+        g_autofree char *path = exchange_staged_path(s->path, EXCHANGE_REPAIR);
+        bool there = false;
+
+        return s->scrub->staged && s->disk->ops->exists(s->disk, path, &there) == 0 && there;
 }
 
 /* It borrows the ballast. */
@@ -84,7 +88,7 @@ static void staged_free(struct sqlite_store *staged) {
 DEFINE_FREEP(staged_free, struct sqlite_store)
 
 static errint_t create_staged(struct sqlite_store *s, struct sqlite_store **ret) {
-        g_autofree char *path = g_strconcat(s->path, REPAIR_SUFFIX, NULL);
+        g_autofree char *path = exchange_staged_path(s->path, EXCHANGE_REPAIR);
         const struct store_config config = {.path = path,
                                             .level = s->level,
                                             .direct = s->direct,
@@ -152,6 +156,7 @@ static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
         home_swap(s->home, n->home);
         content_swap(s->content, n->content);
         s->meta = n->meta;
+        s->pairing = n->pairing;
         s->home_doubtful = n->home_doubtful;
         s->rescue_bytes = 0;
         reuse_done(&s->reuse);
@@ -182,7 +187,7 @@ static errint_t move_to_new_files(struct sqlite_store *s, uint64_t *ret_lost) {
         if (r == 0)
                 r = next_step(write_state(s, n));
         if (r < 0) {
-                repair_files_discard(s->disk, s->path);
+                exchange_discard(s->disk, s->path);
                 return r;
         }
         take_files(s, n);
@@ -199,14 +204,18 @@ static errint_t checkpoint(struct sqlite_store *s) {
         return r < 0 ? r : store_checkpoint_run(&s->base);
 }
 
-static errint_t switch_names(struct sqlite_store *s) {
-        HOLD(&s->home_lock);
-        errint_t r = repair_files_commit(s->disk, s->path);
+static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_findings) {
+        struct store_memory_access *memory = &s->scrub->memory;
+        const struct scrub_expectation expected = {state_digest(memory->hold(memory->ctx)), memory};
 
-        s->scrub->committed = s->scrub->committed || r == 0;
+        memory->release(memory->ctx);
+        HOLD(&s->home_lock);
+        errint_t r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, &expected, ret_findings);
+        cleanup_free char *located = exchange_locate(s->disk, s->path, ""); /* even after an error */
+        s->scrub->committed = s->scrub->committed || strcmp(located, s->path) != 0;
         r = next_step(r);
         if (r == 0)
-                r = repair_files_finish(s->disk, s->path, false);
+                r = exchange_finish(s->disk, s->path, false);
         if (r < 0)
                 return r;
         oplog_renamed(s->log, s->log_path);
@@ -217,10 +226,10 @@ static errint_t switch_names(struct sqlite_store *s) {
         if (s->scrub->watch)
                 file_watch_reset(s->scrub->watch);
         s->scrub->committed = false;
-        return r < 0 ? r : repair_files_unmark(s->disk, s->path);
+        return r < 0 ? r : exchange_unmark(s->disk, s->path, EXCHANGE_REPAIR);
 }
 
-errint_t store_repair(struct store *base, uint64_t *ret_lost) {
+errint_t store_repair(struct store *base, uint64_t *ret_lost, struct scrub_findings *ret_findings) {
         struct sqlite_store *s = STORE_OF(base);
 
         PRE(store_is_damaged(base, NULL));
@@ -228,13 +237,15 @@ errint_t store_repair(struct store *base, uint64_t *ret_lost) {
         (void)pthread_mutex_lock(&s->lock);
         s->stopped = false; /* a clean stop has found the damage */
         (void)pthread_mutex_unlock(&s->lock);
-        errint_t r = next_step(prepare(s));
-        if (r == 0)
+        errint_t r = check_path(s);
+        if (r == 0 && !may_resume(s) && (r = next_step(prepare(s))) == 0)
                 r = move_to_new_files(s, ret_lost);
+        const bool staged = r == 0;
         if (r == 0)
                 r = next_step(checkpoint(s));
         if (r == 0)
-                r = switch_names(s);
+                r = switch_names(s, ret_findings);
+        s->scrub->staged = staged && disk_is_full(r);
         s->scrub->repairing = false;
         HOLD(&s->lock);
         s->trouble = r;

@@ -115,7 +115,10 @@ void store_ignore_close(struct sqlite_store *s) {
 /* --- contents */
 
 struct verification {
-        struct sqlite_store *store;
+        struct disk *disk;
+        const char *path;
+        struct scrub_expectation expected; /* the digest counts only without a store */
+        struct sqlite_store *store;        /* that runs on the files, or NULL */
         const struct scrub_request *request;
         struct scrub_findings findings;
         /* What the store knew at the beginning: */
@@ -134,6 +137,8 @@ static errint_t after_read(void *ctx, uint64_t bytes) {
         struct verification *v = ctx;
 
         v->findings.bytes += bytes;
+        if (!v->store)
+                return 0;
         if (v->request->pace && !v->request->pace(v->request->ctx, bytes))
                 return -ECANCELED;
         return home_writes(v->store) == v->home_writes ? 0 : -EAGAIN;
@@ -168,7 +173,7 @@ static void found_by_sqlite(void *ctx, const char *line) {
         struct verification *v = ctx;
         g_autofree char *flat = g_strdelimit(g_strdup(line), "\n", ' ');
 
-        found(v, "%s: %s", v->store->path, flat);
+        found(v, "%s: %s", v->path, flat);
 }
 
 /* The files are sound by themselves. Are they those that the store has written? */
@@ -194,7 +199,7 @@ static errint_t verify_history(struct verification *v, const struct sqlite_store
 
         v->findings.damaged_versions = faults.contents;
         if (faults.rows > 0)
-                found(v, "%s: rows of the history are damaged", v->store->path);
+                found(v, "%s: rows of the history are damaged", v->path);
         return r == -ENOTSUP ? 0 : r; /* of a newer program; they are void once this one writes */
 }
 
@@ -210,17 +215,17 @@ static void trim_reason(char *reason) {
 }
 
 static errint_t load_and_compare(struct verification *v) {
-        struct sqlite_store *s = v->store;
         struct store_loaded loaded = {0};
         struct scrub_disk disk;
         struct state state;
         uint64_t faults = 0;
 
-        scrub_disk_init(&disk, s->disk, after_read, v);
+        scrub_disk_init(&disk, v->disk, after_read, v);
         const struct store_config config = {
-                .path = s->path, .level = LEVEL_FILESYSTEM, .read_only = true, .disk = &disk.base};
+                .path = v->path, .level = LEVEL_FILESYSTEM, .read_only = true, .disk = &disk.base};
         CLEANUP(sqlite_store_freep) struct sqlite_store *copy = sqlite_store_new(&config);
-        copy->share = (struct content_sharing){share_content, &s->scrub->memory};
+        if (v->expected.memory)
+                copy->share = (struct content_sharing){share_content, v->expected.memory};
         state_init(&state);
         errint_t r = store_load_quietly(copy, &config, &state, &loaded);
         free(loaded.damaged);
@@ -228,7 +233,10 @@ static errint_t load_and_compare(struct verification *v) {
         if (loaded.reason[0])
                 found(v, "%s", loaded.reason);
         if (r == 0 && !v->findings.damage[0]) {
-                compare(v, copy, state.pos.seq);
+                if (v->store)
+                        compare(v, copy, state.pos.seq);
+                else if (!hash128_equal(state_digest(&state), v->expected.digest))
+                        found(v, "%s: holds another state than was written", v->path);
                 r = home_integrity(copy->home, found_by_sqlite, v, NULL, &faults);
         }
         state_done(&state);
@@ -237,8 +245,18 @@ static errint_t load_and_compare(struct verification *v) {
         if (disk.error < 0 || r == -ENOMEM)
                 return disk.error < 0 ? disk.error : r;
         if (r < 0)
-                found(v, "%s: %s", s->path, strerror(-r));
+                found(v, "%s: %s", v->path, strerror(-r));
         return 0;
+}
+
+errint_t store_read_back(struct disk *disk, const char *path,
+                         const struct scrub_expectation *expected, struct scrub_findings *ret) {
+        struct verification v = {.disk = disk, .path = path, .expected = *expected};
+        errint_t r = load_and_compare(&v);
+
+        if (r == 0)
+                *ret = v.findings;
+        return r;
 }
 
 /* Under home_lock. */
@@ -271,7 +289,11 @@ void store_check_ballast(struct sqlite_store *s) {
 errint_t store_verify(struct store *base, const struct scrub_request *request,
                       struct scrub_findings *ret) {
         struct sqlite_store *s = STORE_OF(base);
-        struct verification v = {.store = s, .request = request};
+        struct verification v = {.disk = s->disk,
+                                 .path = s->path,
+                                 .expected.memory = &s->scrub->memory,
+                                 .store = s,
+                                 .request = request};
         errint_t r = 0;
 
         HOLD(&s->home_lock);

@@ -44,6 +44,8 @@ struct disk_ops {
         errint_t (*rename)(struct disk *d, const char *from, const char *to);
         errint_t (*exists)(struct disk *d, const char *path, bool *ret);
         errint_t (*sync_dir)(struct disk *d, const char *path_in_it); /* fsync of the directory that holds the path */
+        errint_t (*make_dir)(struct disk *d, const char *path);   /* and those above it, durably; it may exist */
+        errint_t (*remove_dir)(struct disk *d, const char *path); /* with the files in it; it may be missing */
         errint_t (*info)(struct disk *d, const char *path, struct disk_info *ret);
         void (*close)(struct disk_file *f);
         errint_t (*pread)(struct disk_file *f, void *buf, size_t n, uint64_t offset, size_t *ret_n); /* short only at the end of the file */

@@ -16,7 +16,7 @@
                    */
 #define REPAIRED_SUFFIX  "-repaired"
 #define REPAIRS_SUFFIX   "-repairs"
-#define ASIDE_SUFFIX     "-aside"     /* a directory: store/set_aside.h */
+#define ASIDE_SUFFIX     "-aside"     /* a directory: store/exchange.h */
 #define HOLDS_SUFFIX     "-holds"     /* a directory: history/history_holds.h */
 #define CONFLICTS_SUFFIX "-conflicts" /* a directory */
 

@@ -38,11 +38,20 @@ struct scrub_findings {
 errint_t store_verify(struct store *s, const struct scrub_request *request,
                       struct scrub_findings *ret);
 
+struct scrub_expectation {
+        struct hash128 digest;              /* of the state */
+        struct store_memory_access *memory; /* has that state, whose contents are shared; or NULL */
+};
+/* The same for new files, which nobody writes to meanwhile. */
+errint_t store_read_back(struct disk *disk, const char *path,
+                         const struct scrub_expectation *expected, struct scrub_findings *ret);
+
 /* True: it needs store_repair, and barriers and checkpoints fail until then. Any thread. */
 bool store_is_damaged(struct store *s, char ret_damage[STORE_DAMAGE_MAX]);
 
 /* Writes new files and puts them in the place of the old ones. Call it instead of a rescue
  * checkpoint, while the state does not change; success ends any trouble. After an error the store
  * stays damaged, and the call may be repeated. -EBUSY: another process uses a database at the
- * path. *ret_lost is raised by the number of old versions that could not be carried over. */
-errint_t store_repair(struct store *s, uint64_t *ret_lost);
+ * path. -ENOMEDIUM: its filesystem was unmounted. *ret_lost is raised by the number of old versions
+ * that could not be carried over. *ret_findings is set once the new files have been read back. */
+errint_t store_repair(struct store *s, uint64_t *ret_lost, struct scrub_findings *ret_findings);

@@ -43,14 +43,15 @@ struct store_config {
         bool salvage;            /* if the log or the content file shows that the database is ours, it opens for rescue despite a
                                   * damaged header, provided that the rest is sound */
         bool salvage_any;        /* with salvage: even if it is missing or cannot be opened; the tree is empty then */
-        bool may_wait;           /* an existing database opens even if the disk takes no write: see store_loaded.waits_for_room */
+        bool may_wait;           /* an existing database opens even if the disk takes no write: see store_loaded.waits_for_room. On a
+                                  * read-only filesystem it opens as with read_only */
         const char *boot_id;     /* of this boot, to tell whether an unclean log may have forgotten */
         struct disk *disk;
         struct metrics *metrics;
         /* An operation of the log was applied again, while store_open_sqlite runs; before: the position that it was applied to. May be NULL. */
         void (*replayed)(void *ctx, struct position before, const struct store_record *r, const struct op_result *result);
         /* Asked after replay, before anything is written, unless the store is forgetful or damaged already. False makes it
-         * forgetful. May be NULL. */
+         * forgetful. So does a file that is older than the others, which is damage if this is NULL. */
         bool (*vouches)(void *ctx, const struct state *state, const struct store_loaded *loaded);
         void *replayed_ctx; /* for both */
         const struct store_progress *progress; /* of store_check; else NULL */
