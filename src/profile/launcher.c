@@ -84,7 +84,7 @@ static int track_local_mode(const struct store_loaded *loaded, bool member, bool
  * exit code, or -1 to go on. */
 static int choose_mode(bool *local) {
         struct store_config config = {
-                .path = SITE_DATABASE, .read_only = true, .disk = disk_system()};
+                .path = SITE_DATABASE, .read_only = true, .salvage = true, .disk = disk_system()};
         CLEANUP(state_done) struct state state;
         struct store_loaded loaded = {0};
         struct store *store = NULL;
