@@ -1,8 +1,12 @@
 /* store_replay.c: what the log has and the home has not, applied again. Records that the home has are passed over; the first one that is
  * not the next, or whose content is not what it says, ends it. An intact record that cannot be understood is never cut off: -ENOTSUP.
- * Nor is anything that a stamp proves to have been durable (oplog_stamp.h): that is damage. */
+ * Nor is anything that a stamp proves to have been durable (oplog_stamp.h): that is damage.
+ *
+ * The log has no outcomes, and later records name inodes by number. So replay also ends at the first operation whose outcome may depend
+ * on damaged content: after another outcome, writes could reach the wrong files. */
 #include "store_private.h"
 
+#include "base/array.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -17,6 +21,8 @@ struct replay {
         struct oplog_stamp durable; /* the highest stamp */
         uint64_t stamps_end[2];
         bool content_damaged; /* of the record at hand */
+        bool any_damaged;     /* the tree has, or had, damaged content */
+        size_t cap_damaged;
         struct change_set changes;
 };
 #define REPLAY_END (-ECANCELED) /* ends it, without being an error */
@@ -42,25 +48,29 @@ static errint_t take_epoch(struct replay *x, const struct oplog_record *r) {
         return 0;
 }
 
-/* A durable record whose content is damaged: the store is only read from here on. Zeros stand in for the content, so that the later
- * operations can be rescued, and the file is listed as damaged. */
+/* A durable record whose content is damaged: the store is only read from here on. The file gets damaged content, so that the later
+ * operations can be rescued. */
 static errint_t pass_damaged_content(struct replay *x, const struct oplog_record *r) {
         if (!x->out->damage[0])
                 (void)snprintf(x->out->damage, sizeof(x->out->damage), "the content of operation %ju in the content file has a bad checksum",
                                (uintmax_t)r->pos.seq); /* fits */
-        x->s->read_only = x->content_damaged = true;
+        x->s->read_only = x->content_damaged = x->any_damaged = true;
         return 0;
 }
 
-static void list_damaged(struct store_loaded *l, uint64_t ino) {
-        size_t at = 0;
-        while (at < l->n_damaged && l->damaged[at] < ino)
-                at++;
-        if (at < l->n_damaged && l->damaged[at] == ino)
-                return;
-        l->damaged = xrealloc(l->damaged, (l->n_damaged + 1) * sizeof(*l->damaged));
-        memmove(l->damaged + at + 1, l->damaged + at, (l->n_damaged++ - at) * sizeof(*l->damaged));
-        l->damaged[at] = ino;
+static bool list_if_damaged(void *ctx, const struct tree_inode_state *inode) {
+        struct replay *x = ctx;
+        if (blob_is_damaged(inode->content)) {
+                ARRAY_GROW(x->loaded->damaged, x->loaded->n_damaged, x->cap_damaged, 16);
+                x->loaded->damaged[x->loaded->n_damaged++] = inode->attr.ino;
+        }
+        return true;
+}
+
+/* Damaged content counts as fully allocated. So what fits a limit now did fit then, but what is refused now may have fitted. */
+static bool refusal_is_doubtful(const struct replay *x) {
+        const char *limit = x->changes.limit;
+        return x->any_damaged && limit && (strcmp(limit, "tree_size_max") == 0 || strcmp(limit, "user_size_max") == 0);
 }
 
 /* Its extents are in use from here on, whatever becomes of the operation. */
@@ -98,23 +108,22 @@ static errint_t read_extents(struct replay *x, const struct oplog_record *r, voi
 
 static errint_t apply_record(struct replay *x, const struct oplog_record *r, const void *payload, struct oplog_record *placed) {
         struct op op;
-        cleanup_free void *scratch = NULL, *zeros = NULL;
+        cleanup_free void *scratch = NULL;
+        CLEANUP(blob_unrefp) struct blob *damaged = x->content_damaged ? blob_damaged(MIN_OF(r->raw_len, LIMIT_FILE_SIZE_MAX)) : NULL;
         struct op_result result;
         const struct position before = x->state->pos;
-        if (x->content_damaged && r->head_len > 0 && *(const uint8_t *)r->head == OP_TXN) /* zeros cannot stand in for its table */
+        if (x->content_damaged && r->head_len > 0 && *(const uint8_t *)r->head == OP_TXN) /* its table may be in there */
                 return cut(x, r, "is a transaction whose content is damaged");
         errint_t e = op_decode(r->head, r->head_len, payload, r->payload_len, &op, &scratch);
         if (e == -EBADMSG || (e == 0 && (op.payload.form != r->form || op.payload.raw_len != r->raw_len)))
                 return -ENOTSUP;
-        if (e == 0 && x->content_damaged) {
-                zeros = calloc(1, r->raw_len);
-                op.payload = (struct op_payload){.form = FORM_RAW, .raw_len = r->raw_len, .data = zeros, .len = r->raw_len};
-                e = zeros ? 0 : -ENOMEM;
-        }
+        op.payload.source = damaged;
         if (e == 0)
                 e = state_apply(x->state, r->pos.epoch, &op, r->head, r->head_len, &x->changes, &result);
-        if (e == 0 && x->content_damaged && x->changes.n > 0)
-                list_damaged(x->loaded, op.kind == OP_ADOPT ? op.adopt.ino : op.write.ino);
+        if (e == -ENODATA || (e == 0 && refusal_is_doubtful(x))) {
+                x->state->pos = before; /* either way, the tree is unchanged */
+                return cut(x, r, "has an outcome that depends on damaged content");
+        }
         if (e == -EBADMSG)
                 return -ENOTSUP;
         if (e < 0)
@@ -205,11 +214,16 @@ errint_t store_replay(struct sqlite_store *s, const struct store_config *config,
         struct replay x = {.s = s, .config = config, .state = state, .out = ret, .home_seq = s->meta.pos.seq, .loaded = loaded};
         for (unsigned h = 0; h < 2; h++)
                 x.stamps_end[h] = oplog_find_stamps(s->log, h, s->salt[h], &x.durable);
+        x.any_damaged = loaded->n_damaged > 0;
         change_set_init(&x.changes);
         errint_t r = replay_half(&x, s->meta.half);
         if (r == 0 && !ret->cut)
                 r = replay_half(&x, 1 - s->meta.half);
         change_set_done(&x.changes);
+        if (x.any_damaged) { /* operations have copied, replaced and removed contents */
+                loaded->n_damaged = 0;
+                tree_each_inode(state->tree, 0, list_if_damaged, &x);
+        }
         if (r == 0)
                 judge_end(&x);
         return r;

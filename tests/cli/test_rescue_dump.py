@@ -6,7 +6,9 @@ import re
 import sqlite3
 import tarfile
 
-from harness import eq, group_options, test
+from daemon import BIN
+from harness import eq, fails, group_options, test
+from machine import run
 from test_history_damage import spoil
 
 group_options(__name__, labels=['asan-nightly'])
@@ -69,6 +71,63 @@ def so_is_content_that_only_the_log_names(t):
     d.detach()
     spoil('%s-content' % d.db, files['sound'][100:132])
     dump_lacks(t, d, files, {'sound'}, 'damaged: /sound')
+
+
+def rescued_after(t, name, script):
+    """Runs the script on /f, writes more files, and damages the content that /f had before."""
+    d = t.daemon(name)
+    (d.mnt / 'f').write_text('QWERTYUIOP')
+    d.coterie('restart')  # a checkpoint
+    run('env', 'PATH=%s:%s' % (BIN, os.environ['PATH']), 'COTERIE_RUN_DIR=%s' % d.run_dir, 'sh', '-ec',
+        script + '; for n in secret public; do printf $n >$n; done', cwd=d.mnt)
+    d.sync()
+    d.kill()
+    d.detach()
+    spoil(d.db, b'QWERTYUIOP')
+    return d
+
+
+@test
+def replay_ends_where_damage_decides_the_outcome(t):
+    for i, script in enumerate(('VISUAL="sed -i s/Q/edited/" coterie edit f',
+                                'printf QWERTYUIOP | coterie put f',
+                                'printf same-size. | coterie put f')):
+        d = rescued_after(t, 'd%d' % i, 'printf before >before; ' + script)
+        dump_lacks(t, d, {'before': b'before'}, set(), 'damaged: /f')
+        eq(sorted(os.listdir(d.mnt)), ['before', 'f'])
+        fails(errno.EIO, (d.mnt / 'f').read_bytes)
+
+
+@test
+def replay_goes_on_where_it_does_not(t):
+    for i, (script, files) in enumerate((
+            ('printf new | coterie put f', {'f': b'new'}),
+            ('coterie put f </dev/null', {'f': b''}),
+            ('printf new >f', {'f': b'new'}),
+            ('printf more >>f; mv f g; ln g h', {}),
+            ('printf part 1<>f', {}))):
+        d = rescued_after(t, 'd%d' % i, script)
+        dump_lacks(t, d, {**files, 'secret': b'secret', 'public': b'public'}, set())
+
+
+@test
+def a_damaged_symlink_leads_nowhere(t):
+    d, files = filled(t)
+    (d.mnt / 'symlink').symlink_to('QWERTYUIOP')
+    d.stop()
+    spoil(d.db, b'QWERTYUIOP')
+    dump_lacks(t, d, files, set(), 'damaged: /symlink')
+    fails(errno.EIO, os.readlink, d.mnt / 'symlink')
+
+
+@test
+def damaged_attributes_admit_nobody_else(t):
+    d, files = filled(t)
+    os.setxattr(d.mnt / 'small', 'user.note', b'QWERTYUIOP')
+    d.stop()
+    spoil(d.db, b'QWERTYUIOP')
+    dump_lacks(t, d, files, set(), 'only its owner has access')
+    eq((d.mnt / 'small').stat().st_mode & 0o777, 0o600)
 
 
 @test

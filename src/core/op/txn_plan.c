@@ -271,7 +271,15 @@ static void decide(struct txn_path *x) {
         x->removes = old && x->creates;
 }
 
+/* The old bytes decide a condition, and whether content of the same size needs a new inode. */
+static bool needs_old_bytes(const struct txn_entry *e, const struct blob *old) {
+        return e->condition == TXN_IF_SHA256 || e->condition == TXN_IF_STATE ||
+               (e->action == TXN_PUT && e->stored.raw_len == blob_size(old));
+}
+
 static errint_t plan_entry(struct apply *a, const struct txn_entry *e, struct txn_path *x) {
+        if (x->old && blob_is_damaged(content_of(x->old)) && needs_old_bytes(e, x->old->content))
+                return apply_fatal(a, -ENODATA);
         if (!condition_holds(e, x->old))
                 return -ECANCELED;
         if (e->action == TXN_PUT) {
@@ -324,6 +332,8 @@ static void count_path(const struct txn_path *x, GHashTable *owners, GHashTable 
                         return;
         }
         grow(owners, x->old->uid, -(int64_t)inode_bytes(x->old), -1);
+        if (blob_is_damaged(content_of(x->old))) /* it may have been holes, which free nothing */
+                grow(owners, x->old->uid, (int64_t)blob_allocated(x->old->content), 0);
 }
 
 static uint64_t positive(int64_t n) {

@@ -163,7 +163,7 @@ static bool chunk_equal(const struct chunk *x, const struct chunk *y) {
 bool blob_equal(const struct blob *a, const struct blob *b) {
         if (a == b)
                 return true;
-        if (!a || !b || a->size != b->size || a->n != b->n)
+        if (!a || !b || a->size != b->size || a->n != b->n || blob_is_damaged(a) || blob_is_damaged(b))
                 return false;
         for (uint32_t i = 0; i < a->n; i++)
                 if (blob_slot(a, i).index != blob_slot(b, i).index || !chunk_equal(blob_slot(a, i).chunk, blob_slot(b, i).chunk))
@@ -232,6 +232,20 @@ struct blob *blob_stand_in(uint64_t size, struct hash128 digest) {
         struct hash128 of_size = blob_digest(b);
         outer_set_sum(blob_outer(b), hash128_sub(digest, of_size));
         return b;
+}
+
+struct blob *blob_damaged(uint64_t size) {
+        if (size == 0)
+                return NULL;
+        PRE(size <= BLOB_SIZE_MAX);
+        struct blob *b = xcalloc(1, sizeof(struct blob) + sizeof(struct outer));
+        atomic_init(&b->refs, 1);
+        b->size = b->allocated = (uint32_t)size;
+        return b;
+}
+
+bool blob_is_damaged(const struct blob *b) {
+        return b && b->n == 0 && b->allocated > 0; /* no other blob takes space without chunks */
 }
 
 /* Length without the zeros at the end. */

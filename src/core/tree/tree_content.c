@@ -81,11 +81,17 @@ static errint_t write_content(struct apply *a, const struct inode *in, const str
         errint_t r = here ? 0 : apply_payload(a, &data, &scratch);
         if (r < 0)
                 return r;
-        r = here ? blob_edit_from(in->content, op->write.keep, p->extents, p->n, op->payload.source, op->write.size, &content)
-                 : blob_edit(in->content, op->write.keep, p->extents, p->n, data, (size_t)op->payload.raw_len, op->write.size, &content);
+        struct blob *old = blob_is_damaged(in->content) ? NULL : in->content;
+        uint64_t size = old == in->content ? op->write.size : p->size;
+        if (blob_is_damaged(op->payload.source) || (old != in->content && !plan_replaces(p)))
+                content = blob_damaged(p->size);
+        else if (here)
+                r = blob_edit_from(old, op->write.keep, p->extents, p->n, op->payload.source, size, &content);
+        else
+                r = blob_edit(old, op->write.keep, p->extents, p->n, data, (size_t)op->payload.raw_len, size, &content);
         if (r < 0)
                 return apply_fatal(a, r == -ENOMEM ? r : -EBADMSG);
-        uint64_t was = blob_allocated(in->content), now = blob_allocated(content);
+        uint64_t was = blob_allocated(old), now = blob_allocated(content); /* damaged content may have been holes */
         r = now > was && !inode_is_orphan(in) ? apply_room(a, in->uid, now - was, 0) : 0;
         if (r < 0)
                 return r;

@@ -94,6 +94,8 @@ errint_t tree_content(const struct tree *t, uint64_t ino, struct blob **ret) {
                 return -ENOENT;
         if (!inode_has_content(in))
                 return inode_is_dir(in) ? -EISDIR : -EINVAL;
+        if (blob_is_damaged(in->content))
+                return -EIO;
         *ret = blob_ref(in->content);
         return 0;
 }

@@ -118,6 +118,12 @@ errint_t treecopy_error(const struct treecopy *s) {
         return s->error;
 }
 
+/* Damaged content becomes the zeros that its digest stands for, because a healing reuses every
+ * content whose digest the donor names. */
+static struct blob *copy_content(struct blob *b) {
+        return blob_is_damaged(b) ? blob_stand_in(blob_size(b), blob_digest(b)) : blob_ref(b);
+}
+
 static struct copy copy_inode(struct treecopy *s, const struct tree *t,
                               const struct tree_inode_state *inode) {
         struct enc *e = &s->scratch;
@@ -130,7 +136,7 @@ static struct copy copy_inode(struct treecopy *s, const struct tree *t,
         }
         return (struct copy){.ino = inode->attr.ino,
                              .record = memcpy(xmalloc(e->len), e->data, e->len),
-                             .content = blob_ref(inode->content),
+                             .content = copy_content(inode->content),
                              .len = (uint32_t)e->len,
                              .names_at = S_ISDIR(inode->attr.mode) ? (uint32_t)e->len : 0};
 }

@@ -1,6 +1,6 @@
 /* home_load.c: from rows to a tree. In the good case each row goes straight into the tree; where rows are damaged, home_salvage.c takes
- * a second pass. A file whose content is damaged keeps its name and loses its permissions and its content: what cannot be vouched for is
- * not served. */
+ * a second pass. A file whose content is damaged keeps its name, size and attributes, on which replay depends, and gets
+ * blob_damaged as its content. */
 #include "home_load.h"
 #include "base/array.h"
 
@@ -65,8 +65,10 @@ static errint_t next_xattrs(struct home_loader *l, struct inode_pass *p) {
         return home_error(l->h, code);
 }
 
-/* Xattrs that are damaged are left out: the inode is worth more than they are. */
-static errint_t take_xattrs(struct home_loader *l, struct inode_pass *p, uint64_t ino, const uint8_t **ret, size_t *ret_len) {
+/* Xattrs that are damaged are left out: the inode is worth more than they are. An ACL among them may have kept users out, so only the
+ * owner keeps permissions. */
+static errint_t take_xattrs(struct home_loader *l, struct inode_pass *p, struct attr *attr, const uint8_t **ret, size_t *ret_len) {
+        const uint64_t ino = attr->ino;
         while (p->xattrs_row && (uint64_t)sqlite3_column_int64(p->xattrs, 0) < ino) {
                 errint_t r = next_xattrs(l, p);
                 if (r < 0)
@@ -74,8 +76,10 @@ static errint_t take_xattrs(struct home_loader *l, struct inode_pass *p, uint64_
         }
         if (!p->xattrs_row || (uint64_t)sqlite3_column_int64(p->xattrs, 0) != ino)
                 return 0;
-        if (home_row_xattrs(p->xattrs, ret, ret_len) < 0)
-                loader_fault(l, "inode %ju: its extended attributes are damaged", (uintmax_t)ino);
+        if (home_row_xattrs(p->xattrs, ret, ret_len) < 0) {
+                loader_fault(l, "inode %ju: its extended attributes are damaged, so only its owner has access", (uintmax_t)ino);
+                attr->mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
+        }
         return 0;
 }
 
@@ -91,8 +95,7 @@ static errint_t take_content(struct home_loader *l, struct inode_pass *p, struct
         if (r != -EBADMSG && r != -EIO)
                 return r;
         remember_bad(l, s->attr.ino, why);
-        s->attr.mode = S_IFREG;
-        s->attr.size = 0;
+        *ret = blob_damaged(MIN_OF(s->attr.size, LIMIT_FILE_SIZE_MAX));
         return 0;
 }
 
@@ -110,7 +113,7 @@ static errint_t load_inode(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
         }
         if (p->fix && !p->fix(p->ctx, &s))
                 return 0;
-        r = take_xattrs(l, p, s.attr.ino, &xattrs, &xattrs_len);
+        r = take_xattrs(l, p, &s.attr, &xattrs, &xattrs_len);
         if (r == 0 && (S_ISREG(s.attr.mode) || S_ISLNK(s.attr.mode)))
                 r = take_content(l, p, &s, check, &content);
         if (r < 0)
@@ -205,13 +208,12 @@ static errint_t load_sessions(struct home_loader *l, sqlite3_stmt *st, void *ctx
         return 0;
 }
 
-/* No digest covers the row of sessions, and a new database has none. Only SQLite can tell that a damaged page hides it. */
-static errint_t check_no_sessions(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
+/* Where no digest helps, only SQLite can tell that a damaged page hides rows. ctx names what the table holds. */
+static errint_t check_no_hidden_rows(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
         const char *verdict = (const char *)sqlite3_column_text(st, 0);
-        (void)ctx;
         if (verdict && strcmp(verdict, "ok") == 0)
                 return 0;
-        loader_fault(l, "the results of requests and the locks are damaged");
+        loader_fault(l, "%s are damaged", (const char *)ctx);
         return -EBADMSG;
 }
 
@@ -302,8 +304,13 @@ static errint_t load_all(struct home_loader *l, struct state *ret_rest) {
                 return r;
         tell_bad(l);
         r = loader_each(l, "sessions", "SELECT data, crc FROM sessions", load_sessions, ret_rest);
-        if (r == 0 && !ret_rest->sessions)
-                r = loader_each(l, "sessions", "PRAGMA quick_check(sessions)", check_no_sessions, NULL);
+        if (r == 0 && !ret_rest->sessions) /* no digest covers that row, and a new database has none */
+                r = loader_each(l, "sessions", "PRAGMA quick_check(sessions)", check_no_hidden_rows,
+                                (char[]){"the results of requests and the locks"});
+        if (r == 0 && l->n_bad > 0) /* the digest cannot be compared, and replay depends on limits and rules */
+                r = loader_each(l, "settings", "PRAGMA quick_check(settings)", check_no_hidden_rows, (char[]){"the settings"});
+        if (r == 0 && l->n_bad > 0)
+                r = loader_each(l, "xattrs", "PRAGMA quick_check(xattrs)", check_no_hidden_rows, (char[]){"the extended attributes"});
         if (r < 0 && r != -EBADMSG)
                 return r;
         if (l->counts.faults == 0 && !home_damage(l->h) && !hash128_equal(tree_digest(l->tree), l->meta->digest))

@@ -17,6 +17,10 @@ DEFINE_FREEP(blob_unref, struct blob)
 errint_t blob_from_bytes(const void *p, size_t n, struct blob **ret); /* p NULL: n zeros */
 /* Has the size and digest of content that is kept elsewhere, and reads as zeros. Not to be edited. */
 struct blob *blob_stand_in(uint64_t size, struct hash128 digest);
+/* Takes the place of content that cannot be read from disk. It has the size, counts as fully allocated, and equals no other blob. Its
+ * bytes and digest are those of zeros, and must not be served. Size 0 gives the empty blob. */
+struct blob *blob_damaged(uint64_t size);
+bool blob_is_damaged(const struct blob *b);
 uint64_t blob_size(const struct blob *b);
 uint64_t blob_allocated(const struct blob *b);                                    /* bytes in chunks, for st_blocks and quotas */
 uint64_t blob_allocated_after(const struct blob *b, uint64_t offset, uint64_t n); /* if n bytes were written there; zeros may take less */

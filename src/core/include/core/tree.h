@@ -22,7 +22,8 @@ DEFINE_FREEP(tree_free, struct tree)
 
 /* Applies op at position `seq`. Deterministic in everything but blobs' memory layout. Returns 0 when the operation was decided
  * (result.error tells how: all checks are made here, before anything changes), -ENOMEM or -EBADMSG (a payload that does not
- * decompress) when it could not be: then nothing changed and the node must leave. `changes` is reset first. */
+ * decompress) when it could not be: then nothing changed and the node must leave. So it is with -ENODATA: the outcome depends on
+ * damaged content. `changes` is reset first. */
 errint_t tree_apply(struct tree *t, const struct op *op, uint64_t seq, struct change_set *changes, struct op_result *ret);
 
 /* --- reading ---- -ENOENT: no such inode (ESTALE is the caller's word for it) */
@@ -30,7 +31,7 @@ errint_t tree_getattr(const struct tree *t, uint64_t ino, struct attr *ret);
 errint_t tree_lookup(const struct tree *t, uint64_t parent, const char *name, size_t len, uint64_t *ret_ino); /* "." and ".." work; -ENOTDIR, -ENAMETOOLONG */
 /* Sequence of the last change of it or of anything below it since this tree was made or loaded; 0: none. Local, as attr.change_seq. */
 errint_t tree_changed_below(const struct tree *t, uint64_t ino, uint64_t *ret);
-errint_t tree_content(const struct tree *t, uint64_t ino, struct blob **ret); /* a new reference; also a symlink's target */
+errint_t tree_content(const struct tree *t, uint64_t ino, struct blob **ret); /* a new reference; also a symlink's target; -EIO: damaged */
 /* Entries with cookie > after, in cookie order (that of creation). The callback returns false to stop. Cookies are stable and >= 3;
  * "." (1) and ".." (2) are given as entries too. O(log n) to start, O(1) per entry. A removed directory that is pinned: -ENOENT. A name that a
  * rename replaces or exchanges keeps its cookie. */
