@@ -44,9 +44,9 @@ static errint_t spawn(const struct child *c, const char *const *argv, pid_t *ret
         (void)posix_spawnattr_init(&attr); /* with an empty signal mask */
         (void)sigfillset(&all);
         (void)posix_spawnattr_setsigdefault(&attr, &all);
-        if (c->isolated)
-                (void)posix_spawnattr_setflags(&attr,
-                                               POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
+        const int signals = c->isolated ? POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK : 0;
+        (void)posix_spawnattr_setflags(
+                &attr, (short)(signals | (c->own_session ? POSIX_SPAWN_SETSID : 0)));
         int r = add_descriptors(c, &actions);
         if (r == 0)
                 r = posix_spawnp(ret, c->program ?: argv[0], &actions, &attr,
@@ -87,7 +87,8 @@ static int run_forked(const struct child *c, pid_t parent) {
 }
 
 errint_t child_start(const struct child *c, pid_t *ret) {
-        PRE(c->run ? !c->keep && !c->isolated : !c->own_group && !c->death_signal);
+        PRE(c->run ? !c->keep && !c->isolated && !c->own_session
+                   : !c->own_group && !c->death_signal);
         if (!c->run) {
                 errint_t r = spawn(c, c->argv, ret);
                 return r == -ENOEXEC && !c->program ? spawn_script(c, ret) : r;

@@ -1,47 +1,27 @@
 /* herald_caller.c: starting or letting in, asking and ending the process. A fresh program rather than a fork of the daemon, which has
  * threads and a tree in memory that it would keep a copy of. */
+#include "base/child.h"
 #include "herald_caller.h"
 #include "inotify/process.h"
 
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/pidfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 extern char **environ;
 
+/* A terminal's signals go to the daemon's group. No pipe of whoever started the daemon is held open. */
 static errint_t spawn(const char *mountpoint, int theirs, pid_t *ret) {
-        char name[] = "coteried", argument[] = HERALD_ARGUMENT;
-        char *argv[] = {name, argument, (char *)(uintptr_t)mountpoint, NULL};
-        posix_spawn_file_actions_t actions;
-        posix_spawnattr_t attr;
-        int r;
-
-        if (posix_spawn_file_actions_init(&actions) != 0)
-                return -ENOMEM;
-        if (posix_spawnattr_init(&attr) != 0) {
-                (void)posix_spawn_file_actions_destroy(&actions);
-                return -ENOMEM;
-        }
-        /* A terminal's signals go to the daemon's group. No pipe of whoever started the daemon is held open. */
-        r = posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID);
-        for (int i = STDIN_FILENO; i <= STDERR_FILENO && r == 0; i++)
-                r = posix_spawn_file_actions_addopen(&actions, i, "/dev/null", O_RDWR, 0);
-        if (r == 0)
-                r = posix_spawn_file_actions_adddup2(&actions, theirs, HERALD_SOCKET);
-        if (r == 0)
-                r = posix_spawn(ret, "/proc/self/exe", &actions, &attr, argv, environ);
-        (void)posix_spawnattr_destroy(&attr);
-        (void)posix_spawn_file_actions_destroy(&actions);
-        return -r;
+        const struct child c = {.argv = CHILD_ARGV("coteried", HERALD_ARGUMENT, mountpoint), .program = "/proc/self/exe",
+                                .fds = {CHILD_NULL, CHILD_NULL, CHILD_NULL, [HERALD_SOCKET] = theirs}, .own_session = true};
+        return child_start(&c, ret);
 }
 
 errint_t herald_caller_start(const char *mountpoint, struct herald_caller *ret) {

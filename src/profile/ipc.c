@@ -7,7 +7,6 @@
 #include "base/waker.h"
 
 #include <poll.h>
-#include <pthread.h>
 #include <qb/qbipcs.h>
 #include <qb/qbloop.h>
 #include <unistd.h>
@@ -17,11 +16,9 @@ static struct {
         qb_loop_t *loop;
         qb_ipcs_service_t *server;
         qb_ipcs_connection_t *admitted; /* libqb is about to watch its socket */
-        int stop;
-        pthread_t thread;
-        bool running;
+        struct thread_loop thread;
         struct enc request, reply; /* the thread's; they keep their memory */
-} ipc = {.stop = -1};
+} ipc = {.thread.wake = -1};
 
 /* The context of root's connections; that of the others is NULL. */
 static char root_mark;
@@ -144,29 +141,22 @@ errint_t ipc_start(struct service *service) {
         enc_init(&ipc.request, LIMIT_FILE_SIZE_MAX);
         enc_init(&ipc.reply, LIMIT_FILE_SIZE_MAX);
         ipc.loop = qb_loop_create();
-        errint_t r = ipc.loop ? waker_open(&ipc.stop) : -ENOMEM;
+        errint_t r = ipc.loop ? waker_open(&ipc.thread.wake) : -ENOMEM;
         if (r == 0)
-                r = dispatch_add(QB_LOOP_HIGH, ipc.stop, POLLIN, NULL, on_stop);
+                r = dispatch_add(QB_LOOP_HIGH, ipc.thread.wake, POLLIN, NULL, on_stop);
         if (r == 0)
                 r = listen_for_clients();
-        if (r == 0)
-                r = thread_start(SITE_SERVICE, serve, NULL, &ipc.thread);
-        ipc.running = r == 0;
-        return r;
+        return r ?: thread_loop_start(&ipc.thread, SITE_SERVICE, serve, NULL);
 }
 
 void ipc_stop(void) {
-        if (ipc.running) {
-                waker_wake(ipc.stop);
-                (void)pthread_join(ipc.thread, NULL);
-                ipc.running = false;
-        }
+        thread_loop_pause(&ipc.thread);
         if (ipc.server)
                 qb_ipcs_destroy(steal_pointer(&ipc.server));
         if (ipc.loop)
                 qb_loop_destroy(ipc.loop);
         ipc.loop = NULL;
-        (void)close(steal_fd(&ipc.stop)); /* -1 if it was never opened */
+        (void)close(steal_fd(&ipc.thread.wake)); /* -1 if it was never opened */
         enc_done(&ipc.request);
         enc_done(&ipc.reply);
 }

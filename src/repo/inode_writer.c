@@ -2,6 +2,8 @@
 #include "repo/inode_writer.h"
 
 #include "base/codec.h"
+#include "base/io.h"
+#include "core/blob.h"
 #include "core/rule.h"
 
 #include <dirent.h>
@@ -263,6 +265,21 @@ static errint_t check_new(int fd, const struct inode_spec *s) {
                 (void)ON_FD(chmod, fd, S_IRWXU | (st.st_mode & (S_ISGID | S_ISVTX)));
         }
         return inode_has_entries(fd) ? INODE_REPLACED : 0;
+}
+
+errint_t inode_fill_from_blob(void *content, int fd) {
+        uint64_t end = 0;
+        errint_t r = 0;
+
+        for (int64_t at = 0; r == 0 && (at = blob_next(content, end, true)) >= 0;) {
+                const uint8_t *p = NULL;
+                size_t n = blob_span(content, (uint64_t)at, &p);
+                r = io_pwrite_all(fd, p, n, (uint64_t)at);
+                end = (uint64_t)at + n;
+        }
+        if (r == 0 && end != blob_size(content) && ftruncate(fd, (off_t)blob_size(content)) < 0)
+                return -errno;
+        return r;
 }
 
 static errint_t complete(int fd, const struct inode_spec *s) {

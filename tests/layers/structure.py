@@ -26,7 +26,7 @@ PLUMBING = [
     (r'\b(pthread_create|thrd_create|g_thread_(try_|pool_)?new)\s*\(', 'base/thread.c', []),
     (r'\b(v?fork|_Fork|clone3?|posix_spawnp?|g_spawn_\w+|popen|system)\(', 'base/child.c',
      # These processes outlive their parent.
-     ['daemon/launch.c', 'fuse/interim.c', 'guardian/guardian.c', 'inotify/herald_caller.c']),
+     ['daemon/launch.c', 'fuse/interim.c', 'guardian/guardian.c']),
     (r'"(/proc/[^\n,]*|%[sd])/(stat|status|comm)"', 'base/proc.c', []),
 ]
 

@@ -48,12 +48,6 @@ static void adding_done(struct adding *a) {
         free(a->name);
 }
 
-static int refresh(struct adding *a) {
-        where_done(&a->where);
-        a->where = (struct where){0};
-        return where_find(a->cli, &a->where);
-}
-
 static const struct conf_node *node_of(const struct adding *a, uint32_t id) {
         g_autofree char *text = g_strdup_printf("%u", id);
 
@@ -74,7 +68,7 @@ static int check_cluster(struct adding *a) {
         if (conf_is_example_installed())
                 return cli_fail(a->cli, CTL_FAILED,
                                 "corosync still has Debian's example configuration; " CREATE_FIRST);
-        int exit = refresh(a);
+        int exit = where_find(a->cli, &a->where);
         if (exit != 0)
                 return exit;
         (void)conf_copies_read(a->cli, &a->where, false, &copies); /* only warns */
@@ -299,7 +293,7 @@ static int await_sync(struct adding *a) {
                       PROGRESS_BYTES);
         for (;; (void)usleep(SETUP_POLL_US)) {
                 json_auto_t *reply = remote_ask(a->remote, json_pack("{ss}", "request", "status"));
-                int exit = reply ? refresh(a) : CTL_FAILED;
+                int exit = reply ? where_find(a->cli, &a->where) : CTL_FAILED;
                 const json_t *status = json_object_get(reply, "status");
                 if (exit != 0 ||
                     (is_synced(a) && has_settled(a, a->where.status) && has_settled(a, status)))

@@ -19,6 +19,7 @@
 #define POLL_US   50000u
 
 int where_find(const struct cli *cli, struct where *ret) {
+        json_decref(steal_pointer(&ret->status));
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &ret->status);
 
         if (exit != 0)

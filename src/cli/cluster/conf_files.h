@@ -17,7 +17,7 @@ struct where {
         char tree[PATH_MAX]; /* the copy in the tree */
         uint32_t node;
 };
-int where_find(const struct cli *cli, struct where *ret);
+int where_find(const struct cli *cli, struct where *ret); /* zeroed, or an earlier result */
 void where_done(struct where *w);
 const json_t *where_cluster(const struct where *w, const char *key);
 /* The member with this id, or NULL. */

@@ -41,12 +41,6 @@ static void removal_done(struct removal *r) {
         }
 }
 
-static int refresh(struct removal *r) {
-        where_done(&r->where);
-        r->where = (struct where){0};
-        return where_find(r->cli, &r->where);
-}
-
 static int read_copies(struct removal *r) {
         conf_copies_done(&r->copies);
         (void)conf_copies_read(r->cli, &r->where, false, &r->copies); /* only warns */
@@ -140,7 +134,7 @@ static int check_rest(const struct removal *r, const struct conf_file *rest) {
 }
 
 static int plan(struct removal *r) {
-        int exit = refresh(r) ?: read_copies(r);
+        int exit = where_find(r->cli, &r->where) ?: read_copies(r);
 
         for (size_t i = 0; exit == 0 && i < r->cli->args.n; i++)
                 exit = choose(r, r->cli->args.words[i]);
@@ -203,7 +197,7 @@ static int await(struct removal *r, bool (*condition)(const struct removal *r), 
                 env_monotonic_ms(env_system()) + MAX_OF(SETTLE_MS, r->cli->timeout_ms);
 
         for (;; (void)usleep(SETUP_POLL_US)) {
-                int exit = refresh(r);
+                int exit = where_find(r->cli, &r->where);
                 if (exit != 0 || (cli_flag(r->where.status, "primary") && condition(r)))
                         return exit;
                 if (env_monotonic_ms(env_system()) >= until_ms)
@@ -268,7 +262,7 @@ static bool has_member_without_apply(const struct removal *r) {
 /* Others may have changed the file while ssh took its time, so this starts from new copies. */
 static int put_into_tree(struct removal *r) {
         CLEANUP(conf_file_freep) struct conf_file *next = NULL;
-        int exit = refresh(r) ?: read_copies(r);
+        int exit = where_find(r->cli, &r->where) ?: read_copies(r);
 
         if (exit != 0)
                 return exit;

@@ -2,35 +2,26 @@
 #include "unified.h"
 
 #include "base/child.h"
-#include "base/io.h"
+#include "repo/inode_writer.h"
 
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
 
-static errint_t fill(int fd, const struct blob *content) {
-        const uint8_t *p = NULL;
-        errint_t r = 0;
-
-        for (size_t at = 0, n = 0; r == 0 && (n = blob_span(content, at, &p)) > 0; at += n)
-                r = io_write_all(fd, p, n);
-        return r;
-}
-
 int cli_unified_diff(const struct cli *cli, const char *old_label, const struct blob *old,
                      const char *new_label, const struct blob *new) {
         cleanup_fd int before = memfd_create("diff", 0), after = memfd_create("diff", 0);
-        errint_t r = before < 0 || after < 0 ? -errno : fill(before, old);
+        errint_t r = before < 0 || after < 0 ? -errno
+                                             : inode_fill_from_blob((void *)(uintptr_t)old, before);
         char a[32], b[32];
         int status = 0;
 
-        if (r < 0 || (r = fill(after, new)) < 0)
+        if (r < 0 || (r = inode_fill_from_blob((void *)(uintptr_t) new, after)) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", old_label, strerror(-r));
-        (void)snprintf(a, sizeof(a), "/proc/self/fd/%d", before);
-        (void)snprintf(b, sizeof(b), "/proc/self/fd/%d", after);
         (void)fflush(stdout); /* main checks the stream */
-        const struct child diff = {
-                .argv = CHILD_ARGV("diff", "-u", "--label", old_label, "--label", new_label, a, b)};
+        const struct child diff = {.argv = CHILD_ARGV("diff", "-u", "--label", old_label, "--label",
+                                                      new_label, fd_path(before, a),
+                                                      fd_path(after, b))};
         const bool ended = child_run(&diff, &status) == 0;
         if (ended && WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE)
                 (void)raise(SIGPIPE); /* the reader has left, as head(1) or a pager does */

@@ -4,29 +4,12 @@
  * then read again, so that a write between the first look and the exchange is kept too. */
 #include "mounted.h"
 
-#include "base/io.h"
-
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 static errint_t checked(long result) {
         return result < 0 ? -errno : 0;
-}
-
-static errint_t write_content(void *content, int fd) {
-        uint64_t end = 0;
-        errint_t r = 0;
-
-        for (int64_t at = 0; r == 0 && (at = blob_next(content, end, true)) >= 0;) {
-                const uint8_t *p = NULL;
-                size_t n = blob_span(content, (uint64_t)at, &p);
-                r = io_pwrite_all(fd, p, n, (uint64_t)at);
-                end = (uint64_t)at + n;
-        }
-        if (r == 0 && end != blob_size(content))
-                r = checked(ftruncate(fd, (off_t)blob_size(content)));
-        return r;
 }
 
 static struct inode_id id_of(const struct mounted_state *x) {
@@ -61,7 +44,7 @@ struct inode_spec mounted_spec(const struct txn_node *node, char target[LIMIT_PA
                                    .xattrs = node->xattrs,
                                    .xattrs_len = node->xattrs_len,
                                    .target = target,
-                                   .fill = write_content,
+                                   .fill = inode_fill_from_blob,
                                    .ctx = node->content};
 }
 

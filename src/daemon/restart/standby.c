@@ -2,6 +2,7 @@
 #include "standby.h"
 
 #include "base/env.h"
+#include "base/io.h"
 #include "handover.h"
 #include "net/placeholder.h"
 #include "origin.h"
@@ -99,12 +100,6 @@ struct standby {
 
 enum outcome { TAKEN_OVER, DAEMON_DIED, DAEMON_HUNG, NEVER_ARMED };
 
-static bool daemon_has_ended(const struct standby *s, int wait_ms) {
-        struct pollfd end = {.fd = s->daemon, .events = POLLIN};
-
-        return poll(&end, 1, wait_ms) > 0;
-}
-
 static enum outcome watch(const struct standby *s) {
         uint64_t deadline_ms = UINT64_MAX;
         bool killed = false;
@@ -119,7 +114,7 @@ static enum outcome watch(const struct standby *s) {
                         return TAKEN_OVER;
                 if (message == STANDBY_ARM)
                         deadline_ms = now_ms + s->process.timeout_ms;
-                else if (daemon_has_ended(s, fds[0].revents ? HEARTBEAT_MS : 0))
+                else if (io_is_readable(s->daemon, fds[0].revents ? HEARTBEAT_MS : 0))
                         break;
                 if (now_ms >= deadline_ms && !killed)
                         killed = pidfd_send_signal(s->daemon, SIGKILL, NULL, 0) == 0;
@@ -148,7 +143,7 @@ static void release_mount(const struct standby *s) {
         service_pass_main(s->link.peer);
         forward_signals(s);
         send_message(s->link.socket, STANDBY_COMMIT);
-        (void)daemon_has_ended(s, -1); /* or it kills us */
+        (void)io_is_readable(s->daemon, -1); /* or it kills us */
 }
 
 /* A process cannot be in the group twice, so another standby takes over the place first. */

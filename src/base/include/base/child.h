@@ -18,6 +18,7 @@ struct child {
 
         /* Only without `run`: */
         const struct fdlist *keep; /* inherited under the same numbers; may be NULL */
+        bool own_session;
         bool isolated; /* it inherits no other descriptors, and no blocked or ignored signals */
 
         /* If set, the child is forked and calls this. It exits with the result, unless that is 0

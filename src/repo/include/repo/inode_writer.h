@@ -40,6 +40,7 @@ struct inode_spec {
         void *ctx;
 };
 
+errint_t inode_fill_from_blob(void *content, int fd); /* a `fill` that keeps the holes */
 /* Leaves nothing behind after a failure. A directory stays private, so that it can be filled: give
  * it its attributes with inode_update. */
 errint_t inode_create(int dir, const char *name, const struct inode_spec *s, struct inode_id *ret);
