@@ -1,6 +1,7 @@
 /* work_queue.c: see base/work_queue.h. */
 #include "base/work_queue.h"
 
+#include "base/hold.h"
 #include "base/thread.h"
 #include "base/waker.h"
 
@@ -52,28 +53,24 @@ static void *serve(void *queue) {
 }
 
 errint_t work_queue_add(struct work_queue *q, void *item) {
-        (void)pthread_mutex_lock(&q->lock);
+        HOLD(&q->lock);
         errint_t r = q->started ? 0 : thread_start(q->name, serve, q, &q->thread);
         q->started = r == 0;
         if (q->started)
                 g_ptr_array_add(q->items, item);
         (void)pthread_cond_broadcast(&q->changed);
-        (void)pthread_mutex_unlock(&q->lock);
         return r;
 }
 
 bool work_queue_is_idle(struct work_queue *q) {
-        (void)pthread_mutex_lock(&q->lock);
-        const bool idle = q->items->len == 0;
-        (void)pthread_mutex_unlock(&q->lock);
-        return idle;
+        HOLD(&q->lock);
+        return q->items->len == 0;
 }
 
 void work_queue_wait(struct work_queue *q) {
-        (void)pthread_mutex_lock(&q->lock);
+        HOLD(&q->lock);
         while (q->items->len > 0)
                 (void)pthread_cond_wait(&q->changed, &q->lock);
-        (void)pthread_mutex_unlock(&q->lock);
 }
 
 void work_queue_free(struct work_queue *q) {

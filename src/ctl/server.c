@@ -3,12 +3,12 @@
 #include "base/attachment.h"
 
 #include "base/env.h"
+#include "base/hold.h"
 #include "base/thread.h"
 #include "base/waker.h"
 #include "base/work_queue.h"
 
 #include <poll.h>
-#include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -430,7 +430,7 @@ static uint64_t closes_at_ms(const struct ctl_server *s, const struct client *c)
 static bool drain(struct ctl_server *s, struct poll_set *p, uint64_t now) {
         bool no_reader_runs = work_queue_is_idle(s->readers);
 
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         bool paused = s->paused;
         s->drained = paused && no_reader_runs;
         for (struct client *c = s->clients; paused && c < s->clients + CTL_CLIENTS_MAX; c++) {
@@ -441,7 +441,6 @@ static bool drain(struct ctl_server *s, struct poll_set *p, uint64_t now) {
                         wake_after(p, at - now);
                 s->drained = s->drained && c->fd < 0;
         }
-        (void)pthread_mutex_unlock(&s->lock);
         return paused;
 }
 
@@ -600,10 +599,8 @@ void ctl_server_pause(struct ctl_server *s, bool on) {
 }
 
 bool ctl_server_is_drained(struct ctl_server *s) {
-        (void)pthread_mutex_lock(&s->lock);
-        bool drained = s->drained;
-        (void)pthread_mutex_unlock(&s->lock);
-        return drained;
+        HOLD(&s->lock);
+        return s->drained;
 }
 
 uint64_t ctl_server_turns(struct ctl_server *s) {

@@ -1,10 +1,10 @@
 /* logbook.c: see logbook.h. */
 #include "logbook.h"
 
+#include "base/hold.h"
 #include "json.h"
 
 #include <glib.h>
-#include <pthread.h>
 
 #define DEFAULT_COUNT  50u
 #define ENTRY_OVERHEAD 48u
@@ -93,18 +93,16 @@ void logbook_write(struct logbook *l, const struct log_entry *x) {
         struct log_entry own = *x;
 
         own.node = l->self;
-        (void)pthread_mutex_lock(&l->lock);
+        HOLD(&l->lock);
         own.uid = ++l->uid;
         insert(l, &own, true);
-        (void)pthread_mutex_unlock(&l->lock);
 }
 
 void logbook_merge(struct logbook *l, const struct log_entry *x) {
-        (void)pthread_mutex_lock(&l->lock);
+        HOLD(&l->lock);
         if (strcmp(x->node, l->self) == 0) /* of an earlier daemon: do not repeat its uid */
                 l->uid = MAX_OF(l->uid, x->uid);
         insert(l, x, false);
-        (void)pthread_mutex_unlock(&l->lock);
 }
 
 static void entry_json(const struct log_entry *x, struct enc *out) {
@@ -144,7 +142,7 @@ void logbook_json(struct logbook *l, uint32_t count, const char *user, struct en
 }
 
 void logbook_take_unsent(struct logbook *l, struct enc *bulletin) {
-        (void)pthread_mutex_lock(&l->lock);
+        HOLD(&l->lock);
         for (GList *i = l->items.head; i && l->n_unsent > 0 && bulletin->len < BULLETIN_FULL;
              i = i->next) {
                 struct item *item = i->data;
@@ -153,27 +151,24 @@ void logbook_take_unsent(struct logbook *l, struct enc *bulletin) {
                 l->n_unsent -= item->unsent;
                 item->unsent = false;
         }
-        (void)pthread_mutex_unlock(&l->lock);
 }
 
 void logbook_resend(struct logbook *l) {
-        (void)pthread_mutex_lock(&l->lock);
+        HOLD(&l->lock);
         for (GList *i = l->items.head; i; i = i->next)
                 ((struct item *)i->data)->unsent = true;
         l->n_unsent = l->items.length;
-        (void)pthread_mutex_unlock(&l->lock);
 }
 
 void logbook_save(struct logbook *l, struct enc *out) {
         CLEANUP(enc_done) struct enc bulletin;
 
         enc_init(&bulletin, BULLETIN_MAX);
-        (void)pthread_mutex_lock(&l->lock);
+        HOLD(&l->lock);
         for (const GList *i = l->items.head; i; i = i->next) {
                 enc_reset(&bulletin);
                 bulletin_begin(&bulletin, l->self);
                 bulletin_put_entry(&bulletin, entry_at(i));
                 enc_bytes(out, bulletin.data, bulletin.len);
         }
-        (void)pthread_mutex_unlock(&l->lock);
 }

@@ -1,9 +1,8 @@
 /* members.c: see members.h. */
 #include "members.h"
 
+#include "base/hold.h"
 #include "json.h"
-
-#include <pthread.h>
 
 struct members {
         const char *self;
@@ -96,11 +95,9 @@ static void refresh(struct members *m, bool quorate) {
 }
 
 uint64_t members_version(struct members *m, bool quorate) {
-        (void)pthread_mutex_lock(&m->lock);
+        HOLD(&m->lock);
         refresh(m, quorate);
-        uint64_t version = m->version;
-        (void)pthread_mutex_unlock(&m->lock);
-        return version;
+        return m->version;
 }
 
 void members_json(struct members *m, bool quorate, struct enc *out) {

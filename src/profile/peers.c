@@ -1,11 +1,11 @@
 /* peers.c: see peers.h. */
 #include "peers.h"
 
+#include "base/hold.h"
 #include "base/log.h"
 #include "net/net.h"
 
 #include <glib.h>
-#include <pthread.h>
 
 static_assert(BULLETIN_MAX <= NET_MESSAGE_MAX, "a bulletin is one message");
 
@@ -38,16 +38,15 @@ void peers_free(struct peers *p) {
 }
 
 static void set_idle(struct peers *p) {
-        (void)pthread_mutex_lock(&p->lock);
+        HOLD(&p->lock);
         p->sending = false;
-        (void)pthread_mutex_unlock(&p->lock);
 }
 
 /* Returns false if nothing can or needs to be sent now. */
 static bool next_bulletin(struct peers *p, struct enc *bulletin) {
         bool filled = false;
 
-        (void)pthread_mutex_lock(&p->lock);
+        HOLD(&p->lock);
         if (p->n_online > 0 && !p->sending) {
                 bulletin_begin(bulletin, p->self);
                 size_t empty = bulletin->len;
@@ -55,7 +54,6 @@ static bool next_bulletin(struct peers *p, struct enc *bulletin) {
                 status_take_unsent(p->status, bulletin);
                 p->sending = filled = bulletin->len > empty;
         }
-        (void)pthread_mutex_unlock(&p->lock);
         return filled;
 }
 
@@ -129,10 +127,9 @@ static void on_closed(void *ctx, const char *reason) {
         struct peers *p = ctx;
 
         (void)reason; /* the tree's transport logs the same */
-        (void)pthread_mutex_lock(&p->lock);
+        HOLD(&p->lock);
         p->n_online = 0;
         p->sending = false;
-        (void)pthread_mutex_unlock(&p->lock);
 }
 
 errint_t peers_start(struct peers *p, const char *tree_group) {
@@ -161,10 +158,9 @@ void peers_stop(struct peers *p) {
 bool peers_online(struct peers *p, uint32_t node) {
         bool found = false;
 
-        (void)pthread_mutex_lock(&p->lock);
+        HOLD(&p->lock);
         for (size_t i = 0; i < p->n_online; i++)
                 found = found || p->online[i] == node;
-        (void)pthread_mutex_unlock(&p->lock);
         return found;
 }
 

@@ -2,13 +2,13 @@
 #include "rrd_writer.h"
 
 #include "base/env.h"
+#include "base/hold.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "core/limits.h"
 #include "rrd_schema.h"
 #include "site.h"
 
-#include <pthread.h>
 #include <rrd.h>
 #include <rrd_client.h>
 #include <unistd.h>
@@ -119,7 +119,7 @@ static void write_metric(struct rrd_writer *w, const struct job *job) {
 static struct job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
         struct job *job = NULL;
 
-        (void)pthread_mutex_lock(&w->lock);
+        HOLD(&w->lock);
         while (w->running && w->jobs.length == 0)
                 (void)pthread_cond_wait(&w->changed, &w->lock);
         if (w->running || env_monotonic_ms(env_system()) < w->drain_until_ms)
@@ -127,7 +127,6 @@ static struct job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
         w->bytes -= job ? job->size : 0;
         *ret_overflowed = w->overflowed;
         w->overflowed = false;
-        (void)pthread_mutex_unlock(&w->lock);
         return job;
 }
 
@@ -144,11 +143,10 @@ static void *work(void *writer) {
 }
 
 static void set_running(struct rrd_writer *w, bool running) {
-        (void)pthread_mutex_lock(&w->lock);
+        HOLD(&w->lock);
         w->running = running;
         w->drain_until_ms = env_monotonic_ms(env_system()) + DRAIN_MS;
         (void)pthread_cond_signal(&w->changed);
-        (void)pthread_mutex_unlock(&w->lock);
 }
 
 errint_t rrd_writer_start(struct rrd_writer *w) {
@@ -175,7 +173,7 @@ void rrd_writer_add(void *writer, const char *key, const char *value) {
         size_t key_size = strlen(key) + 1, value_size = strlen(value) + 1;
         size_t size = sizeof(struct job) + key_size + value_size;
 
-        (void)pthread_mutex_lock(&w->lock);
+        HOLD(&w->lock);
         if (w->bytes + size > QUEUE_BYTES_MAX) {
                 w->overflowed = true;
         } else if (w->running) {
@@ -187,5 +185,4 @@ void rrd_writer_add(void *writer, const char *key, const char *value) {
                 w->bytes += size;
                 (void)pthread_cond_signal(&w->changed);
         }
-        (void)pthread_mutex_unlock(&w->lock);
 }

@@ -1,10 +1,10 @@
 /* status.c: see status.h. */
 #include "status.h"
 
+#include "base/hold.h"
 #include "json.h"
 
 #include <glib.h>
-#include <pthread.h>
 
 #define METRIC_PREFIX  "rrd/"
 #define METRIC_LIFE_MS 300000
@@ -156,10 +156,8 @@ errint_t status_set(struct status *s, const char *node, const struct status_valu
                     !memchr(v->data, ':', checked.len))
                         return -EINVAL;
         }
-        (void)pthread_mutex_lock(&s->lock);
-        errint_t r = set_locked(s, node, &checked);
-        (void)pthread_mutex_unlock(&s->lock);
-        return r;
+        HOLD(&s->lock);
+        return set_locked(s, node, &checked);
 }
 
 static const struct value *find(const struct status *s, const char *node, const char *key) {
@@ -228,7 +226,7 @@ bool status_metrics(struct status *s, struct enc *out) {
         GHashTableIter it;
         void *key, *p;
 
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         prune(s, s->metrics);
         g_hash_table_iter_init(&it, s->metrics);
         while (g_hash_table_iter_next(&it, &key, &p)) {
@@ -242,7 +240,6 @@ bool status_metrics(struct status *s, struct enc *out) {
         }
         bool changed = s->metrics_changed;
         s->metrics_changed = false;
-        (void)pthread_mutex_unlock(&s->lock);
         return changed;
 }
 
@@ -259,7 +256,7 @@ void status_take_unsent(struct status *s, struct enc *bulletin) {
         GHashTableIter it;
         void *key;
 
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         g_hash_table_iter_init(&it, s->unsent);
         while (bulletin->len < BULLETIN_FULL && g_hash_table_iter_next(&it, &key, NULL)) {
                 const struct value *x =
@@ -270,7 +267,6 @@ void status_take_unsent(struct status *s, struct enc *bulletin) {
                         put_value(s, key, x, bulletin);
                 g_hash_table_iter_remove(&it);
         }
-        (void)pthread_mutex_unlock(&s->lock);
 }
 
 static void mark_unsent(void *key, void *value, void *unsent) {
@@ -279,11 +275,10 @@ static void mark_unsent(void *key, void *value, void *unsent) {
 }
 
 void status_resend(struct status *s) {
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         prune(s, s->metrics);
         g_hash_table_foreach(s->own, mark_unsent, s->unsent);
         g_hash_table_foreach(s->metrics, mark_unsent, s->unsent);
-        (void)pthread_mutex_unlock(&s->lock);
 }
 
 static void save_table(struct status *s, const char *node, GHashTable *table, struct enc *out) {
@@ -306,10 +301,9 @@ void status_save(struct status *s, struct enc *out) {
         GHashTableIter it;
         void *node, *table;
 
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         g_hash_table_iter_init(&it, s->nodes);
         while (g_hash_table_iter_next(&it, &node, &table))
                 save_table(s, node, table, out);
         save_table(s, "", s->metrics, out);
-        (void)pthread_mutex_unlock(&s->lock);
 }

@@ -2,9 +2,9 @@
 #include "ballast.h"
 
 #include "base/env.h"
+#include "base/hold.h"
 #include "base/log.h"
 #include "core/limits.h"
-#include "hold.h"
 #include "store/files.h"
 #include <glib.h>
 #include <stdatomic.h>

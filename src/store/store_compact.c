@@ -4,7 +4,7 @@
  * A round marks some of the remaining files for a rewrite, which the next checkpoint carries out.
  * The room for that is reserved first, so that the round cannot make the checkpoint fail.
  * With room on the disk nothing is moved: that would cost writes and gain nothing. */
-#include "hold.h"
+#include "base/hold.h"
 #include "store_private.h"
 
 #define ROUND_BYTES_MAX (4 * MIB)

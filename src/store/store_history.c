@@ -1,5 +1,5 @@
 /* store_history.c: connects the store with its history (history/history_store.h). */
-#include "hold.h"
+#include "base/hold.h"
 #include "store_private.h"
 
 /* An old version takes no units that are reserved for others, and none of the ballast's room: on a

@@ -2,7 +2,7 @@
  * is kept by a ballast file beside it, which is given up when a checkpoint (or a content that was promised room) finds the disk full,
  * and made again when space has returned. While it cannot be, only operations that free something are let in, and the
  * content file returns its free extents to the filesystem. */
-#include "hold.h"
+#include "base/hold.h"
 #include "store_private.h"
 
 static_assert(STORE_RESERVE_UNIT == CONTENT_UNIT, "reservations are counted in units of the content file");

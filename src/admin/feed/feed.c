@@ -8,10 +8,10 @@
 #include "admin/feed.h"
 
 #include "base/env.h"
+#include "base/hold.h"
 #include "base/thread.h"
 #include "base/waker.h"
 #include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -128,9 +128,8 @@ static void drop(struct feed_server *s, struct watcher **at) {
 
         *at = w->next;
         watcher_free(w);
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         s->n_watchers--;
-        (void)pthread_mutex_unlock(&s->lock);
 }
 
 static void pump_all(struct feed_server *s, const struct pollfd *fds, nfds_t n, bool ending) {
@@ -242,10 +241,9 @@ static errint_t set_filters(struct watcher *w, const struct ctl_call *c) {
 
 /* A place for one more. */
 static bool reserve(struct feed_server *s) {
-        (void)pthread_mutex_lock(&s->lock);
+        HOLD(&s->lock);
         bool room = s->n_watchers < WATCHERS_MAX;
         s->n_watchers += room;
-        (void)pthread_mutex_unlock(&s->lock);
         return room;
 }
 

@@ -2,10 +2,10 @@
 #include "history_query.h"
 
 #include "admin/caller.h"
+#include "base/hold.h"
 #include "base/work_queue.h"
 
 #include <glib.h>
-#include <pthread.h>
 
 struct history_server {
         const struct cluster *cluster;
@@ -53,9 +53,8 @@ static const struct query_kind *kind_of(const struct ctl_call *c) {
 static void answer(void *server, void *call) {
         struct history_server *s = server;
 
-        (void)pthread_mutex_lock(&s->answering);
+        HOLD(&s->answering);
         kind_of(call)->answer(&s->sources, call);
-        (void)pthread_mutex_unlock(&s->answering);
 }
 
 struct history_server *history_server_new(const struct cluster *cluster, struct shared_state *state,
@@ -70,9 +69,8 @@ struct history_server *history_server_new(const struct cluster *cluster, struct 
 }
 
 void history_server_set(struct history_server *s, struct history *history) {
-        (void)pthread_mutex_lock(&s->answering);
+        HOLD(&s->answering);
         s->sources.history = history;
-        (void)pthread_mutex_unlock(&s->answering);
 }
 
 void history_server_free(struct history_server *s) {

@@ -10,12 +10,12 @@
 #include "admin/images.h"
 
 #include "base/env.h"
+#include "base/hold.h"
 #include "base/log.h"
 #include "base/waker.h"
 #include "image_loans.h"
 #include <inttypes.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -75,7 +75,7 @@ static int expire(struct images *i) {
         int wait = -1;
         uint64_t now = env_monotonic_ms(env_system());
 
-        (void)pthread_mutex_lock(&i->lock);
+        HOLD(&i->lock);
         if (i->image && now >= i->used_ms + IMAGE_IDLE_MS) {
                 log_notice("a backup or dump was abandoned: its client sent no request for %u s", (unsigned)(IMAGE_IDLE_MS / 1000u));
                 drop(i);
@@ -84,7 +84,6 @@ static int expire(struct images *i) {
         }
         if (image_loans_expire(i->loans) && (wait < 0 || wait > IMAGE_WATCH_MS))
                 wait = IMAGE_WATCH_MS;
-        (void)pthread_mutex_unlock(&i->lock);
         return wait;
 }
 
@@ -180,10 +179,8 @@ int images_tick(struct images *i) {
 }
 
 bool images_in_use(struct images *i) {
-        (void)pthread_mutex_lock(&i->lock);
-        bool in_use = i->beginning || i->image || image_loans_expire(i->loans);
-        (void)pthread_mutex_unlock(&i->lock);
-        return in_use;
+        HOLD(&i->lock);
+        return i->beginning || i->image || image_loans_expire(i->loans);
 }
 
 void images_stop(struct images *i) {

@@ -4,7 +4,7 @@
 
 #include "content.h"
 #include "content_share.h"
-#include "hold.h"
+#include "base/hold.h"
 
 struct content_stream_state {
         pthread_mutex_t lock;     /* guards `rest`, and is held while the stream writes */

@@ -1,8 +1,8 @@
 /* disk_mapped.c: see disk_mapped.h. */
 #include "disk_mapped.h"
 
+#include "base/hold.h"
 #include "core/limits.h"
-#include "hold.h"
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

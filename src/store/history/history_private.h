@@ -2,12 +2,12 @@
  * Lock order: home_lock, the store's lock, history.lock. */
 #pragma once
 
+#include "base/hold.h"
 #include "history_holds.h"
 #include "history_rows.h"
 #include "history_saves.h"
 #include "history_scan.h"
 #include "history_store.h"
-#include "hold.h"
 
 #include "core/moved_paths.h"
 #include "store/timeline.h"

@@ -4,7 +4,7 @@
  * units; meanwhile the next appends go into a new `pending`. In the page cache a page goes on being filled by later write_outs, until a
  * flush begins: what is appended from then on goes to the next page, so that a page which a flush may have made durable is never written
  * again. At level file each write begins on a unit of its own, for the same reason. */
-#include "hold.h"
+#include "base/hold.h"
 #include "oplog_private.h"
 
 #include "base/failpoint.h"

@@ -1,5 +1,5 @@
 /* oplog_file.c: the log's file: creation with zeros, opening, descriptors for each level and method. */
-#include "hold.h"
+#include "base/hold.h"
 #include "oplog_private.h"
 
 #include "base/env.h"

@@ -1,7 +1,7 @@
 /* oplog_move.c: see oplog_move.h. */
 #include "oplog_move.h"
 
-#include "hold.h"
+#include "base/hold.h"
 #include "oplog_private.h"
 
 #include <string.h>

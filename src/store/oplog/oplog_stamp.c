@@ -1,5 +1,5 @@
 /* oplog_stamp.c: writing and finding stamps, and looking for records behind a gap. */
-#include "hold.h"
+#include "base/hold.h"
 #include "oplog_private.h"
 
 #include "base/hash.h"

@@ -1,8 +1,8 @@
 /* file_watch.c: see file_watch.h. */
 #include "file_watch.h"
 
+#include "base/hold.h"
 #include "base/log.h"
-#include "hold.h"
 #include "store/files.h"
 
 #include <glib.h>
@@ -19,7 +19,7 @@ struct identity {
 
 struct file_watch {
         char *paths[WATCH_FILES];
-        int inotify; /* -1: none was to be had */
+        int inotify;     /* -1: none was to be had */
         char *directory; /* of the database, without symlinks; NULL: unknown */
         size_t mount_point_len;
 

@@ -14,10 +14,10 @@
  *   them, or goes on with them if only space was short. In all cases it stays damaged.
  * - A crash leaves either the old files with the mark, or a repair that the next start completes.
  * - Rows of the history that cannot be read are left out. */
+#include "base/hold.h"
 #include "content/content_move.h"
 #include "file_watch.h"
 #include "history/history_move.h"
-#include "hold.h"
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
 #include "store/exchange.h"
@@ -211,7 +211,8 @@ static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_
         memory->release(memory->ctx);
         HOLD(&s->home_lock);
         errint_t r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, &expected, ret_findings);
-        cleanup_free char *located = exchange_locate(s->disk, s->path, ""); /* even after an error */
+        cleanup_free char *located =
+                exchange_locate(s->disk, s->path, ""); /* even after an error */
         s->scrub->committed = s->scrub->committed || strcmp(located, s->path) != 0;
         r = next_step(r);
         if (r == 0)

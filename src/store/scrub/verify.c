@@ -4,10 +4,10 @@
  * contents of the first, so it costs only the memory of the metadata. Operations are appended
  * meanwhile, which does no harm: replay has to reach those that were written at the beginning. A
  * write to the database voids the result, as it frees log and extents for reuse. */
+#include "base/hold.h"
 #include "content/content_move.h"
 #include "file_watch.h"
 #include "history/history_scan.h"
-#include "hold.h"
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
 #include "scrub_disk.h"

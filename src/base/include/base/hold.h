@@ -1,4 +1,4 @@
-/* hold.h (private to store): HOLD(&x->lock) holds a mutex to the end of the scope. One per scope; HOLD_AS names a second one. */
+/* hold.h: HOLD(&x->lock) holds a mutex to the end of the scope. One per scope; HOLD_AS names a second one. */
 #pragma once
 
 #include "base/base.h"
