@@ -145,13 +145,17 @@ static errint_t refuse(struct opening *o, errint_t r, const char *path, const ch
         (void)snprintf(o->out->reason, sizeof(o->out->reason), "%s: %s", path, why); /* cut if need be */
         return r;
 }
+
+static const char *advice(const struct opening *o, const char *text) {
+        return o->config->for_scrub ? "" : text;
+}
 /* To a database that was created just now, every existing file is foreign. */
 static errint_t refuse_foreign(struct opening *o, const char *path, const char *why) {
         if (o->out->fresh)
                 return refuse(o, -EBADMSG, o->s->path,
                               "is missing or empty, but its log or content file exists; put it back, or move those away to start with "
                               "an empty tree");
-        g_autofree char *text = g_strconcat(why, "; " SEE_MISMATCH, NULL);
+        g_autofree char *text = g_strconcat(why, advice(o, "; left unchanged; " SEE_MISMATCH), NULL);
         return refuse(o, -EBADMSG, path, text);
 }
 /* Damage: it is opened for rescue. */
@@ -261,7 +265,7 @@ static errint_t open_content(struct opening *o, bool fresh) {
         }
         o->out->foreign = r == -EXDEV;
         if (r == -EXDEV)
-                return refuse_foreign(o, s->content_path, "is the content file of another database; left unchanged");
+                return refuse_foreign(o, s->content_path, "is the content file of another database");
         return r < 0 ? refuse(o, r, s->content_path, strerror(-r)) : 0;
 }
 
@@ -307,7 +311,7 @@ static errint_t open_log(struct opening *o) {
                 return 0;
         o->out->foreign = r == -EXDEV;
         if (r == -EXDEV)
-                return refuse_foreign(o, s->log_path, "is the log of another database; left unchanged");
+                return refuse_foreign(o, s->log_path, "is the log of another database");
         if (r == -EBADMSG || r == -EEXIST) {
                 damaged(o, s->log_path, "its header is damaged");
                 return 0;
@@ -323,7 +327,7 @@ static bool check_pairing(struct opening *o) {
                 return false;
         g_autofree char *why = g_strdup_printf("is older than its %s, or from another copy of the tree: synced changes may be missing",
                                                older == s->path ? "log" : "database");
-        g_autofree char *advised = g_strconcat(why, ". Nothing was changed; put the right file back, or " SEE_MISMATCH, NULL);
+        g_autofree char *advised = g_strconcat(why, advice(o, ". Nothing was changed; put the right file back, or " SEE_MISMATCH), NULL);
         if (o->config->vouches)
                 say(o, older, why);
         else
@@ -368,15 +372,16 @@ static errint_t replay(struct opening *o, struct state *state, struct replayed *
                 return 0;
         }
         errint_t r = store_replay(s, o->config, state, o->out, x);
-        if (r == -ENOTSUP)
-                return refuse(o, r, s->log_path, "has an intact record that this version cannot read: upgrade Coterie; left unchanged");
+        if (r == -ENOTSUP) {
+                g_autofree char *why = g_strconcat("has an intact record that this version cannot read: upgrade Coterie", advice(o, "; left unchanged"), NULL);
+                return refuse(o, r, s->log_path, why);
+        }
         if (r < 0)
                 return refuse(o, r, s->log_path, strerror(-r));
         if (x->damage[0]) {
                 char why[384];
-                (void)snprintf(why, sizeof(why),
-                               "synced data is damaged: %s. Nothing was changed; see \"Damaged database\" in guide/recover.md to recover",
-                               x->damage); /* fits */
+                (void)snprintf(why, sizeof(why), "synced data is damaged: %s%s", x->damage,
+                               advice(o, ". Nothing was changed; see \"Damaged database\" in guide/recover.md to recover")); /* fits */
                 if (o->faults > 0)
                         say(o, s->log_path, why);
                 damaged(o, s->log_path, why);

@@ -9,6 +9,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+const char *loader_quote(const struct home_loader *l, const char *name, size_t len, char *out, size_t size) {
+        (void)snprintf(out, size, "name not shown");
+        return l->h->for_scrub ? out : log_quote(name, len, out, size);
+}
+
 void loader_fault(struct home_loader *l, const char *fmt, ...) {
         char line[512];
         va_list args;
@@ -174,7 +179,7 @@ static errint_t load_entry(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
         if (r < 0) {
                 char quoted[256] = "no name";
                 if (sqlite3_column_type(st, 1) == SQLITE_TEXT)
-                        (void)log_quote((const char *)sqlite3_column_text(st, 1), (size_t)sqlite3_column_bytes(st, 1), quoted,
+                        (void)loader_quote(l, (const char *)sqlite3_column_text(st, 1), (size_t)sqlite3_column_bytes(st, 1), quoted,
                                         sizeof(quoted));
                 loader_fault(l, "an entry of directory %ju (%s) is damaged", (uintmax_t)sqlite3_column_int64(st, 0), quoted);
                 return -EBADMSG;
@@ -281,7 +286,7 @@ static void tell_bad(struct home_loader *l) {
                 char path[LIMIT_PATH + 1] = "no path", quoted[256];
                 (void)tree_path(l->tree, l->bad[i].ino, path, sizeof(path)); /* "no path" stays if there is none */
                 loader_fault(l, "inode %ju (%s): its content is damaged: %s", (uintmax_t)l->bad[i].ino,
-                             log_quote(path, strlen(path), quoted, sizeof(quoted)), l->bad[i].why);
+                             loader_quote(l, path, strlen(path), quoted, sizeof(quoted)), l->bad[i].why);
                 l->counts.bad[l->counts.n_bad++] = l->bad[i].ino;
         }
         if (l->n_bad > 1)

@@ -21,6 +21,8 @@ struct home_loader {
         size_t n_bad, cap_bad;
         bool again; /* second pass: faults of rows were told in the first */
 };
+/* log_quote for names and paths of the tree in a fault; see store_config.for_scrub. */
+const char *loader_quote(const struct home_loader *l, const char *name, size_t len, char *out, size_t size);
 void loader_fault(struct home_loader *l, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* One pass over a table. fn's -EBADMSG is a damaged row: it was told, and the pass goes on. -EBADMSG: something is damaged. */
 typedef errint_t (*loader_row_fn)(struct home_loader *l, sqlite3_stmt *st, void *ctx);

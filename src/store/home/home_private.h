@@ -41,7 +41,7 @@ struct home {
         sqlite3 *db;
         sqlite3_stmt *st[ST_COUNT];
         sqlite3_stmt *history[HOME_HISTORY_STATEMENTS]; /* prepared by history_db.c when it needs them */
-        bool read_only;
+        bool read_only, for_scrub; /* as in store_config */
         bool in_transaction;
         char damage[256];
 };

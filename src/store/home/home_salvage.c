@@ -178,7 +178,7 @@ static void tell_lost(struct home_loader *l, const struct salvage *s) {
                 (void)tree_path(l->tree, e->parent, path, sizeof(path)); /* the name says enough if the path is too long */
                 size_t at = strcmp(path, "/") == 0 ? 0 : strlen(path);
                 (void)snprintf(path + at, sizeof(path) - at, "/%s", e->name); /* cut if need be */
-                loader_fault(l, "inode %ju (%s): %s", (uintmax_t)e->ino, log_quote(path, strlen(path), quoted, sizeof(quoted)),
+                loader_fault(l, "inode %ju (%s): %s", (uintmax_t)e->ino, loader_quote(l, path, strlen(path), quoted, sizeof(quoted)),
                              find(s, e->ino) ? "its owner, mode and times are lost, but not its entries" : "it is lost");
         }
         uint64_t unreached = 0;
@@ -188,7 +188,7 @@ static void tell_lost(struct home_loader *l, const struct salvage *s) {
                 char quoted[256];
                 if ((!dir || !dir->reached) && unreached++ < UNREACHED_TOLD)
                         loader_fault(l, "inode %ju (%s in directory %ju): no path leads to it", (uintmax_t)e->ino,
-                                     log_quote(e->name, e->len, quoted, sizeof(quoted)), (uintmax_t)e->parent);
+                                     loader_quote(l, e->name, e->len, quoted, sizeof(quoted)), (uintmax_t)e->parent);
         }
         if (unreached > UNREACHED_TOLD)
                 loader_fault(l, "more names that no path leads to: %ju", (uintmax_t)(unreached - UNREACHED_TOLD));

@@ -161,14 +161,14 @@ static errint_t peek(struct home *h, bool known, bool *ret_new, char *ret_reason
                 vfs_overlook_header(h->vfs);
         if (known || all_zeros(head, got))
                 return 0;
+        const char *unchanged = h->for_scrub ? "" : "; left unchanged";
         if (got < sizeof(head) || !has_magic(head) || be32(head + 68) != HOME_APPLICATION_ID) {
-                (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database; left unchanged", h->path);
+                (void)snprintf(ret_reason, reason_size, "%s: is not a Coterie database%s", h->path, unchanged);
                 return -EBADMSG;
         }
         if (be32(head + 60) > HOME_SCHEMA_MAX) {
-                (void)snprintf(ret_reason, reason_size, "%s: has schema %u, but this version supports up to %u: upgrade Coterie; left "
-                                                        "unchanged",
-                               h->path, be32(head + 60), HOME_SCHEMA_MAX);
+                (void)snprintf(ret_reason, reason_size, "%s: has schema %u, but this version supports up to %u: upgrade Coterie%s",
+                               h->path, be32(head + 60), HOME_SCHEMA_MAX, unchanged);
                 return -ENOTSUP;
         }
         if (vfs_mend_header(head)) {
@@ -389,6 +389,7 @@ static struct home *home_new(const struct store_config *config) {
         h->fresh_level = config->feature_level;
         h->metrics = config->metrics;
         h->read_only = config->read_only;
+        h->for_scrub = config->for_scrub;
         h->vfs = vfs_new(config->disk, config->metrics, config->read_only);
         return h;
 }

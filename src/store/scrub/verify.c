@@ -203,17 +203,6 @@ static errint_t verify_history(struct verification *v, const struct sqlite_store
         return r == -ENOTSUP ? 0 : r; /* of a newer program; they are void once this one writes */
 }
 
-/* Removes the advice for a start, and the name of a file in the tree: all users read the status. */
-static void trim_reason(char *reason) {
-        static const char *const tails[] = {". Nothing was changed", "; left unchanged", " (\""};
-
-        for (size_t i = 0; i < ARRAY_LEN(tails); i++) {
-                char *tail = strstr(reason, tails[i]);
-                if (tail)
-                        *tail = '\0';
-        }
-}
-
 static errint_t load_and_compare(struct verification *v) {
         struct store_loaded loaded = {0};
         struct scrub_disk disk;
@@ -221,15 +210,17 @@ static errint_t load_and_compare(struct verification *v) {
         uint64_t faults = 0;
 
         scrub_disk_init(&disk, v->disk, after_read, v);
-        const struct store_config config = {
-                .path = v->path, .level = LEVEL_FILESYSTEM, .read_only = true, .disk = &disk.base};
+        const struct store_config config = {.path = v->path,
+                                            .level = LEVEL_FILESYSTEM,
+                                            .read_only = true,
+                                            .for_scrub = true,
+                                            .disk = &disk.base};
         CLEANUP(sqlite_store_freep) struct sqlite_store *copy = sqlite_store_new(&config);
         if (v->expected.memory)
                 copy->share = (struct content_sharing){share_content, v->expected.memory};
         state_init(&state);
         errint_t r = store_load_quietly(copy, &config, &state, &loaded);
         free(loaded.damaged);
-        trim_reason(loaded.reason);
         if (loaded.reason[0])
                 found(v, "%s", loaded.reason);
         if (r == 0 && !v->findings.damage[0]) {

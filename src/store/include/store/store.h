@@ -38,6 +38,7 @@ struct store_config {
         uint64_t log_size;       /* 0: 16 MiB; both halves together */
         uint64_t barrier_bytes;  /* commit_bytes: wants_barrier after so many appended bytes since the last barrier; 0: 8 MiB */
         bool read_only;          /* rescue mount, `coterie check`: opens without writing a byte */
+        bool for_scrub;          /* all users will read the reason: it names no file of the tree, and has no advice for a start */
         unsigned feature_level;  /* of a database that is created now; 0: the first */
         bool history;            /* keep old versions (store/history.h); without it, a write to the database voids them */
         bool salvage;            /* if the log or the content file shows that the database is ours, it opens for rescue despite a
