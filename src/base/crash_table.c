@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 
+#include <fcntl.h>
 #include <glib.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -26,6 +27,7 @@ struct crash_record {
 
 struct crash_table {
         int fd;
+        bool in_file;
         pthread_mutex_t lock; /* guards the rest */
         GPtrArray *chunks;
         size_t used; /* of the last chunk */
@@ -62,6 +64,10 @@ static errint_t grow(struct crash_table *t) {
                 return -EFBIG; /* ftruncate would raise SIGXFSZ */
         if (ftruncate(t->fd, (off_t)(offset + CHUNK_SIZE)) < 0)
                 return -errno;
+        /* A store into a hole would raise SIGBUS on a full filesystem. */
+        int error = t->in_file ? posix_fallocate(t->fd, (off_t)offset, CHUNK_SIZE) : 0;
+        if (error != 0)
+                return -error;
         void *chunk =
                 mmap(NULL, CHUNK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, t->fd, (off_t)offset);
         if (chunk == MAP_FAILED)
@@ -75,13 +81,13 @@ static void unmap_chunk(gpointer chunk) {
         (void)munmap(chunk, CHUNK_SIZE); /* a whole mapping: cannot fail */
 }
 
-errint_t crash_table_new(struct crash_table **ret) {
-        int fd = memfd_create("coterie-crash-table", MFD_CLOEXEC);
-
+/* Takes the result of the call that opened the file. */
+static errint_t table_new(int fd, bool in_file, struct crash_table **ret) {
         if (fd < 0)
                 return -errno;
         struct crash_table *t = NEW(struct crash_table);
         t->fd = fd;
+        t->in_file = in_file;
         t->chunks = g_ptr_array_new_with_free_func(unmap_chunk);
         (void)pthread_mutex_init(&t->lock, NULL);
         for (size_t i = 0; i < SIZE_CLASSES; i++)
@@ -97,6 +103,14 @@ errint_t crash_table_new(struct crash_table **ret) {
         t->used = HEADER_SIZE;
         *ret = t;
         return 0;
+}
+
+errint_t crash_table_new(struct crash_table **ret) {
+        return table_new(memfd_create("coterie-crash-table", MFD_CLOEXEC), false, ret);
+}
+
+errint_t crash_table_create(const char *path, struct crash_table **ret) {
+        return table_new(open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600), true, ret);
 }
 
 void crash_table_free(struct crash_table *t) {

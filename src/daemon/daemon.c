@@ -99,6 +99,7 @@ static struct net *cluster_net_new(struct daemon *d) {
 }
 
 static void make_fs(struct daemon *d) {
+        d->incomplete = incomplete_file_open(rundir_path(d->rundir), d->boot_id, d->loaded.cluster_id);
         struct fs_config config = {.state = d->state,
                                    .backend = daemon_backend(d),
                                    .metrics = d->metrics,
@@ -110,9 +111,11 @@ static void make_fs(struct daemon *d) {
                                    .n_damaged = d->loaded.n_damaged,
                                    .feed = d->feed,
                                    .crash_table = d->crash.table,
+                                   .incomplete_table = incomplete_file_table(d->incomplete),
                                    .root_files = extension_files(&d->extension)};
 
         d->fs = fs_new(&config);
+        incomplete_file_inherit(d->incomplete, d->fs, d->resume != NULL, d->loaded.read_only);
 }
 
 errint_t daemon_start_engine(struct daemon *d, struct fault *f) {
@@ -549,6 +552,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         fuse_edge_free(atomic_exchange(&d->edge, NULL)); /* stopped before the engine, which invalidates until it ends */
         fs_free(d->fs);
         daemon_recovery_end(d);
+        incomplete_file_close(d->incomplete);
         holder_file_close(d->holders);
         if (d->net)
                 d->net->ops->close(d->net);

@@ -11,6 +11,7 @@
 #include "extension_slot.h"
 #include "healer.h"
 #include "holder_file.h"
+#include "incomplete_file.h"
 #include "liveness.h"
 #include "restart/intake.h"
 #include "restart/origin.h"
@@ -45,6 +46,7 @@ struct daemon {
         struct conflicts *conflicts;
 
         struct fs *fs;
+        struct incomplete_file *incomplete;
         struct holder_file *holders; /* NULL if standalone */
         struct feed *feed;
         bool feed_begun;

@@ -2,6 +2,8 @@
 #include "internal.h"
 #include "lock/rule_locks.h"
 
+#include <fcntl.h>
+
 void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct fs_reply *r) {
         (void)c;
         fs_count(fs, METRIC_GETATTRS, 1);
@@ -52,6 +54,8 @@ static errint_t truncate_gather(struct fs *fs, const struct fs_caller *c, struct
                                 .kill_suid = (s->set & FS_SET_KILL_SUID) != 0,
                                 .kill_sgid = c->kill_sgid,
                                 .now = fs_now(fs)};
+        if (h && (h->flags & O_APPEND))
+                handle_record_locked(h);
         if (h)
                 w.caller = handle_caller(h, c);
         else

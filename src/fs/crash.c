@@ -133,6 +133,12 @@ bool fs_next_crashed_handle(const struct crash_view *v, size_t *cursor,
         return true;
 }
 
+/* Its writes depend on no earlier ones, and it cannot be mapped. */
+static bool is_log(const uint64_t *words) {
+        return words[WORD_KIND] == HANDLE_FILE && !words[WORD_LOCKED] &&
+               (words[WORD_FLAGS] & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND);
+}
+
 static errint_t recover_handle(struct fs *fs, const uint64_t *words) {
         const uint64_t ino = words[WORD_INO];
         const int flags = (int)words[WORD_FLAGS];
@@ -143,13 +149,15 @@ static errint_t recover_handle(struct fs *fs, const uint64_t *words) {
         if (!handle_is_valid(words[WORD_FH], ino, words[WORD_KIND]))
                 return -EBADMSG;
         const enum handle_kind kind = (enum handle_kind)words[WORD_KIND];
-        bool lost = is_lost(words);
         bool gone = kind != HANDLE_VIRTUAL && (fs_is_gone(fs, ino) || !fs_is_linked(fs, ino));
+        bool lost = is_lost(words) && (gone || !is_log(words));
         /* A lost handle is no writer of its file, and does not keep it. */
         struct node *n = node_reopen(fs, ino, kind, gone || lost);
         struct handle *h = handle_new_numbered(n, kind, flags, &opener, words[WORD_FH]);
         if (lost)
                 lose(h, gone ? -ESTALE : -EIO);
+        else if (h->sequence)
+                sequence_lose(n, h->sequence, false, "the daemon crashed");
         return 0;
 }
 
@@ -158,6 +166,7 @@ errint_t fs_recover(struct fs *fs, const struct crash_view *v, uint64_t lost_ino
         errint_t error = 0;
 
         history_recover(fs, v, lost_ino);
+        fs_inherit_incomplete(fs, v, false, false);
         for (size_t at = 0; error == 0 && crash_next(v, CRASH_HANDLE, &at, &item);)
                 error = recover_handle(fs, item.words);
         return error;

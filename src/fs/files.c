@@ -169,7 +169,7 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         }
         if (!writeback)
                 opening_end(h);
-        errint_t error = write_check(fs, h, writeback);
+        errint_t error = !writeback && sequence_take_loss(h->sequence) ? -EIO : write_check(fs, h, writeback);
         if (error == 0 && writeback)
                 error = mapping_write_back(h);
         bool by_program = !writeback && h->sequence && n > 0;

@@ -28,6 +28,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->grants = grants_new();
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
+        fs->incomplete = incomplete_new(config->incomplete_table ? config->incomplete_table : config->crash_table);
         fs->rule_locks = rule_locks_new();
         fs->idle_claims = idle_claims_new();
         past_init(fs);
@@ -76,7 +77,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         size_t left = g_queue_get_length(&fs->dirty); /* each once */
         (void)pthread_mutex_unlock(&fs->dirty_lock);
         while (left-- > 0 && (n = dirty_pop(fs, now_ms, &next))) {
-                if (!redirect_holds_timer(n, now_ms) && node_flush(n) < 0)
+                if (!redirect_holds_timer(n, now_ms) && retry_timer(n, now_ms) < 0)
                         node_list_dirty(n, false); /* out of memory: later */
                 node_unref(n);
         }
@@ -111,6 +112,7 @@ void fs_free(struct fs *fs) {
         if (!fs)
                 return;
         locks_shutdown(fs);
+        incomplete_freeze(fs->incomplete);
         while (fs->handles) /* never released: the mount was detached while in use */
                 handle_unref(fs->handles);
         while ((n = dirty_pop(fs, UINT64_MAX, &next))) {
@@ -134,6 +136,7 @@ void fs_free(struct fs *fs) {
         past_done(fs);
         history_done(fs);
         events_done(fs);
+        incomplete_free(fs->incomplete);
         grants_free(fs->grants);
         unlinked_free(fs->unlinked);
         rule_locks_free(fs->rule_locks);
@@ -236,6 +239,7 @@ static void forget_past(struct fs *fs, const struct change_set *changes, uint64_
 void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, bool local) {
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
+        incomplete_changed(fs, changes);
         mapping_changed(fs, changes);
         rule_locks_changed(fs, changes, seq);
         if (!local) {

@@ -14,7 +14,8 @@ struct handle_record {
 
 void handle_record_add(struct handle *h);
 void handle_record_remove(struct handle *h);
-/* Before its process is told that it has a lock. */
+/* Before its process is told that it has a lock, or has truncated a file that it appends to.
+ * Either way the handle is lost in a crash. */
 void handle_record_locked(struct handle *h);
 /* Whether a truncation by this thread may be the second half of an open(O_TRUNC) that the crashed
  * daemon had answered. It must fail, since no write can follow. True once per handle. */

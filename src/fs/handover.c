@@ -441,6 +441,7 @@ void fs_resume(struct fs *fs) {
         for (const GSList *l = fs->resumed_truncations; l; l = l->next)
                 truncate_again(l->data);
         g_slist_free_full(steal_pointer(&fs->resumed_truncations), free);
+        incomplete_resumed(fs->incomplete);
         temp_wake(fs);
         grants_tick(fs, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
 }

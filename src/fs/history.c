@@ -207,6 +207,7 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
                 if (backend_of(fs)->kernel_knows(backend_of(fs)->ctx, ino))
                         inode_is_gone(fs, ino);
         locks_replaced(fs);
+        incomplete_replaced(fs, old->tree, lost_ino);
         sequences_replaced(fs, &fs->config.state->state, old->tree);
         rule_locks_restart(fs, fs->base.seq);
 }

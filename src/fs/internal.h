@@ -20,7 +20,9 @@
 #include "lock/guard.h"
 #include "lock/lock_budget.h"
 #include "lock/mapping.h"
+#include "write/incomplete.h"
 #include "write/redirect.h"
+#include "write/retry.h"
 #include "write/sequence.h"
 #include "temp/temp.h"
 #include "limits/unlinked.h"
@@ -92,6 +94,7 @@ struct node {
         _Atomic(const struct handle *) withdrawn; /* whose held truncation was withdrawn, until the next local change; only compared */
         GSList *opening; /* see redirect.h */
         struct writers writers;
+        struct retry retry;
         struct mapping mapping;
         struct temp_mark temp;
         struct gather g;
@@ -177,8 +180,10 @@ errint_t quota_fits(struct fs *fs, const struct tree *t, const struct op *op); /
 /* node_io.c: the same with all locks taken inside. */
 errint_t node_change(struct node *n, struct gather_args *w);
 errint_t node_flush(struct node *n); /* detaches and launches; nothing to do is fine */
+errint_t node_send(struct node *n);  /* the same, but a refusal need not be final: see retry.h */
 void node_flush_refused(struct node *n); /* the same if gather_is_refused, so that readers stop seeing it */
 void node_list_dirty(struct node *n, bool anew); /* for the timer; anew: a gather has begun */
+void node_list_again(struct node *n, uint64_t now_ms); /* the timer has left something for its next round */
 errint_t node_flush_behind(struct node *n, struct gate *g); /* and g waits for all that is under way */
 errint_t node_content(struct node *n, struct blob **ret); /* as seen here; a reference. -ESTALE */
 errint_t node_shown(struct node *n, struct blob **ret);   /* as the kernel has to see it now */
@@ -228,6 +233,7 @@ struct flight {
         int flags;             /* open(2)'s */
         struct { enum open_kind kind; unsigned tries, notices; } opening; /* waits for a mapping's claim */
         uint64_t ino;
+        uint64_t named[2];     /* RENAME, LINK, ADOPT: the files that get a name, unless they are incomplete; 0: none */
         bool with_size;        /* a SETATTR that a truncation came with */
         errint_t failed;       /* by applied_fn */
         bool not_unique;       /* its EEXIST is a rule's: the name itself is free */
@@ -363,6 +369,7 @@ struct fs {
         struct lock_budget *lock_budget;
         struct unlinked *unlinked;
         struct temps *temps;
+        struct incomplete *incomplete;
         struct rule_locks *rule_locks;
         struct mapping_log mapping_log;
         struct idle_claims *idle_claims;

@@ -4,6 +4,7 @@
 #include "internal.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 
 void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, struct fs_reply *r) {
         struct fs_entry e = {.cacheable = true};
@@ -434,6 +435,7 @@ void fs_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t pa
         }
         struct flight *f = flight_new(fs, n, c, orphan ? OP_ADOPT : OP_LINK, r);
         f->finish = finish_entry;
+        f->named[0] = ino;
         if (orphan) {
                 f->op.adopt.ino = ino;
                 f->op.adopt.parent = parent;
@@ -515,7 +517,7 @@ void fs_rmdir(struct fs *fs, const struct fs_caller *c, uint64_t parent, const c
  * exchange does not care. */
 void fs_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, uint64_t new_parent, const char *new_name,
                unsigned flags, struct fs_reply *r) {
-        struct attr a;
+        struct attr moved = {0}, a = {0};
         errint_t error = old_name_check(fs, parent, name);
         if (error == 0)
                 error = old_name_check(fs, new_parent, new_name);
@@ -527,7 +529,7 @@ void fs_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         }
         if (temp_rename(fs, c, parent, name, new_parent, new_name, flags, r))
                 return;
-        CLEANUP(node_unrefp) struct node *n = node_named(fs, parent, name, &a);
+        CLEANUP(node_unrefp) struct node *n = node_named(fs, parent, name, &moved);
         CLEANUP(node_unrefp) struct node *other = node_named(fs, new_parent, new_name, &a);
         if (n)
                 (void)node_flush(n); /* errors stay with the inode */
@@ -539,6 +541,8 @@ void fs_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         f->op.rename.new_parent = new_parent;
         f->op.rename.new_name = flight_own_name(f, new_name);
         f->op.rename.flags = flags;
+        f->named[0] = moved.ino;
+        f->named[1] = flags & RENAME_EXCHANGE ? a.ino : 0;
         f->op.victim = victim_of(fs, c);
         f->finish = finish_plain;
         flight_go(f);

@@ -174,7 +174,7 @@ struct handle *handle_new_numbered(struct node *n, enum handle_kind kind, int fl
         h->flags = flags;
         h->opener = *c;
         handle_record_add(h);
-        h->sequence = handle_writes(h) ? sequence_new(flags) : NULL;
+        h->sequence = handle_writes(h) ? sequence_new(n, flags) : NULL;
         (void)pthread_mutex_init(&h->lock, NULL);
         (void)pthread_mutex_lock(&n->lock);
         h->error_seen =

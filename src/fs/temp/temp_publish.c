@@ -133,6 +133,7 @@ void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct tem
         e->busy = true;
         f->temp = e;
         f->guard = to->guard;
+        f->named[0] = to->how == ADOPT_PUBLISH ? 0 : n->ino;
         f->prepare = prepare;
         f->applied_fn = applied;
         f->finish = finish;

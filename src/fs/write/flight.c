@@ -72,6 +72,8 @@ struct op_name flight_own_name(struct flight *f, const char *name) {
 }
 
 void flight_queue(struct node *n, struct flight *f) {
+        if (f->kind != FLIGHT_CONTENT) /* somebody waits for it */
+                n->retry = (struct retry){0};
         *n->queue_tail = f;
         n->queue_tail = &f->next;
 }
@@ -221,6 +223,8 @@ static void launch_to_backend(struct flight *f) {
         struct payload payload = {0};
         errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : is_refused(f) ? -EIO : f->prepare ? f->prepare(f) : 0;
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
+        for (size_t i = 0; i < ARRAY_LEN(f->named) && r == 0; i++)
+                r = f->named[i] != 0 ? incomplete_check(fs, f->named[i]) : 0;
         if (r == 0)
                 r = quota_admit(fs, &op);
         if (r == 0 && f->kind == FLIGHT_CONTENT)
@@ -266,11 +270,16 @@ static bool flight_launch(struct flight *f, bool alone) {
         return true;
 }
 
+/* A new name waits for the writes whose loss would make the file incomplete. */
+static bool depends_on(const struct flight *f, const struct flight *before) {
+        return f->named[0] != 0 ? sequences_start_file(before->sequences) : sequences_intersect(before->sequences, f->sequences);
+}
+
 static bool has_to_wait(const struct node *n, const struct flight *f) {
-        for (const struct flight *before = n->queue; f->sequences && before != f; before = before->next)
-                if (!before->done && sequences_intersect(before->sequences, f->sequences))
+        for (const struct flight *before = n->queue; (f->sequences || f->named[0] != 0) && before != f; before = before->next)
+                if (!before->done && depends_on(f, before))
                         return true;
-        return f->held_back;
+        return f->held_back || n->retry.waiting;
 }
 
 static struct flight *next_to_launch(const struct node *n) {
@@ -355,7 +364,7 @@ static const char *reason_for_loss(const struct flight *f, errint_t error) {
 static void fail_sequences(const struct flight *f, errint_t error) {
         const char *why = reason_for_loss(f, error);
         for (const GSList *l = f->sequences; l; l = l->next)
-                sequence_fail(f->node, l->data, why);
+                sequence_lose(f->node, l->data, f->edit.size != BLOB_KEEP_ALL, why);
         node_flush_refused(f->node);
 }
 
@@ -417,6 +426,10 @@ static void node_retire(struct node *n, struct flight *f) {
 void flight_done(void *ctx, const struct op_result *result) {
         struct flight *f = ctx;
         struct op_result r = f->orphaned ? f->orphan_result : *result;
+        if (f->kind == FLIGHT_CONTENT && retry_takes(f, r.error)) {
+                flight_unref(f);
+                return;
+        }
         waiting_remove(f->fs, &f->w);
         f->not_unique = r.error == -ENOTUNIQ;
         if (f->not_unique)

@@ -190,8 +190,9 @@ void gate_pass(struct gate *g) {
 /* What a fence has to tell. node->lock held. */
 errint_t gate_error(struct gate *g, struct node *n, uint64_t seen) {
         struct handle *h = g->handle;
+        bool lost = h && (sequence_take_loss(h->sequence) || sequence_has_failed(h->sequence));
         if ((h ? h->error_seen : seen) == n->error_seq)
-                return h && sequence_has_failed(h->sequence) ? sequence_error(n) : 0;
+                return lost ? sequence_error(n) : 0;
         if (h) {
                 h->error_seen = n->error_seq;
                 n->error_seen = true;

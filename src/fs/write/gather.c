@@ -360,6 +360,8 @@ static errint_t gather_write(struct node *n, const struct tree *t, struct gather
                 n->g.edit.append = w->append;
                 n->g.kernel_offset = w->offset;
         }
+        if (size == 0 && w->handle && !w->mapped)
+                sequence_starts_file(n, w->handle->sequence);
         w->misplaced = w->append && w->offset != at;
         edit_write(&n->g.edit, at, w->length);
         return 0;
@@ -386,7 +388,9 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
         if (w->length > size && w->length > limits(t)->file_size_max)
                 return fs_limit(n->fs, "file_size_max", -EFBIG);
         if (w->length == 0 && w->handle)
-                sequence_emptied(w->handle->sequence);
+                sequence_emptied(n, w->handle->sequence);
+        if (w->length == 0)
+                incomplete_clear(n->fs->incomplete, n->ino);
         if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL && !any_pending(n)) {
                 n->g.emptied = size == 0 && w->handle;
                 return 0; /* times alone: it must not cut what somebody else appends meanwhile */

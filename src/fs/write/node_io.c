@@ -39,6 +39,11 @@ void node_list_dirty(struct node *n, bool anew) {
                 backend_of(fs)->arm(backend_of(fs)->ctx, at);
 }
 
+void node_list_again(struct node *n, uint64_t now_ms) {
+        node_list_dirty(n, false);
+        backend_of(n->fs)->arm(backend_of(n->fs)->ctx, now_ms + atomic_load(&n->fs->gather_ms));
+}
+
 /* The lock is held. Nothing is gathered any more, nor reserved: the timer need not come, and a file that was created, written and closed
  * does not stay in memory until it would. Returns true if the list's reference is the caller's now. */
 static bool unlist(struct node *n) {
@@ -158,6 +163,13 @@ errint_t node_change(struct node *n, struct gather_args *w) {
 }
 
 errint_t node_flush(struct node *n) {
+        (void)pthread_mutex_lock(&n->lock);
+        n->retry = (struct retry){0};
+        (void)pthread_mutex_unlock(&n->lock);
+        return node_send(n);
+}
+
+errint_t node_send(struct node *n) {
         struct fs *fs = n->fs;
         CLEANUP(blob_unrefp) struct blob *base = NULL;
         const struct state *s = shared_state_read(fs->config.state);
@@ -170,7 +182,7 @@ errint_t node_flush(struct node *n) {
         if (!n->g.dirty) {
                 unused += n->g.reserved;
                 n->g.reserved = 0;
-                unlisted = unlist(n);
+                unlisted = !n->retry.waiting && unlist(n);
         }
         (void)pthread_mutex_unlock(&n->lock);
         shared_state_done_read(fs->config.state);

@@ -69,11 +69,9 @@ bool redirect_holds_close(struct handle *h, int32_t pid) {
 }
 
 bool redirect_holds_timer(struct node *n, uint64_t now_ms) {
-        const struct fs_backend *b = backend_of(n->fs);
         if (now_ms >= current(n).held_until_ms)
                 return false;
-        node_list_dirty(n, false);
-        b->arm(b->ctx, now_ms + atomic_load(&n->fs->gather_ms));
+        node_list_again(n, now_ms);
         return true;
 }
 

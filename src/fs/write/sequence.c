@@ -11,26 +11,50 @@
 struct write_sequence {
         _Atomic unsigned refs;
         _Atomic bool failed;
+        _Atomic bool unreported; /* appends were lost, and no call has said so */
         _Atomic uint64_t acknowledged; /* the request that carried its last writes; 0: none */
         bool appends;                  /* O_APPEND: the writes do not depend on each other */
         bool rewrites;                 /* it began with an empty file */
         GBytes *refused;               /* the start of the write that has to come next, or NULL */
         uint64_t refused_offset;
+        struct incomplete_entry *entry; /* while it writes the file from its start without a loss */
 };
 
-struct write_sequence *sequence_new(int open_flags) {
+static void set_refused(struct write_sequence *s, GBytes *refused) {
+        if (!refused != !s->refused)
+                incomplete_count_refusal(s->entry, refused ? 1 : -1);
+        g_bytes_unref(s->refused);
+        s->refused = refused;
+}
+
+void sequence_starts_file(struct node *n, struct write_sequence *s) {
+        if (!s || s->entry || s->appends || sequence_has_failed(s) || atomic_load(&n->gone))
+                return;
+        s->entry = incomplete_writer_begin(n->fs->incomplete, n->ino);
+        if (s->refused)
+                incomplete_count_refusal(s->entry, 1);
+}
+
+static void end_file(struct write_sequence *s, bool lost) {
+        incomplete_writer_end(steal_pointer(&s->entry), lost, s->refused != NULL);
+        set_refused(s, NULL);
+}
+
+struct write_sequence *sequence_new(struct node *n, int open_flags) {
         struct write_sequence *s = NEW(struct write_sequence);
 
         atomic_init(&s->refs, 1);
         s->appends = open_flags & O_APPEND;
         s->rewrites = open_flags & O_TRUNC;
+        if (open_flags & (O_CREAT | O_TRUNC)) /* the kernel passes O_CREAT only for a new file */
+                sequence_starts_file(n, s);
         return s;
 }
 
 void sequence_unref(struct write_sequence *s) {
         if (!s || atomic_fetch_sub(&s->refs, 1) != 1)
                 return;
-        g_bytes_unref(s->refused);
+        end_file(s, false);
         free(s);
 }
 
@@ -40,6 +64,10 @@ bool sequence_has_failed(const struct write_sequence *s) {
 
 errint_t sequence_error(const struct node *n) {
         return atomic_load(&n->gone) ? -ESTALE : -EIO;
+}
+
+bool sequence_take_loss(struct write_sequence *s) {
+        return s && s->appends && atomic_exchange(&s->unreported, false);
 }
 
 /* --- lists */
@@ -75,6 +103,12 @@ bool sequences_intersect(const GSList *a, const GSList *b) {
         return a != NULL;
 }
 
+bool sequences_start_file(const GSList *list) {
+        while (list && !((const struct write_sequence *)list->data)->entry)
+                list = list->next;
+        return list != NULL;
+}
+
 void sequences_acknowledged(const GSList *list, uint64_t number) {
         for (; list && number != 0; list = list->next)
                 atomic_store(&((struct write_sequence *)list->data)->acknowledged, number);
@@ -82,69 +116,129 @@ void sequences_acknowledged(const GSList *list, uint64_t number) {
 
 /* --- failing */
 
-static void log_failure(const struct tree *t, uint64_t ino, const char *why) {
+struct loss {
+        uint64_t ino;
+        bool fails; /* its sequence */
+};
+
+/* Returns true if that is news. The node's lock is held. */
+static bool record_loss(struct write_sequence *s, bool fails) {
+        if (!fails)
+                return !sequence_has_failed(s) && !atomic_exchange(&s->unreported, true);
+        end_file(s, true);
+        return !atomic_exchange(&s->failed, true);
+}
+
+static void log_loss(const struct tree *t, struct loss loss, const char *why) {
         char name[FS_LOG_NAME];
 
-        log_warning("a write to %s was lost: %s; further writes through this open file are refused",
-                    fs_log_name(t, ino, name), why);
+        if (loss.fails)
+                log_warning("a write to %s was lost: %s; further writes through this open file are "
+                            "refused",
+                            fs_log_name(t, loss.ino, name), why);
+        else
+                log_warning("what was last appended to %s may be lost: %s",
+                            fs_log_name(t, loss.ino, name), why);
+}
+
+static void lose(struct node *n, struct write_sequence *s, bool always, bool truncation,
+                 const char *why) {
+        const bool gone = atomic_load(&n->gone); /* its number may be reused */
+
+        if (!s)
+                return;
+        (void)pthread_mutex_lock(&n->lock);
+        struct loss loss = {n->ino, always || gone || !s->appends || (truncation && s->rewrites)};
+        bool is_news = record_loss(s, loss.fails);
+        (void)pthread_mutex_unlock(&n->lock);
+        if (!is_news)
+                return;
+        const struct tree *t = shared_state_read(n->fs->config.state)->tree;
+        log_loss(gone ? NULL : t, loss, why);
+        shared_state_done_read(n->fs->config.state);
 }
 
 void sequence_fail(struct node *n, struct write_sequence *s, const char *why) {
-        if (!s || atomic_exchange(&s->failed, true))
-                return;
-        const struct tree *t = shared_state_read(n->fs->config.state)->tree;
-        log_failure(atomic_load(&n->gone) ? NULL : t, n->ino, why); /* its number may be reused */
-        shared_state_done_read(n->fs->config.state);
+        lose(n, s, true, false, why);
+}
+
+void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, const char *why) {
+        lose(n, s, false, truncation, why);
 }
 
 struct takeover {
         uint64_t highest; /* request of this node that the new history has */
-        GArray *inos;     /* of the sequences that it makes fail */
+        GArray *losses;
 };
 
-static void judge(struct takeover *t, struct write_sequence *s, uint64_t ino) {
-        if (s && atomic_load(&s->acknowledged) > t->highest && !atomic_exchange(&s->failed, true))
-                (void)g_array_append_vals(t->inos, &ino, 1);
+/* The node's lock is held. */
+static void judge(struct takeover *t, struct write_sequence *s, const struct node *n) {
+        struct loss loss = {n->ino, !s->appends || s->rewrites || atomic_load(&n->gone)};
+
+        if (atomic_load(&s->acknowledged) <= t->highest)
+                return;
+        atomic_store(&s->acknowledged, 0);
+        if (record_loss(s, loss.fails))
+                (void)g_array_append_vals(t->losses, &loss, 1);
 }
 
 /* What follows the lost writes may be on its way, and its handle may be gone. */
 static void judge_unanswered(struct takeover *t, struct node *n) {
         (void)pthread_mutex_lock(&n->lock);
         for (const GSList *l = n->g.sequences; l; l = l->next)
-                judge(t, l->data, n->ino);
+                judge(t, l->data, n);
         for (const struct flight *f = n->queue; f; f = f->next) {
                 for (const GSList *l = f->sequences; l; l = l->next)
-                        judge(t, l->data, n->ino);
+                        judge(t, l->data, n);
                 if (sequences_have_failed(f->sequences))
                         fence_close(f->fence);
         }
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+/* In two steps, because a node's lock comes before that of the handles. */
+static void judge_open(struct takeover *t, struct fs *fs) {
+        GSList *sequences = NULL;
+        g_autoptr(GSList) nodes = NULL;
+
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        for (const struct handle *h = fs->handles; h; h = h->next) {
+                if (!h->sequence || atomic_load(&h->sequence->acknowledged) <= t->highest)
+                        continue;
+                sequences_add(&sequences, h->sequence);
+                nodes = g_slist_prepend(nodes, node_ref(h->node));
+        }
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        for (const GSList *s = sequences, *l = nodes; s && l; s = s->next, l = l->next) {
+                CLEANUP(node_unrefp) struct node *n = l->data;
+                (void)pthread_mutex_lock(&n->lock);
+                judge(t, s->data, n);
+                (void)pthread_mutex_unlock(&n->lock);
+        }
+        sequences_free(sequences);
+}
+
 void sequences_replaced(struct fs *fs, const struct state *now, const struct tree *old) {
-        struct takeover t = {fs_last_request(fs, now), g_array_new(FALSE, FALSE, sizeof(uint64_t))};
-        GPtrArray *nodes = node_all(fs);
+        g_autoptr(GArray) losses = g_array_new(FALSE, FALSE, sizeof(struct loss));
+        g_autoptr(GPtrArray) nodes = node_all(fs);
+        struct takeover t = {fs_last_request(fs, now), losses};
 
         for (guint i = 0; i < nodes->len; i++)
                 judge_unanswered(&t, g_ptr_array_index(nodes, i));
-        g_ptr_array_unref(nodes);
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        for (const struct handle *h = fs->handles; h; h = h->next)
-                judge(&t, h->sequence, h->node->ino);
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-        for (guint i = 0; i < t.inos->len; i++)
-                log_failure(old, g_array_index(t.inos, uint64_t, i),
-                            "it was made in a history that the cluster discarded");
-        g_array_unref(t.inos);
+        judge_open(&t, fs);
+        for (guint i = 0; i < losses->len; i++)
+                log_loss(old, g_array_index(losses, struct loss, i),
+                         "it was made in a history that the cluster discarded");
 }
 
 /* --- writes that are refused at once */
 
-void sequence_emptied(struct write_sequence *s) {
+void sequence_emptied(struct node *n, struct write_sequence *s) {
         if (!s)
                 return;
         s->rewrites = true;
-        g_bytes_unref(steal_pointer(&s->refused));
+        set_refused(s, NULL);
+        sequence_starts_file(n, s);
 }
 
 static bool may_come_next(const struct write_sequence *s, uint64_t offset, const void *p,
@@ -160,8 +254,11 @@ static bool may_come_next(const struct write_sequence *s, uint64_t offset, const
 errint_t sequence_admit(struct handle *h, uint64_t offset, const void *p, size_t len) {
         (void)pthread_mutex_lock(&h->node->lock);
         bool in_sequence = may_come_next(h->sequence, offset, p, len);
+        bool goes_on = in_sequence || !h->sequence->rewrites; /* a new database may roll back */
+        if (!in_sequence)
+                end_file(h->sequence, true);
         (void)pthread_mutex_unlock(&h->node->lock);
-        if (in_sequence)
+        if (goes_on)
                 return 0;
         sequence_fail(h->node, h->sequence, "it was refused, and the program did not repeat it");
         return -EIO;
@@ -174,10 +271,9 @@ void sequence_written(struct handle *h, uint64_t offset, const void *p, size_t l
 
         (void)pthread_mutex_lock(&h->node->lock);
         if (error == 0) {
-                g_bytes_unref(steal_pointer(&s->refused));
-        } else if ((error == -EROFS || error == -EIO) && s->rewrites && !s->appends &&
-                   !s->refused) {
-                s->refused = g_bytes_new(p, MIN_OF(len, (size_t)REFUSED_KEPT));
+                set_refused(s, NULL);
+        } else if ((error == -EROFS || error == -EIO) && s->entry && !s->refused) {
+                set_refused(s, g_bytes_new(p, MIN_OF(len, (size_t)REFUSED_KEPT)));
                 s->refused_offset = offset;
         }
         (void)pthread_mutex_unlock(&h->node->lock);
@@ -185,7 +281,7 @@ void sequence_written(struct handle *h, uint64_t offset, const void *p, size_t l
 
 /* --- restarts */
 
-enum { SAVED_FAILED = 1, SAVED_REWRITES = 2 };
+enum { SAVED_FAILED = 1, SAVED_REWRITES = 2, SAVED_UNREPORTED = 4, SAVED_STARTS_FILE = 8 };
 
 void sequences_save(struct fs *fs, struct enc *e) {
         for (const struct handle *h = fs->handles; h; h = h->next) {
@@ -196,7 +292,8 @@ void sequences_save(struct fs *fs, struct enc *e) {
                 const void *refused = s->refused ? g_bytes_get_data(s->refused, &len) : NULL;
                 enc_varint(e, handle_fh(h));
                 enc_u8(e, (uint8_t)((sequence_has_failed(s) ? SAVED_FAILED : 0) |
-                                    (s->rewrites ? SAVED_REWRITES : 0)));
+                                    (s->rewrites ? SAVED_REWRITES : 0) |
+ (atomic_load(&s->unreported) ? SAVED_UNREPORTED : 0) | (s->entry && !s->rewrites ? SAVED_STARTS_FILE : 0)));
                 enc_varint(e, atomic_load(&s->acknowledged));
                 enc_varint(e, s->refused_offset);
                 enc_bytes(e, refused, len);
@@ -204,17 +301,22 @@ void sequences_save(struct fs *fs, struct enc *e) {
         enc_varint(e, 0);
 }
 
-static void load_sequence(struct write_sequence *s, struct dec *d) {
+static void load_sequence(struct node *n, struct write_sequence *s, struct dec *d) {
         unsigned saved = dec_u8(d);
         size_t len = 0;
 
         atomic_store(&s->failed, (saved & SAVED_FAILED) != 0);
         s->rewrites = saved & SAVED_REWRITES;
+        atomic_store(&s->unreported, (saved & SAVED_UNREPORTED) != 0);
+        if (saved & SAVED_FAILED)
+                end_file(s, false); /* the file's record says whether it is still incomplete */
+        else if (saved & (SAVED_REWRITES | SAVED_STARTS_FILE))
+                sequence_starts_file(n, s);
         atomic_store(&s->acknowledged, dec_varint(d));
         s->refused_offset = dec_varint(d);
         const uint8_t *refused = dec_bytes(d, REFUSED_KEPT, &len);
         if (!d->err && len > 0)
-                s->refused = g_bytes_new(refused, len);
+                set_refused(s, g_bytes_new(refused, len));
 }
 
 /* They were saved in the order of the list, which the loaded handles have again. */
@@ -228,6 +330,6 @@ void sequences_load(struct fs *fs, struct dec *d) {
                         dec_fail(d);
                         return;
                 }
-                load_sequence(h->sequence, d);
+                load_sequence(h->node, h->sequence, d);
         }
 }

@@ -2,7 +2,10 @@
  *
  * Each gather and flight lists the sequences that have writes in it. A flight is not sent before
  * the earlier ones of its sequences have been answered. If one is lost, its sequences *fail*: what
- * they have gathered or queued is dropped, and further writes, fsync and close return EIO.
+ * they have gathered or queued is dropped, and further writes, fsync and close return EIO. A
+ * sequence that writes its file from the start leaves it incomplete then (incomplete.h).
+ *
+ * Appends do not depend on each other. Their sequence reports a loss once, and goes on.
  *
  * A write that is refused at once leaves a gap too, if the program goes on regardless. Where that
  * would spoil a file that is being rewritten, only the same bytes are accepted next.
@@ -19,24 +22,29 @@ struct handle;
 struct node;
 struct write_sequence;
 
-struct write_sequence *sequence_new(int open_flags);
+struct write_sequence *sequence_new(struct node *n, int open_flags);
 void sequence_unref(struct write_sequence *s);
 bool sequence_has_failed(const struct write_sequence *s); /* takes no lock */
 errint_t sequence_error(const struct node *n);            /* -EIO, or -ESTALE if the file is gone */
+bool sequence_take_loss(struct write_sequence *s); /* true once for lost appends; takes no lock */
 
 /* Lists of sequences, a reference each. The node's lock is held. */
 void sequences_add(GSList **list, struct write_sequence *s);
 void sequences_free(GSList *list);
 bool sequences_have_failed(const GSList *list);
 bool sequences_intersect(const GSList *a, const GSList *b);
+bool sequences_start_file(const GSList *list); /* one of them writes it from its start */
 /* The file was truncated to nothing through this sequence. The node's lock is held. */
-void sequence_emptied(struct write_sequence *s);
+void sequence_emptied(struct node *n, struct write_sequence *s);
+void sequence_starts_file(struct node *n, struct write_sequence *s); /* it found it empty; likewise */
 
 /* With no lock held. */
 /* The writes of a flight were acknowledged as this node's request `number`; 0: it needed none. */
 void sequences_acknowledged(const GSList *list, uint64_t number);
 /* Fails the sequence, and logs the file and the reason if that is news. */
 void sequence_fail(struct node *n, struct write_sequence *s, const char *why);
+/* The same for lost writes, unless the sequence appends and they came without its truncation. */
+void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, const char *why);
 /* Before a write(2). -EIO: it would leave out one that was refused. */
 errint_t sequence_admit(struct handle *h, uint64_t offset, const void *p, size_t len);
 /* After it, with its result. */

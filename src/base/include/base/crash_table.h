@@ -36,6 +36,8 @@ enum crash_kind {
         CRASH_GONE_INODE = 12,  /* the kernel knows another inode by this number */
         CRASH_QUEUED = 13,      /* in the guardian's own table: a request for the next daemon */
         CRASH_WATERMARK = 14,   /* how far a standalone daemon has written its log */
+        CRASH_INCOMPLETE = 15,  /* a file that is written from its start, or has lost a write */
+        CRASH_OWNER = 16,       /* in a table in the run directory: its boot and its tree */
 };
 
 struct crash_item {
@@ -50,6 +52,7 @@ struct crash_table;
 struct crash_record;
 
 errint_t crash_table_new(struct crash_table **ret);
+errint_t crash_table_create(const char *path, struct crash_table **ret); /* in a new file */
 void crash_table_free(struct crash_table *t); /* with all its records */
 int crash_table_fd(const struct crash_table *t);
 

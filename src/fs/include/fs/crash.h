@@ -2,7 +2,8 @@
  *
  * A file that was open for reading is opened again by its inode number, and so is a directory. A
  * handle that could write or held a lock is *lost*, as is one of a virtual file: every request
- * through it fails, and only its release is carried out.
+ * through it fails, and only its release is carried out. A handle that can only append goes on
+ * instead, and reports once that writes may have been lost.
  *
  * For the main thread, unless stated. */
 #pragma once
@@ -21,6 +22,10 @@ bool fs_next_crashed_handle(const struct crash_view *v, size_t *cursor,
 /* In place of fs_load. Inode numbers from `lost_ino` on, and those that the tree has not given out
  * yet, may mean other inodes to the kernel. -EBADMSG; fs can only be freed then. */
 errint_t fs_recover(struct fs *fs, const struct crash_view *v, uint64_t lost_ino);
+
+/* Takes over the previous daemon's fs_config.incomplete_table, before any request. restart: fs_load
+ * will bring its writers. damaged: the tree may lack files until the node has healed. */
+void fs_inherit_incomplete(struct fs *fs, const struct crash_view *v, bool restart, bool damaged);
 
 /* -EIO if the handle is lost, or -ESTALE if its file is gone as well; else 0. Any thread. */
 errint_t fs_handle_error(struct fs *fs, uint64_t fh);

@@ -178,6 +178,7 @@ struct fs_config {
         size_t n_damaged;
         struct feed *feed; /* what FS_VIRTUAL_DIR/events shows; stays the caller's until fs_free. NULL: there is none */
         struct crash_table *crash_table; /* see fs/crash.h; stays the caller's until fs_free. NULL: there is none */
+        struct crash_table *incomplete_table; /* likewise, for fs_inherit_incomplete. NULL: crash_table has those records */
         struct fs_root_files root_files; /* stay the caller's until fs_free */
 };
 struct fs;

@@ -1,0 +1,88 @@
+/* incomplete_file.c: see incomplete_file.h. */
+#include "incomplete_file.h"
+
+#include "base/log.h"
+#include "fs/crash.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* The words of CRASH_OWNER: checksums of the ids. A node without a tree has the cluster 0. */
+enum { WORD_BOOT, WORD_CLUSTER, WORDS };
+
+struct incomplete_file {
+        char *path, *new_path;
+        struct crash_view old; /* bytes is NULL if there is none for this boot and tree */
+        struct crash_table *table;
+};
+
+static bool belongs_to(const struct crash_view *v, const uint64_t *now) {
+        struct crash_item was;
+        size_t at = 0;
+
+        return crash_next(v, CRASH_OWNER, &at, &was) && was.words[WORD_BOOT] == now[WORD_BOOT] &&
+               (was.words[WORD_CLUSTER] == now[WORD_CLUSTER] || was.words[WORD_CLUSTER] == 0 ||
+                now[WORD_CLUSTER] == 0);
+}
+
+static void warn(const struct incomplete_file *f, errint_t error) {
+        log_warning("cannot write %s: %s; a later daemon may allow renaming a file that has lost "
+                    "a write",
+                    f->path, strerror(-error));
+}
+
+struct incomplete_file *incomplete_file_open(const char *run_dir, const char *boot_id,
+                                             const uint8_t cluster_id[CLUSTER_ID_SIZE]) {
+        static const uint8_t no_cluster[CLUSTER_ID_SIZE];
+        struct incomplete_file *f = NEW(struct incomplete_file);
+        struct crash_item owner = {.words[WORD_BOOT] = crc32c(0, boot_id, strlen(boot_id))};
+
+        if (memcmp(cluster_id, no_cluster, CLUSTER_ID_SIZE) != 0)
+                owner.words[WORD_CLUSTER] = crc32c(0, cluster_id, CLUSTER_ID_SIZE);
+        f->path = g_build_filename(run_dir, "incomplete-files", NULL);
+        f->new_path = g_strconcat(f->path, ".new", NULL);
+        cleanup_fd int old = open(f->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        if (old >= 0 && crash_view_open(old, &f->old) == 0 && !belongs_to(&f->old, owner.words))
+                crash_view_done(&f->old);
+        (void)unlink(f->new_path); /* left by a daemon that was killed here */
+        errint_t error = crash_table_create(f->new_path, &f->table);
+        if (error < 0)
+                warn(f, error);
+        (void)crash_add(f->table, CRASH_OWNER, WORDS, &owner); /* it stays to the end */
+        return f;
+}
+
+struct crash_table *incomplete_file_table(const struct incomplete_file *f) {
+        return f->table;
+}
+
+void incomplete_file_inherit(struct incomplete_file *f, struct fs *fs, bool restart, bool damaged) {
+        if (f->old.bytes)
+                fs_inherit_incomplete(fs, &f->old, restart, damaged);
+        crash_view_done(&f->old);
+        if (f->table && rename(f->new_path, f->path) == 0)
+                return;
+        if (f->table)
+                warn(f, -errno);
+        (void)unlink(f->new_path);
+        (void)unlink(f->path); /* it would fall behind */
+}
+
+void incomplete_file_close(struct incomplete_file *f) {
+        CLEANUP(crash_view_done) struct crash_view v = {0};
+        struct crash_item item;
+        size_t at = 0;
+
+        if (!f)
+                return;
+        if (f->table && crash_view_open(crash_table_fd(f->table), &v) == 0 &&
+            !crash_next(&v, CRASH_INCOMPLETE, &at, &item))
+                (void)unlink(f->path); /* else it stays, and lists nothing */
+        crash_table_free(f->table);
+        g_free(f->path);
+        g_free(f->new_path);
+        free(f);
+}

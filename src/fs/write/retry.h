@@ -1,0 +1,29 @@
+/* retry.h: keeps accepted writes through a short absence from the cluster.
+ *
+ * The timer sends gathered writes although no call has asked for that. If they are refused with
+ * EROFS, they have surely not happened, and nobody needs the answer yet. Their flight then goes
+ * back into its queue, which stands still until the node is writable again. Its fence stays with
+ * it, so a lock that is lost meanwhile still refuses it.
+ *
+ * The next attempt is the last once a call waits for the file, as close(2) does, or after
+ * RETRY_MS. So calls without a quorum still fail at once.
+ *
+ * Private to fs. Any thread, with no lock held. */
+#pragma once
+
+#include "base/base.h"
+
+#define RETRY_MS 15000u
+
+struct flight;
+struct node;
+
+/* Part of a node, under its lock. Zeroing it makes the next attempt the last. */
+struct retry {
+        uint64_t until_ms; /* a refusal before this time is not final */
+        bool waiting;      /* after such a refusal */
+};
+
+errint_t retry_timer(struct node *n, uint64_t now_ms); /* the timer's node_flush */
+/* A content flight has been answered. True: it is queued again. */
+bool retry_takes(struct flight *f, errint_t error);
