@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define OWN_TABLE "/proc/self/mountinfo"
+
 DEFINE_FREEP(mnt_unref_table, struct libmnt_table)
 DEFINE_FREEP(mnt_free_iter, struct libmnt_iter)
 
@@ -12,14 +14,14 @@ static void copy_text(char *to, size_t size, const char *text) {
         (void)snprintf(to, size, "%s", text ? text : ""); /* truncation is intended */
 }
 
-static errint_t find(int (*matches)(struct libmnt_fs *fs, void *key), void *key,
+static errint_t find(const char *file, int (*matches)(struct libmnt_fs *fs, void *key), void *key,
                      struct mount_entry *ret) {
         CLEANUP(mnt_unref_tablep) struct libmnt_table *table = mnt_new_table();
         CLEANUP(mnt_free_iterp) struct libmnt_iter *iter = mnt_new_iter(MNT_ITER_BACKWARD);
         struct libmnt_fs *fs = NULL;
 
         POST(table && iter); /* out of memory */
-        if (mnt_table_parse_file(table, "/proc/self/mountinfo") != 0 ||
+        if (mnt_table_parse_file(table, file) != 0 ||
             mnt_table_find_next_fs(table, iter, matches, key, &fs) != 0)
                 return -ENOENT;
 
@@ -49,15 +51,22 @@ static int has_device(struct libmnt_fs *fs, void *key) {
 }
 
 errint_t mounts_find_path(const char *path, struct mount_entry *ret) {
-        return find(has_path, &path, ret);
+        return find(OWN_TABLE, has_path, &path, ret);
 }
 
 errint_t mounts_find_id(uint64_t id, struct mount_entry *ret) {
-        return find(has_id, &id, ret);
+        return find(OWN_TABLE, has_id, &id, ret);
+}
+
+errint_t mounts_find_id_of(pid_t pid, uint64_t id, struct mount_entry *ret) {
+        char file[48];
+
+        (void)snprintf(file, sizeof(file), "/proc/%d/mountinfo", (int)pid);
+        return find(file, has_id, &id, ret);
 }
 
 errint_t mounts_find_device(dev_t device, struct mount_entry *ret) {
-        return find(has_device, &device, ret);
+        return find(OWN_TABLE, has_device, &device, ret);
 }
 
 bool mounts_has_option(const char *options, const char *name) {

@@ -4,12 +4,14 @@
 #include "base/io.h"
 
 #include <dirent.h>
+#include <glib.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #define STATUS_MAX      (1u << 20) /* enough for NGROUPS_MAX groups */
+#define SOCKETS_MAX (64u << 20) /* bytes of net/unix */
 #define STAT_STATE      3u
 #define STAT_START_TIME 22u
 
@@ -55,7 +57,8 @@ errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_g
         const uint64_t pending = number(text, "\nSigPnd:", 16) | number(text, "\nShdPnd:", 16);
         *ret = (struct proc_status){.thread_group = (pid_t)number(text, "\nTgid:", 10),
                                     .parent = (pid_t)number(text, "\nPPid:", 10),
-                                    .state = *field(text, "\nState:\t"),
+                                    .threads = (unsigned)number(text, "\nThreads:", 10),
+.state = *field(text, "\nState:\t"),
                                     .killed = (pending >> (SIGKILL - 1) & 1) != 0,
                                     .dumping = number(text, "\nCoreDumping:", 10) != 0,
                                     .capabilities = number(text, "\nCapEff:", 16)};
@@ -129,18 +132,83 @@ errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]) {
         return fd < 0 ? fd : proc_name_read(fd, ret);
 }
 
-bool proc_any(pid_t pid, bool (*test)(pid_t id)) {
-        char tasks[48];
-        bool found = false;
-
-        (void)snprintf(tasks, sizeof(tasks), "/proc/%d/task", (int)pid);
-        DIR *dir = opendir(pid == 0 ? "/proc" : tasks);
-        if (!dir)
-                return false;
-        for (const struct dirent *e; !found && (e = readdir(dir));) {
-                const pid_t id = (pid_t)strtol(e->d_name, NULL, 10);
-                found = id > 0 && test(id);
+/* The entries of a directory that are numbers. Takes the descriptor, or an error in its place. */
+static errint_t list_numbers(int fd, int **ret, size_t *ret_n) {
+        if (fd < 0)
+                return fd;
+        DIR *dir = fdopendir(fd);
+        if (!dir) {
+                cleanup_fdp_(&fd);
+                return -ESRCH;
         }
+        GArray *all = g_array_new(FALSE, FALSE, sizeof(int));
+        for (const struct dirent *e; (e = readdir(dir));)
+                if (g_ascii_isdigit(e->d_name[0]))
+                        (void)g_array_append_vals(all, &(int){(int)strtol(e->d_name, NULL, 10)}, 1);
         (void)closedir(dir); /* only read */
-        return found;
+        *ret = g_array_steal(all, ret_n);
+        g_array_unref(all);
+        return 0;
+}
+
+errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n) {
+        if (pid != 0)
+                return list_numbers(open_file(pid, "task"), ret, ret_n);
+        const int fd = open("/proc", O_RDONLY | O_CLOEXEC);
+        return fd < 0 ? -errno : list_numbers(fd, ret, ret_n);
+}
+
+bool proc_any(pid_t pid, bool (*test)(pid_t id)) {
+        cleanup_free pid_t *ids = NULL;
+        size_t n = 0;
+
+        (void)proc_list(pid, &ids, &n); /* else none is known */
+        for (size_t i = 0; i < n; i++)
+                if (test(ids[i]))
+                        return true;
+        return false;
+}
+
+static errint_t read_descriptor(pid_t pid, int descriptor, struct proc_descriptor *ret) {
+        char file[24], text[256] = "";
+
+        (void)snprintf(file, sizeof(file), "fdinfo/%d", descriptor);
+        cleanup_fd int fd = open_file(pid, file);
+        if (fd < 0 || read(fd, text, sizeof(text) - 1) < 0)
+                return fd < 0 ? fd : -errno;
+        if (!*field(text, "\nino:")) /* before Linux 5.14 */
+                return -EOPNOTSUPP;
+        *ret = (struct proc_descriptor){number(text, "\nmnt_id:", 10), number(text, "\nino:", 10)};
+        return 0;
+}
+
+errint_t proc_descriptors(pid_t pid, struct proc_descriptor **ret, size_t *ret_n) {
+        const struct proc_status status = proc_peek(pid);
+        cleanup_free int *numbers = NULL;
+        size_t n = 0, kept = 0;
+
+        if (status.state == 'Z' && status.threads > 1) /* its first thread no longer shows them */
+                return -ENODATA;
+        errint_t r = list_numbers(open_file(pid, "fdinfo"), &numbers, &n);
+        if (r < 0)
+                return r;
+        cleanup_free struct proc_descriptor *all = xcalloc(n + 1, sizeof(*all));
+        for (size_t i = 0; i < n; i++) {
+                r = read_descriptor(pid, numbers[i], &all[kept]);
+                if (r < 0 && r != -ENOENT) /* which was closed meanwhile */
+                        return r;
+                kept += r == 0;
+        }
+        *ret = steal_pointer(&all);
+        *ret_n = kept;
+        return 0;
+}
+
+int proc_has_unix_socket(pid_t pid, const char *name) {
+        g_autofree char *line_end = g_strconcat(" ", name, "\n", NULL);
+        cleanup_fd int fd = open_file(pid, "net/unix");
+        cleanup_free char *text = NULL;
+        errint_t r = fd < 0 ? fd : io_read_fd(fd, SOCKETS_MAX, &text, NULL);
+
+        return r < 0 ? r : strstr(text, line_end) != NULL;
 }

@@ -27,6 +27,8 @@ errint_t ctl_connect(const char *run_dir, uint64_t timeout_ms, int *ret_fd) {
         if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) < 0 ||
             setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) < 0)
                 return -errno;
+        /* The kernel picks a name. By it, the next daemon tells whether a lease's holder has closed its end. */
+        (void)bind(fd, (struct sockaddr *)&address, sizeof(address.sun_family));
         while (connect(fd, (struct sockaddr *)&address, sizeof(address)) < 0)
                 if (!waits_on()) /* EAGAIN: its backlog is full, and it takes nobody out of it */
                         return errno == EAGAIN ? -ETIMEDOUT : -errno;

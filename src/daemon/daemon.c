@@ -1,6 +1,7 @@
 /* daemon.c: a whole coteried: putting the parts together and taking them apart. */
 #include "wiring.h"
 
+#include "admin/holders.h"
 #include "base/env.h"
 #include "base/log.h"
 #include "base/resolve.h"
@@ -433,9 +434,10 @@ static void inherit_holders(struct daemon *d) {
 
         if (d->options->standalone.number)
                 return;
+        holders_log_visibility();
         d->holders = holder_file_open(rundir_path(d->rundir), d->boot_id, alive);
         for (guint i = 0; i < alive->len && !d->resume; i++)
-                fs_inherit_holder(d->fs, g_array_index(alive, struct fs_holder, i).ino, g_array_index(alive, struct fs_holder, i).locker);
+                fs_inherit_holder(d->fs, &g_array_index(alive, struct fs_holder, i));
 }
 
 errint_t daemon_make_parts(struct daemon *d, struct repl_continuation continuation, struct fault *f) {

@@ -4,6 +4,7 @@
 #include "wiring.h"
 
 #include "admin/caller.h"
+#include "admin/holders.h"
 #include "admin/process.h"
 #include "base/waker.h"
 #include "fuse/replay.h"
@@ -205,6 +206,12 @@ static unsigned backend_record_holder(void *ctx, unsigned slot, const struct fs_
         return holder_file_record(d->holders, slot, holder);
 }
 
+static bool backend_holder_has_closed(void *ctx, int32_t pid, uint64_t ino) {
+        struct daemon *d = engine_hooks_ctx(ctx);
+        const struct fuse_edge *edge = atomic_load(&d->edge);
+        return edge && holder_has_closed(pid, ino, fuse_edge_device(edge));
+}
+
 static errint_t backend_say(void *ctx, const struct op_caller *caller, uint8_t severity, const void *text, size_t n,
                             void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         struct daemon *d = engine_hooks_ctx(ctx);
@@ -252,6 +259,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.program = backend_program;
         b.process = process_of;
         b.record_holder = backend_record_holder;
+        b.holder_has_closed = backend_holder_has_closed;
         b.is_shell = process_is_shell;
         b.drop_pages = backend_drop_pages;
         b.close_notice = engine_send_close_notice;

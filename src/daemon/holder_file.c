@@ -48,11 +48,14 @@ static void read_holders(int fd, const uint8_t header[SLOT_BYTES], GArray *alive
                 dec_init(&d, slot, sizeof(slot));
                 uint64_t ino = dec_u64(&d);
                 uint64_t ticks = dec_u64(&d);
-                while (dec_left(&d) > 0) {
-                        struct fs_holder h = {.ino = ino, .locker = (int32_t)dec_u32(&d)};
-                        if (h.locker > 0 && still_runs(h.locker, ticks))
-                                (void)g_array_append_vals(alive, &h, 1);
-                }
+                int32_t locker = (int32_t)dec_u32(&d);
+                int32_t opener = (int32_t)dec_u32(&d);
+                if (opener > 0 && still_runs(opener, ticks))
+                        (void)g_array_append_vals(alive, &(struct fs_holder){ino, opener, opener}, 1);
+                else
+                        opener = 0;
+                if (locker > 0 && locker != opener && still_runs(locker, ticks))
+                        (void)g_array_append_vals(alive, &(struct fs_holder){ino, locker, opener}, 1);
         }
 }
 

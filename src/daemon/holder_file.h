@@ -11,8 +11,8 @@
 
 struct holder_file;
 
-/* Appends to `alive` a struct fs_holder for each listed process that still runs, and empties the
- * file. A failure is logged. */
+/* Appends to `alive` a struct fs_holder for each listed process that still runs, as its locker, and
+ * empties the file. A failure is logged. */
 struct holder_file *holder_file_open(const char *run_dir, const char *boot_id, GArray *alive);
 void holder_file_close(struct holder_file *f); /* removes the file if it lists nobody */
 

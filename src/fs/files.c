@@ -1,5 +1,6 @@
 /* files.c: open files. */
 #include "internal.h"
+#include "lock/survivors.h"
 #include "write/page_merge.h"
 
 #include <fcntl.h>
@@ -361,6 +362,7 @@ void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r) {
         writers_released(h);
         mapping_released(h);
         locks_released(h);
+        survivors_released(h);
         handle_unref(h);
         r->ops->err(r, 0);
 }

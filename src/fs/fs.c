@@ -2,6 +2,7 @@
 #include "internal.h"
 #include "lock/idle_claims.h"
 #include "lock/rule_locks.h"
+#include "lock/survivors.h"
 
 #include "base/log.h"
 
@@ -70,7 +71,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         if (atomic_load(&fs->paused))
                 return;
         locks_tick(fs);
-        grants_tick(fs, now_ms);
+        survivors_tick(fs, now_ms);
         temp_tick(fs, now_ms);
         budget_log(fs->budget, now_ms);
         (void)pthread_mutex_lock(&fs->dirty_lock);

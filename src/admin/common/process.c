@@ -21,7 +21,7 @@ static struct fs_process read_process(int32_t pid) {
         struct proc_status status = {.thread_group = pid};
         const bool exited = proc_status(pid, &status) == -ESRCH;
 
-        return (struct fs_process){status.thread_group, status.parent, exited};
+        return (struct fs_process){status.thread_group, status.parent, exited, status.threads != 1};
 }
 
 struct fs_process process_of(int32_t pid) {

@@ -1,6 +1,8 @@
 /* lease_handover.c: passes leases, with the connections of their holders, to the next daemon. */
 #include "lease_internal.h"
 
+#include "admin/holders.h"
+
 enum {
         SAVED_FRESH = 1,
         SAVED_LEAVING = 2,
@@ -93,6 +95,6 @@ void lease_server_load(struct lease_server *s, struct dec *d, const struct fdlis
                 load_lease(*end, d, fds);
                 s->n++;
                 if ((*end)->token != 0)
-                        fs_lease_taken(s->fs, (*end)->owner, (*end)->caller.pid);
+                        fs_lease_taken(s->fs, (*end)->owner, (*end)->caller.pid, holder_connection((*end)->fd));
         }
 }

@@ -10,6 +10,7 @@
 #include "lease_internal.h"
 
 #include "admin/caller.h"
+#include "admin/holders.h"
 #include "base/env.h"
 #include "base/log.h"
 #include "base/thread.h"
@@ -190,7 +191,7 @@ static void taken(struct lease *l, const struct op_result *r, uint64_t now) {
                 l->phase = HELD;
                 if (l->leaving)
                         return;
-                fs_lease_taken(l->server->fs, l->owner, l->caller.pid);
+                fs_lease_taken(l->server->fs, l->owner, l->caller.pid, holder_connection(l->fd));
                 reply(l, CTL_OK, "%llu", (unsigned long long)l->token);
                 return;
         }

@@ -1,5 +1,6 @@
 /* report.c: what the daemon tells about itself: status as JSON (its keys are documented in coterie(1)). report_metrics.c: metrics. */
 #include "admin/report.h"
+#include "admin/holders.h"
 
 #include "common/report_text.h"
 #include "config/small_vm.h"
@@ -276,6 +277,9 @@ char *report_status(const struct report_sources *src) {
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
         set(root, "scrub", scrubber_status(src->scrubber));
+        if (!src->cluster->standalone)
+                set(root, "fencing",
+                    json_pack("{sbsb}", "sees_parents", holders_parents_visible(), "sees_descriptors", holders_descriptors_visible()));
         set(root, "conflicts", conflicts_object(src));
         set(root, "conflicts_save_failed", json_boolean(conflict_alarm_save_failed(src->alarm)));
         set(root, "conflicts_elsewhere", other_holders(src));

@@ -2,6 +2,7 @@
  * the kernel's own account on this node. */
 #include "report_locks.h"
 
+#include "admin/caller.h"
 #include "base/env.h"
 #include "common/report_text.h"
 #include "core/mapping_claim.h"
@@ -159,9 +160,26 @@ errint_t report_locks_lines(struct shared_state *state, struct net *net, struct 
         return e->err;
 }
 
-char *report_locks(struct shared_state *state, struct net *net, struct fuse_edge *edge, bool public) {
+/* Of a lost lock, only the holder and the file are known. */
+static void add_fenced(struct locks_report *r, struct shared_state *state, struct fs *fs) {
+        cleanup_free struct fs_fenced *all = NULL;
+        for (size_t k = 0, n = fs_list_fenced(fs, &all); k < n; k++) {
+                struct lock_info i = {.what = LOCK_FLOCK, .ino = all[k].ino, .owner.node = r->net->ops->node_id(r->net), .pid = all[k].pid};
+                caller_program(i.pid, i.program);
+                r->tree = shared_state_read(state)->tree;
+                add(r, &i, -1);
+                shared_state_done_read(state);
+                json_t *o = json_array_get(r->list, json_array_size(r->list) - 1);
+                put(o, "kind", json_string("lost"));
+                put(o, "mode", json_string("-"));
+                put(o, "state", json_string("fenced"));
+        }
+}
+
+char *report_locks(struct shared_state *state, struct fs *fs, struct net *net, struct fuse_edge *edge, bool public) {
         struct locks_report r = {.public = public, .list = json_array()};
         report(state, net, edge, &r);
+        add_fenced(&r, state, fs);
         char *out = json_dumps(r.list, JSON_INDENT(2));
         json_decref(r.list);
         POST(out != NULL);

@@ -46,6 +46,8 @@ void check_kernel(struct doctor *d);
 void check_space(struct doctor *d);
 void check_filesystem(struct doctor *d);
 void check_files(struct doctor *d);
+/* doctor_fencing.c */
+void check_fencing(struct doctor *d);
 /* doctor_scrub.c */
 void check_scrub(struct doctor *d);
 /* doctor_services.c */

@@ -46,6 +46,7 @@ const struct cli_command command_locks = COMMAND(
         "locks", NULL, cli_locks, "list held and awaited locks on all nodes",
         .help = "Lists flock(2) and fcntl(2) locks, and leases. Locks that the kernel manages itself (all with posix_locks=local, "
                 "otherwise flock(2) on directories) are shown for this node only, as in /proc/locks: without an age, and for "
-                "F_OFD_SETLK without a process.",
+                "F_OFD_SETLK without a process. A process on this node that has lost a lock or lease is listed as fenced: its changes "
+                "fail until it closes the lock.",
         .examples = "coterie locks",
         .options = OPTIONS(OPTION_JSON));

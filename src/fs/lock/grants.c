@@ -5,9 +5,6 @@
 #include "guard.h"
 #include "lock_request.h"
 
-#define INHERITED_LEASE UINT64_MAX /* in place of an inode */
-#define EXIT_CHECK_MS   1000u
-
 struct range {
         uint64_t start, end; /* inclusive */
         bool exclusive;
@@ -16,6 +13,7 @@ struct range {
 struct grant {
         struct lock_id id;
         struct grantees who;
+        uint32_t connection; /* of a lease */
         unsigned slot;       /* see fs_backend.record_holder */
         GArray *ranges;      /* struct range: what the owner believes to hold */
         GArray *lost_ranges; /* those among them that it has lost */
@@ -25,35 +23,47 @@ struct grants {
         GHashTable *all; /* struct grant, a set by id */
         _Atomic unsigned count;
         _Atomic unsigned inherited; /* of them */
+        bool may_have_lost; /* false: none is lost */
 };
 
 /* --- processes */
 
-void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret) {
+struct fs_process process_with(struct fs *fs, int32_t thread) {
         const struct fs_backend *b = backend_of(fs);
 
+        return b->process && thread > 0 ? b->process(thread) : (struct fs_process){.id = thread};
+}
+
+void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret) {
         for (ret->n = 0; pid > 0 && ret->n < ANCESTRY_MAX;) {
-                struct fs_process p = b->process ? b->process(pid) : (struct fs_process){.id = pid};
+                struct fs_process p = process_with(fs, pid);
                 ret->pids[ret->n++] = p.id;
                 pid = p.parent > 1 ? p.parent : 0; /* init also adopts strangers */
         }
 }
 
-static bool descends_from(const struct ancestry *a, int32_t pid) {
-        for (size_t i = 0; i < a->n; i++)
-                if (a->pids[i] == pid)
-                        return true;
-        return false;
+/* Generations from the caller up to the nearer grantee; caller->n if it descends from neither. */
+static size_t distance(struct grantees who, const struct ancestry *caller) {
+        size_t i = 0;
+
+        while (i < caller->n && caller->pids[i] != who.locker && caller->pids[i] != who.opener)
+                i++;
+        return i;
+}
+
+bool grantees_cover(struct grantees who, const struct ancestry *caller) {
+        return distance(who, caller) < caller->n;
 }
 
 /* A locker that the opener covers is left out: `flock 9` exits at once, and its id is reused. */
 struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener) {
-        const struct fs_backend *b = backend_of(fs);
-        struct grantees who = {.opener = b->process && opener > 0 ? b->process(opener).id : opener};
+        const struct fs_process p = process_with(fs, opener);
+        struct grantees who = {.opener = p.id,
+                               .threaded = p.threaded || process_with(fs, locker).threaded};
         struct ancestry a;
 
         ancestry_of(fs, locker, &a);
-        if (a.n > 0 && !descends_from(&a, who.opener))
+        if (a.n > 0 && !grantees_cover(who, &a))
                 who.locker = a.pids[0];
         return who;
 }
@@ -135,6 +145,10 @@ bool grants_any(struct fs *fs) {
         return atomic_load(&fs->grants->count) > 0;
 }
 
+bool grants_any_inherited(struct fs *fs) {
+        return atomic_load(&fs->grants->inherited) > 0;
+}
+
 static struct grant *find(struct fs *fs, struct lock_id id) {
         return g_hash_table_lookup(fs->grants->all, &id);
 }
@@ -150,13 +164,14 @@ static bool is_inherited(struct lock_id id) {
 
 static void set_grantees(struct fs *fs, struct grant *g, struct grantees who) {
         const struct fs_backend *b = backend_of(fs);
+        const uint64_t ino = g->id.ino != 0 ? g->id.ino : FS_LEASE | g->connection;
 
         if (g->who.locker == who.locker && g->who.opener == who.opener)
                 return;
         g->who = who;
         if (b->record_holder)
                 g->slot = b->record_holder(b->ctx, g->slot,
-                                           &(struct fs_holder){g->id.ino, who.locker, who.opener});
+                                           &(struct fs_holder){ino, who.locker, who.opener});
 }
 
 static void forget(struct fs *fs, struct lock_id id) {
@@ -191,7 +206,8 @@ static bool is_lost(const struct grant *g) {
         return g->lost_ranges->len > 0;
 }
 
-static void lose(struct grant *g) {
+static void lose(struct fs *fs, struct grant *g) {
+        fs->grants->may_have_lost = true;
         g_array_unref(g->lost_ranges);
         g->lost_ranges = g_array_copy(g->ranges);
 }
@@ -231,16 +247,44 @@ static void lock_again(struct grant *g, struct range r) {
         }
 }
 
+static int32_t unless_among(int32_t pid, struct grantees who) {
+        return pid == who.locker || pid == who.opener ? 0 : pid;
+}
+
+static bool makes_up_for(struct range r, const struct grant *g) {
+        for (guint i = 0; i < g->lost_ranges->len; i++)
+                if (!overlap(r, range_at(g->lost_ranges, i)))
+                        return false;
+        return true;
+}
+
+/* The grantees of `taken` have the file again. Their old descriptors stay fenced. */
+static void supersede(struct fs *fs, const struct grant *taken, struct range r) {
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        forget(fs, inherited_id(taken->id.ino, taken->who.locker));
+        forget(fs, inherited_id(taken->id.ino, taken->who.opener));
+        fs->grants->may_have_lost = false;
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                struct grant *g = key;
+                fs->grants->may_have_lost |= is_lost(g);
+                if (g != taken && g->id.ino == taken->id.ino && is_lost(g) && makes_up_for(r, g))
+                        set_grantees(fs, g, (struct grantees){.locker = unless_among(g->who.locker, taken->who), .opener = unless_among(g->who.opener, taken->who)});
+        }
+}
+
 static void add(struct fs *fs, const struct state *s, struct lock_id id, struct range r,
                 struct grantees who) {
         (void)pthread_mutex_lock(&fs->handles_lock);
         struct grant *g = find_or_add(fs, id, who);
-        forget(fs, inherited_id(id.ino, who.locker));
-        forget(fs, inherited_id(id.ino, who.opener));
+        if (id.ino != 0 && !who.threaded && fs->grants->may_have_lost)
+                supersede(fs, g, r);
         lock_again(g, r);
         insert(g->ranges, r);
         if (!lock_is_held(fs, s, id)) /* lost again before the answer went out */
-                lose(g);
+                lose(fs, g);
         (void)pthread_mutex_unlock(&fs->handles_lock);
 }
 
@@ -269,7 +313,10 @@ enum grant_state grants_state(struct fs *fs, struct lock_id id) {
         return state;
 }
 
-void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid) {
+void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connection) {
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        find_or_add(fs, (struct lock_id){.owner = owner}, (struct grantees){0})->connection = connection;
+        (void)pthread_mutex_unlock(&fs->handles_lock);
         add(fs, shared_state_read(fs->config.state), (struct lock_id){.owner = owner},
             (struct range){0, UINT64_MAX, true}, (struct grantees){.locker = pid});
         shared_state_done_read(fs->config.state);
@@ -295,7 +342,7 @@ void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id) {
         struct grant *g = find(fs, id);
         bool is_news = g && !is_lost(g);
         if (g)
-                lose(g);
+                lose(fs, g);
         guards_lost(fs, id);
         (void)pthread_mutex_unlock(&fs->handles_lock);
         if (is_news)
@@ -315,7 +362,7 @@ void grants_replaced(struct fs *fs, const struct state *s) {
                         continue;
                 if (!is_lost(g))
                         (void)g_array_append_vals(news, &g->id, 1);
-                lose(g);
+                lose(fs, g);
         }
         guards_replaced(fs, s);
         (void)pthread_mutex_unlock(&fs->handles_lock);
@@ -324,56 +371,47 @@ void grants_replaced(struct fs *fs, const struct state *s) {
         g_array_unref(news);
 }
 
-/* --- holders that have outlived their daemon */
-
-void fs_inherit_holder(struct fs *fs, uint64_t ino, int32_t pid) {
-        struct lock_id id = inherited_id(ino != 0 ? ino : INHERITED_LEASE, pid);
-        char name[FS_LOG_NAME] = "a lease";
-
+/* An earlier daemon's grant, whose ranges are not known. */
+static void restore(struct fs *fs, struct lock_id id, struct grantees who, bool lost) {
         (void)pthread_mutex_lock(&fs->handles_lock);
-        struct grant *g = find_or_add(fs, id, (struct grantees){.locker = pid});
+        struct grant *g = find_or_add(fs, id, who);
         insert(g->ranges, (struct range){0, INT64_MAX, true});
-        lose(g);
+        if (lost)
+                lose(fs, g);
         (void)pthread_mutex_unlock(&fs->handles_lock);
-        const struct tree *t = shared_state_read(fs->config.state)->tree;
-        const char *what = ino != 0 ? fs_log_name(t, ino, name) : name;
-        shared_state_done_read(fs->config.state);
-        log_warning("process %d had locked %s when the previous daemon ended: its changes are "
-                    "refused until it exits or locks the file again",
-                    (int)pid, what);
-        backend_of(fs)->arm(backend_of(fs)->ctx, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
 }
 
-/* Else a process that gets the same id would be fenced. */
-void grants_tick(struct fs *fs, uint64_t now_ms) {
-        const struct fs_backend *b = backend_of(fs);
+void grants_inherit(struct fs *fs, uint64_t ino, struct grantees who) {
+        restore(fs, inherited_id(ino, who.locker), who, true);
+}
+
+GArray *grants_list_lost(struct fs *fs) {
+        GArray *all = g_array_new(FALSE, FALSE, sizeof(struct lost_grant));
         GHashTableIter iter;
         gpointer key = NULL;
 
-        if (atomic_load(&fs->grants->inherited) == 0 || !b->process)
-                return;
-        GArray *all = g_array_new(FALSE, FALSE, sizeof(struct grant));
         (void)pthread_mutex_lock(&fs->handles_lock);
         g_hash_table_iter_init(&iter, fs->grants->all);
-        while (g_hash_table_iter_next(&iter, &key, NULL))
-                if (is_inherited(((const struct grant *)key)->id))
-                        (void)g_array_append_vals(all, key, 1);
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-        for (guint i = 0; i < all->len; i++) {
-                const struct grant *copy = &g_array_index(all, struct grant, i);
-                if (b->process(copy->who.locker).exited)
-                        grants_unlocked(fs, copy->id, 0, UINT64_MAX);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                const struct grant *g = key;
+                const struct lost_grant copy = {g->id, g->who, is_inherited(g->id)};
+                if (is_lost(g))
+                        (void)g_array_append_vals(all, &copy, 1);
         }
-        g_array_unref(all);
-        b->arm(b->ctx, now_ms + EXIT_CHECK_MS);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        return all;
 }
 
 /* --- calls */
 
-static bool has_inode(const GArray *ids, uint64_t ino) {
-        for (guint i = 0; i < ids->len; i++)
-                if (g_array_index(ids, struct lock_id, i).ino == ino)
+/* A descendant of the holder that has locked the same file itself works under its own lock. */
+static bool has_nearer_lock(struct fs *fs, const GArray *ids, const struct grant *lost,
+                            const struct ancestry *caller) {
+        for (guint i = 0; i < ids->len && lost->id.ino != 0; i++) {
+                const struct grant *g = find(fs, g_array_index(ids, struct lock_id, i));
+                if (g->id.ino == lost->id.ino && distance(g->who, caller) < distance(lost->who, caller))
                         return true;
+        }
         return false;
 }
 
@@ -382,7 +420,7 @@ static bool has_inode(const GArray *ids, uint64_t ino) {
 static bool is_holder(const struct grant *g, const struct ancestry *caller) {
         if (caller->n == 0)
                 return g->who.locker == 0 && g->who.opener == 0 && !is_lost(g);
-        return descends_from(caller, g->who.locker) || descends_from(caller, g->who.opener);
+        return grantees_cover(g->who, caller);
 }
 
 bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct handle *h,
@@ -406,11 +444,8 @@ bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct 
                 else
                         lost = g_slist_prepend(lost, g);
         }
-        /* A process may open the file again and lock it before it closes the old descriptor. */
-        for (const GSList *l = lost; l && !fenced; l = l->next) {
-                const struct grant *g = l->data;
-                fenced = g->id.ino == 0 || !has_inode(ids, g->id.ino);
-        }
+        for (const GSList *l = lost; l && !fenced; l = l->next)
+                fenced = !has_nearer_lock(fs, ids, l->data, caller);
         g_slist_free(lost);
         return fenced;
 }
@@ -418,16 +453,8 @@ bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct 
 /* --- restarts */
 
 void grants_restore(struct fs *fs, struct lock_id id, enum grant_state state, int32_t opener) {
-        struct grantees who = grantees_of(fs, 0, opener);
-
-        if (state == GRANT_NONE)
-                return;
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        struct grant *g = find_or_add(fs, id, who);
-        insert(g->ranges, (struct range){0, INT64_MAX, true}); /* version 0.2.0 does not tell */
-        if (state == GRANT_LOST)
-                lose(g);
-        (void)pthread_mutex_unlock(&fs->handles_lock);
+        if (state != GRANT_NONE)
+                restore(fs, id, grantees_of(fs, 0, opener), state == GRANT_LOST);
 }
 
 static void save_ranges(const GArray *ranges, struct enc *e) {
@@ -481,5 +508,6 @@ void grants_load(struct fs *fs, struct dec *d) {
                 struct grant *g = find_or_add(fs, id, who);
                 load_ranges(g->ranges, d);
                 load_ranges(g->lost_ranges, d);
+                fs->grants->may_have_lost |= is_lost(g);
         }
 }

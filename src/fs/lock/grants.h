@@ -8,6 +8,9 @@
  * or if it comes from the process that took the lock or opened that file, or from a descendant of
  * one of them. That covers flock(1) with a command, and locks on a separate lock file.
  *
+ * A process may lock the file again through a new descriptor while the old one is still open. That
+ * ends its fence only if it has one thread: another thread may still rely on the lost lock.
+ *
  * Private to fs. Any thread. Protected by fs->handles_lock, which the functions take unless they
  * say otherwise. */
 #pragma once
@@ -32,6 +35,7 @@ static inline bool lock_id_equal(struct lock_id a, struct lock_id b) {
 /* Process ids; 0: unknown. */
 struct grantees {
         int32_t locker, opener;
+        bool threaded; /* as fs_process, for one of them when it locked */
 };
 
 #define ANCESTRY_MAX 64u
@@ -46,9 +50,13 @@ enum grant_state { GRANT_NONE, GRANT_HELD, GRANT_LOST };
 
 struct grants *grants_new(void);
 void grants_free(struct grants *g);
-bool grants_any(struct fs *fs); /* takes no lock */
+/* These three take no lock. */
+bool grants_any(struct fs *fs);
+bool grants_any_inherited(struct fs *fs);
+bool grantees_cover(struct grantees who, const struct ancestry *caller);
 
-/* These two ask the backend about processes, so no lock may be held. */
+/* These three ask the backend about processes, so no lock may be held. */
+struct fs_process process_with(struct fs *fs, int32_t thread);
 void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret);
 struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener);
 
@@ -57,8 +65,16 @@ void grants_locked(struct fs *fs, const struct state *s, const struct op *op, st
 /* The owner gives up a range, or with 0 and UINT64_MAX, everything. */
 void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
 enum grant_state grants_state(struct fs *fs, struct lock_id id);
-/* Forgets inherited holders (fs_inherit_holder) that have exited. No lock may be held. */
-void grants_tick(struct fs *fs, uint64_t now_ms);
+
+struct lost_grant {
+        struct lock_id id;
+        struct grantees who;
+        bool inherited;
+};
+
+/* Adds a lost grant for a holder that has outlived its daemon (survivors.h). */
+void grants_inherit(struct fs *fs, uint64_t ino, struct grantees who);
+GArray *grants_list_lost(struct fs *fs); /* struct lost_grant; the caller's */
 
 /* The cluster has taken the lock away. With the state's lock. */
 void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id);

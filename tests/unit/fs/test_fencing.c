@@ -214,7 +214,7 @@ START_TEST(a_lease_fences_its_command) {
 
         do_release(s.k, s.lock, s.lock_fh);
         ck_assert_int_eq(fake_own(s.k, &take).error, 0);
-        fs_lease_taken(s.k->fs, 5, root_caller.pid);
+        fs_lease_taken(s.k->fs, 5, root_caller.pid, FS_NO_CONNECTION);
         ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
         ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
         lose_locks(&s);

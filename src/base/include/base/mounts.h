@@ -25,4 +25,5 @@ bool mounts_has_option(const char *options, const char *name); /* in such a list
 errint_t mounts_find_path(const char *path, struct mount_entry *ret);
 /* id is the STATX_MNT_ID of statx(2). */
 errint_t mounts_find_id(uint64_t id, struct mount_entry *ret);
+errint_t mounts_find_id_of(pid_t pid, uint64_t id, struct mount_entry *ret); /* in its table */
 errint_t mounts_find_device(dev_t device, struct mount_entry *ret);

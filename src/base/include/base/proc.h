@@ -10,6 +10,7 @@
 
 struct proc_status {
         pid_t thread_group, parent;
+        unsigned threads;
         char state;            /* 'R', 'S', 'D', 'T', 'Z', ... */
         bool killed;           /* by any fatal signal that writes no core */
         bool dumping;          /* its threads have stopped, and a core is being written */
@@ -24,8 +25,18 @@ struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
 /* In clock ticks since boot. Unlike the others, this waits for a process that is in execve(2). */
 errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);
 errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
-/* Whether `test` holds for a thread of `pid`, or for any process if that is 0. */
-bool proc_any(pid_t pid, bool (*test)(pid_t id));
+/* The threads of `pid`, or all processes if that is 0; malloc'ed. */
+errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n);
+bool proc_any(pid_t pid, bool (*test)(pid_t id)); /* whether `test` holds for one of those */
+
+struct proc_descriptor {
+        uint64_t mount, ino; /* mount: as STATX_MNT_ID */
+};
+
+/* What the process has open; malloc'ed. Another user's process needs CAP_SYS_PTRACE. */
+errint_t proc_descriptors(pid_t pid, struct proc_descriptor **ret, size_t *ret_n);
+/* 1 if a socket in its network namespace has this name (@NAME if abstract), else 0 or -errno. */
+int proc_has_unix_socket(pid_t pid, const char *name);
 
 /* For frequent reads. These descriptors never show a later process with the same id. The functions
  * that open one return it, or -errno. */

@@ -108,10 +108,13 @@ struct fs_member {
 struct fs_process {
         int32_t id, parent; /* of the process, not of a thread; parent 0: unknown */
         bool exited;
+        bool threaded; /* it has several threads, or may have */
 };
 
+#define FS_LEASE UINT64_C(0xffffffff00000000) /* with the number of its connection, in place of an inode */
+#define FS_NO_CONNECTION UINT32_MAX
 struct fs_holder { /* who was granted a lock */
-        uint64_t ino;  /* 0: a lease */
+        uint64_t ino;  /* 0, or from FS_LEASE on: a lease */
         int32_t locker, opener; /* processes; 0: none */
 };
 
@@ -158,6 +161,9 @@ struct fs_backend {
         /* Keeps a holder for the next daemon in `slot`, or in a new one if that is 0, and returns the slot. holder NULL frees it. Called
          * under a lock of fs, which serializes the calls. May be NULL. */
         unsigned (*record_holder)(void *ctx, unsigned slot, const struct fs_holder *holder);
+        /* True only if the process and its descendants surely no longer have fs_holder.ino open on an earlier mount, or that lease's
+         * connection. Without locks. May be NULL. */
+        bool (*holder_has_closed)(void *ctx, int32_t pid, uint64_t ino);
         /* The rest is used only with fs_config.clustered. */
         void (*close_notice)(void *ctx, const struct close_notice *notice); /* sends it to the other nodes */
         /* As invalidate_inode, but done is called, from any thread, once the kernel has dropped the pages. */
@@ -231,11 +237,15 @@ struct fence *fs_guard_fence(const struct fs_guard *g);
 void fs_guard_free(struct fs_guard *g);
 DEFINE_FREEP(fs_guard_free, struct fs_guard)
 /* Between these two, process pid and its descendants make their changes under the lease of this owner. Without locks. */
-void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid);
+void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connection);
 void fs_lease_ended(struct fs *fs, uint64_t owner);
-/* The process held a lock on the inode, or with 0 a lease, when the previous daemon ended. Its descriptors are dead, so it is fenced until it
- * exits or locks that file again. */
-void fs_inherit_holder(struct fs *fs, uint64_t ino, int32_t pid);
+/* The process `locker` held the lock when the previous daemon ended. It is fenced until it closes the lock's descriptor. */
+void fs_inherit_holder(struct fs *fs, const struct fs_holder *holder);
+struct fs_fenced {
+        uint64_t ino; /* 0: a lease */
+        int32_t pid;
+};
+size_t fs_list_fenced(struct fs *fs, struct fs_fenced **ret); /* the holders of lost locks; malloc'ed. Without locks */
 void fs_locks_stalled(struct fs *fs); /* the ring makes no progress: whoever waits for a lock gets ENOLCK */
 
 /* An attribute that every inode has and no listing shows: "EPOCH SEQUENCE" of the last change of it or, of a directory, of anything below. The same as

@@ -1,0 +1,108 @@
+/* survivors.c: see survivors.h. */
+#include "survivors.h"
+
+#include "base/log.h"
+#include "internal.h"
+
+#define EXIT_CHECK_MS 1000u
+
+void fs_inherit_holder(struct fs *fs, const struct fs_holder *holder) {
+        const uint64_t ino = holder->ino != 0 ? holder->ino : FS_LEASE | FS_NO_CONNECTION;
+        char name[FS_LOG_NAME] = "a lease";
+
+        grants_inherit(fs, ino,
+                       (struct grantees){.locker = holder->locker, .opener = holder->opener});
+        const struct tree *t = shared_state_read(fs->config.state)->tree;
+        const char *what = ino < FS_LEASE ? fs_log_name(t, ino, name) : name;
+        shared_state_done_read(fs->config.state);
+        log_warning("process %d had locked %s when the previous daemon ended: its changes are "
+                    "refused until it closes the lock's descriptor",
+                    (int)holder->locker, what);
+        backend_of(fs)->arm(backend_of(fs)->ctx, backend_of(fs)->monotonic_ms(backend_of(fs)->ctx));
+}
+
+/* A thread that has exited may have belonged to any process. */
+static bool may_be_opener(struct fs *fs, const struct lost_grant *g, int32_t thread) {
+        const struct fs_process p = process_with(fs, thread);
+
+        return g->who.opener == 0 || p.exited || p.id == g->who.opener;
+}
+
+static bool has_lost_handle(struct fs *fs, const struct lost_grant *g, const struct handle *but) {
+        g_autoptr(GArray) openers = g_array_new(FALSE, FALSE, sizeof(int32_t));
+
+        (void)pthread_mutex_lock(&fs->handles_lock);
+        for (const struct handle *h = fs->handles; h; h = h->next)
+                if (h != but && h->crash.error < 0 && h->node->ino == g->id.ino)
+                        (void)g_array_append_vals(openers, &h->opener.pid, 1);
+        (void)pthread_mutex_unlock(&fs->handles_lock);
+        for (guint i = 0; i < openers->len; i++)
+                if (may_be_opener(fs, g, g_array_index(openers, int32_t, i)))
+                        return true;
+        return false;
+}
+
+static void forget_if(struct fs *fs,
+                      bool (*is_over)(struct fs *fs, const struct lost_grant *g, const void *ctx),
+                      const void *ctx) {
+        if (!grants_any_inherited(fs))
+                return;
+        g_autoptr(GArray) all = grants_list_lost(fs);
+        for (guint i = 0; i < all->len; i++) {
+                const struct lost_grant *g = &g_array_index(all, struct lost_grant, i);
+                if (g->inherited && is_over(fs, g, ctx))
+                        grants_unlocked(fs, g->id, 0, UINT64_MAX);
+        }
+}
+
+static bool has_closed(struct fs *fs, const struct lost_grant *g, const void *caller) {
+        const struct fs_backend *b = backend_of(fs);
+
+        return (!caller || grantees_cover(g->who, caller)) && !has_lost_handle(fs, g, NULL) &&
+               b->holder_has_closed && b->holder_has_closed(b->ctx, g->who.locker, g->id.ino);
+}
+
+void survivors_review(struct fs *fs, const struct ancestry *caller) {
+        forget_if(fs, has_closed, caller);
+}
+
+static bool was_last_handle(struct fs *fs, const struct lost_grant *g, const void *handle) {
+        const struct handle *h = handle;
+
+        return h->node->ino == g->id.ino && may_be_opener(fs, g, h->opener.pid) &&
+               !has_lost_handle(fs, g, h);
+}
+
+void survivors_released(const struct handle *h) {
+        if (h->crash.error < 0)
+                forget_if(h->node->fs, was_last_handle, h);
+}
+
+static bool has_exited(struct fs *fs, const struct lost_grant *g, const void *unused) {
+        (void)unused;
+        return process_with(fs, g->who.locker).exited;
+}
+
+void survivors_tick(struct fs *fs, uint64_t now_ms) {
+        forget_if(fs, has_exited, NULL);
+        if (grants_any_inherited(fs))
+                backend_of(fs)->arm(backend_of(fs)->ctx, now_ms + EXIT_CHECK_MS);
+}
+
+size_t fs_list_fenced(struct fs *fs, struct fs_fenced **ret) {
+        size_t n = 0;
+
+        survivors_review(fs, NULL);
+        g_autoptr(GArray) all = grants_list_lost(fs);
+        *ret = xcalloc(((size_t)2 * all->len) + 1, sizeof(**ret));
+        for (guint i = 0; i < all->len; i++) {
+                const struct lost_grant *g = &g_array_index(all, struct lost_grant, i);
+                const int32_t pids[] = {g->who.locker, g->inherited ? 0 : g->who.opener};
+                for (size_t k = 0; k < ARRAY_LEN(pids); k++)
+                        if (pids[k] > 0 && !process_with(fs, pids[k]).exited)
+                                (*ret)[n++] = (struct fs_fenced){
+                                        .ino = g->id.ino < FS_LEASE ? g->id.ino : 0,
+                                        .pid = pids[k]};
+        }
+        return n;
+}
