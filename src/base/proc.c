@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define STATUS_MAX      (1u << 20) /* enough for NGROUPS_MAX groups */
-#define SOCKETS_MAX (64u << 20) /* bytes of net/unix */
+#define STATUS_MAX      (1u << 20)  /* enough for NGROUPS_MAX groups */
+#define SOCKETS_MAX     (64u << 20) /* bytes of net/unix */
 #define STAT_STATE      3u
 #define STAT_START_TIME 22u
 
@@ -58,7 +58,7 @@ errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_g
         *ret = (struct proc_status){.thread_group = (pid_t)number(text, "\nTgid:", 10),
                                     .parent = (pid_t)number(text, "\nPPid:", 10),
                                     .threads = (unsigned)number(text, "\nThreads:", 10),
-.state = *field(text, "\nState:\t"),
+                                    .state = *field(text, "\nState:\t"),
                                     .killed = (pending >> (SIGKILL - 1) & 1) != 0,
                                     .dumping = number(text, "\nCoreDumping:", 10) != 0,
                                     .capabilities = number(text, "\nCapEff:", 16)};
@@ -178,7 +178,8 @@ static errint_t read_descriptor(pid_t pid, int descriptor, struct proc_descripto
                 return fd < 0 ? fd : -errno;
         if (!*field(text, "\nino:")) /* before Linux 5.14 */
                 return -EOPNOTSUPP;
-        *ret = (struct proc_descriptor){number(text, "\nmnt_id:", 10), number(text, "\nino:", 10)};
+        *ret = (struct proc_descriptor){number(text, "\nmnt_id:", 10), number(text, "\nino:", 10),
+                                        descriptor};
         return 0;
 }
 
@@ -202,6 +203,13 @@ errint_t proc_descriptors(pid_t pid, struct proc_descriptor **ret, size_t *ret_n
         *ret = steal_pointer(&all);
         *ret_n = kept;
         return 0;
+}
+
+errint_t proc_descriptor_stat(pid_t pid, int descriptor, struct statx *ret) {
+        char path[48];
+
+        (void)snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, descriptor);
+        return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, ret) < 0 ? -errno : 0;
 }
 
 int proc_has_unix_socket(pid_t pid, const char *name) {

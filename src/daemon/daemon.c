@@ -100,7 +100,7 @@ static struct net *cluster_net_new(struct daemon *d) {
 }
 
 static void make_fs(struct daemon *d) {
-        d->incomplete = incomplete_file_open(rundir_path(d->rundir), d->boot_id, d->loaded.cluster_id);
+        d->incomplete = incomplete_file_open(rundir_path(d->rundir), d->boot_id);
         struct fs_config config = {.state = d->state,
                                    .backend = daemon_backend(d),
                                    .metrics = d->metrics,

@@ -206,10 +206,10 @@ static unsigned backend_record_holder(void *ctx, unsigned slot, const struct fs_
         return holder_file_record(d->holders, slot, holder);
 }
 
-static bool backend_holder_has_closed(void *ctx, int32_t pid, uint64_t ino) {
+static bool backend_holder_has_closed(void *ctx, int32_t pid, uint64_t ino, bool this_mount) {
         struct daemon *d = engine_hooks_ctx(ctx);
         const struct fuse_edge *edge = atomic_load(&d->edge);
-        return edge && holder_has_closed(pid, ino, fuse_edge_device(edge));
+        return edge && holder_has_closed(pid, ino, this_mount ? 0 : fuse_edge_device(edge));
 }
 
 static errint_t backend_say(void *ctx, const struct op_caller *caller, uint8_t severity, const void *text, size_t n,
@@ -258,6 +258,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.kernel_knows = backend_kernel_knows;
         b.program = backend_program;
         b.process = process_of;
+        b.has_threads = process_has_threads;
         b.record_holder = backend_record_holder;
         b.holder_has_closed = backend_holder_has_closed;
         b.is_shell = process_is_shell;

@@ -51,11 +51,13 @@ static void read_holders(int fd, const uint8_t header[SLOT_BYTES], GArray *alive
                 int32_t locker = (int32_t)dec_u32(&d);
                 int32_t opener = (int32_t)dec_u32(&d);
                 if (opener > 0 && still_runs(opener, ticks))
-                        (void)g_array_append_vals(alive, &(struct fs_holder){ino, opener, opener}, 1);
+                        (void)g_array_append_vals(alive, &(struct fs_holder){ino, opener, opener},
+                                                  1);
                 else
                         opener = 0;
                 if (locker > 0 && locker != opener && still_runs(locker, ticks))
-                        (void)g_array_append_vals(alive, &(struct fs_holder){ino, locker, opener}, 1);
+                        (void)g_array_append_vals(alive, &(struct fs_holder){ino, locker, opener},
+                                                  1);
         }
 }
 

@@ -10,22 +10,17 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The words of CRASH_OWNER: checksums of the ids. A node without a tree has the cluster 0. */
-enum { WORD_BOOT, WORD_CLUSTER, WORDS };
-
 struct incomplete_file {
         char *path, *new_path;
-        struct crash_view old; /* bytes is NULL if there is none for this boot and tree */
+        struct crash_view old; /* bytes is NULL if there is none for this boot */
         struct crash_table *table;
 };
 
-static bool belongs_to(const struct crash_view *v, const uint64_t *now) {
+static bool is_of_boot(const struct crash_view *v, const struct crash_item *boot) {
         struct crash_item was;
         size_t at = 0;
 
-        return crash_next(v, CRASH_OWNER, &at, &was) && was.words[WORD_BOOT] == now[WORD_BOOT] &&
-               (was.words[WORD_CLUSTER] == now[WORD_CLUSTER] || was.words[WORD_CLUSTER] == 0 ||
-                now[WORD_CLUSTER] == 0);
+        return crash_next(v, CRASH_BOOT, &at, &was) && was.words[0] == boot->words[0];
 }
 
 static void warn(const struct incomplete_file *f, errint_t error) {
@@ -34,24 +29,20 @@ static void warn(const struct incomplete_file *f, errint_t error) {
                     f->path, strerror(-error));
 }
 
-struct incomplete_file *incomplete_file_open(const char *run_dir, const char *boot_id,
-                                             const uint8_t cluster_id[CLUSTER_ID_SIZE]) {
-        static const uint8_t no_cluster[CLUSTER_ID_SIZE];
+struct incomplete_file *incomplete_file_open(const char *run_dir, const char *boot_id) {
+        const struct crash_item boot = {.words = {crc32c(0, boot_id, strlen(boot_id))}};
         struct incomplete_file *f = NEW(struct incomplete_file);
-        struct crash_item owner = {.words[WORD_BOOT] = crc32c(0, boot_id, strlen(boot_id))};
 
-        if (memcmp(cluster_id, no_cluster, CLUSTER_ID_SIZE) != 0)
-                owner.words[WORD_CLUSTER] = crc32c(0, cluster_id, CLUSTER_ID_SIZE);
         f->path = g_build_filename(run_dir, "incomplete-files", NULL);
         f->new_path = g_strconcat(f->path, ".new", NULL);
         cleanup_fd int old = open(f->path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        if (old >= 0 && crash_view_open(old, &f->old) == 0 && !belongs_to(&f->old, owner.words))
+        if (old >= 0 && crash_view_open(old, &f->old) == 0 && !is_of_boot(&f->old, &boot))
                 crash_view_done(&f->old);
         (void)unlink(f->new_path); /* left by a daemon that was killed here */
         errint_t error = crash_table_create(f->new_path, &f->table);
         if (error < 0)
                 warn(f, error);
-        (void)crash_add(f->table, CRASH_OWNER, WORDS, &owner); /* it stays to the end */
+        (void)crash_add(f->table, CRASH_BOOT, 1, &boot); /* it stays to the end */
         return f;
 }
 

@@ -6,13 +6,11 @@
 #pragma once
 
 #include "fs/fs.h"
-#include "store/store.h"
 
 struct incomplete_file;
 
 /* Reads the previous daemon's file, and prepares a new one beside it. A failure is logged. */
-struct incomplete_file *incomplete_file_open(const char *run_dir, const char *boot_id,
-                                             const uint8_t cluster_id[CLUSTER_ID_SIZE]);
+struct incomplete_file *incomplete_file_open(const char *run_dir, const char *boot_id);
 struct crash_table *incomplete_file_table(const struct incomplete_file *f); /* NULL: it failed */
 /* Hands the old records to fs_inherit_incomplete, then replaces the old file. */
 void incomplete_file_inherit(struct incomplete_file *f, struct fs *fs, bool restart, bool damaged);

@@ -1,4 +1,5 @@
 """Random operations by a process that a crash of the daemon can interrupt, against a model."""
+import errno
 import os
 import shutil
 import sys
@@ -33,6 +34,21 @@ def write_first_page(root, op):
             os.pwrite(f.fileno(), data[:-offset % os.sysconf('SC_PAGESIZE')], offset)
 
 
+def rewrite_incomplete(root, model):
+    """Files that were being written in the crash cannot be renamed or linked until then."""
+    for path in model.rglob('*'):
+        file = root / path.relative_to(model)
+        if path.is_symlink() or not path.is_file():
+            continue
+        try:
+            os.link(file, root / 'probe')
+            os.unlink(root / 'probe')
+        except OSError as e:
+            eq(e.errno, errno.EIO, file)
+            for side in (file, path):
+                side.write_bytes(side.read_bytes())
+
+
 class Worker:
     """A process that works in a directory of its own, and a local model of that directory."""
 
@@ -47,6 +63,7 @@ class Worker:
 
     def start(self, seed, **kw):
         self.journal.unlink(missing_ok=True)
+        rewrite_incomplete(self.root, self.model)
         self.pid = start_worker(self.root, seed * 100 + self.index, self.journal, piece=None,
                                 **kw)
 

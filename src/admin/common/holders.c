@@ -45,16 +45,21 @@ static uint64_t mount_of(int fd) {
         return st.stx_mnt_id;
 }
 
-/* The earlier mount is detached, or lives on as a bind mount with its own device number. */
+/* The earlier mount is detached, or lives on as a bind mount with its own device number.
+ * A descriptor that was inherited from another mount namespace is not in its process's table. */
 static bool may_be_lock(const struct search *s, pid_t pid, struct proc_descriptor d) {
         struct mount_entry m;
+        struct statx st;
 
         if (s->ino >= FS_LEASE)
                 return s->sockets == 0 || d.mount == s->sockets;
         if (d.ino != s->ino || d.mount == s->sockets || d.mount == s->pipes ||
             d.mount == s->anonymous)
                 return false;
-        return mounts_find_id_of(pid, d.mount, &m) < 0 ||
+        if (proc_descriptor_stat(pid, d.number, &st) == 0 &&
+            (!S_ISREG(st.stx_mode) || st.stx_dev_major != 0))
+                return false;
+        return (mounts_find_id_of(pid, d.mount, &m) < 0 && mounts_find_id(d.mount, &m) < 0) ||
                (strcmp(m.type, "fuse.coterie") == 0 &&
                 (major(m.device) << 20 | minor(m.device)) != s->device);
 }

@@ -19,9 +19,14 @@ static struct answer answers[251]; /* protected by lock */
 
 static struct fs_process read_process(int32_t pid) {
         struct proc_status status = {.thread_group = pid};
-        const bool exited = proc_status(pid, &status) == -ESRCH;
+        const bool exited =
+                proc_status(pid, &status) == -ESRCH || (status.state == 'Z' && status.threads == 1);
 
-        return (struct fs_process){status.thread_group, status.parent, exited, status.threads != 1};
+        return (struct fs_process){status.thread_group, status.parent, exited};
+}
+
+bool process_has_threads(int32_t pid) {
+        return proc_peek(pid).threads != 1;
 }
 
 struct fs_process process_of(int32_t pid) {

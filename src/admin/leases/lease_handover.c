@@ -95,6 +95,7 @@ void lease_server_load(struct lease_server *s, struct dec *d, const struct fdlis
                 load_lease(*end, d, fds);
                 s->n++;
                 if ((*end)->token != 0)
-                        fs_lease_taken(s->fs, (*end)->owner, (*end)->caller.pid, holder_connection((*end)->fd));
+                        fs_lease_taken(s->fs, (*end)->owner, (*end)->caller.pid,
+                                       holder_connection((*end)->fd));
         }
 }

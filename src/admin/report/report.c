@@ -1,7 +1,7 @@
 /* report.c: what the daemon tells about itself: status as JSON (its keys are documented in coterie(1)). report_metrics.c: metrics. */
 #include "admin/report.h"
-#include "admin/holders.h"
 
+#include "admin/holders.h"
 #include "common/report_text.h"
 #include "config/small_vm.h"
 #include "report_locks.h"

@@ -10,8 +10,8 @@
 
 /* JSON, which also lists the fenced processes of this node.
  * With `public`, omits paths that not every user can list. edge is NULL until mounted. */
-char *report_locks(struct shared_state *state, struct fs *fs, struct net *net, struct fuse_edge *edge,
-                   bool public);
+char *report_locks(struct shared_state *state, struct fs *fs, struct net *net,
+                   struct fuse_edge *edge, bool public);
 /* Appends the content of .coterie/locks, which is always public. Stops when e is full. */
 errint_t report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge,
                             struct enc *e);

@@ -23,7 +23,7 @@ struct grants {
         GHashTable *all; /* struct grant, a set by id */
         _Atomic unsigned count;
         _Atomic unsigned inherited; /* of them */
-        bool may_have_lost; /* false: none is lost */
+        _Atomic bool may_have_lost; /* false: none is lost */
 };
 
 /* --- processes */
@@ -57,9 +57,7 @@ bool grantees_cover(struct grantees who, const struct ancestry *caller) {
 
 /* A locker that the opener covers is left out: `flock 9` exits at once, and its id is reused. */
 struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener) {
-        const struct fs_process p = process_with(fs, opener);
-        struct grantees who = {.opener = p.id,
-                               .threaded = p.threaded || process_with(fs, locker).threaded};
+        struct grantees who = {.opener = process_with(fs, opener).id};
         struct ancestry a;
 
         ancestry_of(fs, locker, &a);
@@ -207,7 +205,7 @@ static bool is_lost(const struct grant *g) {
 }
 
 static void lose(struct fs *fs, struct grant *g) {
-        fs->grants->may_have_lost = true;
+        atomic_store(&fs->grants->may_have_lost, true);
         g_array_unref(g->lost_ranges);
         g->lost_ranges = g_array_copy(g->ranges);
 }
@@ -265,31 +263,44 @@ static void supersede(struct fs *fs, const struct grant *taken, struct range r) 
 
         forget(fs, inherited_id(taken->id.ino, taken->who.locker));
         forget(fs, inherited_id(taken->id.ino, taken->who.opener));
-        fs->grants->may_have_lost = false;
+        bool any_lost = false;
         g_hash_table_iter_init(&iter, fs->grants->all);
         while (g_hash_table_iter_next(&iter, &key, NULL)) {
                 struct grant *g = key;
-                fs->grants->may_have_lost |= is_lost(g);
+                any_lost |= is_lost(g);
                 if (g != taken && g->id.ino == taken->id.ino && is_lost(g) && makes_up_for(r, g))
-                        set_grantees(fs, g, (struct grantees){.locker = unless_among(g->who.locker, taken->who), .opener = unless_among(g->who.opener, taken->who)});
+                        set_grantees(fs, g,
+                                     (struct grantees){
+                                             .locker = unless_among(g->who.locker, taken->who),
+                                             .opener = unless_among(g->who.opener, taken->who)});
         }
+        atomic_store(&fs->grants->may_have_lost, any_lost);
 }
 
-static void add(struct fs *fs, const struct state *s, struct lock_id id, struct range r,
-                struct grantees who) {
+static bool has_threads(struct fs *fs, int32_t pid) {
+        return pid > 0 && backend_of(fs)->has_threads && !process_with(fs, pid).exited &&
+               backend_of(fs)->has_threads(pid);
+}
+
+static void add(struct fs *fs, struct lock_id id, struct range r, struct grantees who) {
+        const bool supersedes = id.ino != 0 && atomic_load(&fs->grants->may_have_lost) &&
+                                !has_threads(fs, who.locker) && !has_threads(fs, who.opener);
+        const struct state *s = shared_state_read(fs->config.state);
+
         (void)pthread_mutex_lock(&fs->handles_lock);
         struct grant *g = find_or_add(fs, id, who);
-        if (id.ino != 0 && !who.threaded && fs->grants->may_have_lost)
+        if (supersedes)
                 supersede(fs, g, r);
         lock_again(g, r);
         insert(g->ranges, r);
         if (!lock_is_held(fs, s, id)) /* lost again before the answer went out */
                 lose(fs, g);
         (void)pthread_mutex_unlock(&fs->handles_lock);
+        shared_state_done_read(fs->config.state);
 }
 
-void grants_locked(struct fs *fs, const struct state *s, const struct op *op, struct grantees who) {
-        add(fs, s, (struct lock_id){op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE},
+void grants_locked(struct fs *fs, const struct op *op, struct grantees who) {
+        add(fs, (struct lock_id){op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE},
             (struct range){op->lock.start, op->lock.end, op->lock.flags & LOCK_EXCLUSIVE}, who);
 }
 
@@ -315,11 +326,11 @@ enum grant_state grants_state(struct fs *fs, struct lock_id id) {
 
 void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connection) {
         (void)pthread_mutex_lock(&fs->handles_lock);
-        find_or_add(fs, (struct lock_id){.owner = owner}, (struct grantees){0})->connection = connection;
+        find_or_add(fs, (struct lock_id){.owner = owner}, (struct grantees){0})->connection =
+                connection;
         (void)pthread_mutex_unlock(&fs->handles_lock);
-        add(fs, shared_state_read(fs->config.state), (struct lock_id){.owner = owner},
-            (struct range){0, UINT64_MAX, true}, (struct grantees){.locker = pid});
-        shared_state_done_read(fs->config.state);
+        add(fs, (struct lock_id){.owner = owner}, (struct range){0, UINT64_MAX, true},
+            (struct grantees){.locker = pid});
 }
 
 void fs_lease_ended(struct fs *fs, uint64_t owner) {
@@ -409,7 +420,8 @@ static bool has_nearer_lock(struct fs *fs, const GArray *ids, const struct grant
                             const struct ancestry *caller) {
         for (guint i = 0; i < ids->len && lost->id.ino != 0; i++) {
                 const struct grant *g = find(fs, g_array_index(ids, struct lock_id, i));
-                if (g->id.ino == lost->id.ino && distance(g->who, caller) < distance(lost->who, caller))
+                if (g->id.ino == lost->id.ino &&
+                    distance(g->who, caller) < distance(lost->who, caller))
                         return true;
         }
         return false;
@@ -508,6 +520,7 @@ void grants_load(struct fs *fs, struct dec *d) {
                 struct grant *g = find_or_add(fs, id, who);
                 load_ranges(g->ranges, d);
                 load_ranges(g->lost_ranges, d);
-                fs->grants->may_have_lost |= is_lost(g);
+                if (is_lost(g))
+                        atomic_store(&fs->grants->may_have_lost, true);
         }
 }

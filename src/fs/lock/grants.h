@@ -35,7 +35,6 @@ static inline bool lock_id_equal(struct lock_id a, struct lock_id b) {
 /* Process ids; 0: unknown. */
 struct grantees {
         int32_t locker, opener;
-        bool threaded; /* as fs_process, for one of them when it locked */
 };
 
 #define ANCESTRY_MAX 64u
@@ -60,8 +59,8 @@ struct fs_process process_with(struct fs *fs, int32_t thread);
 void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret);
 struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener);
 
-/* The process is about to be told that this OP_LOCK succeeded. With the state's lock. */
-void grants_locked(struct fs *fs, const struct state *s, const struct op *op, struct grantees who);
+/* The process is about to be told that this OP_LOCK succeeded. No lock may be held. */
+void grants_locked(struct fs *fs, const struct op *op, struct grantees who);
 /* The owner gives up a range, or with 0 and UINT64_MAX, everything. */
 void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
 enum grant_state grants_state(struct fs *fs, struct lock_id id);

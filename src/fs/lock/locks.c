@@ -216,8 +216,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
         if (error == -EAGAIN && q->reservation.must_not_wait)
                 error = fs_refuse(q->fs, q->reservation.exhausted, q->op.caller.uid);
         if (error == 0) {
-                grants_locked(q->fs, shared_state_read(q->fs->config.state), &q->op, q->grantees);
-                shared_state_done_read(q->fs->config.state);
+                grants_locked(q->fs, &q->op, q->grantees);
                 handle_record_locked(q->handle);
         }
         reply_err(q->w.reply, error);

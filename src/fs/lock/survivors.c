@@ -55,11 +55,12 @@ static void forget_if(struct fs *fs,
         }
 }
 
+/* A lost handle does not prove the opposite: its release may be under way, or lost in the crash. */
 static bool has_closed(struct fs *fs, const struct lost_grant *g, const void *caller) {
         const struct fs_backend *b = backend_of(fs);
 
-        return (!caller || grantees_cover(g->who, caller)) && !has_lost_handle(fs, g, NULL) &&
-               b->holder_has_closed && b->holder_has_closed(b->ctx, g->who.locker, g->id.ino);
+        return (!caller || grantees_cover(g->who, caller)) && b->holder_has_closed &&
+               b->holder_has_closed(b->ctx, g->who.locker, g->id.ino, has_lost_handle(fs, g, NULL));
 }
 
 void survivors_review(struct fs *fs, const struct ancestry *caller) {

@@ -11,7 +11,7 @@
 struct write_sequence {
         _Atomic unsigned refs;
         _Atomic bool failed;
-        _Atomic bool unreported; /* appends were lost, and no call has said so */
+        _Atomic bool unreported;       /* appends were lost, and no call has said so */
         _Atomic uint64_t acknowledged; /* the request that carried its last writes; 0: none */
         bool appends;                  /* O_APPEND: the writes do not depend on each other */
         bool rewrites;                 /* it began with an empty file */
@@ -281,7 +281,7 @@ void sequence_written(struct handle *h, uint64_t offset, const void *p, size_t l
 
 /* --- restarts */
 
-enum { SAVED_FAILED = 1, SAVED_REWRITES = 2, SAVED_UNREPORTED = 4, SAVED_STARTS_FILE = 8 };
+enum { SAVED_FAILED = 1, SAVED_REWRITES = 2, SAVED_UNREPORTED = 4, SAVED_FOUND_EMPTY = 8 };
 
 void sequences_save(struct fs *fs, struct enc *e) {
         for (const struct handle *h = fs->handles; h; h = h->next) {
@@ -290,10 +290,12 @@ void sequences_save(struct fs *fs, struct enc *e) {
                 if (!s)
                         continue;
                 const void *refused = s->refused ? g_bytes_get_data(s->refused, &len) : NULL;
+                bool found_empty = s->entry && !s->rewrites && !(h->flags & O_CREAT);
                 enc_varint(e, handle_fh(h));
                 enc_u8(e, (uint8_t)((sequence_has_failed(s) ? SAVED_FAILED : 0) |
                                     (s->rewrites ? SAVED_REWRITES : 0) |
- (atomic_load(&s->unreported) ? SAVED_UNREPORTED : 0) | (s->entry && !s->rewrites ? SAVED_STARTS_FILE : 0)));
+                                    (atomic_load(&s->unreported) ? SAVED_UNREPORTED : 0) |
+                                    (found_empty ? SAVED_FOUND_EMPTY : 0)));
                 enc_varint(e, atomic_load(&s->acknowledged));
                 enc_varint(e, s->refused_offset);
                 enc_bytes(e, refused, len);
@@ -310,7 +312,7 @@ static void load_sequence(struct node *n, struct write_sequence *s, struct dec *
         atomic_store(&s->unreported, (saved & SAVED_UNREPORTED) != 0);
         if (saved & SAVED_FAILED)
                 end_file(s, false); /* the file's record says whether it is still incomplete */
-        else if (saved & (SAVED_REWRITES | SAVED_STARTS_FILE))
+        else if (saved & (SAVED_REWRITES | SAVED_FOUND_EMPTY))
                 sequence_starts_file(n, s);
         atomic_store(&s->acknowledged, dec_varint(d));
         s->refused_offset = dec_varint(d);

@@ -36,7 +36,8 @@ bool sequences_intersect(const GSList *a, const GSList *b);
 bool sequences_start_file(const GSList *list); /* one of them writes it from its start */
 /* The file was truncated to nothing through this sequence. The node's lock is held. */
 void sequence_emptied(struct node *n, struct write_sequence *s);
-void sequence_starts_file(struct node *n, struct write_sequence *s); /* it found it empty; likewise */
+void sequence_starts_file(struct node *n,
+                          struct write_sequence *s); /* it found it empty; likewise */
 
 /* With no lock held. */
 /* The writes of a flight were acknowledged as this node's request `number`; 0: it needed none. */

@@ -150,12 +150,14 @@ START_TEST(rename_follows_the_content) {
         fs_rename(k->fs, &root_caller, INO_ROOT, "tmp", INO_ROOT, "real", 0, &a.reply);
         answer_init(k, &b);
         fs_setattr(k->fs, &root_caller, f, &(struct fs_set){.set = FS_SET_MODE, .mode = 0644}, 0, &b.reply);
-        ck_assert_uint_eq(fake_waiting(k), 3);
+        ck_assert_uint_eq(fake_waiting(k), 1); /* the content may still be refused */
         fake_apply(k);
         char text[16];
         fake_content(k, f, text, sizeof(text));
         ck_assert_str_eq(text, "content");
         ck_assert_uint_eq(fake_lookup(k, INO_ROOT, "real"), 0);
+        fake_answer(k);
+        ck_assert_uint_eq(fake_waiting(k), 2);
         fake_apply(k);
         ck_assert_uint_eq(fake_lookup(k, INO_ROOT, "real"), f);
         fake_all(k);

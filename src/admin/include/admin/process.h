@@ -7,3 +7,4 @@
 
 /* If /proc does not tell, the thread is taken for a process without a parent. */
 struct fs_process process_of(int32_t pid);
+bool process_has_threads(int32_t pid); /* several right now, or /proc does not tell */

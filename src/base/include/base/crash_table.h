@@ -37,7 +37,7 @@ enum crash_kind {
         CRASH_QUEUED = 13,      /* in the guardian's own table: a request for the next daemon */
         CRASH_WATERMARK = 14,   /* how far a standalone daemon has written its log */
         CRASH_INCOMPLETE = 15,  /* a file that is written from its start, or has lost a write */
-        CRASH_OWNER = 16,       /* in a table in the run directory: its boot and its tree */
+        CRASH_BOOT = 16,        /* in a table in the run directory: the boot that it is of */
 };
 
 struct crash_item {
@@ -53,7 +53,7 @@ struct crash_record;
 
 errint_t crash_table_new(struct crash_table **ret);
 errint_t crash_table_create(const char *path, struct crash_table **ret); /* in a new file */
-void crash_table_free(struct crash_table *t); /* with all its records */
+void crash_table_free(struct crash_table *t);                            /* with all its records */
 int crash_table_fd(const struct crash_table *t);
 
 /* Stores the first n_words of the item. Returns NULL if the table cannot grow; it is then marked as

@@ -6,6 +6,8 @@
 
 #include "base/base.h"
 
+#include <sys/stat.h>
+
 #define PROC_NAME_SIZE 16u
 
 struct proc_status {
@@ -31,10 +33,14 @@ bool proc_any(pid_t pid, bool (*test)(pid_t id)); /* whether `test` holds for on
 
 struct proc_descriptor {
         uint64_t mount, ino; /* mount: as STATX_MNT_ID */
+        int number;
 };
 
 /* What the process has open; malloc'ed. Another user's process needs CAP_SYS_PTRACE. */
 errint_t proc_descriptors(pid_t pid, struct proc_descriptor **ret, size_t *ret_n);
+/* The type and device of one of them, from the kernel's cache. Only for the caller's own user,
+ * unless it may override permissions. */
+errint_t proc_descriptor_stat(pid_t pid, int descriptor, struct statx *ret);
 /* 1 if a socket in its network namespace has this name (@NAME if abstract), else 0 or -errno. */
 int proc_has_unix_socket(pid_t pid, const char *name);
 

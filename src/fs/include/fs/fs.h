@@ -108,7 +108,6 @@ struct fs_member {
 struct fs_process {
         int32_t id, parent; /* of the process, not of a thread; parent 0: unknown */
         bool exited;
-        bool threaded; /* it has several threads, or may have */
 };
 
 #define FS_LEASE UINT64_C(0xffffffff00000000) /* with the number of its connection, in place of an inode */
@@ -158,12 +157,13 @@ struct fs_backend {
         errint_t (*node_set)(void *ctx, const char *key, const void *value, size_t n);
         void (*self)(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation); /* who this node is; NULL: locks do not come here */
         struct fs_process (*process)(int32_t pid); /* that this thread belongs to; NULL: each is a process without a parent */
+        bool (*has_threads)(int32_t pid);          /* several, or it is unknown; NULL: each has one */
         /* Keeps a holder for the next daemon in `slot`, or in a new one if that is 0, and returns the slot. holder NULL frees it. Called
          * under a lock of fs, which serializes the calls. May be NULL. */
         unsigned (*record_holder)(void *ctx, unsigned slot, const struct fs_holder *holder);
         /* True only if the process and its descendants surely no longer have fs_holder.ino open on an earlier mount, or that lease's
-         * connection. Without locks. May be NULL. */
-        bool (*holder_has_closed)(void *ctx, int32_t pid, uint64_t ino);
+         * connection. this_mount: nor on the present one. Without locks. May be NULL. */
+        bool (*holder_has_closed)(void *ctx, int32_t pid, uint64_t ino, bool this_mount);
         /* The rest is used only with fs_config.clustered. */
         void (*close_notice)(void *ctx, const struct close_notice *notice); /* sends it to the other nodes */
         /* As invalidate_inode, but done is called, from any thread, once the kernel has dropped the pages. */

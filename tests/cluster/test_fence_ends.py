@@ -1,0 +1,160 @@
+"""A fence stops the holder of a lost lock, and only while it is one."""
+import json
+import re
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+
+from harness import eq, group_options, test
+from test_fencing import ALL, log_of, start
+
+OPTIONS = ['--ack-timeout=3s']
+TOKEN_MS = 1500
+group_options(__name__, seconds=40)
+UNIT = Path(__file__).resolve().parents[2] / 'systemd/coterie.service'
+TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.h
+# Runs each line of its input, and prints "ok" or the error.
+ACTOR = '''
+import errno, fcntl, os, subprocess, sys, threading
+def lock(name, how=fcntl.flock):
+    f = open('/mnt/' + name, 'w')
+    how(f, fcntl.LOCK_EX)
+    return f
+def write(name, text='stale'):
+    with open('/mnt/' + name, 'w') as f:
+        f.write(text)
+def lock_in_thread(name):
+    f = open('/mnt/' + name)
+    thread = threading.Thread(target=fcntl.flock, args=(f, fcntl.LOCK_EX))
+    thread.start()
+    thread.join()
+    return f
+for line in sys.stdin:
+    try:
+        exec(line)
+        print('ok', flush=True)
+    except OSError as e:
+        print(errno.errorcode[e.errno], flush=True)
+'''
+
+
+def actor(c, stack, *prefix):
+    process = start(c, stack, *prefix, sys.executable, '-c', ACTOR)
+
+    def do(line):
+        process.stdin.write(line + '\n')
+        process.stdin.flush()
+        return process.stdout.readline().strip()
+    return do
+
+
+def fenced(c):
+    locks = json.loads(c.coterie(3, 'locks', '--json').stdout)
+    return sorted(lock['path'] for lock in locks if lock['state'] == 'fenced')
+
+
+def findings(c):
+    found = json.loads(c.coterie(3, 'doctor', '--json', check=False).stdout)
+    return [f['level'] + ': ' + f['finding'] for f in found if f['check'] == 'fencing']
+
+
+def start_confined(c, without=None):
+    """Starts node 3's daemon with the capabilities of the unit."""
+    names = re.search(r'^CapabilityBoundingSet=(.*)', UNIT.read_text(), re.M)[1].split()
+    caps = ''.join(',+' + name[4:].lower() for name in names if name != without)
+    c.inside(3, 'setpriv', '--bounding-set', '-all' + caps, '--inh-caps', '-all',
+             c.bin / 'coteried', '--db', '/var/lib/coterie/tree.db', '--run-dir', '/run/coterie',
+             *OPTIONS, '/mnt')
+    c.wait_primary(ALL, 60, synced=3)
+
+
+def crash(c):
+    c.script('kill', 3, 'daemon')
+    start_confined(c)
+
+
+def stop_and_start(c, without=None):
+    c.coterie(3, 'stop')
+    start_confined(c, without)
+
+
+def restart_corosync(c):
+    c.script('kill', 3, 'corosync')
+    c.wait_primary((1, 2), 30, synced=2)
+    c.script('start', 3, 'corosync')
+    c.wait_primary(ALL, 60, synced=3)
+
+
+def holders_close_one_by_one(c, fault):
+    c.wait_primary(ALL, 30, synced=3)
+    c.mnt(1).chmod(0o777)
+    with ExitStack() as stack:
+        do = {name: actor(c, stack) for name in ('fcntl', 'parent', 'threads', 'user')}
+        eq(do['user']('os.setuid(65534)'), 'ok')
+        for name in do:
+            eq(do[name](f'f = lock("{name}", fcntl.{"lockf" if name == "fcntl" else "flock"})'),
+               'ok')
+        eq(do['parent']('child = subprocess.Popen(["cat"], stdin=-1, pass_fds=[f.fileno()])'), 'ok')
+        fault(c)
+        eq(do['threads']('other = lock_in_thread("threads")'), 'ok')
+        do['parent']('f.close()')
+        assert any('has lost a lock on /threads' in f for f in findings(c)), findings(c)
+        left = ['/' + name for name in do]
+        for name in do:
+            eq((fenced(c), do[name](f'write("{name}.data")')), (left, 'EIO'), name)
+            do[name]('child.communicate()' if name == 'parent' else 'f.close()')
+            left.pop(0)
+            c.wait(lambda: fenced(c) == left, 10, 'the kernel has released the file')
+            eq(do[name](f'write("{name}.data"); write("{name}")'), 'ok', name)
+        eq(findings(c), [])
+
+
+@test(timeout=120)
+def after_a_restart_of_corosync(c):
+    holders_close_one_by_one(c, restart_corosync)
+
+
+@test(timeout=120)
+def after_a_crash(c):
+    holders_close_one_by_one(c, crash)
+
+
+@test(timeout=120)
+def after_a_stop(c):
+    holders_close_one_by_one(c, stop_and_start)
+
+
+@test(timeout=120)
+def a_lease_fences_until_its_connection_is_closed(c):
+    """A rollout's runner outlives its daemon, and must be able to write again."""
+    with ExitStack() as stack:
+        command = actor(c, stack, c.bin / 'coterie', 'lock', 'job', '--')
+        eq(command('os.kill(os.getppid(), 19)'), 'ok')  # so that it cannot end its command
+        do = actor(c, stack)
+        for line in ('import socket; unrelated = socket.socketpair()',
+                     's = socket.socket(socket.AF_UNIX); s.bind("")',
+                     's.connect("/run/coterie/control.sock")',
+                     f's.send({TAKE_LEASE})', 'assert s.recv(99)[5:7] == bytes([3, 0])'):
+            eq(do(line), 'ok')
+        crash(c)
+        c.coterie(3, 'restart')
+        eq((fenced(c), do('write("leased")')), (['', ''], 'EIO'))
+        eq((do('s.close(); write("leased")'), fenced(c)), ('ok', ['']))
+        eq(command('write("leased")'), 'EIO')
+        command('os.kill(os.getppid(), 9)')
+        c.wait(lambda: not fenced(c), 10, 'the command has ended')
+
+
+@test(timeout=120)
+def children_are_fenced_under_hidepid(c):
+    c.inside(3, 'mount', '-o', 'remount,hidepid=2,gid=4242', '/proc')
+    stop_and_start(c, without='CAP_SYS_PTRACE')
+    assert re.match('fault: .*hidepid', findings(c)[0]), findings(c)
+    assert '/proc hides other processes (hidepid)' in log_of(c, 3)
+    stop_and_start(c)
+    eq(findings(c), [])
+    with ExitStack() as stack:
+        do = actor(c, stack, 'flock', '/mnt/hidden.lock')
+        eq(do('write("hidden", "first")'), 'ok')
+        restart_corosync(c)
+        eq((do('write("hidden")'), c.read(1, 'hidden')), ('EIO', 'first'))
