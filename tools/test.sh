@@ -19,7 +19,7 @@ esac
 passed=0 failed=0 skipped=0
 lines=() reports=() ctest=(ctest)
 # Most entries wait more than they compute. The limit bounds the memory of their disk images.
-jobs=$((2 * $(nproc) + 1))
+jobs=$((3 * $(nproc) + 1))
 [ $jobs -le 8 ] || jobs=8
 start=$SECONDS
 

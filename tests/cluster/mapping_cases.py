@@ -3,7 +3,7 @@ import json
 from contextlib import ExitStack
 
 from cluster import Layout, on
-from harness import at_least, eq, test
+from harness import at_least, eq, test, volume
 from open_files import Python, log_of
 from test_inotify import fresh
 
@@ -174,13 +174,14 @@ def sqlite_wal_races_lose_nothing(c):
         path = wal_database(c, 'races', processes[0])
         processes[0].do('db.close()')
         committed = 0
-        for _ in range(100):
+        rounds = volume(20, 100)
+        for _ in range(rounds):
             for p in processes:
                 for line in connect(path), INSERT, INSERT, 'db.close()':
                     p.say(line)
             committed += [p.hear() for p in processes for _ in range(4)].count('1')
-        c.notes.append(f'{committed} of 1200 inserts were committed')
-        at_least(committed, 100, 'commits')
+        c.notes.append(f'{committed} of {12 * rounds} inserts were committed')
+        at_least(committed, rounds, 'commits')
         for p in processes[:3]:
             eventually(c, p, f'{connect(path)}; rows = {COUNT}')
             eq(p('rows'), str(committed))

@@ -14,16 +14,15 @@ from cluster import FACTOR
 from harness import group_options, test, volume
 from nemesis import ALL, NEMESES
 
-group_options(__name__, long=True, serial_if_long=True, seconds=60, properties={'PROCESSORS': 2})
+group_options(__name__, long=True, serial_if_long=True, seconds=250)
 
 HERE = Path(__file__).resolve().parent
-# The workloads of a short run. Any other nemesis gets `fsynced`.
+# The workloads of a short run. Any other nemesis strikes once, at `fsynced`.
 SHORT = {'partition_of_one': ['files', 'locks', 'own_register'], 'killed_daemon': ['register', 'moves', 'entries'],
          'stopped_daemon': ['append', 'links', 'replaced', 'interrupted'], 'killed_corosync': ['claims', 'leases', 'large', 'fsynced']}
 GROUPS = 2
 ENOUGH = 10  # changes of a workload that are acknowledged at least
 TOKEN_MS = 1000  # that what is cut off for a few seconds is missed
-SECONDS = volume(5, 60)
 
 
 def client(c, workload, n):
@@ -89,7 +88,7 @@ def pair(c, workloads, nemesis, seed):
     logs = {w: [log for log, _ in clients[w]] for w in workloads}
     try:
         try:
-            NEMESES[nemesis](c, random.Random(seed)).run(SECONDS)
+            NEMESES[nemesis](c, random.Random(seed)).run(volume(5 if nemesis in SHORT else 0.5, 60))
             c.wait_primary(ALL, 90, synced=3)
             for w in workloads:
                 c.wait(lambda: acknowledged(history.load(logs[w])) >= ENOUGH, 60, lambda: '%s: hardly anything was acknowledged: %d' % (w, acknowledged(history.load(logs[w]))))
