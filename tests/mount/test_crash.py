@@ -95,7 +95,8 @@ def term_commits_unmounts_and_ends(t):
         took = d.stop(STOP_MAX)
         worst = max(worst, took)
         eq(os.listdir(d.mnt), [], 'mount point after the stop')
-        eq([p.name for p in d.run_dir.glob('*')] if d.run_dir.exists() else [], [], 'run directory after the stop')
+        eq([p.name for p in d.run_dir.glob('*')] if d.run_dir.exists() else [], [] if fd is None else ['incomplete-files'],
+           'run directory after the stop')
         d.start()
         eq((d.mnt / 'f').stat().st_size, 100000)
         eq((d.mnt / 'open').read_bytes(), b'gathered, never closed')
@@ -105,6 +106,7 @@ def term_commits_unmounts_and_ends(t):
             except OSError:
                 pass
             fd = None
+            (d.mnt / 'open').write_bytes(b'gathered, never closed')
     t.note('slowest of 5 stops: %.0f ms' % (worst * 1000))
 
 

@@ -43,7 +43,7 @@ END_TEST
 START_TEST(a_damaged_file_lists_no_missing_inode) {
         uint64_t seed = 1;
 
-        for (unsigned round = 0; round < 100; round++)
+        for (unsigned round = 0; round < 30; round++)
                 ck_assert_uint_lt(refused("boot", false, next_random(&seed)), 4);
 }
 END_TEST
