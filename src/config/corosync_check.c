@@ -11,7 +11,7 @@
 /* Later sections override earlier ones. This keeps the trial out of the real corosync's log. */
 static const char quiet[] = "\nlogging {\nto_stderr: yes\nto_logfile: no\nto_syslog: no\n}\n";
 
-char *corosync_check(const char *text, const char *key_file) {
+char *corosync_check(const char *text, const char *key_file, bool only_syntax) {
         g_autofree char *key =
                 key_file ? g_strdup_printf("totem {\nkeyfile: %s\n}\n", key_file) : NULL;
         g_autofree char *trial = g_strconcat(text, quiet, key, NULL);
@@ -26,13 +26,11 @@ char *corosync_check(const char *text, const char *key_file) {
                 return program_one_line(
                         g_strdup_printf("line %.*s", (int)strcspn(parser, "\n"), parser));
         }
+        if (only_syntax)
+                return NULL;
         const char *error = strstr(output, "error   [");
         const char *message = error ? strstr(error, "] ") : NULL;
         if (!message)
                 return program_one_line(g_steal_pointer(&output));
         return program_one_line(g_strndup(message + 2, strcspn(message + 2, "\n")));
-}
-
-bool corosync_complaint_is_syntax(const char *complaint) {
-        return g_str_has_prefix(complaint, "line ");
 }

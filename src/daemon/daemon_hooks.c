@@ -241,10 +241,9 @@ static errint_t backend_writable_mount(void *ctx) {
         return d->options->read_only.number ? -EROFS : extension_writable(&d->extension, engine_writable(ctx));
 }
 
-static void backend_restriction(void *ctx, char *buf, size_t size) {
+static bool backend_restriction(void *ctx, char *buf, size_t size) {
         const struct daemon *d = engine_hooks_ctx(ctx);
-        if (!d->options->read_only.number)
-                extension_restriction(&d->extension, engine_writable(ctx), buf, size);
+        return !d->options->read_only.number && extension_restriction(&d->extension, engine_writable(ctx), buf, size);
 }
 
 static bool backend_has_tree(void *ctx) {

@@ -69,8 +69,7 @@ errint_t extension_writable(const struct extension_slot *x, errint_t verdict) {
         return x->self ? x->ops->writable(x->self, verdict) : verdict;
 }
 
-void extension_restriction(const struct extension_slot *x, errint_t verdict, char *buf,
+bool extension_restriction(const struct extension_slot *x, errint_t verdict, char *buf,
                            size_t size) {
-        if (x->self)
-                x->ops->restriction(x->self, verdict, buf, size);
+        return x->self && x->ops->restriction(x->self, verdict, buf, size);
 }

@@ -167,10 +167,9 @@ errint_t fs_removable(struct fs *fs) {
         return r == FS_ONLY_REMOVALS ? 0 : r;
 }
 
-void fs_restriction(struct fs *fs, char *buf, size_t size) {
+bool fs_restriction(struct fs *fs, char *buf, size_t size) {
         buf[0] = '\0';
-        if (backend_of(fs)->restriction)
-                backend_of(fs)->restriction(backend_of(fs)->ctx, buf, size);
+        return backend_of(fs)->restriction && backend_of(fs)->restriction(backend_of(fs)->ctx, buf, size);
 }
 
 void fs_applied(struct fs *fs, void *done_ctx, const struct op_result *result) {

@@ -95,8 +95,8 @@ static int install(const char *text, size_t len) {
         }
         /* Only the text counts: this host may get its key, or its entry, later. */
         g_autofree char *terminated = g_strndup(text, len);
-        g_autofree char *complaint = corosync_check(terminated, NULL);
-        if (complaint && corosync_complaint_is_syntax(complaint)) {
+        g_autofree char *complaint = corosync_check(terminated, NULL, true);
+        if (complaint) {
                 log_warning("the tree's corosync.conf is not installed: corosync refuses it: %s",
                             complaint);
                 return 0;

@@ -195,19 +195,20 @@ static errint_t check_writable(void *profile, errint_t verdict) {
 }
 
 /* pmxcfs is named even if the daemon refuses too: a node that runs it is also a missing member. */
-static void explain_restriction(void *profile, errint_t verdict, char *buf, size_t size) {
+static bool explain_restriction(void *profile, errint_t verdict, char *buf, size_t size) {
         const struct profile *p = profile;
         const int64_t node = atomic_load(&p->pmxcfs_node);
         struct net_cluster_info info;
         char label[CLUSTER_LABEL_SIZE];
+        const bool foreign = node > 0 && cluster_info(p->host.cluster, &info) && info.connected;
 
-        if (node > 0 && cluster_info(p->host.cluster, &info) && info.connected)
+        if (foreign)
                 (void)g_snprintf(
                         buf, size,
                         "pmxcfs runs on %s; stop pve-cluster there and switch it to Coterie",
                         cluster_label(p->host.cluster, (uint32_t)node, label));
         else if (verdict < 0)
-                return;
+                return false;
         else if (setup_is_blocked(p->setup))
                 (void)g_strlcpy(
                         buf,
@@ -221,6 +222,7 @@ static void explain_restriction(void *profile, errint_t verdict, char *buf, size
                                 "corosync has not said yet whether a node runs pmxcfs; if this "
                                 "lasts, restart corosync",
                                 size);
+        return foreign;
 }
 
 /* --- life cycle */

@@ -60,6 +60,7 @@ def pmxcfs_in_the_cluster_ends_the_quorum(t):
     wait_until(lambda: alder.status()['primary'], PATIENCE, 'the two go on')
     reason = 'pmxcfs runs on node 3 (cedar); stop pve-cluster there and switch it to Coterie'
     eq(alder.status()['reason'], reason)
+    eq(alder.status()['foreign_member'], True)
     eq(reason in ' '.join(alder.coterie('status', check=False).stdout.split()), True)
     done = alder.coterie('doctor', '--json', check=False)
     eq((done.returncode, reason in done.stdout, 'guide/pmxcfs.md' in done.stdout), (1, True, True),

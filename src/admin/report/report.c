@@ -207,6 +207,8 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(c, "votes_needed", number(info.quorum_votes));
         set(c, "votes_expected", number(info.expected_votes));
         set(c, "weak_quorum", report_text(info.weak_reason ? info.weak_reason : ""));
+        set(c, "quorum_lowered", json_boolean(info.lowered));
+        set(c, "two_node", json_boolean(info.two_node));
         set(c, "token_ms", number(info.token_ms));
         set(c, "consensus_ms", number(info.consensus_ms));
         set(c, "stall_timeout_ms", number(r->stall_timeout_ms));
@@ -218,14 +220,14 @@ bool report_writable(const struct report_sources *src) {
 }
 
 /* The cluster's reason, then the profile's. */
-static json_t *reasons(const struct report_sources *src, const struct engine_status *s) {
+static void add_reason(const struct report_sources *src, const struct engine_status *s, json_t *root) {
         char cluster[512], profile[512], both[sizeof(cluster) + sizeof(profile) + 2];
 
-        cluster_reason(src->cluster, s, cluster, sizeof(cluster));
-        fs_restriction(src->fs, profile, sizeof(profile));
+        set(root, "reason_is_stall", json_boolean(cluster_reason(src->cluster, s, cluster, sizeof(cluster)) && s->repl.stalled));
+        set(root, "foreign_member", json_boolean(fs_restriction(src->fs, profile, sizeof(profile))));
         (void)snprintf(both, sizeof(both), "%s%s%s", cluster, cluster[0] && profile[0] ? "; " : "",
                        profile); /* fits */
-        return report_text(both);
+        set(root, "reason", report_text(both));
 }
 
 uint64_t report_written_bytes(const struct metrics *m) {
@@ -260,7 +262,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "writable", json_boolean(report_writable(src)));
         set(root, "stalled", json_boolean(s.repl.stalled));
         set(root, "has_tree", json_boolean(engine_has_tree(src->cluster->engine)));
-        set(root, "reason", reasons(src, &s));
+        add_reason(src, &s, root);
         add_cluster(src, &s.repl, root);
         if (s.repl.progress.donor)
                 add_progress(&s.repl.progress, root);

@@ -69,7 +69,7 @@ static int install(const struct cli *cli, const struct where *w, const struct co
                 return cli_fail(cli, CTL_FAILED,
                                 "%s has version %" PRIu64 ", newer than %" PRIu64 " in the tree: put it there with `coterie cluster conf put`",
                                 COROSYNC_CONF, now->conf.version, file->conf.version);
-        g_autofree char *problem = corosync_check(file->text, NULL);
+        g_autofree char *problem = corosync_check(file->text, NULL, false);
         if (problem)
                 return cli_fail(cli, CTL_FAILED, "`corosync -t` refuses %s: %s; nothing was changed", w->tree, problem);
         if ((problem = replace_keeping_old(COROSYNC_CONF, file->text, strlen(file->text), 0644)))

@@ -193,7 +193,7 @@ int conf_file_next(const struct cli *cli, const struct where *w, const struct co
                 (void)cli_fail(cli, CTL_FAILED,
                                "config_version is negative or too large; remove that line, and "
                                "the file gets the next version");
-        else if ((complaint = corosync_check(draft->text, NULL)))
+        else if ((complaint = corosync_check(draft->text, NULL, false)))
                 (void)cli_fail(cli, CTL_FAILED,
                                "`corosync -t` refuses the new file: %s; nothing was changed",
                                complaint);

@@ -142,7 +142,7 @@ char *host_check(const struct host_plan *plan) {
         if (error < 0)
                 return g_strdup_printf("cannot hold the key in memory: %s", strerror(-error));
         g_autofree char *path = g_strdup_printf("/proc/%d/fd/%d", (int)getpid(), key);
-        g_autofree char *complaint = corosync_check(plan->corosync_conf, path);
+        g_autofree char *complaint = corosync_check(plan->corosync_conf, path, false);
         return complaint ? g_strconcat("`corosync -t` refuses the configuration: ", complaint, NULL)
                          : NULL;
 }

@@ -110,8 +110,8 @@ static void read_corosync(struct doctor *d) {
                 return;
         /* corosync also looks for this machine in the file, and reads the key. */
         bool installed = strcmp(d->corosync, COROSYNC_CONF) == 0 && geteuid() == 0;
-        cleanup_free char *complaint = corosync_check(text, NULL);
-        if (complaint && (installed || corosync_complaint_is_syntax(complaint)))
+        cleanup_free char *complaint = corosync_check(text, NULL, !installed);
+        if (complaint)
                 found(d, LEVEL_FAULT, "corosync", "correct it before corosync restarts; `corosync -t` checks it",
                       "corosync cannot start with %s: %s", d->corosync, complaint);
 }

@@ -5,7 +5,6 @@
 #include <stdbool.h>
 
 /* Returns NULL, or corosync's complaint in one line, which the caller frees. key_file: NULL, or the
- * key to use instead of the installed one. */
-char *corosync_check(const char *text, const char *key_file);
-/* Whether such a complaint is about the text alone, and so holds on any machine. */
-bool corosync_complaint_is_syntax(const char *complaint);
+ * key to use instead of the installed one. only_syntax: ignore complaints that depend on this
+ * machine. */
+char *corosync_check(const char *text, const char *key_file, bool only_syntax);

@@ -53,6 +53,7 @@ struct extension {
 
         /* --- On any thread, with no lock held. */
 
-        /* For `coterie status`: why writable refuses, and the remedy. buf starts as "". */
-        void (*restriction)(void *self, errint_t verdict, char *buf, size_t size);
+        /* For `coterie status`: why writable refuses, and the remedy. buf starts as "".
+         * Returns whether the cause is a node that runs another program in place of Coterie. */
+        bool (*restriction)(void *self, errint_t verdict, char *buf, size_t size);
 };

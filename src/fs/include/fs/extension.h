@@ -33,6 +33,6 @@ struct fs_root_files {
 /* Like fs_writable, for removing a name or an extended attribute. */
 errint_t fs_removable(struct fs *fs);
 /* Why the extension refuses changes, and the remedy; "" if it does not. Call without locks. */
-void fs_restriction(struct fs *fs, char *buf, size_t size);
+bool fs_restriction(struct fs *fs, char *buf, size_t size); /* true: a node runs another program */
 /* Whether an absolute path in the tree is at or below one of fs_config.root_files. */
 bool fs_path_is_root_file(const struct fs *fs, const char *path);

@@ -133,7 +133,7 @@ struct fs_backend {
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);
         errint_t (*writable)(void *ctx); /* 0, or -EROFS: no quorum, store failed */
-        void (*restriction)(void *ctx, char *buf, size_t size); /* for fs_restriction; may be NULL */
+        bool (*restriction)(void *ctx, char *buf, size_t size); /* for fs_restriction; may be NULL */
         bool (*has_tree)(void *ctx);     /* under any lock; NULL: always. Without one the root answers EIO instead of looking empty */
         /* Tells the kernel to forget pages (and attributes) of an inode: an append that landed elsewhere, an orphan … Queued. */
         void (*invalidate_inode)(void *ctx, uint64_t ino);

@@ -1,0 +1,30 @@
+"""The commands see a forced quorum even if the status names another weakness first."""
+from cluster import Layout, on
+from harness import eq, test
+
+
+def flags(c):
+    cluster = c.status(1)['cluster']
+    return cluster['quorum_lowered'], cluster['two_node']
+
+
+@test
+@on(Layout(3, quorum=('last_man_standing=1',)))
+def lost_nodes_are_removed_one_by_one(c):
+    c.write(1, 'data', 'value')
+    c.coterie(1, 'sync')
+    eq(flags(c), (False, False))
+    for node in (2, 3):
+        c.script('kill', node, 'corosync')
+    c.wait(lambda: c.status(1)['cluster']['votes'] == 1, 40, 'node 1 is alone')
+    c.coterie(1, 'cluster', 'force-quorum')
+    c.wait_primary([1], 20)
+    eq(flags(c), (True, False))
+    findings = c.coterie(1, 'doctor', check=False).stdout
+    eq(('bring the missing nodes back' in findings, 'add a third node' in findings),
+       (True, False), findings)
+    for node in (2, 3):
+        c.coterie(1, 'cluster', 'remove', str(node), '--ssh', 'false')
+        c.wait_primary([1], 15)
+        c.write(1, f'after-{node}', 'written')
+    eq((flags(c), c.read(1, 'data')), ((False, False), 'value'))
