@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/pidfd.h>
 #include <unistd.h>
 
 #define STATUS_MAX      (1u << 20)  /* enough for NGROUPS_MAX groups */
@@ -156,6 +157,12 @@ errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n) {
                 return list_numbers(open_file(pid, "task"), ret, ret_n);
         const int fd = open("/proc", O_RDONLY | O_CLOEXEC);
         return fd < 0 ? -errno : list_numbers(fd, ret, ret_n);
+}
+
+bool proc_has_exited(pid_t pid) {
+        cleanup_fd int fd = pidfd_open(pid, 0);
+
+        return fd < 0 ? errno == ESRCH : io_is_readable(fd, 0);
 }
 
 bool proc_any(pid_t pid, bool (*test)(pid_t id)) {

@@ -1,4 +1,5 @@
 /* corosync_link.c: see corosync_link.h. CS_OK is 1: every code is compared with it by name. */
+#include "base/proc.h"
 #include "corosync_link.h"
 #include "base/env.h"
 #include "net/placeholder.h"
@@ -6,7 +7,6 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <unistd.h>
 
 #define VACANCY_POLL_MS 2
@@ -241,19 +241,12 @@ static pid_t taken_by(struct corosync_link *l, struct cpg_name *group) {
         return 0;
 }
 
-static bool has_exited(pid_t pid) {
-        cleanup_fd int fd = pidfd_open(pid, 0);
-        struct pollfd end = {.fd = fd, .events = POLLIN};
-
-        return fd < 0 ? errno == ESRCH : poll(&end, 1, 0) > 0;
-}
-
 /* A daemon that has crashed stays in the group until corosync has told the ring. */
 static errint_t await_vacancy(struct corosync_link *l, struct cpg_name *group) {
         const uint64_t began_ms = env_now_ms();
 
         for (pid_t pid; (pid = taken_by(l, group)) != 0; (void)poll(NULL, 0, VACANCY_POLL_MS)) {
-                bool exited = has_exited(pid);
+                bool exited = proc_has_exited(pid);
                 if (env_now_ms() - began_ms >= (exited ? LEAVING_MS : EXITING_MS))
                         return exited ? -EINPROGRESS : -EEXIST;
         }

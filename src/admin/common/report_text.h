@@ -1,6 +1,9 @@
-/* report_text.h: arbitrary bytes as a JSON string. Any thread. */
+/* report_text.h: JSON strings from arbitrary bytes, and JSON as text. Any thread. */
 #pragma once
+
+#include "base/base.h"
 
 #include <jansson.h>
 
 json_t *report_text(const char *s); /* a new reference; what is not UTF-8 is escaped */
+char *report_dump(json_t *j);       /* takes the reference; the caller frees the text */

@@ -12,13 +12,12 @@
 #include "base/env.h"
 #include "base/hold.h"
 #include "base/log.h"
+#include "base/proc.h"
 #include "base/waker.h"
 #include "image_loans.h"
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #define IMAGE_IDLE_MS  UINT64_C(60000)
@@ -222,12 +221,6 @@ static void tell_damage(struct ctl_call *c, const struct images_config *config) 
                 ctl_call_reply(c, CTL_OK, "", e.data, e.len);
 }
 
-/* Also true before its parent has reaped it. False if that cannot be told. */
-static bool has_died(int32_t pid) {
-        cleanup_fd int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-        return fd < 0 ? errno == ESRCH : poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) > 0;
-}
-
 static void begin(struct ctl_call *c, struct images *i, bool salvage) {
         const char *damage = i->config.damage;
         if (damage && !salvage) {
@@ -236,7 +229,7 @@ static void begin(struct ctl_call *c, struct images *i, bool salvage) {
         }
         (void)pthread_mutex_lock(&i->lock);
         bool in_use = i->beginning || (i->image && env_monotonic_ms(env_system()) < i->used_ms + IMAGE_TURN_MS);
-        bool busy = in_use && !has_died(i->client), waits = i->beginning != NULL;
+        bool busy = in_use && !proc_has_exited(i->client), waits = i->beginning != NULL;
         struct ctl_call *dead = NULL;
         if (!busy) {
                 drop(i);

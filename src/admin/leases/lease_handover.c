@@ -34,7 +34,7 @@ static void save_lease(const struct lease *l, struct enc *e, struct fdlist *fds)
 }
 
 void lease_server_save(struct lease_server *s, struct enc *e, struct fdlist *fds) {
-        PRE(!s->running && !s->arrived);
+        PRE(!s->loop.running && !s->arrived);
         (void)pthread_mutex_lock(&s->lock);
         enc_varint(e, s->next_owner);
         for (const struct lease *l = s->leases; l; l = l->next)
@@ -83,7 +83,7 @@ static void load_lease(struct lease *l, struct dec *d, const struct fdlist *fds)
 }
 
 void lease_server_load(struct lease_server *s, struct dec *d, const struct fdlist *fds) {
-        PRE(!s->running && !s->leases);
+        PRE(!s->loop.running && !s->leases);
         s->next_owner = dec_varint(d);
         for (struct lease **end = &s->leases; !d->err && dec_left(d) > 0; end = &(*end)->next) {
                 if (s->n == LEASES_MAX) {

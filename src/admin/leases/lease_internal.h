@@ -2,8 +2,7 @@
 #pragma once
 
 #include "admin/leases.h"
-
-#include <pthread.h>
+#include "base/thread.h"
 
 #define LEASES_MAX      256u
 #define LEASE_WORDS_MAX 64u /* bytes of a request of a connection that has its lease */
@@ -40,13 +39,11 @@ struct lease_server {
         const struct cluster *cluster;
         struct shared_state *state;
         struct fs *fs;
-        int wake; /* a waker */
-        pthread_t thread;
-        bool running; /* the thread; for whoever starts and stops it */
+        struct thread_loop loop;
         pthread_mutex_t lock;
         struct lease *arrived; /* protected by lock, and what follows */
         unsigned n;
-        bool ending, moved;   /* moved: something happened to locks */
+        bool moved;           /* something happened to locks */
         struct lease *leases; /* the thread's own, and what follows */
         uint64_t next_owner;
 };

@@ -13,7 +13,6 @@
 #include "admin/holders.h"
 #include "base/env.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "base/utc.h"
 #include "base/waker.h"
 #include <glib.h>
@@ -145,7 +144,7 @@ static void done(void *ctx, const struct op_result *result) {
         (void)pthread_mutex_lock(&s->lock); /* the wake-up too: once the lock is free the lease may be gone, and the server */
         l->result = *result;
         l->answered = true;
-        waker_wake(s->wake);
+        waker_wake(s->loop.wake);
         (void)pthread_mutex_unlock(&s->lock);
 }
 
@@ -348,7 +347,7 @@ static bool take_arrived(struct lease_server *s, bool *ret_moved) {
                 s->leases = l;
                 l->owner = ++s->next_owner;
         }
-        bool ending = s->ending;
+        bool ending = s->loop.ending;
         *ret_moved = s->moved;
         s->moved = false;
         (void)pthread_mutex_unlock(&s->lock);
@@ -393,7 +392,7 @@ static void *server_main(void *arg) {
                 uint64_t now = env_monotonic_ms(env_system()), at = FOREVER;
                 nfds_t n = 1;
 
-                fds[0] = (struct pollfd){.fd = s->wake, .events = POLLIN};
+                fds[0] = (struct pollfd){.fd = s->loop.wake, .events = POLLIN};
                 for (struct lease *l = s->leases; l; l = l->next) {
                         act(l, now, moved);
                         if (l->fd >= 0 && !l->token && now >= l->told_ms + LEASE_TELL_MS)
@@ -408,7 +407,7 @@ static void *server_main(void *arg) {
                 if (poll(fds, n, timeout) <= 0)
                         continue;
                 if (fds[0].revents)
-                        waker_clear(s->wake); /* what it stands for is looked at in any case */
+                        waker_clear(s->loop.wake); /* what it stands for is looked at in any case */
                 n = 1;
                 for (struct lease *l = s->leases; l; l = l->next)
                         if (fds[n++].revents)
@@ -418,14 +417,7 @@ static void *server_main(void *arg) {
 }
 
 errint_t lease_server_continue(struct lease_server *s) {
-        if (s->running)
-                return 0;
-        (void)pthread_mutex_lock(&s->lock);
-        s->ending = false;
-        (void)pthread_mutex_unlock(&s->lock);
-        errint_t error = thread_start("leases", server_main, s, &s->thread);
-        s->running = error == 0;
-        return error;
+        return thread_loop_start(&s->loop, "leases", server_main, s);
 }
 
 errint_t lease_server_start(const struct cluster *cluster, struct shared_state *state, struct fs *fs, struct lease_server **ret) {
@@ -435,13 +427,11 @@ errint_t lease_server_start(const struct cluster *cluster, struct shared_state *
         s->state = state;
         s->fs = fs;
         (void)pthread_mutex_init(&s->lock, NULL);
-        errint_t error = waker_open(&s->wake);
+        errint_t error = waker_open(&s->loop.wake);
         if (error == 0)
                 error = lease_server_continue(s);
         if (error < 0) {
-                cleanup_fdp_(&s->wake);
-                (void)pthread_mutex_destroy(&s->lock);
-                free(s);
+                lease_server_free(s);
                 return error;
         }
         *ret = s;
@@ -449,14 +439,7 @@ errint_t lease_server_start(const struct cluster *cluster, struct shared_state *
 }
 
 void lease_server_pause(struct lease_server *s) {
-        if (!s->running)
-                return;
-        (void)pthread_mutex_lock(&s->lock);
-        s->ending = true;
-        (void)pthread_mutex_unlock(&s->lock);
-        waker_wake(s->wake);
-        (void)pthread_join(s->thread, NULL);
-        s->running = false;
+        thread_loop_pause(&s->loop);
 }
 
 void lease_server_stop(struct lease_server *s) {
@@ -475,7 +458,7 @@ void lease_server_free(struct lease_server *s) {
                 s->leases = l->next;
                 free(l);
         }
-        cleanup_fdp_(&s->wake);
+        cleanup_fdp_(&s->loop.wake);
         (void)pthread_mutex_destroy(&s->lock);
         free(s);
 }
@@ -488,7 +471,7 @@ void lease_server_moved(struct lease_server *s) {
         s->moved = s->moved || anybody;
         (void)pthread_mutex_unlock(&s->lock);
         if (anybody)
-                waker_wake(s->wake);
+                waker_wake(s->loop.wake);
 }
 
 /* --- the command */
@@ -537,5 +520,5 @@ void lease_command(struct lease_server *s, struct ctl_call *c) {
         l->next = s->arrived;
         s->arrived = l;
         (void)pthread_mutex_unlock(&s->lock);
-        waker_wake(s->wake);
+        waker_wake(s->loop.wake);
 }

@@ -2,7 +2,7 @@
 #include "admin/report.h"
 
 #include "admin/holders.h"
-#include "common/report_text.h"
+#include "fields.h"
 #include "config/small_vm.h"
 #include "report_locks.h"
 #include "report_metrics.h"
@@ -10,15 +10,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-static json_t *number(uint64_t v) {
-        return json_integer((json_int_t)v);
-}
-
-static void set(json_t *object, const char *key, json_t *value) {
-        int failed = json_object_set_new(object, key, value);
-        POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
-}
 
 static json_t *members(const struct report_sources *src, const struct repl_status *r) {
         json_t *list = json_array();
@@ -297,10 +288,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "by_kind", kinds(src->metrics));
         set(root, "latency", report_latency(src->metrics));
         set(root, "errors", report_errors(src->metrics));
-        char *out = json_dumps(root, JSON_INDENT(2));
-        json_decref(root);
-        POST(out != NULL);
-        return out;
+        return report_dump(root);
 }
 
 /* --- who owns what */
@@ -326,10 +314,7 @@ char *report_usage(struct shared_state *shared) {
         set(root, "user_inodes_max", number(settings.user_inodes_max));
         set(root, "users", list);
         set(root, "left_out", number(n - shown));
-        char *out = json_dumps(root, JSON_INDENT(2));
-        json_decref(root);
-        POST(out != NULL);
-        return out;
+        return report_dump(root);
 }
 
 /* --- virtual files */

@@ -4,7 +4,7 @@
 
 #include "admin/caller.h"
 #include "base/env.h"
-#include "common/report_text.h"
+#include "fields.h"
 #include "core/mapping_claim.h"
 #include "base/log.h"
 #include "fuse/replay.h"
@@ -33,34 +33,29 @@ static const char *kind_text(enum lock_what what) {
         return what == LOCK_RANGE ? "range" : what == LOCK_FLOCK ? "flock" : "lease";
 }
 
-static void put(json_t *object, const char *key, json_t *value) {
-        int failed = json_object_set_new(object, key, value);
-        POST(failed == 0); /* our own keys and values, valid UTF-8; else out of memory */
-}
-
 static void add_json(struct locks_report *r, const struct lock_info *i, const char *path, const char *node, int64_t age) {
         json_t *o = json_object();
-        put(o, "node", json_integer(i->owner.node));
-        put(o, "name", report_text(node));
-        put(o, "pid", json_integer(i->pid));
-        put(o, "command", report_text(i->program));
+        set(o, "node", json_integer(i->owner.node));
+        set(o, "name", report_text(node));
+        set(o, "pid", json_integer(i->pid));
+        set(o, "command", report_text(i->program));
         if (age >= 0)
-                put(o, "age", json_integer(age));
-        put(o, "kind", json_string(kind_text(i->what)));
-        put(o, "mode", json_string(i->write ? "exclusive" : "shared"));
-        put(o, "state", json_string(i->number ? "waits" : i->orphaned ? "orphaned" : "held"));
+                set(o, "age", json_integer(age));
+        set(o, "kind", json_string(kind_text(i->what)));
+        set(o, "mode", json_string(i->write ? "exclusive" : "shared"));
+        set(o, "state", json_string(i->number ? "waits" : i->orphaned ? "orphaned" : "held"));
         if (i->what == LOCK_LEASE) {
-                put(o, "lease", report_text(i->name));
-                put(o, "ttl_ms", json_integer((json_int_t)i->ttl_ms));
+                set(o, "lease", report_text(i->name));
+                set(o, "ttl_ms", json_integer((json_int_t)i->ttl_ms));
                 if (!i->number)
-                        put(o, "token", json_integer((json_int_t)i->seq));
+                        set(o, "token", json_integer((json_int_t)i->seq));
         } else {
-                put(o, "inode", json_integer((json_int_t)i->ino));
-                put(o, "path", report_text(path));
+                set(o, "inode", json_integer((json_int_t)i->ino));
+                set(o, "path", report_text(path));
         }
         if (i->what == LOCK_RANGE) {
-                put(o, "start", json_integer((json_int_t)i->start));
-                put(o, "end", json_integer((json_int_t)MIN_OF(i->end, (uint64_t)INT64_MAX)));
+                set(o, "start", json_integer((json_int_t)i->start));
+                set(o, "end", json_integer((json_int_t)MIN_OF(i->end, (uint64_t)INT64_MAX)));
         }
         int failed = json_array_append_new(r->list, o);
         POST(failed == 0);
@@ -170,9 +165,9 @@ static void add_fenced(struct locks_report *r, struct shared_state *state, struc
                 add(r, &i, -1);
                 shared_state_done_read(state);
                 json_t *o = json_array_get(r->list, json_array_size(r->list) - 1);
-                put(o, "kind", json_string("lost"));
-                put(o, "mode", json_string("-"));
-                put(o, "state", json_string("fenced"));
+                set(o, "kind", json_string("lost"));
+                set(o, "mode", json_string("-"));
+                set(o, "state", json_string("fenced"));
         }
 }
 
@@ -180,8 +175,5 @@ char *report_locks(struct shared_state *state, struct fs *fs, struct net *net, s
         struct locks_report r = {.public = public, .list = json_array()};
         report(state, net, edge, &r);
         add_fenced(&r, state, fs);
-        char *out = json_dumps(r.list, JSON_INDENT(2));
-        json_decref(r.list);
-        POST(out != NULL);
-        return out;
+        return report_dump(r.list);
 }

@@ -3,6 +3,7 @@
 #include "report_metrics.h"
 
 #include "admin/report.h"
+#include "fields.h"
 #include "service_metrics.h"
 #include <jansson.h>
 #include <stdio.h>
@@ -326,15 +327,6 @@ char *report_metrics(const struct report_sources *src) {
 }
 
 /* --- as JSON: what was counted at all */
-
-static void set(json_t *object, const char *key, json_t *value) {
-        int failed = json_object_set_new(object, key, value);
-        POST(failed == 0); /* our own keys and values; else out of memory */
-}
-
-static json_t *number(uint64_t v) {
-        return json_integer((json_int_t)v);
-}
 
 static void add_histogram(json_t *root, const char *family, const char *value, const struct histogram *h) {
         uint64_t counts[HISTOGRAM_BUCKETS], all = read_buckets(h, counts);

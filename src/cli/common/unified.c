@@ -16,7 +16,7 @@ int cli_unified_diff(const struct cli *cli, const char *old_label, const struct 
         char a[32], b[32];
         int status = 0;
 
-        if (r < 0 || (r = inode_fill_from_blob((void *)(uintptr_t) new, after)) < 0)
+        if (r < 0 || (r = inode_fill_from_blob((void *)(uintptr_t)new, after)) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", old_label, strerror(-r));
         (void)fflush(stdout); /* main checks the stream */
         const struct child diff = {.argv = CHILD_ARGV("diff", "-u", "--label", old_label, "--label",

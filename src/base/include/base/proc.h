@@ -27,6 +27,7 @@ struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
 /* In clock ticks since boot. Unlike the others, this waits for a process that is in execve(2). */
 errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);
 errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
+bool proc_has_exited(pid_t pid); /* also true for a zombie; false if that cannot be told */
 /* The threads of `pid`, or all processes if that is 0; malloc'ed. */
 errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n);
 bool proc_any(pid_t pid, bool (*test)(pid_t id)); /* whether `test` holds for one of those */

@@ -20,7 +20,7 @@ struct inode_id {
         uid_t uid;
 };
 #define INODE_ANY  ((struct inode_id){0})
-#define INODE_NONE ((struct inode_id){.ino = UINT64_MAX, .uid = (uid_t)-1})
+#define INODE_NONE ((struct inode_id){.ino = UINT64_MAX, .uid = (uid_t) - 1})
 
 enum inode_step { INODE_OWNER, INODE_XATTR, INODE_MODE, INODE_TIMES };
 
