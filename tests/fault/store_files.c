@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const uint8_t id[OPLOG_ID_SIZE] = "an id of 16 byte";
+static const uint8_t id[OPLOG_ID_SIZE] = {'a', 'n', ' ', 'i', 'd', ' ', 'o', 'f', ' ', '1', '6', ' ', 'b', 'y', 't', 'e'};
 static unsigned checks;
 
 #define CHECK(cond, ...)                                                                                                                   \

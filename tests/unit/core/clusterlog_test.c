@@ -227,7 +227,8 @@ START_TEST(who_set_a_setting) {
         fixture_begin(&f);
         ck_assert_ptr_null(tree_setting_change(f.t, info));
         op.origin.node = 3;
-        op.caller = (struct op_caller){.uid = 7, .gid = 8, .pid = 99, .program = "sixteen-bytes-xx"};
+        op.caller = (struct op_caller){.uid = 7, .gid = 8, .pid = 99,
+                                       .program = {'s', 'i', 'x', 't', 'e', 'e', 'n', '-', 'b', 'y', 't', 'e', 's', '-', 'x', 'x'}};
         op.setting.name = name_of("inodes_max");
         op.setting.text = "5000";
         op.setting.len = 4;

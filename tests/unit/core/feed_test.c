@@ -14,7 +14,8 @@ static const char *tell(struct fixture *f, struct op *op) {
         CLEANUP(enc_done) struct enc e, again;
         told[0] = '\0';
         op->origin.node = 3;
-        op->caller = (struct op_caller){.uid = 1, .gid = 2, .pid = -7, .program = "0123456789abcdef"};
+        op->caller = (struct op_caller){.uid = 1, .gid = 2, .pid = -7,
+                                        .program = {'0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'}};
         ck_assert_int_eq(run(f, op), 0);
         enc_init(&e, FEED_EVENT_MAX);
         enc_init(&again, FEED_EVENT_MAX);

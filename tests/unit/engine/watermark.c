@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 START_TEST(it_has_the_documented_bytes) {
-        static const uint8_t cluster[16] = "0123456789abcdef", other[16] = {1};
+        static const uint8_t cluster[16] = {'0', '1', '2', '3', '4', '5', '6', '7',
+                                            '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'},
+                             other[16] = {1};
         g_autofree char *dir = g_dir_make_tmp("coterie-unit.XXXXXX", NULL);
         g_autofree char *path = g_build_filename(dir, "watermark", NULL);
         g_autofree char *bytes = NULL, *golden = NULL;

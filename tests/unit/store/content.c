@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define PATH "/d/db-content"
-static const uint8_t id[OPLOG_ID_SIZE] = "an id of 16 byte";
+static const uint8_t id[OPLOG_ID_SIZE] = {'a', 'n', ' ', 'i', 'd', ' ', 'o', 'f', ' ', '1', '6', ' ', 'b', 'y', 't', 'e'};
 static struct metrics metrics;
 static struct simdisk *sim;
 static struct content *c;

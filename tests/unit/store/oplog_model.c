@@ -7,7 +7,7 @@
 
 #define LOG_PATH "/d/log"
 #define LOG_SIZE (256 * KIB)
-static const uint8_t log_id[OPLOG_ID_SIZE] = "0123456789abcdef";
+static const uint8_t log_id[OPLOG_ID_SIZE] = {'0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'};
 
 /* One appended record, small enough to make its bytes again. */
 struct truth {

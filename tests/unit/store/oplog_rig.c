@@ -9,7 +9,7 @@ struct simdisk *logrig_sim;
 
 struct oplog_config logrig_config(void) {
         return (struct oplog_config){.path = PATH,
-                                     .id = "an id of 16 byte",
+                                     .id = {'a', 'n', ' ', 'i', 'd', ' ', 'o', 'f', ' ', '1', '6', ' ', 'b', 'y', 't', 'e'},
                                      .life = 7,
                                      .level = LEVEL_FILESYSTEM,
                                      .size = SIZE,
