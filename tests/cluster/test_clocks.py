@@ -4,8 +4,10 @@ import struct
 import threading
 import time
 
-from harness import eq, test
+from harness import eq, group_options, test
 from versions import listing, refused
+
+group_options(__name__, seconds=50)
 
 ALL = (1, 2, 3)
 TOKEN_MS = 1000

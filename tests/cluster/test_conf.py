@@ -9,8 +9,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import SCRIPT, Layout, on
-from harness import eq, test
+from harness import eq, group_options, test
 from test_upgrade import build_release, released, restart
+
+group_options(__name__, seconds=150)
 
 ALL = (1, 2, 3)
 DRAFT = '/etc/corosync/draft'

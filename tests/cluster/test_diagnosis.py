@@ -2,7 +2,9 @@
 import json
 
 from cluster import TWO_AND_DEVICE, on
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, seconds=150)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=3s']

@@ -9,7 +9,9 @@ import time
 from contextlib import ExitStack, closing
 from pathlib import Path
 
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, seconds=50)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=3s']

@@ -2,7 +2,9 @@
 import os
 
 from filler import leave_free, release
-from harness import eq, test
+from harness import eq, group_options, test
+
+group_options(__name__, seconds=50)
 
 ALL = (1, 2, 3)
 MIB = 1 << 20

@@ -11,7 +11,7 @@ from flips import campaign
 from harness import eq, group_options, test, volume
 from test_upgrade import build_release
 
-group_options(__name__, long=True)
+group_options(__name__, seconds=100, long=True)
 
 OPTIONS = damage.OPTIONS
 TOKEN_MS = 3000

@@ -20,7 +20,7 @@ from service import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
 from test_inotify import herald_of, stop_herald
 
-group_options(__name__, long=True, serial_if_long=True)
+group_options(__name__, seconds=70, long=True, serial_if_long=True)
 
 ALL = (1, 2, 3)
 HANGS = 60

@@ -3,7 +3,7 @@ import mapping_cases
 import redirect_cases
 from harness import group_options
 
-group_options(__name__, includes=[redirect_cases, mapping_cases],
+group_options(__name__, seconds=90, includes=[redirect_cases, mapping_cases],
               long=['sqlite_wal_races_lose_nothing'])
 
 # Long enough for an emulated machine. The test that waits for a partition has its own.

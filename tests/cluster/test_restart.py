@@ -18,7 +18,7 @@ from redirect_cases import PAUSE
 from test_inotify import Watcher
 from test_upgrade import start_released
 
-group_options(__name__, long=True)
+group_options(__name__, seconds=90, long=True)
 
 # A restart that a loaded machine drags out must not count as a failure of the node.
 OPTIONS = ('--ack-timeout', '60s', '--read-only-grace', '120s')

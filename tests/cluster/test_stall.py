@@ -7,9 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import FACTOR, NO_QUORUM
 from daemon import waits_in
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
 from metrics import parse
 from test_locks import Locker
+
+group_options(__name__, seconds=150)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow

@@ -5,11 +5,13 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import TWO_NODE, on
-from harness import eq, fails, test
+from harness import eq, fails, group_options, test
 from replacing import costs, description, prepare, replace, reserve_numbers
 from syscalls import RENAME_NOREPLACE, renameat2
 from test_inotify import Watcher
 from test_stall import be_impatient, recover, results, start_calls
+
+group_options(__name__, seconds=70)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--gather-time=60s', '--ack-timeout=60s']

@@ -5,8 +5,10 @@ import subprocess
 import tempfile
 
 from cluster import ROOT, TWO_AND_DEVICE, TWO_NODE, Layout, on
-from harness import eq, test
+from harness import eq, group_options, test
 from machine import need_program
+
+group_options(__name__, seconds=100)
 
 GAUGES = ('votes', 'votes_expected', 'votes_needed', 'quorate')
 
