@@ -30,8 +30,8 @@ def an_unfinished_copy_does_not_block_healing(c):
     start(c, 2, failpoints='heal.kill=EIO@2')
     wait_killed(c)
     filler = file_of(c, 2).parent / 'filler'
-    c.inside(2, 'sh', '-c', 'cat /dev/zero >%s/filler' % DIRECTORY, check=False)
-    os.truncate(filler, filler.stat().st_size - (3 << 19))
+    size = shutil.disk_usage(filler.parent).free - (3 << 19)
+    c.inside(2, 'fallocate', '-l', str(size), DIRECTORY + '/filler')
     start_ok(c, 2)
     c.wait(file_of(c, 2, '-aside/latest').exists, 20, lambda: c.reason(2))
     filler.unlink()

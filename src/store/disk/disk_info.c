@@ -167,6 +167,7 @@ errint_t disk_info_of(const char *path, struct disk_info *ret) {
                 .logical_sector = 512,
                 .physical_sector = 4096,
         };
+        info.fs_reserved = info.fs_free - MIN_OF(info.fs_free, vfs.f_bavail * unit);
         fs_type_of(at, info.fs_type, sizeof info.fs_type);
         info.extent_max = strcmp(info.fs_type, "btrfs") == 0 ? BTRFS_EXTENT_MAX : 0;
         if (disk_block_of(at, device, queue) == 0) {
