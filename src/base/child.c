@@ -76,7 +76,7 @@ static int run_forked(const struct child *c, pid_t parent) {
         for (int i = 0; i < (int)ARRAY_LEN(c->fds); i++) {
                 int fd =
                         c->fds[i] == CHILD_NULL ? open("/dev/null", O_RDWR | O_CLOEXEC) : c->fds[i];
-                if (fd != 0 && (dup2(fd, i) < 0 || fcntl(i, F_SETFD, 0) < 0))
+                if (fd < 0 || (c->fds[i] != 0 && (dup2(fd, i) < 0 || fcntl(i, F_SETFD, 0) < 0)))
                         return 126;
         }
         const int code = c->run(c->ctx);

@@ -1,6 +1,10 @@
 """The commands see a forced quorum even if the status names another weakness first."""
+import shlex
+
 from cluster import Layout, on
 from harness import eq, test
+
+SSH = shlex.join(['sh', '-c', """read -r request && echo '{"reply": 1, "problem": "lost"}'"""])
 
 
 def flags(c):
@@ -24,7 +28,8 @@ def lost_nodes_are_removed_one_by_one(c):
     eq(('bring the missing nodes back' in findings, 'add a third node' in findings),
        (True, False), findings)
     for node in (2, 3):
-        c.coterie(1, 'cluster', 'remove', str(node), '--ssh', 'false')
+        done = c.coterie(1, 'cluster', 'remove', str(node), '--ssh', SSH)
         c.wait_primary([1], 15)
         c.write(1, f'after-{node}', 'written')
+    eq('was not retired: lost' in done.stderr, True, done.stderr)
     eq((flags(c), c.read(1, 'data')), ((False, False), 'value'))

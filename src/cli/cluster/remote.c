@@ -36,7 +36,7 @@ static errint_t connect_to(struct remote *r, const char *const *argv) {
         const struct child c = {
                 .argv = argv, .fds = {its_in, its_out, MAX_OF(r->errors, 0)}, .isolated = true};
 
-        if (error < 0 || (error = child_start(&c, &r->pid)) < 0)
+        if (from < 0 || (error = child_start(&c, &r->pid)) < 0)
                 return error;
         r->to = steal_fd(&to);
         r->from = fdopen(steal_fd(&from), "r");

@@ -30,7 +30,7 @@ static int prepare(void *running) {
 static off_t trim(int output) {
         struct stat st;
 
-        if (fstat(output, &st) < 0 || st.st_size <= COMMAND_OUTPUT_MAX)
+        if (output < 0 || fstat(output, &st) < 0 || st.st_size <= COMMAND_OUTPUT_MAX)
                 return 0;
         const off_t start = st.st_size - COMMAND_OUTPUT_MAX;
         (void)fallocate(output, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, start);
