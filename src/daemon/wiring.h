@@ -31,7 +31,7 @@ struct daemon {
         struct shared_state *state;
         struct store *store; /* as opened; healing replaces it: see engine_store */
         struct store_loaded loaded;
-        bool looks;         /* standalone and read-only: the database is intact but never written */
+        bool looks;         /* sound, but never written: by --read-only, or by its filesystem */
         unsigned new_files; /* bit mask of the database files that this start created */
         char boot_id[64];
         bool exchanged;        /* an earlier daemon has healed the database but not reported it */

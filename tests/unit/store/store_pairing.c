@@ -95,7 +95,7 @@ START_TEST(golden_record) {
 
         ck_assert(g_file_get_contents(TEST_DATA_DIR "/oplog/pairing-v1", &golden, &n, NULL));
         const struct pairing back = pairing_decode(golden, n);
-        ck_assert_mem_eq(&back, &p, sizeof(p));
+        ck_assert(memcmp(&back, &p, sizeof(p)) == 0);
         pairing_encode(&p, bytes);
         ck_assert_mem_eq(bytes, golden, sizeof(bytes));
         for (size_t bit = 0; bit < 8 * sizeof(bytes); bit++) {

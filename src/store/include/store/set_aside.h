@@ -14,7 +14,7 @@ struct set_aside_attempts {
         uint64_t age_s; /* of the last one; 0 if the clock is behind it */
 };
 struct set_aside_attempts set_aside_attempts(const char *db);
-void set_aside_reset_attempts(const char *db); /* the disk has kept what it was given */
+void set_aside_reset_attempts(const char *db);    /* the disk has kept what it was given */
 errint_t set_aside_count_attempt(const char *db); /* durably, after exchange_begin */
 
 /* For a read-only store whose files were set aside: closes them and its history, which nobody may
