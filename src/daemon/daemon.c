@@ -46,7 +46,7 @@ static bool may_have_forgotten(const struct daemon *d) {
 
 static void make_engine(struct daemon *d, struct repl_continuation continuation) {
         const struct options *o = d->options;
-        const struct repl_damage damage = {.inodes = d->loaded.damaged, .n_inodes = d->loaded.n_damaged, .incomplete = d->loaded.incomplete};
+        const struct repl_damage damage = {.incomplete = d->loaded.incomplete, .log_cut = d->loaded.cut};
         struct engine_config config = {
                 .state = d->state,
                 .store = d->store,

@@ -1,9 +1,10 @@
 """A campaign of flipped bits on one of three nodes. The seed decides the writes and the flips."""
 import collections
+import contextlib
 import os
 import random
 
-from damage import file_of, flip, kill, start_ok, status, wait_reported, wait_whole
+from damage import file_of, flip, kill, run_dir, start, start_ok, status, wait_reported, wait_whole
 from harness import eq
 
 SUFFIXES = {'': 10, '-oplog': 5, '-content': 4, '-note': 1, '-journal': 1}  # with their weights
@@ -11,13 +12,30 @@ MOMENTS = ('stopped', 'killed', 'running, then stopped', 'running, then killed')
 SIZES = (10, 200, 1500, 6000, 30000)
 NAMES = ['flips/%d' % i for i in range(24)]
 HEADER = 100
+COMMANDS = (  # each gives the file $1 the content of `input`
+    'coterie put /mnt/$1 <input',
+    'VISUAL="cp $PWD/input" coterie edit /mnt/$1',
+    'rm -rf flips; mkdir flips; cp input $1; coterie apply flips --to /mnt/flips',
+    'coterie rule add flips --replace --fix mode /$1 file=0600; coterie put /mnt/$1 <input')
 
 
 def write_some(c, rng, expected, nodes):
     for _ in range(rng.randint(1, 4)):
         name, data = rng.choice(NAMES), rng.randbytes(rng.choice(SIZES))
-        (c.mnt(rng.choice(nodes)) / name).write_bytes(data)
-        expected[name] = data
+        node, script = rng.choice(nodes), rng.choice(COMMANDS + (None,) * 4)
+        if script and name in expected:
+            (run_dir(c, node) / 'input').write_bytes(data)
+            c.inside(node, 'sh', '-ec', 'PATH=$0:$PATH; cd /run/coterie; ' + script, c.bin, name)
+        else:
+            (c.mnt(node) / name).write_bytes(data)
+        expected.setdefault(name, [b'']).append(data)
+
+
+def check_served(c, node, expected):
+    """Until it has healed, a node may fail or be behind, but it makes nothing up."""
+    for name, versions in expected.items():
+        with contextlib.suppress(OSError):
+            eq((c.mnt(node) / name).read_bytes() in versions, True, name)
 
 
 def pick_offset(rng, data):
@@ -66,11 +84,15 @@ def one_round(c, node, rng, expected):
         c.notes[-1] += ', ' + flip_one(c, node, rng)
     c.notes[-1] += ', ' + moment
     write_some(c, rng, expected, others)
+    # A healing would end the rescue mount at once. A reader refuses some damage altogether.
+    if start(c, node, '--standalone', '--read-only')[0] == 0:
+        check_served(c, node, expected)
+        c.coterie(node, 'stop')
     start_ok(c, node)
     wait_whole(c)
     write_some(c, rng, expected, [node])
-    for name, data in expected.items():
-        eq((c.mnt(node) / name).read_bytes() == data, True, name)
+    for name, versions in expected.items():
+        eq((c.mnt(node) / name).read_bytes() == versions[-1], True, name)
     healed = attempts(c, node) not in (0, before)  # a sound stop removes the file
     if healed:
         wait_reported(c, node)

@@ -181,9 +181,6 @@ def changes_that_lose_against_an_old_node_are_saved(c):
     start_released(c)
     restart(c, 2)
     settle(c)
-    # 0.1.0 has no lineage, so only a shared log entry proves that conf is older than the split.
-    # The daemons' own entries depend on timing, and move when they are repeated.
-    c.coterie(1, 'log', '--append', 'before the split')
     c.script('partition', 1, 2)
     c.wait_primary([1, 2], 60, 1)
     c.write(2, 'mine', 'mine')

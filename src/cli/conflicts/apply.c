@@ -5,6 +5,7 @@
 #include "common/progress.h"
 #include "item.h"
 #include "print.h"
+#include "txn/submit.h"
 #include <inttypes.h>
 #include <sys/stat.h>
 
@@ -69,6 +70,26 @@ errint_t apply_read_current(const struct apply_target *target, const struct disc
         return 0;
 }
 
+errint_t apply_shape(const struct apply_target *target, struct discarded_item *item) {
+        struct txn_node node = item_to_node(item);
+        errint_t r = node.mode ? rule_shape(target->rules, item->path, &node) : 0;
+
+        if (r < 0 || !node.mode)
+                return r;
+        item->attr.mode = node.mode;
+        item->attr.uid = node.uid;
+        item->attr.gid = node.gid;
+        item->xattrs_len = node.xattrs_len;
+        if (node.xattrs_len > 0) /* rules only take some away */
+                memmove(item->xattrs, node.xattrs, node.xattrs_len);
+        return 0;
+}
+
+static bool is_held_back(const struct run *run, const struct stored_conflict *s) {
+        return run->target->in_bulk && !s->record.incomplete &&
+               s->record.item.certainty == CERTAINTY_ESTIMATED;
+}
+
 /* --- replaced versions */
 
 static struct conflict_record replaced_record(const struct run *run,
@@ -110,10 +131,10 @@ static void keep_in_advance(const struct run *run) {
                 const struct stored_conflict *s = run->records->pdata[i];
 
                 progress_done(i);
-                if (!s->record.incomplete &&
+                if (!s->record.incomplete && !is_held_back(run, s) &&
                     apply_read_current(run->target, &s->record.item, &old) == 0 &&
                     old.kind != DISCARDED_REMOVAL && conflict_dir_read(run->dir, s, &wanted) == 0 &&
-                    !conflict_item_same(&old, &wanted) &&
+                    apply_shape(run->target, &wanted) == 0 && !conflict_item_same(&old, &wanted) &&
                     !conflict_dir_holds(run->dir, &old, CONFLICT_REPLACED)) {
                         struct conflict_record record = replaced_record(run, &old);
                         bytes += blob_allocated(old.content) + old.xattrs_len;
@@ -172,14 +193,56 @@ static void apply_setting(struct run *run, struct stored_conflict *s) {
         finish(run, s, r);
 }
 
+/* Other rules may cover the temporary name, and nothing can be renamed to a lock directory. */
+static bool needs_transaction(const struct run *run, const struct discarded_item *x,
+                              const char *temporary) {
+        g_autofree char *directory = g_path_get_dirname(x->path);
+        g_autofree char *path = g_build_filename(directory, temporary, NULL);
+        struct rule_shaper *rules = run->target->rules;
+        const struct txn_node wanted = item_to_node(x);
+        struct txn_node node = wanted;
+
+        if (!node.mode ||
+            (S_ISDIR(node.mode) && mounted_type(run->target->root, x->path) == S_IFDIR))
+                return false; /* no temporary name is used */
+        return (S_ISDIR(node.mode) && rule_shaper_is_lock(rules, x->path)) ||
+               (rule_shape(rules, path, &node) == 0 && !mounted_same(&node, &wanted));
+}
+
+static errint_t put_by_transaction(struct run *run, const struct discarded_item *x) {
+        CLEANUP(mounted_state_done) struct mounted_state old = {0};
+        CLEANUP(txn_builder_done) struct txn_builder builder;
+        struct txn_entry e = {
+                .path = x->path, .action = TXN_PUT, .set = TXN_SET_ALL, .node = item_to_node(x)};
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        errint_t r;
+
+        txn_builder_init(&builder);
+        if ((r = mounted_parent(run->target->root, x->path, &parent, &name)) < 0 ||
+            (r = mounted_read_at(parent, name, &old)) < 0)
+                return r;
+        if (!S_ISREG(e.node.mode) && !S_ISLNK(e.node.mode))
+                e.set &= ~(unsigned)TXN_SET_CONTENT;
+        e.condition = old.node.mode ? TXN_IF_STATE : TXN_IF_ABSENT;
+        e.state = txn_node_state(&old.node);
+        if (old.node.mode && !mounted_same(&old.node, &e.node))
+                r = keep_state(run, x->path, &old);
+        if (r < 0 || (r = txn_builder_add(&builder, &e)) < 0)
+                return r;
+        return submit_txn(run->target->cli, &builder) == 0 ? 0 : -ECANCELED;
+}
+
 static errint_t put(struct run *run, const struct stored_conflict *s) {
         CLEANUP(conflict_item_done) struct discarded_item x = {0};
         g_autofree char *temporary = g_strdup_printf(".coterie-apply-%08" PRIx32, s->record.tag);
         g_autofree char *key = inode_key(s);
         errint_t r = conflict_dir_read(run->dir, s, &x);
 
-        if (r < 0)
+        if (r < 0 || (r = apply_shape(run->target, &x)) < 0)
                 return r;
+        if (needs_transaction(run, &x, temporary))
+                return put_by_transaction(run, &x);
         bool linked = x.kind == DISCARDED_ENTRY && x.attr.nlink > 1;
         bool unshared = x.kind == DISCARDED_ENTRY && x.attr.nlink == 1 && x.operation == OP_LINK;
         const char *restored = linked ? g_hash_table_lookup(run->links, key) : NULL;
@@ -242,7 +305,7 @@ static const struct stored_conflict *pending_entry(struct run *run, const char *
                 if (g_hash_table_contains(run->done, s))
                         g_ptr_array_remove_index_fast(same, i);
                 else if (!g_hash_table_contains(run->deferred, s) ||
-                         g_hash_table_contains(run->tried, s))
+                         g_hash_table_contains(run->tried, s) || is_held_back(run, s))
                         return s;
         }
         return NULL;
@@ -267,11 +330,11 @@ static void apply_one(struct run *run, struct stored_conflict *s) {
         const struct discarded_item *x = &s->record.item;
         const struct stored_conflict *pending;
 
-        if (interrupted() || !g_hash_table_add(run->tried, s))
+        if (interrupted() || is_held_back(run, s) || !g_hash_table_add(run->tried, s))
                 return;
         progress_done(g_hash_table_size(run->tried));
         if (s->record.incomplete) {
-                fail(run, s, INCOMPLETE_TEXT);
+                fail(run, s, s->record.sources ? INCOMPLETE_TEXT : UNREADABLE_TEXT);
         } else if (x->kind == DISCARDED_SETTING) {
                 apply_setting(run, s);
         } else if (x->kind == DISCARDED_REMOVAL && (pending = pending_new_name(run, s))) {
@@ -336,8 +399,12 @@ static void apply_in_order(struct run *run) {
                         apply_one(run, all[i]);
                 }
         remove_below(run, "/");
-        for (size_t i = 0; i < n; i++)
+        for (size_t i = 0; i < n && !interrupted(); i++) {
                 apply_one(run, all[i]);
+                /* A directory may have been restored as the parent of another path. */
+                if (is_held_back(run, all[i]) && !g_hash_table_contains(run->done, all[i]))
+                        fail(run, all[i], ESTIMATE_TEXT);
+        }
 }
 
 static void drop(void *record, void *value, void *ctx) {

@@ -5,6 +5,7 @@
 #include "common/progress.h"
 #include "legacy.h"
 #include "select.h"
+#include "txn/submit.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -33,6 +34,7 @@ static void command_done(struct command *c) {
         g_clear_pointer(&c->rows, g_ptr_array_unref);
         g_clear_pointer(&c->legacy, g_ptr_array_unref);
         conflict_dir_free(c->dir);
+        rule_shaper_free(c->target.rules);
         cleanup_fdp_(&c->target.root);
         json_decref(c->status);
 }
@@ -40,7 +42,7 @@ static void command_done(struct command *c) {
 /* Returns the usage error, or NULL. */
 static const char *take_arguments(struct command *c, const struct arguments *a) {
         c->verb = (enum verb)a->command->id;
-        c->all = arg_given(a, "--all");
+        c->all = c->target.in_bulk = arg_given(a, "--all");
         c->target.db = arg_text(a, "--db");
         c->selection = (struct selection){.words = a->words,
                                           .n = a->n,
@@ -87,7 +89,10 @@ static int open_mount(struct command *c) {
                                 c->selection.mount);
         if (c->verb == APPLY && !cli_flag(c->status, "writable"))
                 return cli_fail(c->cli, CTL_FAILED, "this node is read-only; see `coterie status`");
-        return 0;
+        c->target.rules = rule_shaper_new();
+        return cli_number(c->status, "feature_level") >= FEATURE_LEVEL_RULES
+                       ? submit_load_rules(c->cli, c->target.rules)
+                       : 0;
 }
 
 static int directory_failed(const struct command *c, errint_t r) {
@@ -182,10 +187,11 @@ static int inspect(const struct command *c, const struct row *row) {
                 print_row(c->cli, row);
                 return 0;
         }
+        if (row->record->incomplete && !row->record->sources)
+                return print_failure(c->cli, row->record, UNREADABLE_TEXT);
         errint_t r = read_states(c, row, states);
         for (size_t i = 0; i < states->len && r == 0 && exit == 0; i++) {
-                const struct conflict_record *state =
-                        &g_array_index(states, struct conflict_record, i);
+                struct conflict_record *state = &g_array_index(states, struct conflict_record, i);
                 CLEANUP(conflict_item_done) struct discarded_item now = {0};
                 if (arg_given(&c->cli->args, "--content")) {
                         print_content(&state->item);
@@ -195,7 +201,7 @@ static int inspect(const struct command *c, const struct row *row) {
                         break;
                 }
                 r = apply_read_current(&c->target, &state->item, &now);
-                if (r == 0)
+                if (r == 0 && (r = apply_shape(&c->target, &state->item)) == 0)
                         exit = print_diff(c->cli, &now, state);
         }
         if (r < 0)
@@ -339,7 +345,8 @@ const struct cli_command command_conflicts = COMMAND(
                     "coterie conflicts --kept\n"
                     "coterie conflicts drop --all --kept",
         .options = OPTIONS(
-                OPTION("--all", "every record, instead of those named", .inherited = true),
+                OPTION("--all", "every record, instead of those named; apply skips estimates",
+                       .inherited = true),
                 OPTION("--kept",
                        "use the versions that raise no alarm: replaced, superseded, or saved as a precaution",
                        .inherited = true),

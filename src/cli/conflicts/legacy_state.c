@@ -197,6 +197,19 @@ static errint_t spare_existing(const struct derivation *d, const struct legacy_f
         return 0;
 }
 
+/* Whether the result has bytes of the file that the operations were applied to. *ret_in_place: they
+ * were partly overwritten or cut off, which is right only for the bytes that the writer saw. */
+static bool keeps_old_bytes(const struct legacy_file *f, bool *ret_in_place) {
+        *ret_in_place = false;
+        for (size_t i = 0; i < f->ops->len; i++) {
+                const struct op *op = &((const struct legacy_op *)f->ops->pdata[i])->op;
+                if (op->kind == OP_WRITE && op->write.keep == 0)
+                        return false;
+                *ret_in_place |= op->kind == OP_WRITE && !(op->write.flags & WRITE_APPEND);
+        }
+        return true;
+}
+
 static errint_t file_state(const struct derivation *d, const struct legacy_file *f,
                            const char *original, struct conflict_record *record) {
         struct discarded_item *x = &record->item;
@@ -220,6 +233,11 @@ static errint_t file_state(const struct derivation *d, const struct legacy_file 
                         x->attr.ino = f->maker->op.link.ino;
                 record->incomplete = true;
         }
+        bool in_place = false;
+        if (is_written(f) && (blob_size(x->content) == 0 || !keeps_old_bytes(f, &in_place)))
+                x->certainty = CERTAINTY_KNOWN;
+        else if (in_place && !f->maker)
+                x->certainty = CERTAINTY_ESTIMATED;
         return edit(f, record);
 }
 
@@ -236,6 +254,7 @@ static void emit(const struct derivation *d, const char *path, const struct disc
         r.incomplete = r.incomplete || incomplete;
         r.item.path = xstrdup(path);
         r.item.kind = state->kind;
+        r.item.certainty = state->certainty;
         r.item.attr = state->attr;
         r.item.content = blob_ref(state->content);
         r.item.xattrs = g_memdup2(state->xattrs, state->xattrs_len);
@@ -300,10 +319,15 @@ static errint_t emit_file(const struct derivation *d, const struct legacy_file *
         struct discarded_item *x = &state.item;
         const char *path = d->path->key;
         unsigned index = 0;
+        CLEANUP(conflict_item_done) struct discarded_item now = {0};
         errint_t r = file_state(d, f, original, &state);
 
         if (r < 0)
                 return r;
+        /* The write that was to follow a truncation, or to precede a rename, may have no record. */
+        if (S_ISREG(x->attr.mode) && blob_size(x->content) == 0 && !d->path->vacated &&
+            read_original(d, path, &now) == 0 && blob_size(now.content) > 0)
+                x->certainty = CERTAINTY_ESTIMATED;
         bool moved = original && strcmp(original, path) != 0;
         bool had_links = x->attr.nlink > 1 && !S_ISDIR(x->attr.mode);
         if (f->links > 0 && f->maker && g_ptr_array_find(d->legacy->files, f, &index))

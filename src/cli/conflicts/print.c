@@ -97,6 +97,8 @@ static char *state_text(const struct discarded_item *x) {
 
 static char *what_text(const struct row *row) {
         const struct conflict_record *r = row->record;
+        if (r->incomplete && !r->sources)
+                return g_strdup("unreadable changes (incomplete)");
         bool known = !row->legacy || r->item.kind != DISCARDED_ENTRY;
         g_autofree char *state = state_text(&r->item);
         GString *s = g_string_new(known ? state : op_kind_text(r->item.operation));
@@ -107,6 +109,8 @@ static char *what_text(const struct row *row) {
                 g_string_append(s, " (incomplete)");
         if (r->status != CONFLICT_OPEN)
                 g_string_append_printf(s, " (%s)", conflict_status_text(r->status));
+        else if (r->item.certainty == CERTAINTY_ESTIMATED)
+                g_string_append(s, " (estimate)");
         else if (r->item.contested)
                 g_string_append(s, " (changed on both sides)");
         return g_string_free(s, false);
@@ -155,6 +159,7 @@ static json_t *row_json(const struct row *row) {
                 {"type", json_string(type_text(x))},
                 {"status", json_string(conflict_status_text(row->record->status))},
                 {"contested", json_boolean(x->contested)},
+                {"estimate", json_boolean(x->certainty == CERTAINTY_ESTIMATED)},
         };
         json_t *o = json_object();
 

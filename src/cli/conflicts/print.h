@@ -4,6 +4,12 @@
 #include "cli.h"
 #include "store/conflict_dir.h"
 
+#define ESTIMATE_TEXT                                                                              \
+        "not applied, because it is not known to be a whole change of this side; check "           \
+        "`coterie conflicts diff PATH`, then apply or drop it by its path"
+#define UNREADABLE_TEXT                                                                            \
+        "changes here could not be read from the damaged database, and the cluster may lack "      \
+        "them; make them again or restore a backup, then drop the record"
 #define INCOMPLETE_TEXT                                                                            \
         "the saved operations do not determine its final state; recover the data with "            \
         "`coterie conflicts show --content`, then drop the record"

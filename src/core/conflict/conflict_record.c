@@ -5,6 +5,8 @@
 #define VERSION 2u
 
 enum { FLAG_CONTESTED = 1, FLAG_CALLER = 2, FLAG_INCOMPLETE = 4, FLAGS_KNOWN = 7 };
+/* Status bytes that versions up to 0.3.0 do not know, and so read as CONFLICT_OPEN. */
+enum { OPEN_KNOWN = 'w', OPEN_ESTIMATED = 'i' };
 
 void conflict_header_encode(const struct conflict_header *h, struct enc *e) {
         size_t at = e->len;
@@ -51,8 +53,19 @@ const char *conflict_status_text(enum conflict_status status) {
         return NULL;
 }
 
-enum conflict_status conflict_status_decode(uint8_t byte) {
-        return conflict_status_text(byte) ? byte : CONFLICT_OPEN;
+uint8_t conflict_status_encode(const struct conflict_record *r) {
+        if (r->status != CONFLICT_OPEN || r->item.certainty == CERTAINTY_UNSTATED)
+                return (uint8_t)r->status;
+        return r->item.certainty == CERTAINTY_KNOWN ? OPEN_KNOWN : OPEN_ESTIMATED;
+}
+
+void conflict_status_decode(uint8_t byte, struct conflict_record *r) {
+        r->status = conflict_status_text(byte) ? byte : CONFLICT_OPEN;
+        /* Versions up to 0.3.0 did not mark estimates. Theirs must not undo the winner's work. */
+        if (byte == OPEN_KNOWN)
+                r->item.certainty = CERTAINTY_KNOWN;
+        else if (r->status == CONFLICT_OPEN && (byte != CONFLICT_OPEN || r->item.contested))
+                r->item.certainty = CERTAINTY_ESTIMATED;
 }
 
 /* --- index entries */

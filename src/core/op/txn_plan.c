@@ -452,10 +452,12 @@ errint_t txn_list_wanted(const struct tree *t, const struct op *op, struct disca
         CLEANUP(txn_plan_done) struct txn_plan plan = plan_for(op);
         struct txn_reader reader;
         struct txn_entry e;
+        bool holds = true;
         errint_t r = 0;
 
         for (txn_reader_init(&reader, op); r == 0 && txn_next(&reader, &e);) {
                 struct txn_path *x = add_path(&plan, t, &e);
+                holds = holds && condition_holds(&e, x->old);
                 if (e.action == TXN_CHECK || (e.action == TXN_DELETE && !x->old))
                         continue;
                 struct discarded_item *item = discarded_add(list);
@@ -471,5 +473,7 @@ errint_t txn_list_wanted(const struct tree *t, const struct op *op, struct disca
                 r = e.action == TXN_PUT ? fill_item(op, &e, x, item)
                                         : tree_getattr(t, x->old->ino, &item->attr);
         }
+        for (size_t i = 0; i < list->n; i++) /* one failed condition would have stopped it all */
+                list->items[i].certainty = holds ? CERTAINTY_KNOWN : CERTAINTY_ESTIMATED;
         return r;
 }

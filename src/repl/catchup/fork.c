@@ -109,13 +109,19 @@ static bool compare_ctime(void *ctx, const struct tree_inode_state *inode) {
 }
 
 /* Changes without marks: all that is newer than the newest inode that both sides have. A fast clock
- * may have stamped that one, so an inode in which this side is ahead counts too. */
+ * may have stamped that one, so an inode in which this side is ahead counts too.
+ *
+ * That also takes in old files that only the other side has changed. So if we are ahead, but only
+ * since our first mark, nothing suggests such changes, and losses_find lists mere precautions. */
 static void add_unmarked(struct fork *f, struct fork_side *side, const struct state *other) {
         const struct lineage *l = &side->state->lineage;
         struct stamps x = {.other = other, .ahead_ns = UINT64_MAX};
 
         tree_each_inode(side->state->tree, 0, compare_ctime, &x);
         f->shared_ino = MAX_OF(f->shared_ino, x.shared_ino + 1);
+        if (side == &f->ours && l->n > 0 && x.ahead_ns != UINT64_MAX &&
+            x.ahead_ns >= l->marks[0].earliest_ns)
+                return;
         fork_add_span(side, &(struct fork_span){.from_ns = MIN_OF(x.shared_ns + 1, x.ahead_ns),
                                                 .to_ns = UINT64_MAX,
                                                 .pos = {l->base_epoch, l->base_seq}});
@@ -188,6 +194,31 @@ const struct fork_span *fork_changed(const struct fork_side *side, const struct 
 static uint64_t last_shared_seq(const struct fork *f) {
         return f->ours.n_spans > 0 ? MIN_OF(f->shared_seq, f->ours.spans[0].pos.seq - 1)
                                    : UINT64_MAX;
+}
+
+bool fork_is_exact(const struct fork *f) {
+        return !f->ours.estimated && !f->theirs.estimated;
+}
+
+static bool in_shared_mark(const struct fork *f, const struct lineage *l, uint64_t time) {
+        for (size_t i = 0; i < l->n && l->marks[i].last.seq <= f->shared_seq; i++)
+                if (l->marks[i].earliest_ns <= time && time <= l->marks[i].latest_ns)
+                        return true;
+        return false;
+}
+
+bool fork_stamped(const struct fork *f, struct timestamp time) {
+        return fork_changed(&f->ours, &(struct attr){.ctime = time}) &&
+               !in_shared_mark(f, &f->ours.state->lineage, lineage_time_ns(time)) &&
+               !in_shared_mark(f, &f->theirs.state->lineage, lineage_time_ns(time));
+}
+
+bool fork_they_left_name(const struct fork *f, uint64_t key, const struct attr *attr) {
+        const struct touches *t = &f->theirs.state->lineage.touches;
+
+        return t->dropped_seq <= f->shared_seq && !touches_after(t, key, f->shared_seq) &&
+               (attr->ino < f->theirs.first_ino ||
+                (S_ISDIR(attr->mode) && attr->ino < f->shared_ino));
 }
 
 bool fork_touched(const struct fork *f, uint64_t key) {

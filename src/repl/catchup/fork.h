@@ -45,6 +45,12 @@ enum lineage_answer fork_lookup(const struct fork *f, const struct change_id *id
 void fork_add_span(struct fork_side *side, const struct fork_span *span);
 /* The span in which this side last changed the inode, or NULL. */
 const struct fork_span *fork_changed(const struct fork_side *side, const struct attr *attr);
+/* Whether both lineages reach back to the fork. Only then do spans and touches prove anything. */
+bool fork_is_exact(const struct fork *f);
+/* Whether this time is that of a change of ours, and cannot be that of a shared one. */
+bool fork_stamped(const struct fork *f, struct timestamp time);
+/* Whether they surely have neither given this name to the inode nor taken it away. */
+bool fork_they_left_name(const struct fork *f, uint64_t key, const struct attr *attr);
 /* Whether we touched this name or inode since the fork (core/touches.h). */
 bool fork_touched(const struct fork *f, uint64_t key);
 /* Whether fork_touched knows all that we did to this inode and its names. */
@@ -57,5 +63,6 @@ uint64_t fork_first_reused_ino(const struct fork *f);
 
 /* losses.c. What our side changed since the fork and their side does not have. If our changes are
  * only estimated, every other path that we may have changed or removed is listed as a precaution.
+ * An item is CERTAINTY_KNOWN only if something proves that we changed its path.
  * The caller owns the list, which may be empty. */
 struct discarded *losses_find(const struct fork *f);

@@ -1,6 +1,11 @@
 /* losses.c: compares the two trees of a fork (fork.h) path by path. The walk is breadth first,
- * because a tree may be of any depth. */
+ * because a tree may be of any depth.
+ *
+ * It asks two questions about each path that differs. May we have changed it? Then it is listed,
+ * so that nothing is lost. Does anything prove that? If not, the item is an estimate. */
 #include "fork.h"
+
+#include "core/rule.h"
 
 #include <sys/stat.h>
 
@@ -14,7 +19,10 @@ struct path_pair {
         struct attr ours, theirs; /* ino 0: nothing */
         /* Our change that moved this directory, or one above it, here or away. */
         const struct fork_span *moved;
-        size_t item; /* 1 + its index in the list; 0: not listed */
+        /* Proven if the fork is exact: */
+        bool original; /* they have the inode here that was here at the fork, or still none */
+        bool placed;   /* we have put our inode here since */
+        size_t item;   /* 1 + its index in the list; 0: not listed */
 };
 
 struct walk {
@@ -104,6 +112,77 @@ static enum op_kind difference(const struct walk *w, const struct path_pair *p) 
         return touched && !S_ISDIR(a->mode) && !is_contested(w, p) ? OP_SETATTR : OP_NOTHING;
 }
 
+static bool name_touched(const struct walk *w, const struct attr *dir, const struct path_pair *p) {
+        return p->name && fork_touched(w->fork, touch_key_name(dir->ino, p->name, p->name_len));
+}
+
+/* --- proofs */
+
+/* A change of a name stamps both the directory and the inode. */
+static bool is_original(const struct walk *w, const struct path_pair *p) {
+        const struct path_pair *dir = &w->dirs[p->parent];
+
+        return dir->original &&
+               (!S_ISDIR(dir->theirs.mode) || !is_contested(w, dir) ||
+                (p->theirs.ino != 0 && !is_contested(w, p)) ||
+                (p->theirs.ino == p->ours.ino && p->ours.ino < w->fork->shared_ino) ||
+                fork_they_left_name(w->fork, touch_key_name(dir->theirs.ino, p->name, p->name_len),
+                                    p->theirs.ino != 0 ? &p->theirs : &p->ours));
+}
+
+static bool is_placed(const struct walk *w, const struct path_pair *p) {
+        const struct path_pair *dir = &w->dirs[p->parent];
+
+        return dir->placed || name_touched(w, &dir->ours, p) ||
+               !fork_may_share(w->fork, p->ours.ino) ||
+               (p->original && p->ours.ino != p->theirs.ino);
+}
+
+/* Without lineages: they never gave out the number, or gave it to a file that was made at another
+ * time. A program can set that time, so it counts only where nothing would be replaced. */
+static bool is_new(const struct walk *w, const struct path_pair *p) {
+        const struct attr other = attr_of(w->theirs, p->ours.ino);
+        struct tree_usage usage;
+
+        tree_usage(w->theirs, &usage);
+        return p->ours.ino >= usage.next_ino || (p->theirs.ino == 0 && other.ino != 0 &&
+                                                 timestamp_cmp(other.atime, p->ours.atime) != 0);
+}
+
+static bool entry_is_proven(const struct walk *w, const struct path_pair *p) {
+        const struct fork *f = w->fork;
+
+        if (!fork_is_exact(f))
+                return is_new(w, p);
+        return p->placed || (p->original && !is_contested(w, p)) ||
+               fork_touched(f, touch_key_inode(p->ours.ino)) ||
+               (!S_ISDIR(p->ours.mode) && fork_stamped(f, p->ours.ctime) &&
+                fork_stamped(f, p->ours.mtime));
+}
+
+static bool removal_is_proven(const struct walk *w, const struct path_pair *p) {
+        const struct path_pair *dir = &w->dirs[p->parent];
+        bool moved_along = child_of(w->ours, &dir->theirs, p->name, p->name_len).ino != 0;
+
+        return fork_is_exact(w->fork) && dir->original &&
+               (p->original || moved_along || name_touched(w, &dir->theirs, p));
+}
+
+/* The fork may have come between the creation or truncation of a file and its content. And path
+ * rules are saved with the root, but are not applied with it. */
+static bool may_be_partial(const struct path_pair *p, const struct discarded_item *item) {
+        if (p->ours.ino == INO_ROOT)
+                return item->operation == OP_SETXATTR && item->xattrs_len > 0 &&
+                       memmem(item->xattrs, item->xattrs_len, RULE_XATTR, strlen(RULE_XATTR));
+        return item->has_caller && S_ISREG(p->ours.mode) && p->ours.size == 0 && p->theirs.size > 0;
+}
+
+static enum certainty certainty_of(bool proven) {
+        return proven ? CERTAINTY_KNOWN : CERTAINTY_ESTIMATED;
+}
+
+/* --- the list */
+
 /* Without a span, the item is a precaution. */
 static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind, char *path,
                                        enum op_kind operation, const struct fork_span *span) {
@@ -134,6 +213,7 @@ static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operatio
         item->content = blob_ref(content_of(w->ours, &p->ours));
         item->xattrs = xattrs.data;
         item->xattrs_len = xattrs.len;
+        item->certainty = certainty_of(entry_is_proven(w, p) && !may_be_partial(p, item));
 }
 
 /* Restoring a path needs the directories above it that their side lacks. */
@@ -165,10 +245,6 @@ static void compare(struct walk *w, struct path_pair *p, const struct fork_span 
         add_entry(w, p, operation, span);
 }
 
-static bool name_touched(const struct walk *w, const struct attr *dir, const struct path_pair *p) {
-        return p->name && fork_touched(w->fork, touch_key_name(dir->ino, p->name, p->name_len));
-}
-
 /* A new ctime alone may come from an entry of the directory, or from another hard link. */
 static const struct fork_span *changed_by(const struct walk *w, const struct path_pair *p) {
         const struct fork_span *span = fork_changed(&w->fork->ours, &p->ours);
@@ -193,6 +269,8 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
         const struct fork_span *span = changed_by(w, &p);
 
         (void)cookie;
+        p.original = is_original(w, &p);
+        p.placed = (span || p.moved) && is_placed(w, &p);
         /* A rename stamps the inode and its new directory, but nothing below the inode. */
         if (span && p.ours.ino != p.theirs.ino &&
             (fork_tracks(w->fork, &p.ours) ? name_touched(w, &dir->ours, &p)
@@ -255,6 +333,8 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
                 return true;
         struct discarded_item *item = add_item(w, DISCARDED_REMOVAL, path_of(w, &p),
                                                S_ISDIR(mode) ? OP_RMDIR : OP_UNLINK, p.moved);
+        p.original = is_original(w, &p);
+        item->certainty = certainty_of(removal_is_proven(w, &p));
         item->attr = p.theirs;
         item->contested = is_contested(w, &p);
         if (S_ISDIR(mode))
@@ -312,6 +392,9 @@ static void compare_setting(struct walk *w, const struct setting_info *info) {
                 add_item(w, DISCARDED_SETTING, xstrdup(info->name), OP_SETTING, span);
         discarded_set_value(item, tree_settings(w->ours), info);
         item->contested = setting_changed(&w->fork->theirs, info) != NULL;
+        item->certainty =
+                certainty_of(fork_is_exact(w->fork) &&
+                             tree_setting_change(w->ours, info)->seq > w->fork->shared_seq);
 }
 
 struct discarded *losses_find(const struct fork *f) {
@@ -326,7 +409,8 @@ struct discarded *losses_find(const struct fork *f) {
         for (size_t i = 0; i < settings_count(); i++)
                 compare_setting(&w, settings_info(i));
         push_dir(&w, &(struct path_pair){.ours = attr_of(w.ours, INO_ROOT),
-                                         .theirs = attr_of(w.theirs, INO_ROOT)});
+                                         .theirs = attr_of(w.theirs, INO_ROOT),
+                                         .original = true});
         compare(&w, &w.dirs[0], changed_by(&w, &w.dirs[0]));
         for (; w.current < w.n_dirs; w.current++) {
                 /* One side may have no directory here, and then has nothing to visit. */

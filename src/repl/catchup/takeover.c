@@ -78,7 +78,7 @@ void takeover_begin(struct repl *r) {
                             : f.ours.spans[0].single ? f.ours.spans[0].pos.seq
                                                      : 0;
         CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
-        healing_drop_damage(r, list);
+        healing_adjust_losses(r, &f, list);
         if (list->n == 0) {
                 mark_built(r);
                 return;

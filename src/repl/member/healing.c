@@ -5,6 +5,7 @@
 #include "election_info.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 
 #define OBSERVER_ID_BYTE 0xff /* each byte of the reserved cluster id */
 
@@ -179,23 +180,48 @@ void healing_adjust_fork(const struct repl *r, struct fork *f) {
                 f->ours.estimated = true;
 }
 
-static int ino_order(const void *a, const void *b) {
-        uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-        return (x > y) - (x < y);
-}
-
 static bool is_damage(const void *ctx, const struct discarded_item *item) {
         const struct repl_damage *d = ctx;
 
-        if (item->kind == DISCARDED_REMOVAL)
-                return d->incomplete;
-        return item->kind == DISCARDED_ENTRY && d->n_inodes > 0 &&
-               bsearch(&item->attr.ino, d->inodes, d->n_inodes, sizeof(*d->inodes), ino_order);
+        return item->kind == DISCARDED_REMOVAL ? d->incomplete
+                                               : item->precaution && blob_is_damaged(item->content);
 }
 
-void healing_drop_damage(const struct repl *r, struct discarded *list) {
-        if (r->healing)
-                discarded_remove_if(list, is_damage, &r->healing->damage);
+/* The note names the first acknowledged change of our last epoch, or a later one. */
+static bool takes_back_writes(const struct healing *h, const struct fork *f) {
+        enum lineage_answer answer = fork_lookup(f, &h->acked);
+
+        return h->forced || answer == LINEAGE_LACKS ||
+               (answer == LINEAGE_UNKNOWN && f->theirs.state->pos.seq < h->acked.seq) ||
+               (h->acked.seq == 0 && f->diverged && h->damage.incomplete);
+}
+
+void healing_adjust_losses(const struct repl *r, const struct fork *f, struct discarded *list) {
+        const struct healing *h = r->healing;
+
+        if (!h)
+                return;
+        const bool takes_back = takes_back_writes(h, f);
+        const bool partial = h->damage.incomplete || h->damage.log_cut ||
+                             lineage_lookup(&r->state->lineage, &h->acked) == LINEAGE_LACKS;
+        discarded_remove_if(list, is_damage, &h->damage);
+        for (size_t i = 0; i < list->n; i++) {
+                struct discarded_item *x = &list->items[i];
+                /* Attributes may be missing, or the write that followed a creation. */
+                if (h->damage.incomplete || (partial && S_ISREG(x->attr.mode) && x->attr.size == 0))
+                        x->certainty = CERTAINTY_ESTIMATED;
+                if (blob_is_damaged(x->content)) {
+                        blob_unref(steal_pointer(&x->content));
+                        x->certainty = CERTAINTY_UNREADABLE;
+                }
+                x->precaution = x->precaution && !takes_back;
+        }
+        if (takes_back && (partial || list->n == 0)) /* for changes whose paths are unknown */
+                *discarded_add(list) = (struct discarded_item){.kind = DISCARDED_ENTRY,
+                                                               .certainty = CERTAINTY_UNREADABLE,
+                                                               .path = xstrdup("/"),
+                                                               .attr.mode = S_IFDIR,
+                                                               .pos = list->pos};
 }
 
 void healing_end(struct repl *r) {

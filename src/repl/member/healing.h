@@ -32,5 +32,6 @@ bool healing_withholds(const struct repl *r);
 
 /* For losses_find: what is only a result of the damage is no change of this node. */
 void healing_adjust_fork(const struct repl *r, struct fork *f);
-void healing_drop_damage(const struct repl *r, struct discarded *list);
+/* If acknowledged changes are taken back, the list then has an item that raises the alarm. */
+void healing_adjust_losses(const struct repl *r, const struct fork *f, struct discarded *list);
 void healing_end(struct repl *r); /* the sound state is on disk */

@@ -104,7 +104,8 @@ static errint_t load_file(struct conflict_dir *dir, struct conflict_file *f) {
                         r = -EBADMSG;
                         continue;
                 }
-                s.status_on_disk = s.record.status = conflict_status_decode(status.data[i]);
+                conflict_status_decode(status.data[i], &s.record);
+                s.status_on_disk = s.record.status;
                 if (s.record.status == CONFLICT_DROPPED)
                         conflict_record_done(&s.record);
                 else

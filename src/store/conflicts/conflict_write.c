@@ -92,7 +92,7 @@ static errint_t write_file(int fd, const struct conflict_record *records, uint32
         enc_init(&head, UNLIMITED);
         conflict_header_encode(&h, &head);
         for (uint32_t i = 0; i < n; i++)
-                enc_u8(&head, (uint8_t)records[i].status);
+                enc_u8(&head, conflict_status_encode(&records[i]));
         if ((r = head.err) < 0 || (r = write_at(fd, index.data, index.len, h.index_offset)) < 0 ||
             (r = write_at(fd, head.data, head.len, 0)) < 0)
                 return r;
@@ -151,7 +151,9 @@ errint_t conflict_dir_save(const char *db, const struct discarded *list) {
                                (x->precaution && conflict_dir_holds(dir, x, CONFLICT_PRECAUTION))))
                         continue;
                 records[n++] = (struct conflict_record){
-                        .item = *x, .status = x->precaution ? CONFLICT_PRECAUTION : CONFLICT_OPEN};
+                        .item = *x,
+                        .incomplete = x->certainty == CERTAINTY_UNREADABLE,
+                        .status = x->precaution ? CONFLICT_PRECAUTION : CONFLICT_OPEN};
         }
         return conflict_dir_add(dir, records, n);
 }

@@ -1,6 +1,7 @@
 /* test_losses.c: random forks. The list of losses, which is made without the tree at the fork, is
  * compared with a three-way comparison that has that tree. */
 #include "catchup/fork.h"
+#include "core/op_traits.h"
 #include "member/election_info.h"
 #include "opgen.h"
 #include "suites.h"
@@ -15,7 +16,20 @@ struct side {
         struct reftree *ref;
         struct state state;
         int64_t clock;
+        GHashTable *changed; /* if set, gets each path that an operation changes */
 };
+
+static GHashTable *inodes_of(const struct side *s);
+
+static void note_changes(struct side *s, GHashTable *a, GHashTable *b, uint64_t edited) {
+        GHashTableIter it;
+        void *path, *ino;
+
+        g_hash_table_iter_init(&it, a);
+        while (g_hash_table_iter_next(&it, &path, &ino))
+                if (ino != g_hash_table_lookup(b, path) || GPOINTER_TO_SIZE(ino) == edited)
+                        g_hash_table_add(s->changed, g_strdup(path));
+}
 
 /* One writer in one epoch. A wild clock jumps back and forth. */
 static void work(struct side *s, uint64_t writer, unsigned n, bool wild) {
@@ -30,10 +44,19 @@ static void work(struct side *s, uint64_t writer, unsigned n, bool wild) {
                 op.time = (struct timestamp){.sec = s->clock, .nsec = (uint32_t)writer};
                 op.origin = (struct op_origin){
                         .node = (uint32_t)writer, .incarnation = writer, .number = k};
+                g_autoptr(GHashTable) before = s->changed ? inodes_of(s) : NULL;
                 reftree_apply(s->ref, &op, &result);
                 ck_assert_int_eq(state_apply(&s->state, epoch, &op, &writer, sizeof(writer),
                                              &changes, &result),
                                  0);
+                if (!before || changes.n == 0)
+                        continue;
+                g_autoptr(GHashTable) after = inodes_of(s);
+                note_changes(s, before, after, 0);
+                note_changes(s, after, before,
+                             op_kind_has(op.kind, OP_EDITS_INODE) ? result.ino : 0);
+                for (size_t i = 0; i < changes.n_steps; i++)
+                        g_hash_table_add(s->changed, g_strdup(changes.steps[i].path));
         }
 }
 
@@ -164,9 +187,70 @@ static uint64_t inode_at(const struct tree *t, const char *path) {
         uint64_t ino = INO_ROOT;
 
         for (char **name = names; *name; name++)
-                ck_assert_int_eq(tree_lookup(t, ino, *name, strlen(*name), &ino), 0);
+                POST(tree_lookup(t, ino, *name, strlen(*name), &ino) == 0);
         return ino;
 }
+
+static GHashTable *inodes_of(const struct side *s) {
+        g_autoptr(GHashTable) paths = paths_of(s);
+        GHashTable *inodes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        GHashTableIter it;
+        void *path;
+
+        g_hash_table_iter_init(&it, paths);
+        while (g_hash_table_iter_next(&it, &path, NULL))
+                g_hash_table_insert(inodes, g_strdup(path),
+                                    GSIZE_TO_POINTER(inode_at(s->state.tree, path)));
+        return inodes;
+}
+
+static void overflow_touches(struct side *s) {
+        touches_done(&s->state.lineage.touches);
+        s->state.lineage.touches.dropped_seq = s->state.pos.seq;
+}
+
+START_TEST(only_our_changes_count_as_known) {
+        unsigned known = 0, changes = 0;
+
+        for (unsigned seed = 0; seed < SEEDS; seed++) {
+                g_autoptr(GHashTable) changed =
+                        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+                CLEANUP(side_done) struct side ours, theirs;
+                CLEANUP(fork_done) struct fork f;
+
+                side_begin(&ours, seed, _i & WILD);
+                side_begin(&theirs, seed, _i & WILD);
+                ours.changed = changed;
+                theirs.gen.state += 12345;
+                work(&ours, 2, 30, _i & WILD);
+                work(&theirs, 3, 60, _i & WILD);
+                if (seed % 2)
+                        overflow_touches(&ours);
+                if (seed % 3 == 0)
+                        overflow_touches(&theirs);
+                if (_i & WE_HAVE_NO_LINEAGE)
+                        state_restore_lineage(&ours.state, NULL, 0);
+                if (_i & THEY_HAVE_NO_LINEAGE)
+                        state_restore_lineage(&theirs.state, NULL, 0);
+                fork_find(&ours.state, &theirs.state, &f);
+                CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
+                g_autoptr(GHashTable) surviving = paths_of(&theirs);
+                for (size_t i = 0; i < list->n; i++) {
+                        const struct discarded_item *x = &list->items[i];
+                        changes += g_hash_table_contains(changed, x->path) != 0;
+                        if (x->precaution || x->certainty != CERTAINTY_KNOWN ||
+                            x->kind == DISCARDED_SETTING)
+                                continue;
+                        known++;
+                        ck_assert_msg(g_hash_table_contains(changed, x->path) ||
+                                              (!fork_is_exact(&f) &&
+                                               !g_hash_table_contains(surviving, x->path)),
+                                      "seed %u: we never changed %s", seed, x->path);
+                }
+        }
+        ck_assert_uint_gt(known, _i <= WILD ? changes * 3 / 4 : 0);
+}
+END_TEST
 
 static bool is_listed(const struct discarded *list, const char *path) {
         for (size_t i = 0; i < list->n; i++)
@@ -256,6 +340,7 @@ Suite *suite_losses(void) {
         tcase_set_timeout(t, 120);
         tcase_add_loop_test(t, every_change_is_recoverable, 0, MODES);
         tcase_add_test(t, a_fork_without_shared_marks_is_recoverable);
+        tcase_add_loop_test(t, only_our_changes_count_as_known, 0, MODES);
         tcase_add_test(t, hard_links_name_another_path);
         tcase_add_loop_test(t, lineages_and_election_info_survive_encoding, 0, 6);
         suite_add_tcase(s, t);

@@ -35,7 +35,7 @@ struct conflict_record {
         struct timestamp saved; /* orders the records of one path */
         uint32_t tag;           /* the last part of the id */
         char *sources;   /* version 1 files that it stands for, separated by spaces, or NULL */
-        bool incomplete; /* those files did not determine the state: it cannot be applied */
+        bool incomplete; /* the state could not be determined: it cannot be applied */
         uint64_t content_offset, content_len;
         uint32_t content_crc;
 };
@@ -44,8 +44,10 @@ void conflict_header_encode(const struct conflict_header *h, struct enc *e);
 /* -EBADMSG; -ENOTSUP for another version. */
 errint_t conflict_header_decode(const void *p, size_t n, struct conflict_header *ret);
 
-/* An unknown byte means CONFLICT_OPEN, so that damage never hides a record. */
-enum conflict_status conflict_status_decode(uint8_t byte);
+/* The status byte of an open record also holds its certainty. An unknown byte means an open
+ * estimate, so that damage neither hides a record nor has it applied. */
+uint8_t conflict_status_encode(const struct conflict_record *r);
+void conflict_status_decode(uint8_t byte, struct conflict_record *r); /* after its index entry */
 const char *conflict_status_text(enum conflict_status status);
 
 /* An index entry has neither the status nor the content. */

@@ -14,8 +14,16 @@ enum discarded_kind {
         DISCARDED_SETTING = 3,
 };
 
+enum certainty {
+        CERTAINTY_UNSTATED = 0,
+        CERTAINTY_KNOWN,      /* a whole change that the losing side made to this path */
+        CERTAINTY_ESTIMATED,  /* it may be no change of that side, or only a part of one */
+        CERTAINTY_UNREADABLE, /* damage hides the change, so the item only reports the loss */
+};
+
 struct discarded_item {
         enum discarded_kind kind;
+        enum certainty certainty;
         /* Saved only because the histories could not be compared: as far as anybody knows, the
          * cluster superseded this version. Such an item raises no alarm. */
         bool precaution;

@@ -180,9 +180,8 @@ struct repl_continuation {
 };
 /* The state is what could be read of a damaged database: it is only compared, and replaced by a sound one (rule 22). */
 struct repl_damage {
-        const uint64_t *inodes; /* whose content is lost, ascending; borrowed for the life of the machine */
-        size_t n_inodes;
-        bool incomplete; /* names may be missing too */
+        bool incomplete; /* names and attributes may be missing, not only contents (blob_damaged) */
+        bool log_cut;    /* replay ended before the log did */
 };
 struct repl_config {
         uint32_t node;
