@@ -119,8 +119,11 @@ static void add_unmarked(struct fork *f, struct fork_side *side, const struct st
 
         tree_each_inode(side->state->tree, 0, compare_ctime, &x);
         f->shared_ino = MAX_OF(f->shared_ino, x.shared_ino + 1);
-        if (side == &f->ours && l->n > 0 && x.ahead_ns != UINT64_MAX &&
-            x.ahead_ns >= l->marks[0].earliest_ns)
+        const struct change_id head = lineage_head(l);
+        side->omits_unmarked = side == &f->ours && l->n > 0 &&
+                               fork_lookup(f, &head) != LINEAGE_HAS && x.ahead_ns != UINT64_MAX &&
+                               x.ahead_ns >= l->marks[0].earliest_ns;
+        if (side->omits_unmarked)
                 return;
         fork_add_span(side, &(struct fork_span){.from_ns = MIN_OF(x.shared_ns + 1, x.ahead_ns),
                                                 .to_ns = UINT64_MAX,
@@ -258,6 +261,7 @@ uint64_t fork_first_reused_ino(const struct fork *f) {
 
         if (f->ours.n_spans == 0)
                 return MIN_OF(next_ino(f->ours.state), next_ino(f->theirs.state));
-        tree_each_inode(f->ours.state->tree, x.first, skip_if_older, &x);
+        if (!f->ours.omits_unmarked)
+                tree_each_inode(f->ours.state->tree, x.first, skip_if_older, &x);
         return x.first;
 }

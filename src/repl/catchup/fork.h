@@ -26,8 +26,9 @@ struct fork_side {
         const struct state *state;
         struct fork_span *spans; /* oldest first */
         size_t n_spans;
-        uint64_t first_ino; /* of the first mark that the other side lacks */
-        bool estimated;     /* the spans may be incomplete */
+        uint64_t first_ino;  /* of the first mark that the other side lacks */
+        bool estimated;      /* the spans may be incomplete */
+        bool omits_unmarked; /* no span covers the changes that are older than the marks */
 };
 
 struct fork {

@@ -71,7 +71,7 @@ struct home_load_ops {
 };
 struct home_loaded {
         uint64_t faults, inodes, entries, content_bytes;
-        uint64_t *bad; /* malloc'ed, ascending: inodes whose content could not be read; they are empty and without permissions */
+        uint64_t *bad; /* malloc'ed, ascending: inodes whose content could not be read; they have blob_damaged */
         size_t n_bad;
 };
 errint_t home_load(struct home *h, const struct home_meta *meta, struct content *content, const struct home_load_ops *ops, uint64_t hash_seed, struct state *state, struct home_loaded *ret);

@@ -133,6 +133,19 @@ START_TEST(a_transaction_that_was_given_up_is_listed_by_path) {
         ck_assert_int_eq(txn_list_wanted(f.t, &op, list), 0);
         ck_assert(list->n == 2 && list->items[1].kind == DISCARDED_REMOVAL);
         ck_assert(list->items[0].attr.mode == (S_IFREG | 0600) && list->items[0].attr.size == 1);
+        ck_assert_int_eq(list->items[0].certainty, CERTAINTY_KNOWN);
+}
+END_TEST
+
+START_TEST(a_failed_condition_makes_every_path_an_estimate) {
+        CLEANUP(discarded_freep) struct discarded *list = NEW(struct discarded);
+        const struct txn_entry check = {.path = "/b", .condition = TXN_IF_ABSENT};
+
+        (void)make(&f, INO_ROOT, "b", S_IFREG | 0600);
+        ck_assert(add_file("/a", "x", 1, 0) == 0 && txn_builder_add(&b, &check) == 0);
+        struct op op = finish();
+        ck_assert_int_eq(txn_list_wanted(f.t, &op, list), 0);
+        ck_assert(list->n == 1 && list->items[0].certainty == CERTAINTY_ESTIMATED);
 }
 END_TEST
 
@@ -187,6 +200,7 @@ static Suite *suite_txn(void) {
         tcase_add_test(c, quotas_count_the_sum);
         tcase_add_test(c, a_damaged_frame_is_refused);
         tcase_add_test(c, a_transaction_that_was_given_up_is_listed_by_path);
+        tcase_add_test(c, a_failed_condition_makes_every_path_an_estimate);
         tcase_add_test(c, the_golden_transaction_applies);
         tcase_add_test(c, access_times_need_feature_level_3);
         suite_add_tcase(s, c);

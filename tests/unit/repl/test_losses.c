@@ -182,6 +182,43 @@ START_TEST(a_fork_without_shared_marks_is_recoverable) {
 }
 END_TEST
 
+static void perform(struct state *s, uint32_t writer, struct op op) {
+        CLEANUP(change_set_done) struct change_set changes = {0};
+        struct op_result result;
+
+        op.time.sec = writer;
+        op.origin = (struct op_origin){.node = writer, .incarnation = writer, .number = 1};
+        ck_assert_int_eq(state_apply(s, writer, &op, &writer, sizeof(writer), &changes, &result),
+                         0);
+        ck_assert_int_eq(result.error, 0);
+}
+
+/* They run version 0.1.0, under which conf was made, and the cluster logs share no entry. */
+START_TEST(an_unmarked_file_that_only_they_changed_raises_no_alarm) {
+        CLEANUP(state_done) struct state ours, theirs;
+        CLEANUP(fork_done) struct fork f;
+        struct op create = {.kind = OP_CREATE,
+                            .create = {.parent = INO_ROOT, .name = {"conf", 4}, .mode = S_IFREG}};
+
+        state_init(&ours);
+        state_init(&theirs);
+        perform(&ours, 1, create);
+        perform(&theirs, 1, create);
+        state_restore_lineage(&ours, NULL, 0);
+        create.create.name.text = "mine";
+        perform(&ours, 2, create);
+        perform(&theirs, 3,
+                (struct op){.kind = OP_SETATTR,
+                            .setattr = {.ino = INO_ROOT + 1, .mask = SETATTR_MODE, .mode = 0600}});
+        state_restore_lineage(&theirs, NULL, 0);
+        fork_find(&ours, &theirs, &f);
+        CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
+        ck_assert_uint_eq(list->n, 2);
+        ck_assert(strcmp(list->items[0].path, "/conf") == 0 && list->items[0].precaution);
+        ck_assert(!list->items[1].precaution && list->items[1].certainty == CERTAINTY_KNOWN);
+}
+END_TEST
+
 static uint64_t inode_at(const struct tree *t, const char *path) {
         g_auto(GStrv) names = g_strsplit(path + 1, "/", -1);
         uint64_t ino = INO_ROOT;
@@ -341,6 +378,7 @@ Suite *suite_losses(void) {
         tcase_add_loop_test(t, every_change_is_recoverable, 0, MODES);
         tcase_add_test(t, a_fork_without_shared_marks_is_recoverable);
         tcase_add_loop_test(t, only_our_changes_count_as_known, 0, MODES);
+        tcase_add_test(t, an_unmarked_file_that_only_they_changed_raises_no_alarm);
         tcase_add_test(t, hard_links_name_another_path);
         tcase_add_loop_test(t, lineages_and_election_info_survive_encoding, 0, 6);
         suite_add_tcase(s, t);

@@ -75,8 +75,8 @@ struct store_loaded {
         uint64_t replayed;  /* operations */
         uint64_t promised, adopted;
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* zeros: none yet */
-        /* Opened for rescue: regular files whose content could not be read back, ascending; free() it. They are in the tree, empty and
-         * without permissions: whoever serves it answers EIO to open, read and readlink of them. */
+        /* Opened for rescue: files and symlinks whose content could not be read back, ascending; free() it. They are in the tree, with
+         * blob_damaged as their content. */
         uint64_t *damaged;
         size_t n_damaged;
         bool foreign;    /* refused because the files are of different databases */
