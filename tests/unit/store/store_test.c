@@ -252,8 +252,9 @@ START_TEST(damaged_content_is_named) {
         ck_assert_uint_eq(b.r.loaded.n_damaged, 1);
         ck_assert_uint_eq(b.r.loaded.damaged[0], bad);
         OK(tree_getattr(b.r.state.tree, bad, &attr));
-        ck_assert_uint_eq(attr.size, 0);
-        ck_assert_uint_eq(attr.mode, S_IFREG);
+        ck_assert_uint_eq(attr.size, 20000);
+        ck_assert_uint_eq(attr.mode, S_IFREG | 0644);
+        ck_assert_int_eq(tree_content(b.r.state.tree, bad, &(struct blob *){NULL}), -EIO);
         OK(tree_getattr(b.r.state.tree, good, &attr));
         ck_assert_uint_eq(attr.size, 20000);
         bed_end(&b);
