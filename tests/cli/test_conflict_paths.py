@@ -44,7 +44,8 @@ def save(d, *items, when=1):
         content = varint(0) + bytes_(x['content']) if x['content'] else b''
         attributes = x['ino'], x['mode'], x['uid'], x['gid'], len(x['names']), 0, len(x['content'])
         entry = b''.join([
-            bytes([x['kind'], x['flags'], 7]), time_(when), varint(7), varint(when), struct.pack('<I', tag),
+            bytes([x['kind'], x['flags'], 7]), time_(when), varint(7), varint(when),
+            struct.pack('<I', tag),
             bytes(4), bytes_(x['path']), bytes_(x['link']), bytes_(''), *map(varint, attributes),
             time_(5), time_(6, 7),
             bytes_(b''.join(bytes_(k) + bytes_(v) for k, v in sorted(x['xattrs'].items()))),

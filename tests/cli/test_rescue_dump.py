@@ -78,8 +78,8 @@ def rescued_after(t, name, script):
     d = t.daemon(name)
     (d.mnt / 'f').write_text('QWERTYUIOP')
     d.coterie('restart')  # a checkpoint
-    run('env', 'PATH=%s:%s' % (BIN, os.environ['PATH']), 'COTERIE_RUN_DIR=%s' % d.run_dir, 'sh', '-ec',
-        script + '; for n in secret public; do printf $n >$n; done', cwd=d.mnt)
+    run('env', 'PATH=%s:%s' % (BIN, os.environ['PATH']), 'COTERIE_RUN_DIR=%s' % d.run_dir,
+        'sh', '-ec', script + '; for n in secret public; do printf $n >$n; done', cwd=d.mnt)
     d.sync()
     d.kill()
     d.detach()
