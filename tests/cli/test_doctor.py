@@ -183,7 +183,7 @@ def dry_run_of_cluster_create(t):
     return subprocess.check_output(['unshare', '-mn', 'sh', '-ec', script, BIN / 'coterie'], cwd=t.dir, text=True)
 
 
-@test(timeout=120)
+@test(tier='full', timeout=120)
 def lazytime_is_advised_where_it_helps(t):
     for name, image, advised in (('plain', {}, True), ('lazy', {'mount_options': 'lazytime'}, False),
                                  ('no-journal', {'mkfs_options': ('-O', '^has_journal')}, False)):
