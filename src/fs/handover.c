@@ -422,6 +422,7 @@ static void truncate_again(const struct saved_truncation *t) {
         struct node *n = h->node;
         struct gather_args w = {.what = GATHER_TRUNCATE,
                                 .handle = h,
+                                .resumed = true,
                                 .kill_suid = t->kill_suid,
                                 .kill_sgid = t->kill_sgid,
                                 .now = t->time,

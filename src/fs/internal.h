@@ -146,6 +146,7 @@ struct gather_args {
         const void *p;           /* WRITE */
         uint64_t offset, length; /* TRUNCATE: length is the new size */
         bool append, kill_suid, kill_sgid, keep_size;
+        bool resumed;            /* TRUNCATE: the previous daemon had gathered it, so it makes up for no later refusal */
         bool mapped;             /* a store through mmap: it takes no capabilities away */
         struct timestamp now;
         struct op_caller caller;

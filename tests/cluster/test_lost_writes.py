@@ -1,9 +1,10 @@
 """Open files across a restart of corosync: writes are kept, or their loss cannot be overlooked."""
 import os
+from contextlib import ExitStack
 
 from daemon import Control
 from harness import eq, group_options, test
-from test_fencing import ALL, error_of, log_of
+from test_fencing import ALL, error_of, go, log_of, start
 
 OPTIONS = ['--ack-timeout=3s', '--gather-time=60s']
 TOKEN_MS = 1500
@@ -18,9 +19,18 @@ def create(c, name, text, flags=os.O_TRUNC):
 
 @test(timeout=120)
 def generators_and_logs(c):
+    with ExitStack() as stack:
+        write_across_the_restart(c, stack)
+
+
+def write_across_the_restart(c, stack):
     c.wait_primary(ALL, 30, synced=3)
     mnt = c.mnt(3)
     c.write(1, 'f', 'old')
+    c.write(1, 'held.tmp', 'left over')  # the shell's truncation of it outlasts the restart
+    shell = start(c, stack, 'sh', '-c',
+                  '{ read go; echo new; read go; } >/mnt/held.tmp && mv /mnt/held.tmp /mnt/f')
+    c.wait(lambda: c.read(3, 'held.tmp') == '', 10, 'the shell has opened the file')
     # Starting a program would close copies of the descriptors, which sends their writes.
     control = Control(mnt.parent / 'run/coterie')
     corosync = int(c.script('pid', 3, 'corosync').stdout)
@@ -31,10 +41,14 @@ def generators_and_logs(c):
     c.wait(lambda: not control.status()['writable'], 30, 'node 3 is read-only')
     eq([error_of(os.close, closed), error_of(os.fsync, log), error_of(os.write, refused, b'ew'),
         error_of(os.close, refused)], ['EROFS', 'EROFS', 'EROFS', 'ok'])
+    go(shell)
+    assert 'error' in shell.stdout.readline()
     c.script('start', 3, 'corosync')
     c.wait_primary(ALL, 60, synced=3)
     c.coterie(3, 'restart')
-    for name in ('closed.tmp', 'refused.tmp'):
+    go(shell)
+    eq(c.wait_ended(shell, 'the script'), 1)
+    for name in ('closed.tmp', 'refused.tmp', 'held.tmp'):
         eq((error_of(os.rename, mnt / name, mnt / 'f'), c.read(1, 'f')), ('EIO', 'old'))
         assert f'refusing to rename or link "/{name}"' in log_of(c, 3)
     c.write(2, 'closed.tmp', 'from node 2')

@@ -388,8 +388,8 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
         if (w->length > size && w->length > limits(t)->file_size_max)
                 return fs_limit(n->fs, "file_size_max", -EFBIG);
         if (w->length == 0 && w->handle)
-                sequence_emptied(n, w->handle->sequence);
-        if (w->length == 0)
+                sequence_emptied(n, w->handle->sequence, w->resumed);
+        if (w->length == 0 && !w->resumed)
                 incomplete_clear(n->fs->incomplete, n->ino);
         if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL && !any_pending(n)) {
                 n->g.emptied = size == 0 && w->handle;

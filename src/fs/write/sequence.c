@@ -233,11 +233,12 @@ void sequences_replaced(struct fs *fs, const struct state *now, const struct tre
 
 /* --- writes that are refused at once */
 
-void sequence_emptied(struct node *n, struct write_sequence *s) {
+void sequence_emptied(struct node *n, struct write_sequence *s, bool resumed) {
         if (!s)
                 return;
         s->rewrites = true;
-        set_refused(s, NULL);
+        if (!resumed)
+                set_refused(s, NULL);
         sequence_starts_file(n, s);
 }
 

@@ -35,7 +35,7 @@ bool sequences_have_failed(const GSList *list);
 bool sequences_intersect(const GSList *a, const GSList *b);
 bool sequences_start_file(const GSList *list); /* one of them writes it from its start */
 /* The file was truncated to nothing through this sequence. The node's lock is held. */
-void sequence_emptied(struct node *n, struct write_sequence *s);
+void sequence_emptied(struct node *n, struct write_sequence *s, bool resumed);
 void sequence_starts_file(struct node *n,
                           struct write_sequence *s); /* it found it empty; likewise */
 
