@@ -37,6 +37,27 @@ def too_many_touched_paths_overwrite_nothing(c):
     c.coterie(2, 'conflicts', 'drop', '--all')
 
 
+@test(timeout=180)
+@on(TWO_NODE)
+def a_change_of_attributes_brings_no_old_content_back(c):
+    c.wait_primary(BOTH, 60, 2)
+    shell(c, 1, 'umask 022; echo old | tee touched mode moved private edited')
+    c.script('partition', 1, 2)
+    c.wait_primary(BOTH, 60, 1)
+    shell(c, 2, 'touch touched; chmod 600 mode; mv moved away; mv away moved; '
+          'echo loser | tee private edited')
+    shell(c, 1, 'echo new | tee touched mode moved edited; chmod 600 private')
+    for i in range(50):
+        c.write(1, 'winner', str(i))
+    c.script('heal')
+    c.wait_primary(BOTH, 60, 2)
+    eq(c.coterie(2, 'conflicts', 'apply', '--all', check=False).returncode, 1)
+    eq([c.read(1, p).strip() for p in ('touched', 'mode', 'moved', 'private', 'edited')],
+       ['new', 'new', 'new', 'old', 'loser'])
+    eq(sorted(r['path'] for r in conflicts(c, 2)), ['/mode', '/moved', '/private', '/touched'])
+    c.coterie(2, 'conflicts', 'drop', '--all')
+
+
 def spoil(c, content):
     path = file_of(c, 1)
     path.write_bytes(path.read_bytes().replace(content, b'?' + content[1:]))

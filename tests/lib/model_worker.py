@@ -35,7 +35,7 @@ def write_first_page(root, op):
 
 
 def rewrite_incomplete(root, model):
-    """Files that were being written in the crash cannot be renamed or linked until then."""
+    """A file that was being written in a crash must be rewritten before it can be renamed."""
     for path in model.rglob('*'):
         file = root / path.relative_to(model)
         if path.is_symlink() or not path.is_file():

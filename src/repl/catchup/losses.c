@@ -177,6 +177,19 @@ static bool may_be_partial(const struct path_pair *p, const struct discarded_ite
         return item->has_caller && S_ISREG(p->ours.mode) && p->ours.size == 0 && p->theirs.size > 0;
 }
 
+/* A record holds all of a file. If both sides changed an old one, it must not bring back the
+ * content or the access that only they changed. touch(1) sets both times, a write only one. */
+static bool may_undo_theirs(const struct walk *w, const struct path_pair *p, enum op_kind differs) {
+        const struct attr *a = &p->ours, *b = &p->theirs;
+
+        if (differs != OP_WRITE || !is_contested(w, p) || !fork_may_share(w->fork, a->ino) ||
+            (p->placed && a->ino != b->ino))
+                return false;
+        bool wrote = fork_changed(&w->fork->ours, &(struct attr){.ctime = a->mtime}) &&
+                     timestamp_cmp(a->atime, a->mtime) != 0;
+        return !wrote || (a->mode & ~b->mode) || a->uid != b->uid || a->gid != b->gid;
+}
+
 static enum certainty certainty_of(bool proven) {
         return proven ? CERTAINTY_KNOWN : CERTAINTY_ESTIMATED;
 }
@@ -213,7 +226,8 @@ static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operatio
         item->content = blob_ref(content_of(w->ours, &p->ours));
         item->xattrs = xattrs.data;
         item->xattrs_len = xattrs.len;
-        item->certainty = certainty_of(entry_is_proven(w, p) && !may_be_partial(p, item));
+        item->certainty = certainty_of(entry_is_proven(w, p) && !may_be_partial(p, item) &&
+                                       !may_undo_theirs(w, p, operation));
 }
 
 /* Restoring a path needs the directories above it that their side lacks. */
