@@ -66,6 +66,9 @@ def a_read_only_filesystem_is_not_healed(c):
     wait_reason(c, 2, 'is on a read-only filesystem')
     c.write(1, 'conf', 'new')
     eq((c.read(2, 'conf'), c.is_refused(2), status(c, 2)['store']['healing']), ('old', True, False))
+    eq(status(c, 2)['store']['failed'], True)
+    advice = c.coterie(2, 'status', check=False).stdout
+    assert 'coterie doctor' in advice and 'check corosync' not in advice, advice
     c.inside(2, 'mount', '-o', 'remount,bind,rw', DIRECTORY)
     c.coterie(2, 'restart')
     wait_whole(c)

@@ -110,7 +110,7 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "written_sequence", number(s->written_seq));
         set(o, "flushed_sequence", number(s->flushed_seq));
         set(o, "waiting", json_boolean(s->stalled));
-        set(o, "failed", json_boolean(s->store_failed && !src->looks));
+        set(o, "failed", json_boolean(report_store_failed(src, s)));
         set(o, "unrepaired", json_boolean(s->unrepaired));
         set(o, "damaged", json_boolean(s->store_damaged && !src->looks));
         set(o, "healing", json_boolean(s->repl.damaged));

@@ -53,7 +53,7 @@ static void print_node(const struct report_sources *src, FILE *f, const struct e
         const struct gauge gauges[] = {
                 {"primary", "1 if this node is in the primary partition", s->repl.primary},
                 {"writable", "1 if the mount is writable", report_writable(src)},
-                {"store_failed", "1 if the database has failed and refuses writes", s->store_failed && !src->looks},
+                {"store_failed", "1 if the database has failed and refuses writes", report_store_failed(src, s)},
                 {"stalled", "1 if the corosync ring is stalled and calls fail", s->repl.stalled},
                 {"store_waiting", "1 if operations are waiting for the disk", s->stalled},
                 {"epoch", "epoch of the last operation applied", s->repl.epoch},

@@ -110,7 +110,10 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
         bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
 
-        if (cluster && !cli_flag(cluster, "connected"))
+        if (cli_flag(json_object_get(s, "store"), "failed") && !cli_flag(cluster, "connected") &&
+            !cli_text(cluster, "problem")[0]) /* it has not tried to connect */
+                add(advice, "run `coterie doctor` for the cause and its remedy");
+        else if (cluster && !cli_flag(cluster, "connected"))
                 add(advice, "check corosync on this node: `systemctl status corosync`");
         else if (json_object_get(s, "catching_up"))
                 add(advice, "wait until this node has caught up");
