@@ -79,6 +79,13 @@ bool guard_is_fenced(const struct fs_guard *g) {
         return fence_is_closed(fs_guard_fence(g));
 }
 
+bool guard_locks_file(const struct fs_guard *g) {
+        for (guint i = 0; g && i < g->locks->len; i++)
+                if (g_array_index(g->locks, struct lock_id, i).ino == g->ino)
+                        return true;
+        return false;
+}
+
 static bool guard_has(const struct fs_guard *g, struct lock_id id) {
         for (guint i = 0; i < g->locks->len; i++)
                 if (lock_id_equal(g_array_index(g->locks, struct lock_id, i), id))

@@ -18,6 +18,8 @@ struct fs_guard *guard_for_write(struct node *n, const struct handle *h, int32_t
 /* The change of `from` is gathered with those of *into. */
 void guard_merge(struct fs_guard **into, const struct fs_guard *from);
 bool guard_is_fenced(const struct fs_guard *g); /* takes no lock */
+/* Whether one of its locks is on the file that is changed. Only for its creator; takes no lock. */
+bool guard_locks_file(const struct fs_guard *g);
 
 /* The other files whose content has unanswered changes made under this lock: uint64_t, the
  * caller's. NULL if there are none. */

@@ -333,6 +333,8 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
         }
         guard_merge(&g->guard, w->guard);
         sequences_add(&g->sequences, w->handle ? w->handle->sequence : NULL);
+        if (w->handle)
+                sequence_set_locked(w->handle->sequence, guard_locks_file(w->guard));
         g->time = w->now;
         g->redirect = (struct redirect){0};
         n->withdrawn = NULL;

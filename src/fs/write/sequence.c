@@ -14,6 +14,7 @@ struct write_sequence {
         _Atomic bool unreported;       /* appends were lost, and no call has said so */
         _Atomic uint64_t acknowledged; /* the request that carried its last writes; 0: none */
         bool appends;                  /* O_APPEND: the writes do not depend on each other */
+        bool locked;                   /* its last write was made under a lock on its file */
         bool rewrites;                 /* it began with an empty file */
         GBytes *refused;               /* the start of the write that has to come next, or NULL */
         uint64_t refused_offset;
@@ -64,6 +65,11 @@ bool sequence_has_failed(const struct write_sequence *s) {
 
 errint_t sequence_error(const struct node *n) {
         return atomic_load(&n->gone) ? -ESTALE : -EIO;
+}
+
+void sequence_set_locked(struct write_sequence *s, bool locked) {
+        if (s)
+                s->locked = locked;
 }
 
 bool sequence_take_loss(struct write_sequence *s) {
@@ -121,6 +127,10 @@ struct loss {
         bool fails; /* its sequence */
 };
 
+static bool can_go_on(const struct node *n, const struct write_sequence *s, bool truncation) {
+        return s->appends && !s->locked && !(truncation && s->rewrites) && !atomic_load(&n->gone);
+}
+
 /* Returns true if that is news. The node's lock is held. */
 static bool record_loss(struct write_sequence *s, bool fails) {
         if (!fails)
@@ -148,7 +158,7 @@ static void lose(struct node *n, struct write_sequence *s, bool always, bool tru
         if (!s)
                 return;
         (void)pthread_mutex_lock(&n->lock);
-        struct loss loss = {n->ino, always || gone || !s->appends || (truncation && s->rewrites)};
+        struct loss loss = {n->ino, always || !can_go_on(n, s, truncation)};
         bool is_news = record_loss(s, loss.fails);
         (void)pthread_mutex_unlock(&n->lock);
         if (!is_news)
@@ -173,7 +183,7 @@ struct takeover {
 
 /* The node's lock is held. */
 static void judge(struct takeover *t, struct write_sequence *s, const struct node *n) {
-        struct loss loss = {n->ino, !s->appends || s->rewrites || atomic_load(&n->gone)};
+        struct loss loss = {n->ino, !can_go_on(n, s, true)};
 
         if (atomic_load(&s->acknowledged) <= t->highest)
                 return;

@@ -5,7 +5,8 @@
  * they have gathered or queued is dropped, and further writes, fsync and close return EIO. A
  * sequence that writes its file from the start leaves it incomplete then (incomplete.h).
  *
- * Appends do not depend on each other. Their sequence reports a loss once, and goes on.
+ * Appends do not depend on each other, unless their writer has locked the file. Their sequence
+ * reports a loss once, and goes on.
  *
  * A write that is refused at once leaves a gap too, if the program goes on regardless. Where that
  * would spoil a file that is being rewritten, only the same bytes are accepted next.
@@ -34,6 +35,7 @@ void sequences_free(GSList *list);
 bool sequences_have_failed(const GSList *list);
 bool sequences_intersect(const GSList *a, const GSList *b);
 bool sequences_start_file(const GSList *list); /* one of them writes it from its start */
+void sequence_set_locked(struct write_sequence *s, bool locked); /* at each accepted write */
 /* The file was truncated to nothing through this sequence. The node's lock is held. */
 void sequence_emptied(struct node *n, struct write_sequence *s, bool resumed);
 void sequence_starts_file(struct node *n,
@@ -44,7 +46,7 @@ void sequence_starts_file(struct node *n,
 void sequences_acknowledged(const GSList *list, uint64_t number);
 /* Fails the sequence, and logs the file and the reason if that is news. */
 void sequence_fail(struct node *n, struct write_sequence *s, const char *why);
-/* The same for lost writes, unless the sequence appends and they came without its truncation. */
+/* The same for lost writes, unless they are independent appends. truncation: one went with them. */
 void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, const char *why);
 /* Before a write(2). -EIO: it would leave out one that was refused. */
 errint_t sequence_admit(struct handle *h, uint64_t offset, const void *p, size_t len);

@@ -208,6 +208,24 @@ START_TEST(more_locks_do_not_make_up_for_a_lost_range) {
 }
 END_TEST
 
+START_TEST(a_log_goes_on_after_the_fence_unless_it_was_locked_itself) {
+        struct scene s = scene_new();
+        uint64_t log = do_open(s.k, s.data, O_WRONLY | O_APPEND);
+        uint64_t locked = do_open(s.k, s.lock, O_WRONLY | O_APPEND);
+
+        ck_assert_int_eq(do_append(s.k, s.data, log, 3, "a"), 0);
+        ck_assert_int_eq(do_append(s.k, s.lock, locked, 0, "a"), 0);
+        lose_locks(&s);
+        for (int i = 0; i < 2; i++)
+                ck_assert_int_eq(do_append(s.k, s.data, log, 3, "b"), -EIO);
+        do_release(s.k, s.lock, s.lock_fh);
+        ck_assert_int_eq(do_append(s.k, s.data, log, 3, "c"), 0);
+        for (int i = 0; i < 2; i++)
+                ck_assert_int_eq(do_append(s.k, s.lock, locked, 0, "c"), -EIO);
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(a_lease_fences_its_command) {
         struct scene s = scene_new();
         struct op take = {.kind = OP_LEASE_TAKE, .lease_take = {.name = {"job", 3}, .owner = 5}};
@@ -234,6 +252,7 @@ static Suite *suite_fencing(void) {
                                       a_takeover_without_the_lock_fences,
                                       an_unlock_comes_after_writes_to_other_files,
                                       more_locks_do_not_make_up_for_a_lost_range,
+                                      a_log_goes_on_after_the_fence_unless_it_was_locked_itself,
                                       a_lease_fences_its_command};
         return suite_of("fencing", tests, ARRAY_LEN(tests));
 }
