@@ -254,6 +254,9 @@ static errint_t put(struct run *run, const struct stored_conflict *s) {
                                                  .temporary = temporary,
                                                  .keep = keep_state,
                                                  .ctx = run});
+        /* A file that has lost a write cannot be exchanged. A transaction makes no hard links. */
+        if (r == -EIO && x.kind == DISCARDED_ENTRY && !linked)
+                r = put_by_transaction(run, &x);
         if (r == 0 && linked)
                 g_hash_table_insert(run->links, steal_pointer(&key), s->record.item.path);
         return r;
