@@ -67,7 +67,8 @@ static errint_t may_follow(const struct walk *w) {
         return -EACCES;
 }
 
-/* Looks at the last component of w->done. *ret_target is set for a symlink to follow. */
+/* Looks at the last component of w->done. *ret_target is set for a symlink to follow.
+ * -ESTALE: it was removed or replaced meanwhile. */
 static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
         const struct resolve_options *o = &w->options;
         const char *path = w->done->str;
@@ -97,7 +98,7 @@ static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
                 o->on_symlink(o->ctx, path, rest);
         errint_t r = may_follow(w);
         if (r < 0)
-                return r;
+                return r == -ENOENT ? -ESTALE : r;
         *ret_target = g_file_read_link(path, NULL);
         return *ret_target ? 0 : -ESTALE;
 }
@@ -124,6 +125,8 @@ static errint_t walk(struct walk *w, const char *path) {
                         continue;
                 g_string_append_printf(w->done, "/%s", name);
                 errint_t r = examine(w, rest, &target);
+                while (r == -ESTALE && ++links <= SYMLINKS_MAX)
+                        r = examine(w, rest, &target);
                 if (r < 0)
                         return r;
                 if (!target)

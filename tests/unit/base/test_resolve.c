@@ -135,10 +135,27 @@ START_TEST(protected_symlinks_are_refused) {
 }
 END_TEST
 
+static void remove_link(void *unused, const char *link, const char *rest) {
+        (void)unused, (void)rest;
+        ck_assert_int_eq(unlink(link), 0);
+}
+
+START_TEST(a_symlink_that_vanishes_is_missing) {
+        const struct resolve_options options = {.missing = true, .on_symlink = remove_link};
+        g_autofree char *top = enter();
+        cleanup_free char *got = NULL;
+
+        ck_assert_int_eq(resolve_path("to_dir", options, &got, why), 0);
+        ck_assert(g_str_has_suffix(got, "/to_dir"));
+        leave(top);
+}
+END_TEST
+
 static Suite *suite_resolve(void) {
         const TTest *const tests[] = {random_paths_resolve_as_in_libc, the_end_may_be_missing,
                                       a_pipe_opens_by_its_descriptor,
-                                      protected_symlinks_are_refused};
+                                      protected_symlinks_are_refused,
+                                      a_symlink_that_vanishes_is_missing};
         return suite_of("resolve", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_resolve)
