@@ -4,7 +4,8 @@ import contextlib
 import os
 import random
 
-from damage import file_of, flip, kill, run_dir, start, start_ok, status, wait_reported, wait_whole
+from damage import (conflicts, file_of, flip, kill, run_dir, start, start_ok, status, wait_reported,
+                    wait_whole)
 from harness import eq
 
 SUFFIXES = {'': 10, '-oplog': 5, '-content': 4, '-note': 1, '-journal': 1}  # with their weights
@@ -93,6 +94,7 @@ def one_round(c, node, rng, expected):
     write_some(c, rng, expected, [node])
     for name, versions in expected.items():
         eq((c.mnt(node) / name).read_bytes() == versions[-1], True, name)
+    eq(conflicts(c, node), [], 'conflict records, although the others have all changes')
     healed = attempts(c, node) not in (0, before)  # a sound stop removes the file
     if healed:
         wait_reported(c, node)

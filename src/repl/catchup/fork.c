@@ -11,7 +11,7 @@ static uint64_t next_ino(const struct state *s) {
 
 /* An entry that both logs have proves a shared history up to its position. An entry of theirs from
  * before our position that we lack proves a fork, because entries never come back. */
-static void compare_logs(struct fork *f) {
+static void compare_logs(struct fork *f, bool incomplete) {
         const struct clusterlog *ours = tree_log(f->ours.state->tree);
         const struct clusterlog *theirs = tree_log(f->theirs.state->tree);
         size_t n = clusterlog_after(theirs, f->ours.state->pos.seq);
@@ -20,6 +20,8 @@ static void compare_logs(struct fork *f) {
                 const struct clusterlog_entry *e = clusterlog_at(theirs, i);
                 size_t after = clusterlog_after(ours, e->seq);
                 const struct clusterlog_entry *own = after ? clusterlog_at(ours, after - 1) : NULL;
+                if (incomplete && (!own || own->seq != e->seq))
+                        continue;
                 if (!own || own->seq != e->seq || own->node != e->node ||
                     lineage_time_ns(own->last) != lineage_time_ns(e->last)) {
                         f->diverged = true;
@@ -152,12 +154,13 @@ static void find_spans(struct fork *f, struct fork_side *side, const struct stat
         }
 }
 
-void fork_find(const struct state *ours, const struct state *theirs, struct fork *ret) {
+void fork_find(const struct state *ours, const struct state *theirs, bool incomplete,
+               struct fork *ret) {
         struct fork f = {.ours.state = ours, .theirs.state = theirs, .shared_ino = INO_ROOT + 1};
         const struct lineage *a = &ours->lineage, *b = &theirs->lineage;
         struct change_id head = lineage_head(a);
 
-        compare_logs(&f);
+        compare_logs(&f, incomplete);
         if (hash128_equal(ours->history, theirs->history))
                 f.shared_seq = ours->pos.seq;
         else if (theirs->pos.seq <= ours->pos.seq)

@@ -38,7 +38,9 @@ struct fork {
         bool diverged;       /* their history provably does not continue ours */
 };
 
-void fork_find(const struct state *ours, const struct state *theirs, struct fork *ret);
+/* incomplete: ours was read from a damaged database, so a gap in its cluster log proves nothing. */
+void fork_find(const struct state *ours, const struct state *theirs, bool incomplete,
+               struct fork *ret);
 void fork_done(struct fork *f);
 
 /* Whether their history has a change of ours. */

@@ -65,7 +65,7 @@ void takeover_begin(struct repl *r) {
         struct catchup *c = r->catchup;
         CLEANUP(fork_done) struct fork f;
 
-        fork_find(r->state, &c->built, &f);
+        fork_find(r->state, &c->built, healing_is_incomplete(r), &f);
         healing_adjust_fork(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f))

@@ -175,6 +175,10 @@ void healing_force(struct repl *r) {
 
 /* --- the takeover */
 
+bool healing_is_incomplete(const struct repl *r) {
+        return r->healing && r->healing->damage.incomplete;
+}
+
 void healing_adjust_fork(const struct repl *r, struct fork *f) {
         if (r->healing && r->state->pos.seq == 0) /* the position was lost, and the lineage too */
                 f->ours.estimated = true;

@@ -31,6 +31,7 @@ void healing_force(struct repl *r);
 bool healing_withholds(const struct repl *r);
 
 /* For losses_find: what is only a result of the damage is no change of this node. */
+bool healing_is_incomplete(const struct repl *r); /* see struct repl_damage */
 void healing_adjust_fork(const struct repl *r, struct fork *f);
 /* If acknowledged changes are taken back, the list then has an item that raises the alarm. */
 void healing_adjust_losses(const struct repl *r, const struct fork *f, struct discarded *list);

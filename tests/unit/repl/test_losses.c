@@ -114,7 +114,7 @@ static GHashTable *recovered(const struct side *ours, const struct side *theirs,
         CLEANUP(fork_done) struct fork f;
         GHashTable *paths = paths_of(theirs);
 
-        fork_find(&ours->state, &theirs->state, &f);
+        fork_find(&ours->state, &theirs->state, false, &f);
         CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
         *ret_alarms = 0;
         for (size_t i = 0; i < list->n; i++) {
@@ -211,7 +211,7 @@ START_TEST(an_unmarked_file_that_only_they_changed_raises_no_alarm) {
                 (struct op){.kind = OP_SETATTR,
                             .setattr = {.ino = INO_ROOT + 1, .mask = SETATTR_MODE, .mode = 0600}});
         state_restore_lineage(&theirs, NULL, 0);
-        fork_find(&ours, &theirs, &f);
+        fork_find(&ours, &theirs, false, &f);
         CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
         ck_assert_uint_eq(list->n, 2);
         ck_assert(strcmp(list->items[0].path, "/conf") == 0 && list->items[0].precaution);
@@ -269,7 +269,7 @@ START_TEST(only_our_changes_count_as_known) {
                         state_restore_lineage(&ours.state, NULL, 0);
                 if (_i & THEY_HAVE_NO_LINEAGE)
                         state_restore_lineage(&theirs.state, NULL, 0);
-                fork_find(&ours.state, &theirs.state, &f);
+                fork_find(&ours.state, &theirs.state, false, &f);
                 CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
                 g_autoptr(GHashTable) surviving = paths_of(&theirs);
                 for (size_t i = 0; i < list->n; i++) {
@@ -323,7 +323,7 @@ START_TEST(hard_links_name_another_path) {
                 side_begin(&ours, seed, false);
                 side_begin(&theirs, seed, false);
                 work(&ours, 2, 60, false);
-                fork_find(&ours.state, &theirs.state, &f);
+                fork_find(&ours.state, &theirs.state, false, &f);
                 CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
                 for (size_t i = 0; i < list->n; i++) {
                         const struct discarded_item *x = &list->items[i];
