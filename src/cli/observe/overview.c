@@ -112,7 +112,7 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
 
         if (cli_flag(json_object_get(s, "store"), "failed") && !cli_flag(cluster, "connected") &&
             !cli_text(cluster, "problem")[0]) /* it has not tried to connect */
-                add(advice, "run `coterie doctor` for the cause and its remedy");
+                add(advice, "run `coterie doctor` to learn why the store cannot be written");
         else if (cluster && !cli_flag(cluster, "connected"))
                 add(advice, "check corosync on this node: `systemctl status corosync`");
         else if (json_object_get(s, "catching_up"))
