@@ -4,6 +4,7 @@
 #include "base/keyfile.h"
 #include "base/log.h"
 #include "base/nearest.h"
+#include "base/resolve.h"
 #include "base/text.h"
 #include "base/units.h"
 
@@ -11,8 +12,8 @@
 
 #define DURATION_MAX_MS (3600U * 1000U)
 
-static const char *const keys[] = {"path",   "check",   "reload",    "health",
-                                   "settle", "timeout", "on_failure"};
+static const char *const keys[] = {"path",   "target", "owner",  "standby", "check",
+                                   "reload", "health", "settle", "timeout", "on_failure"};
 
 void definition_free(void *definition) {
         struct definition *d = definition;
@@ -25,6 +26,12 @@ void definition_free(void *definition) {
         g_free(d->check);
         g_free(d->reload);
         g_free(d->health);
+        g_free(d->standby);
+        for (size_t i = 0; i < d->n_targets; i++) {
+                g_free(d->targets[i].local);
+                g_free(d->targets[i].user);
+                g_free(d->targets[i].group);
+        }
         free(d);
 }
 
@@ -51,8 +58,8 @@ static char *unknown_key(const char *key) {
         (void)log_quote(key, strlen(key), quoted, sizeof(quoted));
         return near.name
                        ? g_strdup_printf("unknown key %s; did you mean \"%s\"?", quoted, near.name)
-                       : g_strdup_printf("unknown key %s; valid: path, check, reload, health, "
-                                         "settle, timeout, on_failure",
+                       : g_strdup_printf("unknown key %s; valid: path, target, owner, check, "
+                                         "standby, reload, health, settle, timeout, on_failure",
                                          quoted);
 }
 
@@ -75,9 +82,52 @@ static char *take_path(struct definition *d, const char *value) {
         return NULL;
 }
 
+/* That of the last path, or NULL. */
+static struct definition_target *last_target(struct definition *d) {
+        struct definition_target *t = d->n_targets > 0 ? &d->targets[d->n_targets - 1] : NULL;
+
+        return t && t->path == d->paths->pdata[d->paths->len - 1] ? t : NULL;
+}
+
+static char *take_target(struct definition *d, const char *value) {
+        g_autofree char *local = g_canonicalize_filename(value + strspn(value, "/"), "/");
+
+        if (d->paths->len == 0 || last_target(d))
+                return g_strdup("each target needs its own line \"path = PATH\" before it");
+        if (value[0] != '/' || !local[1] || !text_is_printable(value, strlen(value)))
+                return bad_value("target", value, "an absolute path in UTF-8, other than /");
+        for (size_t i = 0; i < d->n_targets; i++)
+                if (resolve_below(d->targets[i].local, local) ||
+                    resolve_below(local, d->targets[i].local))
+                        return bad_value("target", value, "a path that overlaps no other target");
+        d->targets[d->n_targets++] = (struct definition_target){
+                .path = d->paths->pdata[d->paths->len - 1], .local = g_steal_pointer(&local)};
+        return NULL;
+}
+
+static char *take_owner(struct definition *d, const char *value) {
+        struct definition_target *t = last_target(d);
+        g_auto(GStrv) names = g_strsplit(value, ":", 3);
+
+        if (!t || t->user)
+                return g_strdup("each owner needs its own line \"target = PATH\" before it");
+        if (g_strv_length(names) != 2 || !names[0][0] || !names[1][0] ||
+            !text_is_printable(value, strlen(value)))
+                return bad_value("owner", value, "USER:GROUP");
+        t->user = g_strdup(names[0]);
+        t->group = g_strdup(names[1]);
+        return NULL;
+}
+
 static char *take(struct definition *d, const char *key, const char *value) {
         if (strcmp(key, "path") == 0)
                 return take_path(d, value);
+        if (strcmp(key, "target") == 0)
+                return take_target(d, value);
+        if (strcmp(key, "owner") == 0)
+                return take_owner(d, value);
+        if (strcmp(key, "standby") == 0)
+                return take_command(&d->standby, key, value);
         if (strcmp(key, "check") == 0)
                 return take_command(&d->check, key, value);
         if (strcmp(key, "reload") == 0)

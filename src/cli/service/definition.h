@@ -11,11 +11,21 @@
 #define SERVICE_NAME_MAX  48U
 #define SERVICE_PATHS_MAX 16U
 
+/* A local copy of one path. No target of a service is at or below another. */
+struct definition_target {
+        const char *path;   /* one of the definition's paths */
+        char *local;        /* absolute and not "/"; without ".", ".." and needless slashes */
+        char *user, *group; /* both NULL without `owner` */
+};
+
 struct definition {
         char *name;
         char *problem;                 /* one line: why it cannot be used; else NULL */
         GPtrArray *paths;              /* as written; with a problem, those that could be read */
         char *check, *reload, *health; /* only `reload` is required */
+        char *standby;                 /* succeeds if the service is stopped on purpose */
+        struct definition_target targets[SERVICE_PATHS_MAX];
+        size_t n_targets;
         uint64_t settle_ms, timeout_ms;
         bool reverts;
 };

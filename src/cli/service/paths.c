@@ -7,6 +7,7 @@
 #include "mounted/mounted.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <string.h>
 
 #define PATHS_TEXT_MAX 700U /* a report holds two lists and a command's output */
@@ -28,6 +29,18 @@ bool paths_overlap(const json_t *paths, const char *path) {
         for (size_t i = 0; i < json_array_size(paths); i++)
                 if (covers(path_at(paths, i), path) || covers(path, path_at(paths, i)))
                         return true;
+        return false;
+}
+
+bool paths_ignore(const char *relative) {
+        static const char *const patterns[] = {".git", ".*.sw[a-px]", ".*.kate-swp",
+                                               ".#*",  "#*#",         "*~"};
+        g_auto(GStrv) names = g_strsplit(relative, "/", -1);
+
+        for (char **name = names; *name; name++)
+                for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
+                        if (fnmatch(patterns[i], *name, 0) == 0)
+                                return true;
         return false;
 }
 

@@ -17,6 +17,9 @@
  * *ret then has the other paths. `mountpoint` is resolved. */
 char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret);
 bool paths_overlap(const json_t *paths, const char *path); /* it is at, above or below one */
+/* Whether a component of `relative`, a name or a path below one of a service's paths, is .git or an
+ * editor's swap, lock or backup file. These start no rollout, and are not installed or reverted. */
+bool paths_ignore(const char *relative);
 
 /* `root` is the mount. A missing path is no error. After an error, ret is "". */
 errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]);
