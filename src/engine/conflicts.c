@@ -2,6 +2,7 @@
  * and written on the store's thread. Its file name follows from the operation, so saving it twice gives one file. */
 #include "engine/conflicts.h"
 
+#include "base/disk_wait.h"
 #include "base/io.h"
 #include "base/log.h"
 #include "core/conflict.h"
@@ -220,6 +221,7 @@ static errint_t write_record(int dir, const struct record *r) {
 }
 
 static errint_t write_all(struct conflicts *c, struct record **list) {
+        DISK_WAIT();
         CLEANUP(conflict_dir_freep) struct conflict_dir *dir = NULL;
         errint_t error = conflict_dir_open(c->db, true, &dir);
 

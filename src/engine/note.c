@@ -1,6 +1,7 @@
 /* note.c: see engine/note.h. */
 #include "engine/note.h"
 
+#include "base/disk_wait.h"
 #include "base/log.h"
 #include "store/disk.h"
 #include <fcntl.h>
@@ -29,6 +30,7 @@ bool note_was_copied(const char *db) {
 }
 
 void note_write(const char *db, const uint8_t data[REPL_NOTE_SIZE], bool flush) {
+        DISK_WAIT();
         cleanup_fd int fd = note_open(db, O_WRONLY | O_CREAT);
 
         if (fd < 0 || pwrite(fd, data, REPL_NOTE_SIZE, 0) < 0 || (flush && fdatasync(fd) < 0))
@@ -49,6 +51,7 @@ bool note_matches(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
 }
 
 errint_t note_replace(const char *db, const uint8_t data[REPL_NOTE_SIZE]) {
+        DISK_WAIT();
         g_autofree char *path = g_strconcat(db, NOTE_SUFFIX, NULL);
 
         (void)unlink(path); /* it may be missing */

@@ -1,6 +1,7 @@
 /* conflict_write.c: changes the conflicts directory; see store/conflict_dir.h. */
 #include "store/conflict_dir.h"
 
+#include "base/disk_wait.h"
 #include "base/env.h"
 #include "base/failpoint.h"
 #include "base/io.h"
@@ -130,6 +131,7 @@ errint_t conflict_dir_add(const struct conflict_dir *dir, const struct conflict_
 }
 
 errint_t conflict_dir_save(const char *db, const struct discarded *list) {
+        DISK_WAIT();
         CLEANUP(conflict_dir_freep) struct conflict_dir *dir = NULL;
         size_t n = 0;
 

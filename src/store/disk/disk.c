@@ -2,6 +2,7 @@
  * else is retried, a failed flush least of all. Thread-safe as the kernel's calls are. */
 #include "disk_private.h"
 
+#include "base/disk_wait.h"
 #include "base/env.h"
 #include "base/resolve.h"
 #include "disk_mapped.h"
@@ -31,6 +32,7 @@ static int fd_of(struct disk_file *f) {
 }
 
 static errint_t system_exists(struct disk *d, const char *path, bool *ret) {
+        DISK_WAIT();
         (void)d;
         if (access(path, F_OK) == 0) {
                 *ret = true;
@@ -43,11 +45,13 @@ static errint_t system_exists(struct disk *d, const char *path, bool *ret) {
 }
 
 static errint_t system_unlink(struct disk *d, const char *path) {
+        DISK_WAIT();
         (void)d;
         return unlink(path) < 0 ? -errno : 0;
 }
 
 static errint_t system_rename(struct disk *d, const char *from, const char *to) {
+        DISK_WAIT();
         (void)d;
         return rename(from, to) < 0 ? -errno : 0;
 }
@@ -60,6 +64,7 @@ static errint_t open_dir(const char *path_in_it, int *ret) {
 }
 
 static errint_t system_sync_dir(struct disk *d, const char *path_in_it) {
+        DISK_WAIT();
         (void)d;
         cleanup_fd int fd = -1;
         errint_t r = open_dir(path_in_it, &fd);
@@ -69,6 +74,7 @@ static errint_t system_sync_dir(struct disk *d, const char *path_in_it) {
 }
 
 static errint_t system_make_dir(struct disk *d, const char *path) {
+        DISK_WAIT();
         g_autofree char *parent = g_path_get_dirname(path);
         struct stat st;
         errint_t r = mkdir(path, 0700) < 0 ? -errno : 0;
@@ -80,6 +86,7 @@ static errint_t system_make_dir(struct disk *d, const char *path) {
 }
 
 static errint_t system_remove_dir(struct disk *d, const char *path) {
+        DISK_WAIT();
         (void)d;
         char why[RESOLVE_WHY];
         cleanup_fd int fd = -1;
@@ -97,11 +104,13 @@ static errint_t system_remove_dir(struct disk *d, const char *path) {
 }
 
 static errint_t system_info(struct disk *d, const char *path, struct disk_info *ret) {
+        DISK_WAIT();
         (void)d;
         return disk_info_of(path, ret);
 }
 
 static void system_close(struct disk_file *f) {
+        DISK_WAIT();
         struct system_file *sf = CONTAINER_OF(f, struct system_file, base);
         disk_mapped_free(sf->mapped);
         /* Whatever was written, by a predecessor that was killed too: backups that go by the times shall see a change. */
@@ -114,6 +123,7 @@ static void system_close(struct disk_file *f) {
 }
 
 static errint_t system_pread(struct disk_file *f, void *buf, size_t n, uint64_t offset, size_t *ret_n) {
+        DISK_WAIT();
         int fd = fd_of(f);
         size_t done = 0;
         if (offset > INT64_MAX || n > INT64_MAX - offset)
@@ -160,6 +170,7 @@ static ssize_t write_some(int fd, const struct iovec *iov, int n_iov, uint64_t o
 }
 
 static errint_t system_pwritev(struct disk_file *f, const struct iovec *iov, int n_iov, uint64_t offset) {
+        DISK_WAIT();
         int fd = fd_of(f);
         if (n_iov < 0 || offset > INT64_MAX)
                 return -EINVAL;
@@ -184,11 +195,13 @@ static errint_t system_pwritev(struct disk_file *f, const struct iovec *iov, int
 }
 
 static bool system_write_mapped(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end) {
+        DISK_WAIT();
         struct disk_mapped *mapped = CONTAINER_OF(f, struct system_file, base)->mapped;
         return mapped && disk_mapped_write(mapped, p, n, offset, unused_end, env_now_ms());
 }
 
 static errint_t system_sync(struct disk_file *f, enum sync_method method) {
+        DISK_WAIT();
         struct disk_mapped *mapped = CONTAINER_OF(f, struct system_file, base)->mapped;
         int fd = fd_of(f), r;
         if (mapped)
@@ -210,6 +223,7 @@ static errint_t system_sync(struct disk_file *f, enum sync_method method) {
 }
 
 static errint_t system_allocate(struct disk_file *f, uint64_t offset, uint64_t n) {
+        DISK_WAIT();
         int r;
         if (n == 0)
                 return 0;
@@ -220,6 +234,7 @@ static errint_t system_allocate(struct disk_file *f, uint64_t offset, uint64_t n
 }
 
 static errint_t system_punch(struct disk_file *f, uint64_t offset, uint64_t n) {
+        DISK_WAIT();
         if (n == 0)
                 return 0;
         if (fallocate(fd_of(f), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)n) < 0)
@@ -228,6 +243,7 @@ static errint_t system_punch(struct disk_file *f, uint64_t offset, uint64_t n) {
 }
 
 static errint_t system_truncate(struct disk_file *f, uint64_t size) {
+        DISK_WAIT();
         if (size > INT64_MAX)
                 return -EFBIG;
         return ftruncate(fd_of(f), (off_t)size) < 0 ? -errno : 0;
@@ -273,6 +289,7 @@ static bool make_untimed(const char *path, int how, int *fd) {
 }
 
 static errint_t system_open(struct disk *d, const char *path, unsigned flags, struct disk_file **ret) {
+        DISK_WAIT();
         (void)d;
         int how = O_CLOEXEC | O_NOCTTY | O_NONBLOCK | ((flags & DISK_READ_ONLY) ? O_RDONLY : O_RDWR);
         if (flags & DISK_CREATE)

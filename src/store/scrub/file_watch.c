@@ -1,6 +1,7 @@
 /* file_watch.c: see file_watch.h. */
 #include "file_watch.h"
 
+#include "base/disk_wait.h"
 #include "base/hold.h"
 #include "base/log.h"
 #include "store/files.h"
@@ -29,6 +30,7 @@ struct file_watch {
 };
 
 static errint_t identify(const char *path, struct identity *ret, uint64_t *ret_size) {
+        DISK_WAIT();
         struct statx st;
 
         if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_SIZE, &st) < 0)
