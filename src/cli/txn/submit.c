@@ -142,6 +142,18 @@ int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *se
         return exit;
 }
 
+errint_t submit_parse_mode(const char *text, uint64_t *ret) {
+        return g_ascii_string_to_unsigned(text, 8, 0, 07777, ret, NULL) ? 0 : -EINVAL;
+}
+
+int submit_take_attributes(const struct cli *cli, struct txn_entry *e) {
+        if (arg_given(&cli->args, "--mode")) {
+                e->node.mode = S_IFREG | (uint32_t)arg_number(&cli->args, "--mode");
+                e->set |= TXN_SET_MODE;
+        }
+        return submit_take_owner(cli, &e->node, &e->set);
+}
+
 int submit_load_rules(const struct cli *cli, struct rule_shaper *shaper) {
         json_auto_t *rules = NULL;
         int exit = cli_ask_json(cli, 2, (const char *const[]){"rule", "list"}, &rules);

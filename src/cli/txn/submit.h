@@ -17,5 +17,9 @@ bool submit_attempt(const struct cli *cli, struct txn_builder *b);
 int submit_dry_run(const struct cli *cli, struct txn_builder *b);
 /* Parses --owner into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
 int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *set);
+int submit_take_attributes(const struct cli *cli, struct txn_entry *e); /* --mode and --owner */
+errint_t submit_parse_mode(const char *text, uint64_t *ret);
+#define OPTION_MODE(help)                                                                          \
+        OPTION("--mode MODE", help, .parse = submit_parse_mode, .valid = "0 to 7777, in octal")
 int submit_load_rules(const struct cli *cli, struct rule_shaper *shaper); /* the daemon's */
 int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why);

@@ -46,6 +46,8 @@ static int read_original(struct edit *e, int root) {
                 e->original_len =
                         blob_read(item.node.content, 0, e->original, blob_size(item.node.content));
         e->entry.condition = item.node.mode ? TXN_IF_SHA256 : TXN_IF_ABSENT;
+        if (item.node.mode)
+                e->entry.set &= ~(unsigned)(TXN_SET_MODE | TXN_SET_UID | TXN_SET_GID);
         sha256_begin(&h);
         sha256_add(&h, e->original, e->original_len);
         sha256_end(&h, e->entry.sha256);
@@ -113,10 +115,20 @@ static errint_t read_copy(struct edit *e, bool *ret_changed) {
 static int send(const struct edit *e, int (*submit)(const struct cli *cli, struct txn_builder *b),
                 const struct txn_entry *entry) {
         CLEANUP(txn_builder_done) struct txn_builder b;
+        g_autofree char *error = NULL;
+        struct cli quiet = *e->cli;
 
         txn_builder_init(&b);
         errint_t r = txn_builder_add(&b, entry);
-        return r < 0 ? fail_file(e, e->argument, r) : submit(e->cli, &b);
+        if (r < 0)
+                return fail_file(e, e->argument, r);
+        quiet.error = &error;
+        const int exit = submit(&quiet, &b);
+        if (exit == CTL_CONDITION)
+                return submit_fail_path(
+                        e->cli, exit, e->argument,
+                        "somebody else changed it while you were editing; their version stays");
+        return exit == 0 ? 0 : cli_fail(e->cli, exit, "%s", error);
 }
 
 static bool edits_again(const struct edit *e) {
@@ -190,7 +202,8 @@ static int cli_edit(struct cli *cli) {
         struct edit e = {.cli = cli, .argument = cli->args.words[0], .entry = plan_put_entry()};
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
-        int exit = plan_locate(cli, e.argument, true, &root, &path);
+        int exit = submit_take_attributes(cli, &e.entry)
+                           ?: plan_locate(cli, e.argument, true, &root, &path);
 
         if (exit != 0 || !path)
                 return exit;
@@ -208,4 +221,6 @@ const struct cli_command command_edit = COMMAND(
                 "meanwhile, their version stays, yours is kept in the copy, and the exit status "
                 "is 5.",
         .examples = "coterie edit /mnt/coterie/nginx/nginx.conf",
-        .options = OPTIONS(OPTION_NO_CHECK));
+        .options = OPTIONS(OPTION_MODE("permissions of a new file, in octal"),
+                           OPTION("--owner USER[:GROUP]", "the owner of a new file"),
+                           OPTION_NO_CHECK));

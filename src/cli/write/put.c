@@ -19,10 +19,6 @@ static bool parse_sha256(const char *text, uint8_t ret[SHA256_SIZE]) {
         return true;
 }
 
-static errint_t parse_mode(const char *text, uint64_t *ret) {
-        return g_ascii_string_to_unsigned(text, 8, 0, 07777, ret, NULL) ? 0 : -EINVAL;
-}
-
 static int take_options(const struct cli *cli, struct txn_entry *e) {
         const struct arguments *a = &cli->args;
         const char *sha256 = arg_text(a, "--if-sha256");
@@ -34,11 +30,7 @@ static int take_options(const struct cli *cli, struct txn_entry *e) {
         if (sha256 && !parse_sha256(sha256, e->sha256))
                 return cli_bad_value(cli, "--if-sha256", sha256,
                                      "64 hexadecimal digits, as sha256sum prints them");
-        if (arg_given(a, "--mode")) {
-                e->node.mode = S_IFREG | (uint32_t)arg_number(a, "--mode");
-                e->set |= TXN_SET_MODE;
-        }
-        return submit_take_owner(cli, &e->node, &e->set);
+        return submit_take_attributes(cli, e);
 }
 
 static int read_input(const struct cli *cli, struct blob **ret) {
@@ -92,7 +84,6 @@ const struct cli_command command_put = COMMAND(
         .options = OPTIONS(
                 OPTION("--if-sha256 HEX", "only if the file's content has this SHA-256"),
                 OPTION("--if-absent", "only if PATH does not exist"),
-                OPTION("--mode MODE", "permissions, in octal", .parse = parse_mode,
-                       .valid = "0 to 7777, in octal"),
+                OPTION_MODE("permissions, in octal"),
                 OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user"),
                 OPTION_NO_CHECK));
