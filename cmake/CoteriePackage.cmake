@@ -37,7 +37,7 @@ set(CPACK_DEBIAN_CLI_PACKAGE_NAME coterie)
 set(CPACK_DEBIAN_CLI_PACKAGE_RECOMMENDS coteried)
 set(CPACK_DEBIAN_CLI_DESCRIPTION "${common}This is the command that looks after it.")
 set(CPACK_DEBIAN_CLI_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/cmake/package/coterie/prerm
-  ${CMAKE_SOURCE_DIR}/cmake/package/coterie/postrm)
+  ${CMAKE_SOURCE_DIR}/cmake/package/coterie/postinst ${CMAKE_SOURCE_DIR}/cmake/package/coterie/postrm)
 set(CPACK_DEBIAN_PMXCFS_PACKAGE_NAME coterie-pmxcfs)
 set(CPACK_DEBIAN_PMXCFS_PACKAGE_DEPENDS "fuse3, coterie (= ${PROJECT_VERSION}-1)")
 set(CPACK_DEBIAN_PMXCFS_PACKAGE_RECOMMENDS "corosync (>= 3), rrdcached")
