@@ -5,6 +5,7 @@
 #include "common/progress.h"
 #include "paths.h"
 #include "preview.h"
+#include "target.h"
 #include "txn/plan.h"
 
 #include <string.h>
@@ -14,12 +15,17 @@ struct proposal {
         char *mountpoint;
         const struct txn_entry *entries;
         size_t n;
+        const struct definition *definition; /* that is being checked */
 };
 
 static bool enter_preview(void *proposal) {
         const struct proposal *p = proposal;
         g_autofree char *problem = preview_enter(p->mountpoint, p->entries, p->n);
+        g_autoptr(GTree) files = NULL;
 
+        if (!problem && p->definition->n_targets > 0)
+                problem = target_take(p->definition, p->mountpoint, true, &files)
+                                  ?: target_preview(p->definition->name, files);
         if (problem)
                 (void)dprintf(STDERR_FILENO, "%s\n", problem);
         return !problem;
@@ -47,6 +53,7 @@ static int check(const struct cli *cli, struct proposal *p, const struct definit
                 return cli_fail(cli, CTL_FAILED,
                                 "%s; nothing was changed; correct that, or give --no-check",
                                 d->problem);
+        p->definition = d;
         progress_end(); /* its thread must not hold a lock during the fork */
         command_run(&(struct command){d->check, d->timeout_ms, enter_preview, .ctx = p}, &result);
         if (result.end == COMMAND_SUCCEEDED)

@@ -14,6 +14,7 @@
 
 struct preview {
         int tree, copy;
+        bool local, shares;
         GTree *paths;       /* that the copy may have -> their entry, or NULL */
         GHashTable *opened; /* the changed paths and their ancestors */
 };
@@ -40,12 +41,11 @@ static errint_t unshare_mounts(void) {
 }
 
 static errint_t open_directory(struct preview *p, const char *path) {
-        g_autoptr(GPtrArray) entries = NULL;
-        errint_t r =
-                S_ISDIR(mounted_type(p->tree, path)) ? mounted_list(p->tree, path, &entries) : 0;
+        CLEANUP(mounted_walk_done)
+        struct mounted_walk walk = {.root = p->tree, .foreign = p->local};
+        errint_t r = S_ISDIR(mounted_type(p->tree, path)) ? mounted_walk_enter(&walk, path) : 0;
 
-        for (guint i = 0; entries && i < entries->len; i++) {
-                const struct mounted_entry *e = entries->pdata[i];
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
                 if (!g_tree_lookup_node(p->paths, e->path))
                         g_tree_insert(p->paths, g_strdup(e->path), NULL);
         }
@@ -124,10 +124,15 @@ static errint_t show(const struct preview *p, const char *path, const struct txn
         CLEANUP(mounted_state_done) struct mounted_state old = {0};
         cleanup_fd int parent = -1, tree_parent = -1;
         const char *name = "";
-        errint_t r = mounted_read(p->tree, path, &old);
+        const uint32_t type = p->local && !e ? mounted_type(p->tree, path) : 0;
+        const bool shared =
+                type && !S_ISDIR(type) && !S_ISLNK(type) && (p->shares || !S_ISREG(type));
+        errint_t r = shared ? 0 : mounted_read(p->tree, path, &old);
+        if (r == -EXDEV && p->local && e) /* bound by the preview of another target */
+                r = 0;
         const struct txn_node node = node_after(old.node, e);
-        const bool binds =
-                r == -EXDEV || (S_ISDIR(node.mode) && !g_hash_table_contains(p->opened, path));
+        const bool binds = shared || r == -EXDEV || (type && r < 0) ||
+                           (S_ISDIR(node.mode) && !g_hash_table_contains(p->opened, path));
 
         if (!binds && (r < 0 || !node.mode))
                 return r;
@@ -137,7 +142,8 @@ static errint_t show(const struct preview *p, const char *path, const struct txn
         if (r < 0 || !binds)
                 return r ?: create(parent, name, &node);
         r = mounted_parent(p->tree, path, &tree_parent, &name);
-        return r ?: bind(tree_parent, parent, name);
+        r = r ?: bind(tree_parent, parent, name);
+        return r == -ENOENT ? 0 : r; /* it was removed meanwhile */
 }
 
 static errint_t cover(const char *mountpoint, int *ret_tree, int *ret_copy) {
@@ -153,12 +159,18 @@ static errint_t cover(const char *mountpoint, int *ret_tree, int *ret_copy) {
                        : 0;
 }
 
-char *preview_enter(const char *mountpoint, const struct txn_entry *entries, size_t n) {
+static char *enter(const char *mountpoint, bool local, bool shares, const struct txn_entry *entries,
+                   size_t n) {
         g_autoptr(GTree) paths = g_tree_new_full(path_compare, NULL, g_free, NULL);
         g_autoptr(GHashTable) opened = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         cleanup_fd int tree = -1, copy = -1;
         errint_t r = cover(mountpoint, &tree, &copy);
-        struct preview p = {.tree = tree, .copy = copy, .paths = paths, .opened = opened};
+        struct preview p = {.tree = tree,
+                            .copy = copy,
+                            .local = local,
+                            .shares = shares,
+                            .paths = paths,
+                            .opened = opened};
         const char *path = "/";
 
         if (r < 0)
@@ -168,8 +180,18 @@ char *preview_enter(const char *mountpoint, const struct txn_entry *entries, siz
                 r = add_entry(&p, &entries[i]);
         for (GTreeNode *at = g_tree_node_first(paths); r == 0 && at; at = g_tree_node_next(at))
                 r = show(&p, path = g_tree_node_key(at), g_tree_node_value(at));
-        r = r ?: bind(tree, copy, ".coterie");
+        if (r == 0 && !local)
+                r = bind(tree, copy, ".coterie");
         return r == 0 ? NULL
                       : g_strdup_printf("cannot show the proposed state of %s: %s", path,
                                         inode_strerror(r));
+}
+
+char *preview_enter(const char *mountpoint, const struct txn_entry *entries, size_t n) {
+        return enter(mountpoint, false, false, entries, n);
+}
+
+char *preview_enter_local(const char *directory, bool shares, const struct txn_entry *entries,
+                          size_t n) {
+        return enter(directory, true, shares, entries, n);
 }

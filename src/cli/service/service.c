@@ -1,6 +1,7 @@
 /* service.c: the table of `coterie service`. */
 #include "service.h"
 
+#include "check.h"
 #include "commands.h"
 
 const struct cli_command command_service = COMMAND(
@@ -18,6 +19,14 @@ const struct cli_command command_service = COMMAND(
                         "follow the changes, as coterie-service.service does"),
                 COMMAND("status", "[NAME]", service_status,
                         "show what each node has loaded, and failures"),
+                COMMAND("diff", "NAME [FILE]", service_diff,
+                        "show local changes to the installed files"),
+                COMMAND("publish", "NAME [FILE]", service_publish,
+                        "put local changes into the tree", .options = OPTIONS(OPTION_NO_CHECK)),
+                COMMAND("discard", "NAME [FILE]", service_discard,
+                        "save local changes, and put the installed files back"),
+                COMMAND("recover", NULL, service_recover,
+                        "undo interrupted installations, as is done at boot"),
                 COMMAND("wait", "NAME", service_wait,
                         "wait for the rollout; the exit status is 1 if it fails",
                         .options = OPTIONS(OPTION("--timeout DURATION", "fail after this long",

@@ -13,6 +13,9 @@
 
 #include <jansson.h>
 
+/* Where this node keeps the service's records; with "", the directory above. g_free it. */
+char *target_state_directory(const char *service);
+
 /* The paths of the tree that links lead to and whose changes count too, such as per-node files.
  * They need not exist. Reads no contents. */
 GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint);
@@ -31,9 +34,13 @@ char *target_confirm(const char *service);
 char *target_restore(const char *service, char **ret_note);
 /* The same, but only if an installation was interrupted. */
 char *target_recover(const char *service, char **ret_note);
+/* Undoes the local changes at and below `only`, or all of them if that is NULL. */
+char *target_discard(const char *service, const char *only, char **ret_note);
 
-/* The installed files that differ on this node: [{"path": LOCAL, "change": "changed"|"removed"}].
- * *ret is set after a problem too. */
+GTree *target_installed(const char *service); /* empty if that is unknown */
+/* The installed files that differ on this node. *ret is set after a problem too. */
+char *target_changed_files(const struct definition *d, GTree **ret);
+/* The same as [{"path": LOCAL, "change": "changed"|"removed"}]. */
 char *target_local_changes(const struct definition *d, json_t **ret);
 /* One line on `n` such files, with the commands that show, publish and discard them; g_free it. */
 char *target_changes_text(const char *service, size_t n, const char *first_path);

@@ -1,0 +1,35 @@
+/* target_disk.h: file operations on absolute paths that follow no symlink in any component,
+ * because other users may write in a target. Main thread only. */
+#pragma once
+
+#include "mounted/mounted.h"
+#include "target_files.h"
+
+#define DISK_STATE(name) CLEANUP(mounted_state_done) struct mounted_state name = {0}
+#define DISK_WORK        ".coterie-work" /* begins the name of an installation's own directory */
+
+/* "PATH: TEXT", to g_free. */
+char *disk_refusal(const char *path, const char *text);
+char *disk_problem(const char *path, errint_t r); /* NULL for 0 */
+
+struct statx disk_stat(const char *path);                        /* zeros if it cannot be reached */
+errint_t disk_read(const char *path, struct mounted_state *ret); /* a missing path has mode 0 */
+errint_t disk_list(const char *path, GPtrArray **ret_names);
+/* An existing directory only gets the attributes. A file is flushed, but its name is not. */
+errint_t disk_create(const char *path, const struct txn_node *node);
+errint_t disk_create_parents(const char *path, mode_t mode); /* flushed */
+errint_t disk_rename(const char *from, const char *to, unsigned flags);
+errint_t disk_link(const char *from, const char *to);
+errint_t disk_remove(const char *path); /* a missing path is no error */
+errint_t disk_flush(const char *directory);
+errint_t disk_flush_parent(const char *path);
+
+/* A scan maps "" and each "/a/b" below a directory to a uint64_t: the inode number, or
+ * DISK_DIRECTORY. -EXDEV: it has met a mount point. *ret is always set. */
+#define DISK_DIRECTORY UINT64_MAX
+errint_t disk_scan(const char *directory, GTree **ret);
+errint_t disk_remove_all(const char *directory);
+/* Repeats in `to`, with hard links, what has happened in `from` since the scan *base, and renews
+ * the scan. NULL is the empty scan. What has changed in `to` as well stays. `spare` is an unused
+ * path on the same filesystem. */
+errint_t disk_mirror(const char *from, const char *to, const char *spare, GTree **base);

@@ -1,0 +1,355 @@
+/* target_take.c: the part of target.h that reads the tree: which files a target gets, and with
+ * which modes and owners. Root reads here what any user may have written, so this file decides what
+ * such a user can obtain. docs/reference/targets.md gives the rules. */
+#include "target.h"
+
+#include "paths.h"
+#include "target_disk.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#define ACL_ACCESS "system.posix_acl_access"
+#define LINKS_MAX  8U      /* followed within each other */
+#define FILES_MAX  200000U /* links to directories can multiply them */
+#define SEVERAL    ((uid_t) - 1)
+
+struct take {
+        const char *mountpoint;
+        GTree *files, *installed; /* NULL if only `linked` is wanted */
+        GPtrArray *linked;
+        char *top; /* the path, resolved */
+        bool has_owner, has_files;
+        uid_t uid;
+        gid_t gid;
+        size_t count, bytes;
+};
+
+/* How an entry was reached. */
+struct way {
+        struct take *take;
+        const struct way *up; /* that of its directory */
+        struct txn_node node;
+        uid_t user;      /* who has made a link on the way, unless root has; or SEVERAL */
+        uint32_t closed; /* permissions that a directory behind a link withholds */
+        gid_t group;     /* if S_IRWXO is closed, only this group is admitted */
+        unsigned links;
+        bool per_node;
+};
+
+static bool is_trusted(uid_t uid) {
+        return uid == 0 || uid == geteuid();
+}
+
+static bool has_acl(const struct txn_node *n) {
+        return n->xattrs_len > 0 &&
+               memmem(n->xattrs, n->xattrs_len, ACL_ACCESS, strlen(ACL_ACCESS));
+}
+
+static bool is_member(uid_t uid, gid_t gid) {
+        const struct passwd *user = getpwuid(uid);
+        const struct group *group = getgrgid(gid);
+
+        return user &&
+               (user->pw_gid == gid ||
+                (group && g_strv_contains((const char *const *)group->gr_mem, user->pw_name)));
+}
+
+/* Whether the user is sure to have the permissions, which are given as those of others. */
+static bool permits(const struct txn_node *n, uid_t user, uint32_t bits) {
+        if (is_trusted(user) || n->uid == user)
+                return true;
+        return !has_acl(n) && (n->mode >> 3 & bits) == bits &&
+               ((n->mode & bits) == bits || is_member(user, n->gid));
+}
+
+/* Whether this user or group, or with SEVERAL anybody but root, can have put the entry there. */
+static bool may_have_placed(const struct way *w, uid_t uid, gid_t gid) {
+        for (w = w->up; w; w = w->up) {
+                const struct txn_node *n = &w->node;
+                if (n->mode & S_IWOTH || (!is_trusted(n->uid) && (uid == SEVERAL || uid == n->uid ||
+                                                                  is_member(n->uid, gid))))
+                        return true;
+                if (n->mode & S_IWGRP &&
+                    (has_acl(n) || (n->gid != getegid() &&
+                                    (uid == SEVERAL || gid == n->gid || is_member(uid, n->gid)))))
+                        return true;
+        }
+        return false;
+}
+
+static void choose_owner(const struct way *w, const struct statx *local, struct txn_node *n) {
+        const bool replaces = (local->stx_mode & S_IFMT) == (n->mode & S_IFMT);
+        const uid_t uid = w->take->has_owner ? w->take->uid : replaces ? local->stx_uid : n->uid;
+        const gid_t gid = w->take->has_owner ? w->take->gid : replaces ? local->stx_gid : n->gid;
+        const uint32_t needed = S_ISDIR(n->mode) ? S_IXOTH : S_IROTH;
+        const bool new_reader = !permits(n, uid, needed) ||
+                                (gid != n->gid && gid != getegid() && n->mode & needed << 3);
+
+        /* Renaming an unreadable file over one's own must not make it one's own. */
+        if (!(n->mode & needed) && new_reader && may_have_placed(w, uid, gid))
+                return;
+        n->uid = uid;
+        n->gid = gid;
+}
+
+static void add(const struct way *w, const char *source, const char *path) {
+        struct take *t = w->take;
+        const struct target_file *old = g_tree_lookup(t->installed, path);
+        const struct statx local = disk_stat(path);
+        g_autofree char *in_tree = g_strdup(resolve_below(t->mountpoint, source));
+        struct txn_node n = w->node;
+
+        if (!S_ISLNK(n.mode)) {
+                n.mode &= ~(w->closed | S_ISUID | (S_ISDIR(n.mode) ? 0 : S_ISGID));
+                if (has_acl(&n) || (w->closed && n.gid != w->group))
+                        n.mode &= ~(uint32_t)S_IRWXG | (n.mode & S_IRWXO) << 3;
+                choose_owner(w, &local, &n);
+        }
+        const struct target_file like = {.source = in_tree, .source_mode = n.mode};
+        /* A directory may protect local files, so only a chmod by root opens it further. */
+        if (S_ISDIR(n.mode) && S_ISDIR(local.stx_mode) &&
+            (!old || old->source_mode == n.mode || w->user || !is_trusted(w->node.uid) ||
+             may_have_placed(w, SEVERAL, 0)))
+                n.mode = local.stx_mode & (n.mode | ~(uint32_t)0055);
+        target_files_add(t->files, path, &n, &like);
+        t->has_files |= !S_ISDIR(n.mode) && (w->up || blob_size(n.content) > 0 || !local.stx_size);
+        t->bytes += (size_t)blob_size(n.content);
+}
+
+/* --- links */
+
+static void watch(struct take *t, const char *path) {
+        const char *in_tree = resolve_below(t->mountpoint, path);
+
+        if (in_tree && txn_path_check(in_tree) == 0 && t->top && !resolve_below(t->top, path))
+                g_ptr_array_add(t->linked, g_strdup(in_tree));
+}
+
+static void pass_link(void *way, const char *link, const char *rest) {
+        struct way *w = way;
+        const char *in_tree = resolve_below(w->take->mountpoint, link);
+        const uid_t uid = disk_stat(link).stx_uid;
+
+        (void)rest;
+        watch(w->take, link);
+        if (g_strcmp0(in_tree, "/.coterie/local") == 0)
+                w->per_node = true;
+        else if (in_tree && !is_trusted(uid))
+                w->user = !w->user || w->user == uid ? uid : SEVERAL;
+}
+
+/* A copy lacks the directories that protect the original, so it takes over their restrictions. */
+static errint_t pass_directories(struct way *w, const char *link, const char *end) {
+        g_autofree char *at = g_path_get_dirname(end);
+
+        for (; path_is_below(at, w->take->mountpoint) && !resolve_below(at, link);
+             *strrchr(at, '/') = '\0') {
+                DISK_STATE(d);
+                errint_t r = disk_read(at, &d);
+                if (r < 0 || !permits(&d.node, w->user, S_IXOTH))
+                        return r ?: -EACCES;
+                if (d.node.mode & S_IXOTH || (!w->up && !w->user))
+                        continue;
+                if (!(d.node.mode & S_IXGRP) || has_acl(&d.node) ||
+                    (w->closed && w->group != d.node.gid))
+                        w->closed |= S_IRWXG;
+                w->closed |= S_IRWXO;
+                w->group = d.node.gid;
+        }
+        return 0;
+}
+
+/* Where a link of the tree leads if that is to be installed in its place; else NULL. */
+static char *follow(struct way *w, const char *link) {
+        const struct resolve_options options = {.missing = true, .on_symlink = pass_link, .ctx = w};
+        g_autofree char *text = g_file_read_link(link, NULL);
+        const char *mountpoint = w->take->mountpoint;
+        cleanup_free char *end = NULL;
+        char why[RESOLVE_WHY];
+
+        w->per_node = false;
+        if (!text ||
+            (text[0] == '/' && !resolve_below(mountpoint, text) &&
+             !strstr(text, "/.coterie/local")) ||
+            resolve_path(link, options, &end, why) < 0)
+                return NULL;
+        const char *in_tree = resolve_below(mountpoint, end);
+        if (w->per_node && !in_tree) { /* this node's own entry is a link out of the tree */
+                g_autofree char *directory = g_path_get_dirname(link);
+                g_autofree char *next =
+                        text[0] == '/' ? g_strdup(text) : g_build_filename(directory, text, NULL);
+                g_clear_pointer(&end, free);
+                if (resolve_path(next, (struct resolve_options){.keep_last = true}, &end, why) == 0)
+                        in_tree = resolve_below(mountpoint, end);
+        }
+        if (!in_tree || txn_path_check(in_tree) < 0)
+                return NULL;
+        if (!w->per_node && w->links == 0 && text[0] != '/' && resolve_below(w->take->top, end))
+                return NULL;
+        return steal_pointer(&end);
+}
+
+static char *refuse_link(const char *path) {
+        return disk_refusal(path,
+                            "a symlink leads to a file that the symlink's owner may not read; "
+                            "remove it from the tree, or make it as root");
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): bounded by the length of a path and LINKS_MAX */
+static char *visit(struct way w, const char *source, const char *path) {
+        struct take *t = w.take;
+        struct way behind = w;
+        g_autoptr(GPtrArray) names = NULL;
+        const mode_t mode = disk_stat(source).stx_mode;
+        cleanup_free char *end = S_ISLNK(mode) ? follow(&behind, source) : NULL;
+        DISK_STATE(item);
+
+        if (++t->count > FILES_MAX || t->bytes > TARGET_BYTES_MAX / 2)
+                return disk_refusal(t->top, "a target holds at most 200000 files and 512 MiB");
+        if (end && (++behind.links > LINKS_MAX || resolve_below(end, source)))
+                return disk_problem(source, -ELOOP);
+        if (end && disk_stat(end).stx_mode && pass_directories(&behind, source, end) < 0)
+                return refuse_link(path);
+        if (end)
+                watch(t, end);
+        if (end && (behind.per_node || disk_stat(end).stx_mode))
+                return visit(behind, end, path);
+        errint_t r = txn_path_check(path) ?: t->files ? disk_read(source, &item) : 0;
+        w.node = item.node;
+        if (r == 0 && w.node.mode && !permits(&w.node, w.user, S_ISDIR(w.node.mode) ? 5 : 4))
+                return refuse_link(path);
+        if (S_ISREG(w.node.mode) || S_ISDIR(w.node.mode) || (S_ISLNK(w.node.mode) && w.up))
+                add(&w, source, path);
+        if (r == 0 && S_ISDIR(t->files ? w.node.mode : mode))
+                r = disk_list(source, &names);
+        char *problem = disk_problem(source, r);
+        for (guint i = 0; !problem && names && i < names->len; i++) {
+                const char *name = names->pdata[i];
+                g_autofree char *from = g_build_filename(source, name, NULL);
+                g_autofree char *to = g_build_filename(path, name, NULL);
+                struct way below = w;
+                below.up = &w;
+                if (!paths_ignore(name) && strcmp(name, ".coterie") != 0 &&
+                    !g_str_has_prefix(name, DISK_WORK))
+                        problem = visit(below, from, to);
+        }
+        return problem;
+}
+
+static char *visit_path(struct take *t, const char *path, const char *target) {
+        struct way w = {.take = t};
+        const struct resolve_options options = {
+                .missing = true, .on_symlink = pass_link, .ctx = &w};
+        cleanup_free char *top = NULL;
+        char why[RESOLVE_WHY];
+
+        if (resolve_path(path, options, &top, why) < 0)
+                return disk_refusal(path, why);
+        if (!resolve_below(t->mountpoint, top))
+                return disk_refusal(path, "it is outside the tree");
+        if (pass_directories(&w, path, top) < 0)
+                return refuse_link(path);
+        t->top = top;
+        char *problem = visit(w, top, target);
+        t->top = NULL;
+        return problem;
+}
+
+GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint) {
+        struct take t = {.mountpoint = mountpoint,
+                         .linked = g_ptr_array_new_with_free_func(g_free)};
+
+        for (size_t i = 0; i < d->n_targets; i++) /* target_take reports a problem */
+                g_free(visit_path(&t, d->targets[i].path, d->targets[i].local));
+        return t.linked;
+}
+
+/* --- the definition */
+
+static void distrust_link(void *found, const char *link, const char *rest) {
+        (void)rest;
+        *(bool *)found |= geteuid() == 0 && disk_stat(link).stx_uid != 0;
+}
+
+/* A symlink into the tree is replaced, and root's other symlinks are followed. */
+static char *locate(const char *target, const char *mountpoint, char **ret) {
+        bool foreign = false;
+        struct resolve_options o = {.missing = true, .on_symlink = distrust_link, .ctx = &foreign};
+        char why[RESOLVE_WHY];
+        errint_t r = resolve_path(target, o, ret, why);
+
+        if (r == 0 && (foreign || resolve_below(mountpoint, *ret))) {
+                g_clear_pointer(ret, free);
+                foreign = false;
+                o.keep_last = true;
+                r = resolve_path(target, o, ret, why);
+        }
+        if (r < 0 || foreign)
+                return disk_refusal(
+                        target,
+                        r < 0 ? why
+                              : "another user's symlink is on the way to the target; remove it");
+        g_autofree char *state = target_state_directory("");
+        cleanup_free char *definitions = realpath(definitions_directory(), NULL);
+        const char *const reserved[] = {mountpoint, state, definitions ?: state};
+        for (size_t i = 0; i < G_N_ELEMENTS(reserved); i++)
+                if (resolve_below(reserved[i], *ret) || path_is_below(reserved[i], *ret))
+                        return disk_refusal(
+                                target,
+                                "a target cannot overlap the tree, the services' definitions or their records; choose another");
+        return NULL;
+}
+
+static char *find_owner(struct take *t, const struct definition_target *target) {
+        const struct passwd *user = getpwnam(target->user);
+        const struct group *group = getgrnam(target->group);
+
+        if (!user || !group)
+                return disk_refusal(
+                        user ? target->group : target->user,
+                        "this node has no such user or group; create it, or correct `owner`");
+        t->has_owner = true;
+        t->uid = user->pw_uid;
+        t->gid = group->gr_gid;
+        return NULL;
+}
+
+static char *take_target(struct take t, const struct definition_target *target, bool lenient,
+                         GTree *all) {
+        g_autoptr(GTree) files = target_files_new();
+        cleanup_free char *root = NULL;
+        char *problem = target->user ? find_owner(&t, target) : NULL;
+
+        t.files = files;
+        problem = problem ?: locate(target->local, t.mountpoint, &root);
+        problem = problem ?: visit_path(&t, target->path, root);
+        if (problem || (!t.has_files && lenient))
+                return problem;
+        if (!t.has_files)
+                return disk_refusal(
+                        target->path,
+                        "it is missing or empty, so the target stays as it is; put the files there");
+        const struct target_file *top = g_tree_lookup(files, root);
+        const mode_t mode = disk_stat(root).stx_mode;
+        if (mode && !S_ISLNK(mode) && (mode & S_IFMT) != (top->node.mode & S_IFMT))
+                return disk_refusal(
+                        root, "a path and its target must both be directories, or both be files");
+        FOR_FILES (f, files)
+                target_files_add(all, f->path, &f->node, f);
+        return NULL;
+}
+
+char *target_take(const struct definition *d, const char *mountpoint, bool lenient, GTree **ret) {
+        g_autoptr(GTree) files = target_files_new(), installed = target_installed(d->name);
+        g_autoptr(GPtrArray) linked = g_ptr_array_new_with_free_func(g_free);
+        const struct take t = {.mountpoint = mountpoint, .installed = installed, .linked = linked};
+        char *problem = NULL;
+
+        for (size_t i = 0; !problem && i < d->n_targets; i++)
+                problem = take_target(t, &d->targets[i], lenient, files);
+        if (!problem)
+                *ret = g_steal_pointer(&files);
+        return problem;
+}
