@@ -14,6 +14,7 @@ static _Atomic uint64_t began_us[SLOTS]; /* 0: free */
  * subtracted from it when the first call begins, and added when the last one ends. */
 static _Atomic uint64_t busy;
 static _Atomic uint64_t reported_ms;
+static _Thread_local bool avoided;
 
 static uint64_t now_us(void) {
         return env_monotonic_ns(env_system()) / 1000u;
@@ -65,4 +66,12 @@ uint64_t disk_wait_total_ms(void) {
         while (was < total && !atomic_compare_exchange_weak(&reported_ms, &was, total))
                 ;
         return MAX_OF(was, total);
+}
+
+void disk_wait_avoid(bool on) {
+        avoided = on;
+}
+
+bool disk_wait_is_avoided(void) {
+        return avoided;
 }

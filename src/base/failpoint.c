@@ -2,6 +2,7 @@
  * is set, which is in tests. */
 #include "base/failpoint.h"
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -142,4 +143,9 @@ uint64_t failpoint_passed(const char *name) {
         uint64_t passed = c ? c->passed : 0;
         (void)pthread_mutex_unlock(&lock);
         return passed;
+}
+
+void failpoint_kill(const char *name) {
+        if (failpoint(name) < 0)
+                (void)raise(SIGKILL);
 }

@@ -1,6 +1,8 @@
 /* io.c: see base/io.h. */
 #include "base/io.h"
 
+#include "base/disk_wait.h"
+
 #include <glib.h>
 #include <poll.h>
 #include <stdio.h>
@@ -264,6 +266,7 @@ void io_file_done(struct io_file *f) {
 }
 
 errint_t io_replace(int dir, const char *path, const void *p, size_t n, struct io_options options) {
+        DISK_WAIT();
         CLEANUP(io_file_done) struct io_file f = {0};
         errint_t r = io_file_begin(&f, dir, path, options);
 

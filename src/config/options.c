@@ -148,7 +148,8 @@ errint_t options_set(struct options *o, const char *name, const char *value, cha
 
         if (!info)
                 return unknown(name, reason);
-        errint_t error = parse_value(info, value, &v);
+        const bool deferred = info->type == OPTION_GROUP && o->defers_group && value[strspn(value, "0123456789")] != '\0';
+        errint_t error = parse_value(info, deferred ? "" : value, &v);
         if (error < 0 || v < info->min || v > info->max) {
                 char quoted[96], valid[160];
                 const char *syntax = info->type == OPTION_BYTES ? ", as " BYTES_SYNTAX : info->type == OPTION_DURATION ? ", as " DURATION_SYNTAX : "";
@@ -415,8 +416,9 @@ errint_t options_parse(struct options *o, int argc, char **argv, char reason[OPT
                 return error;
         if (o->check_config && !o->config_file && o->n_late == 0 && !o->mountpoint)
                 o->config_file = xstrdup(config_installed());
-        if (o->config_file) {
-                error = config_read(o, o->config_file, reason);
+        o->defers_group &= !o->check_config;
+        if (o->config_file || o->check_config) {
+                error = o->config_file ? config_read(o, o->config_file, reason) : 0;
                 if (error < 0 || (error = set_all_late(o, o, reason)) < 0)
                         return error;
         }
@@ -439,6 +441,7 @@ errint_t options_reload(const struct options *from, struct options *ret, char re
         errint_t error = 0;
 
         options_init(ret);
+        ret->defers_group = true;
         if (from->config_file)
                 error = config_read(ret, from->config_file, reason);
         return error < 0 ? error : set_all_late(ret, from, reason);

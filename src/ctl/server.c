@@ -2,6 +2,7 @@
 #include "access.h"
 #include "base/attachment.h"
 
+#include "base/disk_wait.h"
 #include "base/env.h"
 #include "base/hold.h"
 #include "base/thread.h"
@@ -497,6 +498,7 @@ static void *server_main(void *arg) {
         struct ctl_server *s = arg;
         struct poll_set p;
 
+        disk_wait_avoid(true);
         for (;;) {
                 (void)pthread_mutex_lock(&s->lock);
                 bool stopping = s->stopping, ending = s->ending;

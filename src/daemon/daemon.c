@@ -26,6 +26,8 @@
 #define PRIMARY_WAIT_MS 5000u  /* standalone: the mount is announced when it can be written */
 #define DYING_WAIT_US   5000u  /* for one that was killed and has not ended */
 #define DYING_TRIES     1000u
+#define DYING_SLOW_US   200000u /* after those tries, while its guardian keeps the mount */
+#define AFTER_WATCHDOG_MS 5000u
 #define STOP_FLUSH_MS   5000u
 #define STOP_QUIESCE_MS 2000u
 #define STOP_BUSY_MS    300u /* while the mount is there, busy processes go on beginning operations: that never gets quiet */
@@ -149,7 +151,9 @@ static void edge_ended(void *ctx, errint_t error) {
 
         if (atomic_load(&d->stopping))
                 return;
-        if (error < 0)
+        if (error == -ECONNABORTED)
+                log_error("the kernel has aborted the connection of the mount, as after umount -f of a bind mount: stopping");
+        else if (error < 0)
                 log_error("the connection to the kernel broke: %s", strerror(-error));
         else
                 log_notice("unmounted externally: stopping");
@@ -194,6 +198,7 @@ struct fuse_edge_config daemon_edge_config(struct daemon *d) {
                                           .no_expire = o->expire.number == 0,
                                           .max_write = (unsigned)o->max_write.number,
                                           .order = order_of_edge,
+                                          .keep_dead = o->dead_mount.number == 0,
                                           .ended = edge_ended,
                                           .ctx = d};
 
@@ -205,8 +210,8 @@ void daemon_guard_mount(struct daemon *d) {
 
         daemon_set_patience(d, d->options->ack_timeout.number);
         (void)fuse_edge_abort_file(atomic_load(&d->edge), &abort_file);
-        guardian_mounted(d->guardian, abort_file);
         daemon_keep_mount(d);
+        guardian_mounted(d->guardian, abort_file);
 }
 
 static errint_t start_edge(struct daemon *d, struct fault *f) {
@@ -246,17 +251,36 @@ errint_t daemon_start_herald(struct daemon *d, struct fault *f) {
         return 0;
 }
 
-/* By the option. Root can ask in any case. */
-static void daemon_admit_group(void *ctx) {
-        struct daemon *d = ctx;
-        const struct option_value *group = &d->options->control_group;
-        errint_t error = ctl_server_set_group(d->ctl, (uint32_t)group->number);
+/* Root can ask in any case. */
+static void admit(struct daemon *d, uint32_t gid) {
+        errint_t error = ctl_server_set_group(d->ctl, gid);
 
         if (error < 0)
-                log_warning("control_group: cannot give %s access to the control socket: %s; only root can connect", group->text,
-                            strerror(-error));
-        else if (group->number != GROUP_NONE)
-                rundir_admit(d->rundir, (uint32_t)group->number);
+                log_warning("control_group: cannot give %s access to the control socket: %s; only root can connect",
+                            d->options->control_group.text, strerror(-error));
+        else if (gid != GROUP_NONE)
+                rundir_admit(d->rundir, gid);
+}
+
+void daemon_follow_group(struct daemon *d) {
+        if (!d->group || group_lookup_result(d->group) == GROUP_NONE)
+                return;
+        admit(d, group_lookup_result(d->group));
+        group_lookup_free(steal_pointer(&d->group));
+}
+
+static void daemon_admit_group(void *ctx, bool changed) {
+        struct daemon *d = ctx;
+        const struct option_value *group = &d->options->control_group;
+
+        group_lookup_free(steal_pointer(&d->group));
+        if (changed)
+                admit(d, (uint32_t)group->number);
+        if (group->text[0] && group->number == GROUP_NONE)
+                d->group = group_lookup_start(group->text, d->wake);
+        daemon_follow_group(d);
+        if (d->group)
+                log_warning("control_group: the group %s is not known yet; its members get access once it is", group->text);
 }
 
 static void stop_asked(void *ctx, int client) {
@@ -289,7 +313,8 @@ static void make_admin(struct daemon *d) {
                                                  .engine = d->engine,
                                                  .fs = d->fs,
                                                  .set_ack_timeout = daemon_set_patience,
-                                                 .control_group_changed = daemon_admit_group,
+                                                 .control_group_reloaded = daemon_admit_group,
+                                                 .crash_table = d->crash.table,
                                                  .ctx = d};
         struct images_config images = {.engine = d->engine,
                                        .state = d->state,
@@ -352,7 +377,7 @@ static errint_t open_ctl(struct daemon *d, bool only_look, int listener, struct 
         if (error < 0)
                 return fault_set(f, 1, error, "cannot open the control socket %s: %s", path, strerror(-error));
         if (!only_look)
-                daemon_admit_group(d);
+                daemon_admit_group(d, true);
         return 0;
 }
 
@@ -382,22 +407,32 @@ static errint_t check_mountpoint(struct daemon *d, struct fault *f) {
 }
 
 /* A killed daemon cannot end while its thread that tells the kernel of a change waits for a directory whose lock a process holds that waits
- * for this very daemon; the connection ends with the last thread only. So it is cut here, unless its guardian sees to that. */
+ * for this very daemon; the connection ends with the last thread only. So it is cut here, unless a guardian or a standby keeps it. */
 static errint_t open_rundir(struct daemon *d, struct fault *f) {
         const char *path = d->options->run_dir.text;
         g_autofree char *control = g_strconcat(path, "/" CTL_SOCKET, NULL);
         errint_t error = rundir_open(path, &d->rundir, f);
 
-        for (unsigned tries = 0; error == -EBUSY && tries < DYING_TRIES; tries++) {
-                bool dying = rundir_holder_is_dying(path);
-                if (dying && !keeper_is_listening(path))
-                        fuse_mount_cut(d->options->mountpoint);
-                else if (!dying && !rundir_holder_is_gone(path) && access(control, F_OK) == 0) /* without one it is stopping, or starting */
+        for (unsigned tries = 0; error == -EBUSY; tries++) {
+                bool dying = rundir_holder_is_dying(path), gone = dying || rundir_holder_is_gone(path);
+                if (tries >= DYING_TRIES && !(gone && keeper_is_listening(path)))
                         break;
-                (void)usleep(DYING_WAIT_US);
+                if (dying && tries >= DYING_TRIES / 5 && !keeper_is_listening(path) && !rundir_has_standby(path))
+                        fuse_mount_cut(d->options->mountpoint); /* not at once: a standby of version 0.3.0 leaves no mark */
+                else if (!gone && access(control, F_OK) == 0) /* without one it is stopping, or starting */
+                        break;
+                (void)usleep(tries < DYING_TRIES ? DYING_WAIT_US : DYING_SLOW_US);
                 error = rundir_open(path, &d->rundir, f);
         }
         return error;
+}
+
+/* A service manager that opens a file in the tree hangs with the daemon, and its watchdog with it. Where that works it comes first,
+ * because it leaves a core dump. Without one, nobody may be there to start the next daemon. */
+static uint64_t hang_kill_ms(const struct options *o) {
+        const uint64_t period_ms = 2 * service_watchdog_ms();
+
+        return o->hang_kill.set || period_ms == 0 ? o->hang_kill.number : period_ms + AFTER_WATCHDOG_MS;
 }
 
 static errint_t start_guardian(struct daemon *d, struct fault *f) {
@@ -413,9 +448,11 @@ static errint_t start_guardian(struct daemon *d, struct fault *f) {
                                          .keep_stderr = o->foreground,
                                          .detach = o->dead_mount.number == 1,
                                          .hang_report_ms = o->hang_report.number,
-                                         .hang_kill_ms = o->hang_kill.number};
+                                         .hang_kill_ms = hang_kill_ms(o)};
         errint_t error = guardian_start(&config, &d->guardian);
 
+        if (error == 0)
+                error = liveness_start(&d->liveness, d->guardian, MIN_OF(config.hang_report_ms, config.hang_kill_ms));
         if (error < 0)
                 return fault_set(f, 1, error, "cannot start the guardian process: %s", strerror(-error));
         crash_watch(&(struct crash_config){.directory = rundir_path(d->rundir), .trace = d->trace, .told = guardian_crashed});
@@ -425,6 +462,7 @@ static errint_t start_guardian(struct daemon *d, struct fault *f) {
 errint_t daemon_open_store(struct daemon *d, struct fault *f) {
         errint_t error = start_guardian(d, f);
 
+        daemon_recovery_report_progress(d);
         return error < 0 ? error : daemon_load_store(d, f);
 }
 
@@ -479,6 +517,7 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
             (error = open_ctl(d, true, -1, f)) < 0)
                 return error;
         service_allow_loading(d->options->db.text);
+        d->network = service_take_network(); /* changes the environment, so before there are threads */
         if (!d->recovery)
                 mountpoint_warn_hidden(d->options->mountpoint);
         if ((error = daemon_open_store(d, f)) < 0)
@@ -486,7 +525,6 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
         daemon_recovery_check(d);
         if ((error = daemon_found_cluster(d, f)) < 0)
                 return error;
-        d->network = service_take_network();
         d->incarnation = env_random64(env_system());
         if ((error = daemon_make_parts(d, (struct repl_continuation){0}, f)) < 0)
                 return error;
@@ -530,8 +568,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
         atomic_store(&d->stopping, true);
         service_notify("STOPPING=1");
         (void)daemon_resume_finish(d);
-        if (d->guardian)
-                guardian_rest(d->guardian);
+        liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_STOPPING});
         if (d->ctl)
                 ctl_server_stop(d->ctl);
         scrubber_stop(d->admin.scrubber);
@@ -579,6 +616,7 @@ errint_t daemon_stop(struct daemon *d, bool failed) {
                 logging_discard();
         watermark_close(d->watermark);
         shared_state_free(d->state);
+        liveness_stop(&d->liveness);
         guardian_stop(d->guardian);
         crash_table_free(d->crash.table);
         rundir_close(d->rundir);

@@ -1,5 +1,6 @@
 /* launch.c: running a daemon: signals, the loop, foreground and background. */
 #include "daemon/daemon.h"
+#include "base/disk_wait.h"
 #include "wiring.h"
 
 #include "base/env.h"
@@ -38,11 +39,11 @@ static int sooner(int a_ms, int b_ms) { /* -1: never */
 }
 
 static void begin_liveness(struct daemon *d) {
-        liveness_begin(&d->liveness, &(struct liveness_config){.engine = d->engine,
-                                                               .ctl = d->ctl,
-                                                               .guardian = d->guardian,
-                                                               .hang_report_ms = d->options->hang_report.number,
-                                                               .hang_kill_ms = d->options->hang_kill.number});
+        liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_SERVING,
+                                                             .engine = d->engine,
+                                                             .ctl = d->ctl,
+                                                             .edge = atomic_load(&d->edge),
+                                                             .wake = d->wake});
 }
 
 static void run(struct daemon *d, int signals) {
@@ -61,7 +62,9 @@ static void run(struct daemon *d, int signals) {
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
                 status_text_update(&status, &d->cluster, d->fs);
-                int n = poll(fds, ARRAY_LEN(fds), sooner(due_ms, liveness_beat(&d->liveness)));
+                daemon_follow_group(d);
+                liveness_step(&d->liveness);
+                int n = poll(fds, ARRAY_LEN(fds), due_ms);
                 if (n > 0 && fds[0].revents)
                         handle_signal(d, signals);
                 if (n > 0 && fds[1].revents)
@@ -115,6 +118,7 @@ static void done(struct daemon *d) {
         (void)pthread_mutex_destroy(&d->lock);
         (void)pthread_cond_destroy(&d->changed);
         free(d->reason);
+        group_lookup_free(d->group);
         extension_free(&d->extension);
         scrubber_free(d->admin.scrubber);
         images_free(d->admin.images);
@@ -156,10 +160,12 @@ static int run_daemon(const struct launch *l, void (*announce)(void *ctx, int ex
         log_mounted(&d);
         (void)nodekeys_set(d.admin.nodekeys, "version", COTERIE_VERSION,
                            strlen(COTERIE_VERSION)); /* fits; for `coterie doctor` elsewhere */
-        begin_liveness(&d); /* before anybody relies on the mount: the guardian watches from the first heartbeat */
+        begin_liveness(&d);
         service_notify("READY=1\nMAINPID=%ld", (long)getpid());
         announce(ctx, 0, "");
+        disk_wait_avoid(true);
         run(&d, signals);
+        disk_wait_avoid(false);
         error = daemon_stop(&d, false);
         log_info("stopped");
         status = atomic_load(&d.exit_status);

@@ -1,60 +1,119 @@
-/* liveness.c: the main loop beats; before each beat the engine and the control server are asked to make a step, and at the next one it is
- * looked at who did. The guardian measures how long somebody has not; the service manager's watchdog is fed only while all do. */
+/* liveness.c: see liveness.h. */
 #include "liveness.h"
 
-#include "base/env.h"
-#include "config/options.h"
+#include "base/hold.h"
+#include "base/io.h"
+#include "base/waker.h"
+#include "excuse.h"
 #include "service.h"
-#include <limits.h>
 
 #define BEATS_PER_LIMIT 4u /* so that a limit is met with an error of a quarter */
-
-static int interval_ms(const struct liveness *l) {
-        uint64_t ms = l->config.hang_report_ms, service = service_watchdog_ms();
-
-        ms = MIN_OF(ms, l->config.hang_kill_ms);
-        if (service > 0)
-                ms = MIN_OF(ms, service);
-        return ms == DURATION_NEVER ? -1 : (int)MIN_OF(MAX_OF(ms / BEATS_PER_LIMIT, 1u), (uint64_t)INT_MAX);
-}
+#define INTERVAL_MAX_MS 2500u
+#define QUICK_BEAT_MS   100u    /* unless it serves */
+#define IDLE_MS         30000u  /* longer than the timed waits of a start or a stop together */
+#define STOP_STALL_MS   300000u /* a dead disk must not hold up a shutdown for ever */
 
 /* Who has not made a step since the last call; asks again. */
 static uint32_t late_loops(struct liveness *l) {
         uint32_t late = 0;
-        uint64_t turns = ctl_server_turns(l->config.ctl);
+        uint64_t turns = ctl_server_turns(l->phase.ctl);
 
+        if (!atomic_exchange(&l->main_answered, false))
+                late |= 1u << LOOP_MAIN;
+        waker_wake(l->phase.wake);
         if (!atomic_exchange(&l->engine_answered, false))
                 late |= 1u << LOOP_ENGINE; /* the question is still there */
         else
-                engine_ping(l->config.engine, &l->engine_answered);
+                engine_ping(l->phase.engine, &l->engine_answered);
         if (turns == l->control_turns)
                 late |= 1u << LOOP_CONTROL;
         l->control_turns = turns;
+        if (fuse_edge_is_stuck(l->phase.edge, &l->mount_mark))
+                late |= 1u << LOOP_MOUNT;
         return late;
 }
 
-void liveness_begin(struct liveness *l, const struct liveness_config *config) {
-        l->config = *config;
-        l->interval_ms = interval_ms(l);
-        l->next_ms = env_monotonic_ms(env_system()) + (uint64_t)MAX_OF(l->interval_ms, 0);
-        if (l->interval_ms < 0)
-                return;
-        atomic_store(&l->engine_answered, true);
-        l->control_turns = UINT64_MAX;
-        guardian_beat(l->config.guardian, late_loops(l));
+struct beat {
+        uint32_t late;
+        bool feeds, extends; /* the service manager's watchdog; its time limit */
+        uint64_t next_ms;
+};
+
+static struct beat judge(struct liveness *l, struct excuse *excuse) {
+        HOLD(&l->lock);
+        const struct excuse_sample now = excuse_sample();
+        const bool serves = l->phase.kind == PHASE_SERVING;
+        struct beat b = {.late = serves ? late_loops(l) : 1u << LOOP_MAIN,
+                         .next_ms =
+                                 serves ? l->interval_ms : MIN_OF(l->interval_ms, QUICK_BEAT_MS)};
+        const bool excused = excuse_holds(excuse, now, serves && !(b.late & 1u << LOOP_ENGINE));
+
+        if (b.late == 0)
+                excuse->spent_ms = 0;
+        l->idle_ms = excused ? 0 : l->idle_ms + b.next_ms;
+        if (excused || (!serves && l->idle_ms < IDLE_MS))
+                b.late = 0;
+        if (excused && l->phase.offer)
+                keeper_progress(l->phase.offer);
+        if (b.late || l->phase.kind == PHASE_STARTING ||
+            now.now_ms - l->notified_ms < l->interval_ms)
+                return b;
+        l->notified_ms = now.now_ms;
+        b.feeds = l->watchdog_ms > 0;
+        b.extends = !serves && l->idle_ms <= l->interval_ms &&
+                    (l->phase.kind != PHASE_STOPPING || now.disk_call_ms < STOP_STALL_MS);
+        return b;
 }
 
-int liveness_beat(struct liveness *l) {
-        uint64_t now = env_monotonic_ms(env_system());
+static void *liveness_main(void *arg) {
+        struct liveness *l = arg;
+        struct excuse excuse = {.last = excuse_sample()};
 
-        if (l->interval_ms < 0)
-                return -1;
-        if (now >= l->next_ms) {
-                uint32_t late = late_loops(l);
-                guardian_beat(l->config.guardian, late);
-                if (late == 0 && service_watchdog_ms() > 0)
+        while (!l->loop.ending) {
+                const struct beat b = judge(l, &excuse);
+                guardian_beat(l->guardian, b.late);
+                if (b.feeds)
                         service_notify("WATCHDOG=1");
-                l->next_ms = now + (uint64_t)l->interval_ms;
+                if (b.extends)
+                        service_notify("EXTEND_TIMEOUT_USEC=%u", IDLE_MS * 1000u);
+                if (io_is_readable(l->loop.wake, (int)b.next_ms))
+                        waker_clear(l->loop.wake);
         }
-        return (int)(l->next_ms - now);
+        return NULL;
+}
+
+errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t limit_ms) {
+        l->guardian = guardian;
+        l->watchdog_ms = service_watchdog_ms();
+        if (l->watchdog_ms > 0)
+                limit_ms = MIN_OF(limit_ms, l->watchdog_ms);
+        l->interval_ms = MIN_OF(MAX_OF(limit_ms / BEATS_PER_LIMIT, 1u), INTERVAL_MAX_MS);
+        l->main_answered = l->engine_answered = true;
+        l->control_turns = UINT64_MAX;
+        (void)pthread_mutex_init(&l->lock, NULL);
+        guardian_beat(guardian, 0); /* it watches from the first one */
+        errint_t error = waker_open(&l->loop.wake);
+        return error < 0 ? error : thread_loop_start(&l->loop, "liveness", liveness_main, l);
+}
+
+void liveness_enter(struct liveness *l, struct liveness_phase phase) {
+        if (!l->loop.running)
+                return;
+        HOLD(&l->lock);
+        l->phase = phase;
+        l->idle_ms = l->notified_ms = 0;
+        waker_wake(l->loop.wake);
+}
+
+void liveness_stop(struct liveness *l) {
+        if (!l->loop.running)
+                return;
+        thread_loop_pause(&l->loop);
+        guardian_rest(l->guardian);
+        cleanup_fdp_(&l->loop.wake);
+        (void)pthread_mutex_destroy(&l->lock);
+}
+
+void liveness_step(struct liveness *l) {
+        atomic_store(&l->main_answered, true);
 }

@@ -1,29 +1,51 @@
-/* liveness.h: checks that the daemon's loops make progress, and tells the guardian and the
- * service manager's watchdog.
+/* liveness.h: decides whether the daemon hangs, for all who would give up on it: its guardian, the
+ * service manager, and the guardian of a crashed predecessor.
  *
- * Main thread only. The caller owns the struct, which must outlive the engine because the engine
- * answers into it. Everything in the configuration is borrowed. */
+ * A thread that never touches the disk asks each loop to make a step. The daemon hangs if a loop
+ * does not, unless it has an excuse (excuse.h), or if that thread itself falls silent. While it
+ * starts or stops there are no loops to ask, so it needs an excuse every 30 s.
+ *
+ * Main thread only. The caller owns the struct, which starts as zeros and must outlive the engine
+ * because the engine answers into it. */
 #pragma once
 
+#include "base/thread.h"
 #include "ctl/server.h"
 #include "engine/engine.h"
+#include "fuse/fuse.h"
 #include "guardian/guardian.h"
+#include "guardian/keeper.h"
 
-struct liveness_config {
+/* Everything in it is borrowed until the next phase begins. */
+struct liveness_phase {
+        enum {
+                PHASE_STARTING, /* the service manager's time limit applies, or the standby's */
+                PHASE_CHANGING, /* a mount passes from one daemon to the next */
+                PHASE_SERVING,
+                PHASE_STOPPING,
+        } kind;
+        const struct keeper_offer *offer; /* is told of progress; may be NULL */
+        /* While serving: */
         struct engine *engine;
         struct ctl_server *ctl;
-        struct guardian *guardian;
-        uint64_t hang_report_ms, hang_kill_ms; /* or DURATION_NEVER */
+        struct fuse_edge *edge;
+        int wake; /* of the main loop */
 };
 
 struct liveness {
-        struct liveness_config config;
-        int interval_ms; /* between heartbeats; -1 if they are off */
-        uint64_t next_ms;
-        _Atomic bool engine_answered;
-        uint64_t control_turns;
+        struct thread_loop loop;
+        struct guardian *guardian;
+        uint64_t interval_ms, watchdog_ms;
+        _Atomic bool main_answered, engine_answered;
+        pthread_mutex_t lock; /* guards the rest */
+        struct liveness_phase phase;
+        uint64_t control_turns, mount_mark, idle_ms, notified_ms;
 };
 
-void liveness_begin(struct liveness *l, const struct liveness_config *config);
-/* Call on each turn of the main loop. Returns milliseconds to the next heartbeat, or -1. */
-int liveness_beat(struct liveness *l);
+/* limit_ms: the shorter of the guardian's limits. */
+errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t limit_ms);
+/* These two do nothing unless it has been started. */
+void liveness_enter(struct liveness *l, struct liveness_phase phase);
+void liveness_stop(struct liveness *l);
+/* Call on each turn of the main loop. */
+void liveness_step(struct liveness *l);

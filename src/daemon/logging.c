@@ -1,6 +1,7 @@
 /* logging.c: where the lines go: a file, the journal, standard error, syslog, or a file in the run directory where there is no syslog. */
 #include "logging.h"
 
+#include "base/disk_wait.h"
 #include "base/resolve.h"
 #include "base/utc.h"
 #include <fcntl.h>
@@ -32,6 +33,7 @@ static void follow_path(void) {
 }
 
 static void file_sink(enum log_level level, const char *line, void *ctx) {
+        DISK_WAIT();
         static const char *const names[] = {"", "", "", "error: ", "warning: ", "notice: ", "info: ", "debug: "};
         struct timespec ts;
         char when[UTC_TEXT];

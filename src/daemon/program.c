@@ -45,6 +45,7 @@ int daemon_program_run(int argc, char **argv, char **shown, const struct extensi
         int status = 0;
 
         options_init(&o);
+        o.defers_group = true;
         if (options_parse(&o, argc, argv, reason) < 0) {
                 (void)fprintf(stderr, "coteried: %s\n", reason);
                 status = 2;

@@ -48,6 +48,18 @@ bool rundir_holder_is_dying(const char *path) {
         return state == 'Z' || state == 'X';
 }
 
+/* Unlike the daemon's flock, this lock belongs to one process. */
+void rundir_mark_standby(int pid_file) {
+        (void)fcntl(pid_file, F_SETLK, &(struct flock){.l_type = F_RDLCK}); /* else the restart goes on unmarked */
+}
+
+bool rundir_has_standby(const char *path) {
+        struct flock lock = {.l_type = F_WRLCK};
+        cleanup_fd int dir = open(path, O_PATH | O_CLOEXEC), fd = openat(dir, PID_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+        return fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK && lock.l_pid != read_pid(fd);
+}
+
 static errint_t cannot_write(const struct rundir *r, struct fault *f) {
         return fault_set(f, 1, -errno, "cannot write to the run directory %s: %s; run as root, or choose another with --run-dir", r->path,
                          strerror(errno));

@@ -24,3 +24,6 @@ bool rundir_holder_is_dying(const char *path);
 /* True if the holder has ended, or is about to. A herald that it was starting shares the lock until
  * it execs. */
 bool rundir_holder_is_gone(const char *path);
+/* The standby of a restart tells starting daemons that it looks after the mount. */
+void rundir_mark_standby(int pid_file);
+bool rundir_has_standby(const char *path);

@@ -9,6 +9,7 @@
 #include "base/crash_table.h"
 #include "daemon/fault.h"
 #include "extension_slot.h"
+#include "group_lookup.h"
 #include "healer.h"
 #include "holder_file.h"
 #include "incomplete_file.h"
@@ -56,6 +57,7 @@ struct daemon {
         _Atomic(struct herald *) herald;  /* NULL if remote changes are not replayed for inotify */
 
         struct ctl_server *ctl;
+        struct group_lookup *group; /* until control_group is known */
         struct cluster cluster;
         struct report_sources report;
         struct command_targets admin;
@@ -92,6 +94,7 @@ errint_t daemon_start(struct daemon *d, struct fault *f);
 errint_t daemon_stop(struct daemon *d, bool failed);
 /* Any thread. The first nonzero status becomes the exit code. */
 void daemon_request_stop(struct daemon *d, int exit_status);
+void daemon_follow_group(struct daemon *d); /* admits control_group once it is known */
 
 /* The steps of a start that daemon_resume shares. */
 errint_t daemon_open_store(struct daemon *d, struct fault *f); /* starts the guardian first */
@@ -134,11 +137,13 @@ void daemon_keep_mount(struct daemon *d);
 /* From this number on, the database and memory may mean different inodes. UINT64_MAX: they agree.
  */
 void daemon_record_lost_ino(struct daemon *d, uint64_t lost_ino);
+void daemon_record_closing(struct daemon *d); /* the database is about to be closed for a restart */
 /* For that of its predecessor. The first two leave d->recovery set if there is a mount to take
  * over; daemon_recover needs that. */
 void daemon_recovery_find(struct daemon *d);                /* once the run directory is locked */
 void daemon_recovery_check(struct daemon *d);               /* once the store is open */
 errint_t daemon_recover(struct daemon *d, struct fault *f); /* the rest of the start */
+void daemon_recovery_report_progress(struct daemon *d);     /* from now on, to that guardian */
 void daemon_recovery_end(struct daemon *d); /* before the commit, the guardian goes on waiting */
 
 /* Installs the engine's hooks. Call before the engine starts. */

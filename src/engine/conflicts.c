@@ -200,6 +200,7 @@ static struct conflicts_count count_cached(struct conflicts *c, struct timespec 
 }
 
 void conflicts_count(struct conflicts *c, struct conflicts_count *ret) {
+        DISK_WAIT();
         struct stat st;
 
         if (stat(c->directory, &st) == 0)

@@ -1,6 +1,8 @@
 /* engine.c: the monitor: events, the runner, requests. */
 #include "engine_internal.h"
 
+#include "base/disk_wait.h"
+#include "base/hold.h"
 #include "core/op_traits.h"
 #include "core/txn.h"
 #include <string.h>
@@ -30,6 +32,11 @@ void engine_post(struct engine *e, struct event *ev, bool urgent) {
         urgent = urgent || (ev->kind == EVENT_REQUEST && atomic_load(&e->unrepaired)); /* to be refused */
         queue_push(urgent ? &e->urgent : &e->queue, ev);
         bool mine = !e->running && engine_has_work(e);
+        if (mine && disk_wait_is_avoided() && !e->ending) {
+                mine = false;
+                e->handover = true;
+                (void)pthread_cond_signal(&e->engine_cond);
+        }
         if (mine)
                 e->running = true;
         engine_unlock(e);
@@ -214,6 +221,8 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         engine_step(e, &ev);
 }
 
+static errint_t reserve_for(struct engine *e, struct request *q, const struct op *op, uint64_t bytes);
+
 static void step_request(struct engine *e, struct request *q) {
         if (q->kind == REQUEST_BARRIER) {
                 if (refuse_early(e, q))
@@ -232,7 +241,10 @@ static void step_request(struct engine *e, struct request *q) {
         errint_t error = op_decode(q->head, q->head_len, q->payload.data, q->payload.len, &op, &scratch);
         POST(error == 0); /* encoded by us */
         op.payload.source = q->payload.source;
-        step_operation(e, q, &op);
+        if (!q->reserved && (error = reserve_for(e, q, &op, q->head_len + q->payload.len)) < 0)
+                engine_finish(e, q, &(struct op_result){.error = error});
+        else
+                step_operation(e, q, &op);
 }
 
 static void step_event(struct engine *e, struct repl_event *ev, uint64_t came_ns) {
@@ -335,7 +347,7 @@ void engine_run(struct engine *e, unsigned budget) {
 /* Nothing waits before the caller's event then, so it need not be copied. */
 static bool become_runner_if_idle(struct engine *e) {
         engine_lock(e);
-        bool mine = !e->running && !e->stalled && !engine_has_work(e);
+        bool mine = !e->running && !e->stalled && !engine_has_work(e) && !disk_wait_is_avoided();
         if (mine)
                 e->running = true;
         engine_unlock(e);
@@ -439,14 +451,29 @@ static errint_t reserve(struct engine *e, uint64_t bytes, bool frees) {
         return error;
 }
 
+static errint_t reserve_for(struct engine *e, struct request *q, const struct op *op, uint64_t bytes) {
+        errint_t error = reserve(e, bytes, frees_room(op));
+
+        q->reserved = error < 0 ? 0 : bytes;
+        return error;
+}
+
+/* A large reservation may have to grow a file. But a full disk is reported at once, as the runner would not get to it. */
+static bool runner_reserves(struct engine *e, uint64_t bytes) {
+        if (bytes < STORE_RESERVE_UNIT || !disk_wait_is_avoided())
+                return false;
+        HOLD(&e->lock);
+        return !e->waits_for_room;
+}
+
 static void submit(struct engine *e, struct request *q, const struct op *op) {
         CLEANUP(enc_done) struct enc head;
 
         enc_init(&head, OP_HEAD_MAX);
         errint_t error = encode_widest(op, &head);
         uint64_t room = head.len + op->payload.len;
-        if (error == 0 && (error = reserve(e, room, frees_room(op))) == 0)
-                q->reserved = room;
+        if (error == 0 && !runner_reserves(e, room))
+                error = reserve_for(e, q, op, room);
         if (error < 0) {
                 engine_finish(e, q, &(struct op_result){.error = error});
                 return;

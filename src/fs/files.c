@@ -286,6 +286,10 @@ static void finish_gate(struct gate *g, errint_t error) {
         reply_err(gate_take_reply(g), error);
 }
 
+bool fs_handle_writes(uint64_t fh) {
+        return handle_writes(handle_of(fh));
+}
+
 /* close(2), also of a copy: what is gathered becomes an operation, and its outcome the answer. Readers wait for nothing, nor does anybody
  * for a file that nobody else can see. */
 void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t lock_owner, struct fs_reply *r) {

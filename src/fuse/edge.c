@@ -79,7 +79,7 @@ static struct timespec after_ms(uint64_t ms) {
 static unsigned thread_count(const struct fuse_edge_config *config) {
         long cores = sysconf(_SC_NPROCESSORS_ONLN);
         unsigned n = config->threads ? config->threads : (unsigned)MAX_OF(cores, 1) + 2;
-        return MIN_OF(n, EDGE_THREADS_MAX);
+        return MIN_OF(MAX_OF(n, EDGE_READERS + 1), EDGE_THREADS_MAX);
 }
 
 static errint_t worker_start(struct worker *w) {
@@ -322,7 +322,7 @@ void fuse_edge_stop(struct fuse_edge *e) {
         e->stopping = true;
         (void)pthread_mutex_unlock(&e->lock);
         pauses_stop(e->pauses);
-        bool unmounted = e->mounted && edge_unmount(e->mountpoint, e->mount);
+        bool unmounted = e->mounted && !(e->aborted && e->config.keep_dead) && edge_unmount(e->mountpoint, e->mount);
         struct timespec until = after_ms(STOP_WAIT_MS);
         edge_req_wait_all(e, &until);
         /* Names that are being expired wait for local operations: these are answered while the workers still run. */

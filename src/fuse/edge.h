@@ -23,6 +23,7 @@
 #define NOTIFY_PRUNE_MINOR 45u
 
 #define EDGE_THREADS_MAX 16u
+#define EDGE_READERS 1u /* workers that never wait for the disk: see hold.h */
 #define EDGE_MAX_WRITE (1024u * 1024u)
 #define EDGE_MAX_PAGES_OLD 32u            /* of a request, in kernels without FUSE_MAX_PAGES */
 #define EDGE_HEADROOM 64u                 /* in front of a request: room to move its header up */
@@ -83,6 +84,7 @@ struct worker {
         struct edge_req *spare;           /* for the next one: most are answered at once */
         enum request_kind kind;           /* of the request that is being handled */
         uint64_t taken_ns;                /* when it was read */
+        _Atomic uint64_t busy_ns;         /* the same for other threads; 0: it has no request */
         uint64_t warm_until_ns;           /* 0: `memory` holds no pages of a large request */
         bool elsewhere;                   /* it is answered, and measured, by another thread */
         /* 0, or the generation of change sets when this thread began a request whose reply the kernel will keep: see notify.h. */
@@ -126,6 +128,7 @@ struct fuse_edge {
         char *mountpoint;               /* resolved */
         struct mount_id mount;
         bool mounted;
+        _Atomic bool aborted; /* the connection has ended, but the mount is still there */
         int fd; /* the session's, which closes it */
         struct fuse_session *session;
 

@@ -17,6 +17,8 @@ struct hold {
         pthread_cond_t opened;
         GPtrArray *held;
         GTree *waiting; /* copies of requests, by their number */
+        GQueue changes; /* empty unless a worker is changing */
+        unsigned changing;
         enum gate gate;
         unsigned notifying;
         bool lost;
@@ -42,13 +44,14 @@ static GPtrArray *requests_new(void) {
 }
 
 /* `in` is a copy of the header of `bytes`, which may be unaligned. */
-static void request_add(struct hold *h, const struct fuse_in_header *in, const void *bytes) {
+static struct held_request *request_new(struct hold *h, const struct fuse_in_header *in,
+                                        const void *bytes) {
         struct held_request *q = xmalloc(sizeof(*q) + in->len);
 
         *q = (struct held_request){
                 .table = h->table, .record = edge_record_request(h->table, in), .len = in->len};
         memcpy(q->bytes, bytes, q->len);
-        g_ptr_array_add(h->held, q);
+        return q;
 }
 
 struct hold *hold_new(struct crash_table *table) {
@@ -113,7 +116,7 @@ enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in) {
         lock(h);
         bool held = atomic_load(&h->holding);
         if (held)
-                request_add(h, in, in);
+                g_ptr_array_add(h->held, request_new(h, in, in));
         unlock(h);
         if (!held)
                 return HOLD_COUNTED;
@@ -124,6 +127,32 @@ enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in) {
 void hold_leave(struct hold *h, enum hold_verdict verdict) {
         if (verdict == HOLD_COUNTED)
                 (void)atomic_fetch_sub(&h->handling, 1);
+}
+
+bool hold_begin_change(struct hold *h, const struct fuse_in_header *in, unsigned most) {
+        lock(h);
+        const bool begins = h->changing < most;
+        if (begins)
+                h->changing++;
+        else
+                g_queue_push_tail_link(&h->changes, &request_new(h, in, in)->link);
+        unlock(h);
+        return begins;
+}
+
+bool hold_next_change(struct hold *h, void *buffer, struct fuse_in_header *crash_header) {
+        lock(h);
+        GList *link = g_queue_pop_head_link(&h->changes);
+        h->changing -= !link;
+        unlock(h);
+        if (!link)
+                return false;
+        struct held_request *q = CONTAINER_OF(link, struct held_request, link);
+        memcpy(buffer, q->bytes, q->len);
+        if (crash_header)
+                memcpy(crash_header, q->bytes, sizeof(*crash_header));
+        request_free(q);
+        return true;
 }
 
 bool hold_is_on(const struct hold *h) {
@@ -255,6 +284,6 @@ void hold_load(struct hold *h, struct dec *d, size_t request_max) {
                 if (in.len != len || len == 0)
                         dec_fail(d);
                 else
-                        request_add(h, &in, request);
+                        g_ptr_array_add(h->held, request_new(h, &in, request));
         }
 }

@@ -7,6 +7,9 @@
  * A thread that is blocked in a notification would keep the process from executing another
  * program, so notifications pass a gate that closes only while none is in the kernel.
  *
+ * A worker that handles a change may have to wait for the disk. So only some workers do that at a
+ * time, and further changes are queued for them, while the other workers go on serving reads.
+ *
  * Any thread may call. Under the object's lock, only the crash table's is taken. */
 #pragma once
 
@@ -34,10 +37,16 @@ void hold_answered(struct hold *h, uint64_t unique);
 /* Writes a notification. Waits while the gate is closed; -ENODEV after hold_end. */
 errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n);
 
+/* False: `most` workers are handling changes, and one of them gets a copy of this request. Else
+ * handle it, and then whatever hold_next_change copies to `buffer`, until that returns false. */
+bool hold_begin_change(struct hold *h, const struct fuse_in_header *in, unsigned most);
+bool hold_next_change(struct hold *h, void *buffer, struct fuse_in_header *crash_header);
+
 /* --- for the thread that restarts */
 
 void hold_set(struct hold *h, bool on);
 struct held_request {
+        GList link;
         struct crash_table *table;
         struct crash_record *record;
         size_t len;

@@ -2,6 +2,7 @@
  * read from `worker_self->raw` by the operation. */
 #include "edge.h"
 
+#include "base/disk_wait.h"
 #include "base/env.h"
 #include "base/log.h"
 #include "base/usdt.h"
@@ -10,6 +11,7 @@
 #include "hold.h"
 #include "replay.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -19,6 +21,8 @@
 #define WARM_BUFFERS 3              /* so many workers keep a large request's pages for the next one */
 #define WARM_BYTES   (256u * 1024u) /* and each keeps these */
 #define WARM_NS      UINT64_C(1000000000) /* after its last large request */
+#define UNMOUNT_TRIES   25u
+#define UNMOUNT_WAIT_US 20000u
 
 _Thread_local struct worker *worker_self;
 
@@ -133,6 +137,53 @@ static bool refuse_gone(const struct fuse_edge *e, const struct fuse_in_header *
         return true;
 }
 
+/* All that a process does which only reads is no change. An interrupt that is handed back returns at once, and ahead of all requests: if
+ * its own request waits for the disk, it has to wait as well. */
+static bool is_change(struct fuse_edge *e, const struct fuse_in_header *in) {
+        const void *body = in + 1;
+        switch (in->opcode) {
+        case FUSE_INIT:
+        case FUSE_OPEN:
+        case FUSE_OPENDIR:
+        case FUSE_RELEASEDIR:
+        case FUSE_READ:
+        case FUSE_LSEEK:
+        case FUSE_POLL:
+        case FUSE_IOCTL:
+        case FUSE_ACCESS:
+        case FUSE_GETLK:
+                return false;
+        case FUSE_FLUSH:
+        case FUSE_RELEASE: /* the handle is first in both */
+                return fs_handle_writes(*(const uint64_t *)body);
+        case FUSE_INTERRUPT:
+                return disk_wait_oldest_ms() > 0 && !edge_req_interrupt(e, ((const struct fuse_interrupt_in *)body)->unique);
+        default:
+                return !hold_only_reads(in) && in->opcode <= FUSE_TMPFILE; /* later ones, such as STATX, get ENOSYS */
+        }
+}
+
+static void process_changes(struct worker *w, struct fuse_in_header *in) {
+        struct fuse_edge *e = w->edge;
+        if (!hold_begin_change(e->hold, in, in->opcode == FUSE_INTERRUPT ? 1 : e->n_workers - 1 - EDGE_READERS)) {
+                w->elsewhere = true;
+                return;
+        }
+        uint64_t unique = in->unique; /* the header may move */
+        process(w, in);
+        while (hold_next_change(e->hold, in, w->header)) {
+                const uint64_t now = env_monotonic_ns(env_system());
+                if (!w->elsewhere)
+                        edge_measure(e, w->kind, unique, now - w->taken_ns);
+                unique = in->unique;
+                w->kind = edge_request_kind(in->opcode);
+                w->elsewhere = false;
+                w->busy_ns = w->taken_ns = now;
+                if (!refuse_gone(e, in))
+                        process(w, in);
+        }
+}
+
 /* False: it was no request that anybody waits for, or it is held for a restart. */
 static bool handle(struct worker *w, size_t n) {
         struct fuse_edge *e = w->edge;
@@ -154,7 +205,13 @@ static bool handle(struct worker *w, size_t n) {
         enum hold_verdict verdict = hold_admit(e->hold, in);
         if (verdict == HOLD_HELD)
                 return false;
-        process(w, in);
+        const bool change = is_change(e, in), avoided = disk_wait_is_avoided();
+        disk_wait_avoid(avoided || !change);
+        if (change)
+                process_changes(w, in);
+        else
+                process(w, in);
+        disk_wait_avoid(avoided);
         hold_leave(e->hold, verdict);
         return true;
 }
@@ -204,6 +261,29 @@ static errint_t receive(struct worker *w, size_t *ret_n) {
         return error == ENODEV || error == ECONNABORTED ? 1 : -error;
 }
 
+bool fuse_edge_is_stuck(struct fuse_edge *e, uint64_t *mark) {
+        const uint64_t since_ns = *mark;
+        struct pollfd waiting = {.fd = e->fd, .events = POLLIN};
+        bool stuck = poll(&waiting, 1, 0) > 0 && atomic_load(&e->crew.last_ns) < since_ns;
+
+        for (unsigned i = 0; i < e->n_workers - 1; i++) {
+                const uint64_t busy_ns = e->workers[i].busy_ns;
+                stuck |= busy_ns != 0 && busy_ns < since_ns;
+        }
+        *mark = env_monotonic_ns(env_system());
+        return stuck;
+}
+
+/* The kernel ends the connection in the same way whether it unmounts or aborts, and umount -f aborts a moment before it unmounts. */
+static bool stays_mounted(const struct fuse_edge *e) {
+        for (unsigned i = 0; edge_is_mounted(e->mountpoint, e->mount); i++) {
+                if (i == UNMOUNT_TRIES)
+                        return true;
+                (void)usleep(UNMOUNT_WAIT_US);
+        }
+        return false;
+}
+
 void worker_end(struct fuse_edge *e, errint_t error) {
         (void)pthread_mutex_lock(&e->lock);
         bool first = e->ready && !e->ended && !e->stopping;
@@ -214,8 +294,10 @@ void worker_end(struct fuse_edge *e, errint_t error) {
         (void)pthread_cond_broadcast(&e->changed);
         (void)pthread_mutex_unlock(&e->lock);
         crew_end(&e->crew);
-        if (first && e->config.ended)
-                e->config.ended(e->config.ctx, error);
+        if (!first || !e->config.ended)
+                return;
+        e->aborted = error == 0 && stays_mounted(e);
+        e->config.ended(e->config.ctx, e->aborted ? -ECONNABORTED : error);
 }
 
 static void become_ready(struct fuse_edge *e) {
@@ -253,7 +335,9 @@ void *worker_main(void *arg) {
                 const struct fuse_in_header *in = (const struct fuse_in_header *)(const void *)(w->memory + EDGE_HEADROOM);
                 bool init = n >= sizeof(*in) && in->opcode == FUSE_INIT;
                 uint64_t unique = in->unique; /* the header may move */
+                atomic_store_explicit(&w->busy_ns, w->taken_ns, memory_order_relaxed);
                 bool request = handle(w, n);
+                atomic_store_explicit(&w->busy_ns, 0, memory_order_relaxed);
                 uint64_t now = crew_handled(&w->edge->crew);
                 if (request && !w->elsewhere)
                         edge_measure(w->edge, w->kind, unique, now - w->taken_ns);

@@ -42,11 +42,12 @@ struct guard {
         struct keeper keeper;
         struct place place;
         uint64_t cut_ms;
+        uint64_t awake_ms; /* the watchdog's clock: see wait_awake */
         bool beating, killed, told_stopped;
         struct watch loops[LOOP_COUNT];
 };
 
-static const char *const loop_names[LOOP_COUNT] = {"main loop", "engine", "control socket"};
+static const char *const loop_names[LOOP_COUNT] = {"main loop", "engine", "control socket", "request handling"};
 
 /* --- cutting */
 
@@ -141,7 +142,7 @@ static void take_file(struct guard *g, int abort_fd) {
 }
 
 static void take_beat(struct guard *g, uint8_t late) {
-        uint64_t now = env_monotonic_ms(env_system());
+        uint64_t now = g->awake_ms;
 
         for (unsigned i = 0; i < LOOP_COUNT; i++) {
                 struct watch *w = &g->loops[i];
@@ -186,7 +187,8 @@ static bool hear_message(struct guard *g) { /* false: there was none */
                 keeper_arm(&g->keeper);
                 break;
         case GUARDIAN_BEAT:
-                take_beat(g, bytes[1]);
+                if (!g->cut && !is_keeping(g)) /* beats go on while a crash is handled */
+                        take_beat(g, bytes[1]);
                 break;
         case GUARDIAN_REST:
                 g->beating = false;
@@ -215,7 +217,7 @@ static void report(struct guard *g, unsigned loop) {
                           state == 'T' ? "it received SIGSTOP" : "a debugger is attached", (int)g->daemon);
         else
                 log_error("coteried (pid %d) hangs: its %s has made no progress for %llu ms; /proc/%d/task/*/stack shows where", (int)g->daemon,
-                          loop_names[loop], (unsigned long long)(env_monotonic_ms(env_system()) - g->loops[loop].alive_ms), (int)g->daemon);
+                          loop_names[loop], (unsigned long long)(g->awake_ms - g->loops[loop].alive_ms), (int)g->daemon);
 }
 
 static void kill_hanging(struct guard *g) {
@@ -228,7 +230,7 @@ static void kill_hanging(struct guard *g) {
 
 /* Who does not even beat has no loop that is known to live; the main loop's line says it all then. */
 static int watch_loops(struct guard *g, int timeout_ms) {
-        uint64_t now = env_monotonic_ms(env_system());
+        uint64_t now = g->awake_ms;
 
         for (unsigned i = 0; g->beating && i < LOOP_COUNT; i++) {
                 uint64_t still = now - g->loops[i].alive_ms, next = UINT64_MAX;
@@ -241,7 +243,7 @@ static int watch_loops(struct guard *g, int timeout_ms) {
                         report(g, i);
                 }
                 if (still < g->config.hang_kill_ms)
-                        next = MIN_OF(next, g->config.hang_kill_ms - still);
+                        next = MIN_OF(next, MIN_OF(g->config.hang_kill_ms - still, g->config.hang_kill_ms / 4));
                 else
                         kill_hanging(g);
                 if (next < (uint64_t)INT32_MAX)
@@ -315,18 +317,28 @@ static void become(struct guard *g) {
         (void)!chdir("/"); /* else it holds a directory */
 }
 
+/* Returns the time that has passed, but no more than was asked for. If this process did not run for longer, as in a paused virtual
+ * machine or a frozen container, the daemon did not either. */
+static uint64_t wait_awake(struct pollfd *fds, size_t n, int timeout_ms, uint64_t *last_ms) {
+        const uint64_t before_ms = *last_ms;
+
+        (void)poll(fds, n, timeout_ms);
+        *last_ms = env_now_ms();
+        return MIN_OF(*last_ms - before_ms, timeout_ms < 0 ? UINT64_MAX : (uint64_t)timeout_ms);
+}
+
 void guardian_process(const struct guardian_config *config, int fd, int life, pid_t daemon) {
         struct guard g = {.config = *config, .daemon = daemon, .fd = fd, .life = life, .abort_fd = -1};
 
         g.keeper = keeper_new(&g.config, daemon);
         become(&g);
         (void)send(g.fd, "r", 1, MSG_NOSIGNAL); /* guardian_start waits for it */
-        for (;;) {
+        for (uint64_t last_ms = env_now_ms();;) {
                 struct pollfd fds[2 + KEEPER_FDS] = {{.fd = g.fd, .events = POLLIN}, {.fd = g.life, .events = POLLIN}};
                 if (is_keeping(&g))
-                        (void)poll(fds, ARRAY_LEN(fds), keeper_poll(&g.keeper, daemon_state(&g), fds + 2));
+                        g.keeper.waited_ms += wait_awake(fds, ARRAY_LEN(fds), keeper_poll(&g.keeper, daemon_state(&g), fds + 2), &last_ms);
                 else
-                        (void)poll(fds, 2, watch_loops(&g, watch_end(&g)));
+                        g.awake_ms += wait_awake(fds, 2, watch_loops(&g, watch_end(&g)), &last_ms);
                 while (hear_message(&g)) /* all of them first: it may have been mounted just now, or say of what it dies */
                         ;
                 if (fds[1].revents) {

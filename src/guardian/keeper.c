@@ -10,6 +10,8 @@
 
 #define QUICK_CRASH_MS 2000u /* a daemon that dies so soon after it began to serve */
 #define TICK_MS        5
+#define WAIT_MAX_MS    250u
+#define FAILURES_MAX   3u /* after that many, a successor's progress no longer counts */
 
 /* After the caches were expired. */
 static const uint64_t retry_at_ms[] = {50, 400, 2000};
@@ -76,9 +78,19 @@ static void serve(struct keeper *k, enum keeper_daemon daemon) {
 /* --- waiting */
 
 static uint64_t time_left_ms(const struct keeper *k) {
-        uint64_t passed_ms = env_now_ms() - k->died_ms;
+        return k->config->keep_ms - MIN_OF(k->waited_ms, k->config->keep_ms);
+}
 
-        return k->config->keep_ms - MIN_OF(passed_ms, k->config->keep_ms);
+/* No successor can start yet. Callers do not wait for that without a limit, but the mount does. */
+static void await_exit(struct keeper *k, enum keeper_daemon daemon) {
+        k->exited = daemon == DAEMON_EXITED;
+        if (k->exited) {
+                k->waited_ms = 0;
+        } else if (time_left_ms(k) == 0 && k->interim) {
+                if (k->client < 0)
+                        k->config->calls.retry(k->interim);
+                k->waited_ms = 0;
+        }
 }
 
 int keeper_poll(const struct keeper *k, enum keeper_daemon daemon, struct pollfd fds[KEEPER_FDS]) {
@@ -89,7 +101,7 @@ int keeper_poll(const struct keeper *k, enum keeper_daemon daemon, struct pollfd
         fds[1] = (struct pollfd){.fd = k->offer.connection, .events = serves ? POLLIN : 0};
         if (daemon != DAEMON_EXITED)
                 return TICK_MS;
-        return due_ms >= 0 ? due_ms : (int)time_left_ms(k);
+        return due_ms >= 0 ? due_ms : (int)MIN_OF(time_left_ms(k), WAIT_MAX_MS);
 }
 
 enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
@@ -106,7 +118,15 @@ enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
                 return KEEPER_TAKEN_OVER;
         if (answer == KEEPER_REFUSED || connection_has_ended(k))
                 return KEEPER_ABANDONED;
+        if (!k->exited)
+                await_exit(k, daemon);
+        if (answer == KEEPER_PROGRESSING && k->failures < FAILURES_MAX) {
+                k->progressed = true;
+                k->waited_ms = 0;
+        }
         if (answer == KEEPER_LEFT) {
+                k->failures += k->progressed;
+                k->progressed = false;
                 cleanup_fdp_(&k->client);
                 k->client = -1;
         }

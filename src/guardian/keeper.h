@@ -7,7 +7,9 @@
  *    a few times at most, and only while a thread is blocked.
  * 3. A successor connects (guardian/keeper.h), loads its database and commits.
  *
- * The keeper gives up if the time is over, if the successor refuses, or if the connection ends. */
+ * The keeper gives up if the time is over, if the successor refuses, or if the connection ends. The
+ * time counts from the exit of the dead daemon, which a stalled disk or a core dump can delay, and
+ * anew whenever the successor reports progress. */
 #pragma once
 
 #include "guardian/guardian.h"
@@ -24,6 +26,9 @@ struct keeper {
         struct keeper_offer offer; /* its socket is the listener */
         int client;
         uint64_t armed_ms, died_ms, expired_ms; /* 0: not yet */
+        uint64_t waited_ms;                     /* since the last progress; the caller adds to it */
+        unsigned failures;                      /* successors that made progress, and left */
+        bool exited, progressed;                /* the dead daemon; the client */
         size_t retries;
         struct fuse_interim *interim; /* from expired_ms on */
         int due_ms;                   /* of its next call; -1: none */

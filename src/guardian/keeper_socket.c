@@ -16,10 +16,11 @@
 /* A message is two bytes: the type and a detail. */
 enum message {
         MESSAGE_CONNECTION = 'F', /* detail: quick crashes in a row */
-        MESSAGE_TABLE = 'T',
+        MESSAGE_TABLE = 'T', /* detail: 1 if MESSAGE_PROGRESS is understood; 0.3.0 would hang up */
         MESSAGE_QUEUE = 'Q',
         MESSAGE_COMMIT = 'C', /* confirmed with the same */
         MESSAGE_REFUSE = 'X',
+        MESSAGE_PROGRESS = 'P',
 };
 
 static bool address_of(const char *run_dir, struct sockaddr_un *ret) {
@@ -84,7 +85,7 @@ int keeper_accept(const struct keeper_offer *o) {
 
         if (client < 0 || !peer_is_our_user(client) ||
             !send_message(client, MESSAGE_CONNECTION, o->crashes, o->connection) ||
-            !send_message(client, MESSAGE_TABLE, 0, o->table) ||
+            !send_message(client, MESSAGE_TABLE, 1, o->table) ||
             !send_message(client, MESSAGE_QUEUE, 0, o->queue))
                 return -1;
         return steal_fd(&client);
@@ -96,6 +97,8 @@ enum keeper_answer keeper_hear(int client) {
 
         if (n < 0 && errno == EAGAIN)
                 return KEEPER_UNDECIDED;
+        if (bytes[0] == MESSAGE_PROGRESS)
+                return KEEPER_PROGRESSING;
         if (bytes[0] == MESSAGE_REFUSE)
                 return KEEPER_REFUSED;
         return bytes[0] == MESSAGE_COMMIT && send_message(client, MESSAGE_COMMIT, 0, -1)
@@ -128,12 +131,13 @@ errint_t keeper_ask(const char *run_dir, struct keeper_offer *ret) {
         o.socket = connect_to(run_dir);
         if (o.socket >= 0 && peer_is_our_user(o.socket))
                 crashes = expect_message(o.socket, MESSAGE_CONNECTION, &o.connection);
-        if (crashes < 0 || expect_message(o.socket, MESSAGE_TABLE, &o.table) < 0 ||
-            expect_message(o.socket, MESSAGE_QUEUE, &o.queue) < 0) {
+        const int features = crashes < 0 ? -1 : expect_message(o.socket, MESSAGE_TABLE, &o.table);
+        if (features < 0 || expect_message(o.socket, MESSAGE_QUEUE, &o.queue) < 0) {
                 keeper_offer_done(&o);
                 return -ENOENT;
         }
         o.crashes = (unsigned)crashes;
+        o.hears_progress = features & 1;
         *ret = o;
         return 0;
 }
@@ -142,6 +146,13 @@ bool keeper_is_waiting(const struct keeper_offer *o) {
         struct pollfd ends[2] = {{.fd = o->socket}, {.fd = o->connection}};
 
         return poll(ends, ARRAY_LEN(ends), 0) == 0;
+}
+
+void keeper_progress(const struct keeper_offer *o) {
+        struct pollfd room = {.fd = o->socket, .events = POLLOUT}; /* leaves some for the commit */
+
+        if (o->hears_progress && poll(&room, 1, 0) > 0)
+                (void)send_message(o->socket, MESSAGE_PROGRESS, 0, -1); /* or it has given up */
 }
 
 bool keeper_commit(const struct keeper_offer *o) {

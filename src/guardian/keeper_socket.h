@@ -11,6 +11,12 @@ void keeper_unlink(const char *run_dir);
  * socket, or -1. */
 int keeper_accept(const struct keeper_offer *o);
 
-enum keeper_answer { KEEPER_UNDECIDED, KEEPER_LEFT, KEEPER_COMMITTED, KEEPER_REFUSED };
+enum keeper_answer {
+        KEEPER_UNDECIDED,
+        KEEPER_PROGRESSING,
+        KEEPER_LEFT,
+        KEEPER_COMMITTED,
+        KEEPER_REFUSED
+};
 /* Does not wait. A commit is confirmed before this returns. */
 enum keeper_answer keeper_hear(int client);

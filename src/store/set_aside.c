@@ -1,6 +1,8 @@
 /* set_aside.c: see store/set_aside.h. */
 #include "store/set_aside.h"
 
+#include "base/disk_wait.h"
+
 #include <glib.h>
 #include <time.h>
 #include <unistd.h>
@@ -37,6 +39,7 @@ errint_t set_aside_count_attempt(const char *db) {
 }
 
 void set_aside_reset_attempts(const char *db) {
+        DISK_WAIT();
         cleanup_fd int top = open_top(db);
 
         if (top >= 0)

@@ -270,7 +270,7 @@ def the_group_is_checked(t):
         if not good:
             eq(done.stderr, 'coteried: %s:3: control_group: bad value "%s"; valid: a group name or number on this system, or empty\n' % (path, value))
     d = t.daemon(start=False)
-    done = d.try_start('--control-group', 'no-such-group')
+    done = d.try_start('--control-group', 'no-such-group', '--check-config')
     eq((done.returncode, 'no-such-group' in done.stderr, len(done.stderr.splitlines())), (2, True, 1), done.stderr)
 
 

@@ -1,8 +1,10 @@
-/* settings.c: settings of this mount, changed while it is mounted. They hold until the daemon ends; to keep one, write it to the
- * configuration file. */
+/* settings.c: settings of this mount, changed while it is mounted. They hold until the configuration file is read again, and
+ * survive a crash in the crash table. */
 #include "admin/settings.h"
 
+#include "base/hold.h"
 #include "base/log.h"
+#include <glib.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -39,14 +41,50 @@ const struct mount_setting *mount_setting_find(const char *name) {
 
 struct mount_settings {
         struct mount_settings_config config;
-        pthread_mutex_t lock; /* protects the options in settings[], and control_group */
+        pthread_mutex_t lock; /* protects the options in settings[], control_group, and records */
+        struct crash_record *records[ARRAY_LEN(settings)];
 };
+
+static struct option_value *value_of(struct options *o, const char *name) {
+        return G_STRUCT_MEMBER_P(o, options_find(name)->offset);
+}
+
+/* The new record comes first, so that a crash finds at least one. */
+static void record_all(struct mount_settings *s) {
+        HOLD(&s->lock);
+        for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
+                struct crash_record *old = steal_pointer(&s->records[i]);
+                char value[OPTION_TEXT_MAX];
+                options_text(s->config.options, options_find(settings[i].name), value, sizeof(value));
+                g_autofree char *text = g_strconcat(settings[i].name, "=", value, NULL);
+                if (value_of(s->config.options, settings[i].name)->by_command)
+                        s->records[i] = crash_add(s->config.crash_table, CRASH_OPTION, 0, &(struct crash_item){.text = text, .len = strlen(text)});
+                crash_remove(s->config.crash_table, old);
+        }
+}
+
+void mount_settings_inherit(const struct crash_view *table, struct options *options) {
+        struct crash_item item;
+
+        for (size_t at = 0; crash_next(table, CRASH_OPTION, &at, &item);) {
+                g_autofree char *name = g_strndup(item.text, item.len);
+                char *value = name ? strchr(name, '=') : NULL, reason[OPTIONS_REASON];
+                if (value)
+                        *value++ = '\0';
+                if (!value || !mount_setting_find(name) || options_set(options, name, value, reason) < 0)
+                        continue; /* of a newer version */
+                value_of(options, name)->by_command = true;
+                log_notice("configuration: %s stays %s, as set before the crash", name, value);
+        }
+        log_set_level((enum log_level)(LOG_LEVEL_ERROR + options->log_level.number));
+}
 
 struct mount_settings *mount_settings_new(const struct mount_settings_config *config) {
         struct mount_settings *s = NEW(struct mount_settings);
 
         s->config = *config;
         (void)pthread_mutex_init(&s->lock, NULL);
+        record_all(s);
         return s;
 }
 
@@ -91,6 +129,7 @@ static void level_changed(void *ctx, errint_t error) {
                 o->padding = c->before[3];
                 (void)pthread_mutex_unlock(&c->s->lock);
         }
+        record_all(c->s);
         c->done(c->ctx, error);
         free(c);
 }
@@ -103,6 +142,8 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         (void)pthread_mutex_lock(&s->lock);
         *c = (struct level_change){.s = s, .before = {o->sync_level, o->sync_method, o->direct, o->padding}, .done = done, .ctx = ctx};
         errint_t error = options_set(o, name, value, reason);
+        if (error == 0)
+                value_of(o, name)->by_command = true;
         struct engine_level level = {.level = (enum sync_level)o->sync_level.number,
                                      .method = (enum sync_method)o->sync_method.number,
                                      .direct = o->direct.number != 0,
@@ -131,6 +172,7 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         struct store *store = engine_store(s->config.engine);
         store->ops->set_barrier_bytes(store, bytes);
         log_set_level((enum log_level)(LOG_LEVEL_ERROR + log_level));
+        record_all(s);
         done(ctx, 0);
         return 0;
 }
@@ -164,17 +206,33 @@ static void tell_of_the_rest(struct mount_settings *s, const struct options *fre
 
 static void reload_control_group(struct mount_settings *s, struct options *fresh) {
         struct option_value *now = &s->config.options->control_group;
+        const bool changed = strcmp(now->text, fresh->control_group.text) != 0;
 
-        if (strcmp(now->text, fresh->control_group.text) == 0 && now->number == fresh->control_group.number)
-                return;
-        log_notice("configuration: %s changed from %s to %s", CONTROL_GROUP, now->text[0] ? now->text : "nobody",
-                   fresh->control_group.text[0] ? fresh->control_group.text : "nobody");
+        if (changed)
+                log_notice("configuration: %s changed from %s to %s", CONTROL_GROUP, now->text[0] ? now->text : "nobody",
+                           fresh->control_group.text[0] ? fresh->control_group.text : "nobody");
         (void)pthread_mutex_lock(&s->lock);
         struct option_value before = *now;
         *now = fresh->control_group;
         fresh->control_group = before;
         (void)pthread_mutex_unlock(&s->lock);
-        s->config.control_group_changed(s->config.ctx);
+        s->config.control_group_reloaded(s->config.ctx, changed);
+}
+
+/* A mistyped name must not lock out the group that has access now. */
+static errint_t check_control_group(const struct mount_settings *s, struct options *fresh, char reason[OPTIONS_REASON]) {
+        cleanup_free char *name = xstrdup(fresh->control_group.text);
+
+        fresh->defers_group = strcmp(name, s->config.options->control_group.text) == 0;
+        return options_set(fresh, CONTROL_GROUP, name, reason);
+}
+
+static void forget_commands(struct mount_settings *s) {
+        (void)pthread_mutex_lock(&s->lock);
+        for (size_t i = 0; i < ARRAY_LEN(settings); i++)
+                value_of(s->config.options, settings[i].name)->by_command = false;
+        (void)pthread_mutex_unlock(&s->lock);
+        record_all(s);
 }
 
 void mount_settings_reload(struct mount_settings *s) {
@@ -182,6 +240,8 @@ void mount_settings_reload(struct mount_settings *s) {
         char reason[OPTIONS_REASON];
 
         errint_t error = options_reload(s->config.options, &fresh, reason);
+        if (error == 0)
+                error = check_control_group(s, &fresh, reason);
         if (error < 0)
                 log_error("configuration not reloaded: %s", reason);
         for (size_t i = 0; error == 0 && i < ARRAY_LEN(settings); i++) {
@@ -196,6 +256,7 @@ void mount_settings_reload(struct mount_settings *s) {
                         log_error("configuration: %s", reason);
         }
         if (error == 0) {
+                forget_commands(s);
                 reload_control_group(s, &fresh);
                 tell_of_the_rest(s, &fresh);
         }

@@ -5,8 +5,8 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#define STOP_MAX_MS 60000u /* a stop has timeouts of its own, which add up to less */
-#define PHASES      4u     /* that may each take the whole time limit, the fallback included */
+#define STOP_MAX_MS 1800000u /* a stop verifies the whole database */
+#define PHASES      4u       /* that may each take the whole time limit, the fallback included */
 
 static int ask(struct cli *cli, uint64_t within_ms) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};

@@ -35,6 +35,7 @@ static bool is_mounted(int argc, char **argv) {
         struct stat wanted, served;
 
         options_init(&o);
+        o.defers_group = true;
         if (options_parse(&o, argc, argv, reason) < 0 || !realpath(o.mountpoint, target) || mounts_find_path(target, &mount) < 0 ||
             strcmp(mount.type, "fuse.coterie") != 0)
                 return false;

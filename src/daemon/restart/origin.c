@@ -174,6 +174,7 @@ errint_t origin_old_options(const struct origin *o, struct options *ret, struct 
         char value[OPTION_TEXT_MAX + 1];
 
         options_init(ret);
+        ret->defers_group = true;
         copy_command_line(&o->given, ret);
         for (size_t i = 0; i < o->n_effective; i++) {
                 const struct option_late *was = &o->effective[i];

@@ -5,7 +5,8 @@
  *
  * The ordinary path:
  * 1. The guardian fails the calls under way and expires the kernel's caches. New calls wait.
- * 2. The next daemon gets both descriptors, and opens its database as at any start.
+ * 2. The next daemon gets both descriptors, and opens its database as at any start. The guardian
+ *    waits for as long as that makes progress (liveness.h).
  * 3. It adopts the connection as in a restart, from a state that it builds from the table, but as a
  *    new incarnation: locks and unanswered operations have ended with the old one.
  * 4. It commits. From here on its own guardian keeps the mount, with a new table.
@@ -31,10 +32,8 @@
 #include "guardian/keeper.h"
 #include "inotify/handover.h"
 #include "rundir.h"
-#include "service.h"
 
 #include <limits.h>
-#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -43,7 +42,15 @@
 #define POLL_MS         5u
 
 /* The words of CRASH_DAEMON. Its text lists the options that are tied to the mount. */
-enum { WORD_CLUSTER_LOW, WORD_CLUSTER_HIGH, WORD_LOST_INO, WORDS };
+enum {
+        WORD_CLUSTER_LOW,
+        WORD_CLUSTER_HIGH,
+        WORD_LOST_INO,
+        WORD_EPOCH,
+        WORD_SEQ,
+        WORD_CLOSING,
+        WORDS
+};
 
 struct recovery {
         struct keeper_offer offer;
@@ -70,11 +77,11 @@ static void warn_not_kept(errint_t error) {
         log_warning("the mount will not survive a crash of this daemon: %s", strerror(-error));
 }
 
-static uint64_t loaded_seq(const struct daemon *d) {
-        uint64_t seq = shared_state_read(d->state)->pos.seq;
+static struct position position_of(const struct daemon *d) {
+        struct position pos = shared_state_read(d->state)->pos;
 
         shared_state_done_read(d->state);
-        return seq;
+        return pos;
 }
 
 /* A member has one in its run directory, and gets what its log lacks from its peers. */
@@ -84,7 +91,7 @@ static void add_watermark(struct daemon *d) {
         struct crash_record *record = crash_add(d->crash.table, CRASH_WATERMARK, 0, &item);
 
         d->crash.watermark = record ? crash_text(record) : NULL;
-        watermark_set_seq(d->crash.watermark, loaded_seq(d));
+        watermark_set_seq(d->crash.watermark, position_of(d).seq);
         watermark_set_cluster(d->crash.watermark, d->loaded.cluster_id);
 }
 
@@ -116,7 +123,21 @@ void daemon_record_lost_ino(struct daemon *d, uint64_t lost_ino) {
         crash_set(d->crash.record, WORD_LOST_INO, lost_ino);
 }
 
+void daemon_record_closing(struct daemon *d) {
+        const struct position pos = position_of(d);
+
+        crash_set(d->crash.record, WORD_EPOCH, pos.epoch);
+        crash_set(d->crash.record, WORD_SEQ, pos.seq);
+        crash_set(d->crash.record, WORD_CLOSING, true);
+}
+
 /* --- whether there is a mount to take over */
+
+void daemon_recovery_report_progress(struct daemon *d) {
+        if (d->recovery)
+                liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_CHANGING,
+                                                                     .offer = &d->recovery->offer});
+}
 
 void daemon_recovery_end(struct daemon *d) {
         if (!d->recovery)
@@ -129,6 +150,7 @@ void daemon_recovery_end(struct daemon *d) {
 
 static void refuse(struct daemon *d, const char *reason) {
         log_warning("not taking over the mount of the crashed daemon: %s", reason);
+        liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_STARTING});
         keeper_refuse(&d->recovery->offer);
         daemon_recovery_end(d);
 }
@@ -176,6 +198,8 @@ void daemon_recovery_find(struct daemon *d) {
         const char *reason = mount_mismatch(d, d->recovery);
         if (reason)
                 refuse(d, reason);
+        else
+                mount_settings_inherit(&d->recovery->table, d->options);
 }
 
 static bool lacks_written_operations(const struct daemon *d, const struct recovery *r) {
@@ -184,7 +208,8 @@ static bool lacks_written_operations(const struct daemon *d, const struct recove
         size_t at = 0;
 
         return crash_next(&r->table, CRASH_WATERMARK, &at, &item) && item.len == WATERMARK_SIZE &&
-               watermark_get(item.text, d->loaded.cluster_id, &mark) && loaded_seq(d) < mark.seq;
+               watermark_get(item.text, d->loaded.cluster_id, &mark) &&
+               position_of(d).seq < mark.seq;
 }
 
 /* The kernel knows files by their numbers, which only the same database gives the same meaning. */
@@ -193,10 +218,13 @@ static const char *database_mismatch(const struct daemon *d, const struct recove
         const struct crash_item now = describe(d, none);
         const uint64_t *was = r->daemon.words;
         bool had_cluster = was[WORD_CLUSTER_LOW] != 0 || was[WORD_CLUSTER_HIGH] != 0;
+        const struct position pos = position_of(d);
+        bool closed_by_it =
+                was[WORD_CLOSING] && pos.epoch == was[WORD_EPOCH] && pos.seq >= was[WORD_SEQ];
 
         if (d->loaded.read_only && !d->looks)
                 return "the database is damaged";
-        if ((!d->loaded.unclean && !d->looks) ||
+        if ((!d->loaded.unclean && !d->looks && !closed_by_it) ||
             (had_cluster && (was[WORD_CLUSTER_LOW] != now.words[WORD_CLUSTER_LOW] ||
                              was[WORD_CLUSTER_HIGH] != now.words[WORD_CLUSTER_HIGH])))
                 return "the database has been replaced or used meanwhile";
@@ -234,6 +262,9 @@ static errint_t take_mount(struct daemon *d, struct fault *f) {
 
         d->crash.recovered = true;
         errint_t error = adopt(d, r, &edge);
+        if (error == 0)
+                fuse_edge_recover_begin(edge, &r->table);
+        liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_CHANGING});
         if (error < 0) {
                 keeper_refuse(&r->offer);
                 return fault_set(f, 1, error,
@@ -241,9 +272,7 @@ static errint_t take_mount(struct daemon *d, struct fault *f) {
                                  "coteried again",
                                  strerror(-error));
         }
-        fuse_edge_recover_begin(edge, &r->table);
-        if (failpoint("recover.kill") < 0)
-                (void)raise(SIGKILL);
+        failpoint_kill("recover.kill");
         if (!keeper_commit(&r->offer)) {
                 fuse_edge_abandon(edge);
                 return fault_set(f, 1, -ENOTCONN,
@@ -279,13 +308,13 @@ static void await_catching_up(struct daemon *d) {
                 const uint64_t now_ms = env_now_ms();
                 if (progress != last) {
                         progress_ms = now_ms;
-                        service_notify("EXTEND_TIMEOUT_USEC=%u", 2 * CATCH_UP_MS * 1000u);
+                        liveness_enter(&d->liveness,
+                                       (struct liveness_phase){.kind = PHASE_CHANGING});
                 }
                 if (now_ms - progress_ms >= CATCH_UP_MS || now_ms - began_ms >= CATCH_UP_MAX_MS) {
                         log_warning("serving before this node has caught up: reads may be stale");
                         return;
                 }
-                guardian_beat(d->guardian, 0); /* callers depend on this daemon by now */
                 struct timespec until = env_until((env_now_ms() + POLL_MS) * 1000000u);
                 (void)pthread_mutex_lock(&d->lock);
                 (void)pthread_cond_timedwait(&d->changed, &d->lock, &until); /* look either way */

@@ -21,7 +21,9 @@
  * - Up to step 3, a failure is undone in place and the client gets the reason: the database cannot
  *   be written or repaired, the ring is stalled, a backup runs, the program refuses, or a step
  *   times out.
- * - If the daemon dies or cannot save its state before the standby is armed, the mount ends.
+ * - If the daemon cannot save its state, or dies while it has a guardian, that keeps the mount as
+ *   after any crash (recover.c). The standby is armed before the old guardian goes, and released
+ *   after the new one has come. If both are there, it gives way.
  * - If execve(2) or step 5 fails, the old program is executed with the same state and its old
  *   options. It resumes as a successor would, and reports the failure.
  * - If the successor dies, or has not committed within the time limit, the standby kills what is
@@ -32,6 +34,7 @@
 #include "wiring.h"
 
 #include "base/env.h"
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "base/waker.h"
 #include "completion.h"
@@ -88,7 +91,7 @@ void daemon_request_restart(void *daemon, int client, uint64_t timeout_ms) {
 }
 
 static void heartbeat(void *daemon) {
-        (void)liveness_beat(&((struct daemon *)daemon)->liveness); /* it is called often enough */
+        liveness_step(&((struct daemon *)daemon)->liveness);
 }
 
 /* --- while the mount is served */
@@ -237,7 +240,8 @@ static void shut_down(struct restart *r) {
         struct daemon *d = r->daemon;
 
         atomic_store(&d->stopping, true);
-        guardian_rest(d->guardian);
+        liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_CHANGING});
+        daemon_record_closing(d);
         extension_stop(&d->extension, true);
         intake_set(d->intake, INTAKE_DISCARD);
         herald_free(atomic_exchange(&d->herald, NULL));
@@ -287,12 +291,18 @@ static _Noreturn void hand_over(struct restart *r, struct fault *f) {
         struct daemon *d = r->daemon;
 
         log_info("restarting with %s", d->origin->program);
+        failpoint_kill("restart.kill");
         shut_down(r);
+        failpoint_kill("restart.kill");
         errint_t error = save(r);
         if (error == 0) {
-                standby_arm(&r->call.link);
-                guardian_stop(d->guardian);
+                liveness_stop(&d->liveness);
                 service_pass_main(r->call.link.peer);
+                failpoint_kill("restart.kill");
+                standby_arm(&r->call.link);
+                failpoint_kill("restart.kill");
+                guardian_stop(d->guardian);
+                failpoint_kill("restart.kill");
                 error = successor_exec(d->origin->program, &r->call);
                 (void)fault_set(f, 1, error, "cannot run %s: %s", d->origin->program,
                                 strerror(-error));

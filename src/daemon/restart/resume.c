@@ -17,7 +17,6 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <signal.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -168,8 +167,7 @@ static struct repl_continuation continuation(const struct daemon *d, const struc
 static errint_t fail_for_tests(const struct resume *r, struct fault *f) {
         if (r->failure)
                 return 0;
-        if (failpoint("resume.kill") < 0)
-                (void)raise(SIGKILL);
+        failpoint_kill("resume.kill");
         errint_t error = failpoint("resume.commit");
         return error < 0 ? fault_set(f, 1, error, "cannot start: %s", strerror(-error)) : 0;
 }
@@ -243,11 +241,15 @@ errint_t daemon_resume(struct daemon *d, struct fault *f) {
 
         atomic_store(&d->restart.busy, true);
         if (prepare(d, r, f) < 0) {
+                liveness_stop(&d->liveness);
                 guardian_stop(d->guardian);
                 fall_back(r, f);
         }
-        standby_commit(&r->call.link);
         daemon_guard_mount(d);
+        failpoint_kill("commit.kill");
+        standby_commit(&r->call.link);
+        failpoint_kill("commit.kill");
+        liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_CHANGING});
         cleanup_fdp_(&r->process.mount);
         cleanup_fdp_(&r->process.old_program);
         /* Waiting lock requests must be in place before an operation can grant them. */

@@ -3,9 +3,11 @@
 
 #include "base/env.h"
 #include "base/io.h"
+#include "guardian/keeper.h"
 #include "handover.h"
 #include "net/placeholder.h"
 #include "origin.h"
+#include "rundir.h"
 #include "service.h"
 
 #include <poll.h>
@@ -96,9 +98,18 @@ struct standby {
         struct handover state;
         struct process_record process;
         struct placeholder *placeholder;
+        char *run_dir;
 };
 
-enum outcome { TAKEN_OVER, DAEMON_DIED, DAEMON_HUNG, NEVER_ARMED };
+enum outcome { TAKEN_OVER, DAEMON_DIED, DAEMON_HUNG, NOT_NEEDED };
+
+static bool guardian_keeps_mount(const struct standby *s) {
+        struct keeper_offer offer = KEEPER_OFFER_NONE;
+        const bool keeps = keeper_ask(s->run_dir, &offer) == 0;
+
+        keeper_offer_done(&offer);
+        return keeps;
+}
 
 static enum outcome watch(const struct standby *s) {
         uint64_t deadline_ms = UINT64_MAX;
@@ -114,15 +125,17 @@ static enum outcome watch(const struct standby *s) {
                         return TAKEN_OVER;
                 if (message == STANDBY_ARM)
                         deadline_ms = now_ms + s->process.timeout_ms;
-                else if (io_is_readable(s->daemon, fds[0].revents ? HEARTBEAT_MS : 0))
+                else if (fds[1].revents) /* it had died before the socket was read */
                         break;
+                else if (fds[0].revents)
+                        (void)io_is_readable(s->daemon, HEARTBEAT_MS); /* it is exiting */
                 if (now_ms >= deadline_ms && !killed)
                         killed = pidfd_send_signal(s->daemon, SIGKILL, NULL, 0) == 0;
                 if (deadline_ms != UINT64_MAX)
                         service_notify("WATCHDOG=1");
         }
-        if (deadline_ms == UINT64_MAX)
-                return NEVER_ARMED;
+        if (deadline_ms == UINT64_MAX || guardian_keeps_mount(s))
+                return NOT_NEEDED;
         return killed ? DAEMON_HUNG : DAEMON_DIED;
 }
 
@@ -172,6 +185,8 @@ static errint_t prepare(struct standby *s) {
         origin_decode(&origin, &s->state.sections[SECTION_ORIGIN]);
         s->process = process_record_decode(&s->state.sections[SECTION_PROCESS], &s->state.fds);
         r = origin_old_options(&origin, &options, &f);
+        s->run_dir = xstrdup(options.run_dir.text);
+        rundir_mark_standby(s->process.pid_file);
         if (r == 0 && s->process.connected) /* without it, the restart is like a stop and start */
                 (void)placeholder_start(options.group.text, s->process.network, &s->placeholder);
         return r;
@@ -194,5 +209,6 @@ int standby_main(const struct successor_link *link, char **argv) {
                 take_over(&s, argv, "the new daemon died before it took over");
         placeholder_stop(s.placeholder);
         handover_done(&s.state);
-        return outcome == TAKEN_OVER ? 0 : 1;
+        free(s.run_dir);
+        return 1; /* the daemon has died, and a service manager may take this status for its own */
 }

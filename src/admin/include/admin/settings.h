@@ -4,6 +4,7 @@
  * It owns the lock that protects the changeable options, so read those with mount_setting_text. */
 #pragma once
 
+#include "base/crash_table.h"
 #include "config/options.h"
 #include "engine/engine.h"
 
@@ -20,11 +21,14 @@ struct mount_settings_config {
         struct options *options;
         struct engine *engine;
         struct fs *fs;
+        struct crash_table *crash_table;                         /* may be NULL */
         void (*set_ack_timeout)(void *ctx, uint64_t timeout_ms); /* from any thread */
-        void (*control_group_changed)(void *ctx);                /* from mount_settings_reload */
+        void (*control_group_reloaded)(void *ctx, bool changed); /* from mount_settings_reload */
         void *ctx;
 };
 
+/* Sets the options that `coterie set` had changed in a crashed daemon. */
+void mount_settings_inherit(const struct crash_view *table, struct options *options);
 struct mount_settings *mount_settings_new(const struct mount_settings_config *config);
 /* Call after the engine has stopped. */
 void mount_settings_free(struct mount_settings *s);

@@ -38,6 +38,7 @@ enum crash_kind {
         CRASH_WATERMARK = 14,   /* how far a standalone daemon has written its log */
         CRASH_INCOMPLETE = 15,  /* a file that is written from its start, or has lost a write */
         CRASH_BOOT = 16,        /* in a table in the run directory: the boot that it is of */
+        CRASH_OPTION = 17,      /* changed with `coterie set` */
 };
 
 struct crash_item {

@@ -1,7 +1,7 @@
 /* disk_wait.h: how long this process has been waiting for the disk that holds its database.
  *
- * Every call to that disk stands in a block that begins with DISK_WAIT(). Blocks may nest. Any
- * thread may call; nothing here locks or blocks. */
+ * Every call to that disk stands in a block that begins with DISK_WAIT(), as do writes to the log
+ * file. Blocks may nest. Any thread may call; nothing here locks or blocks. */
 #pragma once
 
 #include "base/base.h"
@@ -16,3 +16,8 @@ void disk_wait_end(const unsigned *slot);
 uint64_t disk_wait_oldest_ms(void);
 /* The time so far during which at least one call was in progress. It never decreases. */
 uint64_t disk_wait_total_ms(void);
+
+/* Marks the calling thread as one that must go on while the disk stalls. The engine then does not
+ * borrow it. */
+void disk_wait_avoid(bool on);
+bool disk_wait_is_avoided(void);

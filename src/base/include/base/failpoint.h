@@ -13,3 +13,4 @@ extern _Atomic int failpoint_active_;
 #define failpoint(name) (__builtin_expect(atomic_load_explicit(&failpoint_active_, memory_order_relaxed) != 0, 0) ? failpoint_check_(name) : 0)
 /* Passages seen since the last failpoint_set of a spec that was not empty; clearing stops the count and keeps it. */
 uint64_t failpoint_passed(const char *name);
+void failpoint_kill(const char *name); /* raises SIGKILL instead of failing */

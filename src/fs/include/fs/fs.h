@@ -299,6 +299,7 @@ void fs_read_virtual(struct fs *fs, uint64_t ino, uint64_t fh, uint64_t offset, 
 void fs_poll(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_waker *waker, struct fs_reply *r); /* waker: NULL: nobody will wait. Answered at once */
 void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t offset, const void *p, size_t n, int flags, bool kill_suid, bool writeback, struct fs_reply *r);
 void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t lock_owner, struct fs_reply *r);
+bool fs_handle_writes(uint64_t fh);
 void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r);
 void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs_reply *r);
 void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, int mode, uint64_t offset, uint64_t length, struct fs_reply *r);

@@ -24,6 +24,7 @@ struct fuse_edge_config {
         /* The epoch in whose order operations are being acknowledged: the answer to one needs that the kernel was told of those before it, and
          * of no others. 0: answers may need anything, as while the members of a cluster change. From any thread; NULL: always 0. */
         uint64_t (*order)(void *ctx);
+        bool keep_dead;                           /* after an abort (-ECONNABORTED), the dead mount is left in place */
         void (*ended)(void *ctx, errint_t error); /* the session ended (unmounted from outside, error); from a worker thread */
         void *ctx;
 };
@@ -58,6 +59,8 @@ void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint6
 /* A file to which a byte is written to end the connection, whoever uses it: all calls on the mount fail with ENOTCONN from then on. It works
  * from any process, after this one has died as well. Needs CAP_SYS_ADMIN, or fusectl at /sys/fs/fuse/connections. */
 errint_t fuse_edge_abort_file(const struct fuse_edge *e, int *ret_fd);
+/* Whether a worker has had one request since the last call, or none has taken any although some wait. *mark starts as 0. Any thread. */
+bool fuse_edge_is_stuck(struct fuse_edge *e, uint64_t *mark);
 struct fuse_kernel_features {
         bool expire, prune; /* FUSE_EXPIRE_ONLY, FUSE_NOTIFY_PRUNE */
 };

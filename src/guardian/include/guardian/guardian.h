@@ -18,7 +18,7 @@
 #include "base/base.h"
 #include <sys/types.h>
 
-enum guardian_loop { LOOP_MAIN, LOOP_ENGINE, LOOP_CONTROL, LOOP_COUNT };
+enum guardian_loop { LOOP_MAIN, LOOP_ENGINE, LOOP_CONTROL, LOOP_MOUNT, LOOP_COUNT };
 
 /* The guardian knows nothing of FUSE; see fuse/interim.h. */
 struct fuse_interim;
@@ -46,10 +46,10 @@ errint_t guardian_start(const struct guardian_config *config, struct guardian **
 void guardian_stop(struct guardian *g); /* the daemon has ended properly; NULL is fine */
 /* From now on there is a mount to look after. abort_fd: see fuse_edge_abort_file; stays the caller's; -1: umount2(MNT_FORCE) is used. */
 void guardian_mounted(struct guardian *g, int abort_fd);
-/* After guardian_mounted: if the daemon dies, the mount is kept for the next one. The descriptors stay the caller's. crashes: see
+/* Before guardian_mounted: if the daemon dies, the mount is kept for the next one. The descriptors stay the caller's. crashes: see
  * struct keeper_offer. */
 errint_t guardian_keep(struct guardian *g, const char *run_dir, int connection, int table, unsigned crashes);
 /* late: bits of loops that did not answer since the last beat. The first one starts the watchdog. Any thread, never blocks. */
 void guardian_beat(struct guardian *g, uint32_t late);
-void guardian_rest(struct guardian *g); /* no beats from here on: stopping has time limits of its own */
+void guardian_rest(struct guardian *g); /* no beats from here on */
 void guardian_crashed(int signal); /* from its handler: a signal ends the process. Async-signal-safe; nothing without a guardian */

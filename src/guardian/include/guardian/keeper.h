@@ -16,6 +16,7 @@
 struct keeper_offer {
         int socket, connection, table, queue;
         unsigned crashes; /* quick ones in a row, for guardian_keep */
+        bool hears_progress;
 };
 #define KEEPER_OFFER_NONE                                                                          \
         ((struct keeper_offer){.socket = -1, .connection = -1, .table = -1, .queue = -1})
@@ -24,6 +25,7 @@ bool keeper_is_listening(const char *run_dir); /* needs no lock */
 /* -ENOENT: no guardian keeps a mount. */
 errint_t keeper_ask(const char *run_dir, struct keeper_offer *ret);
 bool keeper_is_waiting(const struct keeper_offer *o); /* it has not disconnected the mount yet */
+void keeper_progress(const struct keeper_offer *o);   /* makes it wait longer; any thread */
 /* The caller is responsible for the mount from now on. False: it has been disconnected. */
 bool keeper_commit(const struct keeper_offer *o);
 /* Returns when the guardian has disconnected the mount. Closes the descriptors. */
