@@ -70,6 +70,19 @@ def files_replaced_by_a_transaction(t):
     wait_until(lambda: memory(d) <= bound, 100, 'memory of at most %d bytes' % bound)
 
 
+@test(tier='full')
+def a_scrub_returns_its_memory(t):
+    t.on_coterie()
+    d = t.daemon()
+    need_plain_build(d, 'a build with sanitizers needs memory of its own')
+    create(d, 10, 15000, 1)
+    d.sync(checkpoint=True)
+    before = memory(d)
+    d.coterie('scrub')
+    t.note('%d bytes kept' % (memory(d) - before))
+    at_most(memory(d) - before, 1 << 20, 'bytes of memory that a scrub has kept')
+
+
 @test(timeout=200)
 def large_files(t):
     bounded(t, 1, 200, 1 << 20)

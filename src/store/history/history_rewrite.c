@@ -70,10 +70,9 @@ static gboolean put_path(gpointer path, gpointer value, gpointer ctx) {
 
         entry->floor = x->floor;
         entry->deleted = x->deleted;
-        entry->n = MIN_OF((size_t)x->refs->len, ARRAY_LEN(entry->refs));
+        entry->n = MIN_OF(x->n_refs, ARRAY_LEN(entry->refs));
         if (entry->n > 0)
-                memcpy(entry->refs,
-                       &g_array_index(x->refs, struct history_ref, x->refs->len - entry->n),
+                memcpy(entry->refs, x->refs + x->n_refs - entry->n,
                        entry->n * sizeof(entry->refs[0]));
         w->error = prune_restore(w->pruning, path);
         return w->error < 0;
@@ -106,7 +105,7 @@ static errint_t put_all(struct pruning *p, const struct history_scan *scan) {
         if (w.error == 0)
                 w.error = history_rows_flush(&p->rows);
         if (w.error == 0)
-                g_tree_foreach(scan->paths, put_path, &w);
+                history_scan_each_path(scan, put_path, &w);
         return w.error < 0 ? w.error : contents_flush(p);
 }
 

@@ -51,9 +51,8 @@ static int by_key(const void *a, const void *b) {
         return by_id(*(void *const *)a, *(void *const *)b);
 }
 
-static gint by_text(gconstpointer a, gconstpointer b, gpointer unused) {
-        (void)unused;
-        return strcmp(a, b);
+static int by_text(const void *a, const void *b) {
+        return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 static struct scanned_version *find_among(const GArray *versions, guint n, uint64_t id) {
@@ -68,26 +67,38 @@ struct scanned_version *history_scan_find(const struct history_scan *s, uint64_t
 /* --- paths */
 
 static void path_free(void *path) {
-        g_array_unref(((struct scanned_path *)path)->refs);
+        free(((struct scanned_path *)path)->refs);
         free(path);
 }
 
 /* A checkpoint that missed a row because of its damaged key has made a second one. */
 static void add_path(struct history_scan *scan, const char *path, const struct history_entry *x) {
-        struct scanned_path *p = g_tree_lookup(scan->paths, path);
+        struct scanned_path *p = g_hash_table_lookup(scan->paths, path);
 
         if (!p) {
                 p = NEW(struct scanned_path);
-                p->refs = g_array_sized_new(FALSE, FALSE, sizeof(x->refs[0]), (guint)x->n);
-                g_tree_insert(scan->paths, g_strdup(path), p);
+                g_hash_table_insert(scan->paths, g_strdup(path), p);
         }
-        if (p->refs->len == 0 ||
-            (x->n > 0 && x->refs[0].id > g_array_index(p->refs, struct history_ref, 0).id))
+        if (p->n_refs == 0 || (x->n > 0 && x->refs[0].id > p->refs[0].id))
                 p->deleted = x->deleted;
         if (position_cmp(x->floor.pos, p->floor.pos) > 0)
                 p->floor = x->floor;
-        g_array_append_vals(p->refs, x->refs, (guint)x->n);
-        g_array_sort(p->refs, by_id);
+        if (x->n == 0)
+                return;
+        p->refs = xrealloc(p->refs, (p->n_refs + x->n) * sizeof(*p->refs));
+        memcpy(p->refs + p->n_refs, x->refs, x->n * sizeof(*p->refs));
+        p->n_refs += x->n;
+        qsort(p->refs, p->n_refs, sizeof(*p->refs), by_id);
+}
+
+void history_scan_each_path(const struct history_scan *s, GTraverseFunc visit, void *ctx) {
+        guint n = 0;
+        g_autofree gpointer *paths = g_hash_table_get_keys_as_array(s->paths, &n);
+
+        qsort(paths, n, sizeof(*paths), by_text);
+        for (guint i = 0; i < n; i++)
+                if (visit(paths[i], g_hash_table_lookup(s->paths, paths[i]), ctx))
+                        break;
 }
 
 static void see_path(struct scanner *s, const struct history_raw_row *row) {
@@ -249,10 +260,11 @@ struct linking {
 
 static gboolean link_path(gpointer path, gpointer value, gpointer ctx) {
         struct linking *l = ctx;
-        GArray *versions = l->scanner->scan->versions, *refs = ((struct scanned_path *)value)->refs;
+        GArray *versions = l->scanner->scan->versions;
+        const struct scanned_path *p = value;
 
-        for (guint i = 0; i < refs->len; i++) {
-                const uint64_t id = g_array_index(refs, struct history_ref, i).id;
+        for (guint i = 0; i < p->n_refs; i++) {
+                const uint64_t id = p->refs[i].id;
                 struct scanned_version *v = find_among(versions, l->sound, id);
                 const struct scanned_version lost = {.id = id, .path = path, .lost = true};
                 if (v)
@@ -260,7 +272,7 @@ static gboolean link_path(gpointer path, gpointer value, gpointer ctx) {
                 else
                         g_array_append_val(versions, lost);
         }
-        l->refs += refs->len;
+        l->refs += p->n_refs;
         return FALSE;
 }
 
@@ -271,7 +283,7 @@ static void link_paths(struct scanner *s) {
         struct history_mark next = scan->meta.span.end, newest = {0};
         uint64_t nameless = 0;
 
-        g_tree_foreach(scan->paths, link_path, &l);
+        history_scan_each_path(scan, link_path, &l);
         g_array_sort(scan->versions, by_id);
         for (guint i = scan->versions->len; i-- > 0;) {
                 struct scanned_version *v = &g_array_index(scan->versions, typeof(*v), i);
@@ -330,7 +342,7 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
         cleanup_free struct scanner *s = NEW(struct scanner);
         g_autoptr(GArray) index = g_array_new(FALSE, FALSE, sizeof(struct index_row));
 
-        scan->paths = g_tree_new_full(by_text, NULL, g_free, path_free);
+        scan->paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, path_free);
         scan->blocks = g_ptr_array_new_with_free_func(free);
         scan->versions = g_array_new(FALSE, FALSE, sizeof(struct scanned_version));
         scan->places = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, place_free);
@@ -363,7 +375,7 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
 void history_scan_free(struct history_scan *s) {
         if (!s)
                 return;
-        g_tree_destroy(s->paths);
+        g_hash_table_destroy(s->paths);
         g_ptr_array_unref(s->blocks);
         g_array_unref(s->versions);
         g_hash_table_destroy(s->places);

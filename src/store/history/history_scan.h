@@ -19,10 +19,13 @@
 
 #include "history_db.h"
 
+/* There can be millions. Before GLib 2.76, a GTree node or a GArray for each would never be
+ * returned to the system, nor would the memory between them. */
 struct scanned_path {
         struct history_mark floor;
         bool deleted;
-        GArray *refs; /* struct history_ref, by id */
+        struct history_ref *refs; /* by id */
+        size_t n_refs;
 };
 
 struct scanned_version {
@@ -47,7 +50,7 @@ struct scanned_place {
 struct history_scan {
         struct history_meta meta;
         bool has_meta;
-        GTree *paths;       /* path -> struct scanned_path */
+        GHashTable *paths;  /* path -> struct scanned_path */
         GPtrArray *blocks;  /* struct scanned_block, by key */
         GArray *versions;   /* struct scanned_version, by id */
         GHashTable *places; /* id -> struct scanned_place */
@@ -65,6 +68,8 @@ struct history_scan_ops {
 /* Damage is no error. -ENOENT: there are no tables. -ENOTSUP: they have a newer format. */
 errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
                       struct history_scan **ret);
+/* In the order of their names, until `visit` returns TRUE. */
+void history_scan_each_path(const struct history_scan *s, GTraverseFunc visit, void *ctx);
 void history_scan_free(struct history_scan *s);
 DEFINE_FREEP(history_scan_free, struct history_scan)
 struct scanned_version *history_scan_find(const struct history_scan *s, uint64_t id); /* or NULL */
