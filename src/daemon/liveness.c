@@ -20,11 +20,11 @@ static uint32_t late_loops(struct liveness *l) {
 
         if (!atomic_exchange(&l->main_answered, false))
                 late |= 1u << LOOP_MAIN;
-        waker_wake(l->phase.wake);
         if (!atomic_exchange(&l->engine_answered, false))
                 late |= 1u << LOOP_ENGINE; /* the question is still there */
         else
-                engine_ping(l->phase.engine, &l->engine_answered);
+                atomic_store(&l->ping_due, true);
+        waker_wake(l->phase.wake);
         if (turns == l->control_turns)
                 late |= 1u << LOOP_CONTROL;
         l->control_turns = turns;
@@ -114,6 +114,9 @@ void liveness_stop(struct liveness *l) {
         (void)pthread_mutex_destroy(&l->lock);
 }
 
+/* A ping allocates memory, and freeing a large tree can lock the heap for seconds. */
 void liveness_step(struct liveness *l) {
+        if (atomic_exchange(&l->ping_due, false))
+                engine_ping(l->phase.engine, &l->engine_answered);
         atomic_store(&l->main_answered, true);
 }

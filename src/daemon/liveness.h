@@ -36,7 +36,7 @@ struct liveness {
         struct thread_loop loop;
         struct guardian *guardian;
         uint64_t interval_ms, watchdog_ms;
-        _Atomic bool main_answered, engine_answered;
+        _Atomic bool main_answered, engine_answered, ping_due;
         pthread_mutex_t lock; /* guards the rest */
         struct liveness_phase phase;
         uint64_t control_turns, mount_mark, idle_ms, notified_ms;
@@ -47,5 +47,5 @@ errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t 
 /* These two do nothing unless it has been started. */
 void liveness_enter(struct liveness *l, struct liveness_phase phase);
 void liveness_stop(struct liveness *l);
-/* Call on each turn of the main loop. */
+/* Call on each turn of the main loop, while serving. */
 void liveness_step(struct liveness *l);
