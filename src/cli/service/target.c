@@ -202,6 +202,21 @@ static char *plan(struct records *r, GTree *wanted, GTree **ret_changes) {
         return target_write_plan(&w, ret_changes);
 }
 
+/* A local chown stays in force, and so does a directory's mode. A file's owner does not count if
+ * that user may have replaced the file in order to receive its content. */
+static void keep_local_attributes(struct target_file *f) {
+        g_autofree char *directory = g_path_get_dirname(f->path);
+        const struct statx st = disk_stat(f->path), parent = disk_stat(directory);
+
+        if ((st.stx_mode & S_IFMT) != (f->node.mode & S_IFMT) ||
+            (!(f->node.mode & S_IROTH) && (parent.stx_uid != geteuid() || parent.stx_mode & 022)))
+                return;
+        f->node.uid = st.stx_uid;
+        f->node.gid = st.stx_gid;
+        if (S_ISDIR(st.stx_mode))
+                f->node.mode = st.stx_mode;
+}
+
 /* Going back must bring back the local files that are about to be replaced, and local owners. */
 static char *extend_good(struct records *r, const char *path) {
         struct target_file *good = g_tree_lookup(r->files[GOOD], path);
@@ -211,9 +226,8 @@ static char *extend_good(struct records *r, const char *path) {
 
         if (local.node.mode && !good && !installed)
                 target_files_add(r->files[GOOD], path, &local.node, NULL);
-        if (good && installed && mounted_same(&good->node, &installed->node) &&
-            target_file_matches(good, &local.node))
-                target_files_add(r->files[GOOD], path, &local.node, good);
+        if (good && installed && mounted_same(&good->node, &installed->node))
+                keep_local_attributes(good);
         return disk_problem(path, e);
 }
 
@@ -270,8 +284,13 @@ char *target_recover(const char *service, char **ret_note) {
 
 char *target_discard(const char *service, const char *only, char **ret_note) {
         RECORDS_OF(r, ret_note);
+        char *problem = records_open(&r, service) ?: recover(&r);
 
-        return records_open(&r, service) ?: recover(&r) ?: return_to(&r, INSTALLED, only);
+        if (problem)
+                return problem;
+        FOR_FILES (f, r.files[INSTALLED])
+                keep_local_attributes(g_tree_lookup(r.files[INSTALLED], f->path));
+        return return_to(&r, INSTALLED, only);
 }
 
 /* --- looking */
@@ -308,6 +327,9 @@ static char *preview_target(const char *root, GTree *changes) {
 char *target_preview(const char *service, GTree *files) {
         g_autoptr(GTree) changes = NULL;
         RECORDS_OF(r, NULL);
+
+        if (g_tree_nnodes(files) == 0)
+                return NULL;
         char *problem = records_open(&r, service) ?: plan(&r, files, &changes);
 
         if (problem)

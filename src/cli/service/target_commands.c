@@ -139,12 +139,6 @@ static int publish_file(const struct selection *s, struct plan *plan, int root,
 
         if (r < 0)
                 return fail(s->cli, disk_problem(f->path, r));
-        if (!local.node.mode && !s->only) /* else a purge could empty all nodes by one command */
-                return fail(
-                        s->cli,
-                        disk_refusal(
-                                f->path,
-                                "it was removed; to remove it on all nodes, name it after the service; nothing was changed"));
         if (local.node.mode && (local.node.mode & S_IFMT) != (f->node.mode & S_IFMT))
                 return fail(
                         s->cli,
@@ -173,11 +167,30 @@ static bool is_unselected(void *sources, const char *path, bool is_directory) {
         return !g_hash_table_contains(sources, path);
 }
 
+/* After a purge, publishing would delete the configuration of all nodes. */
+static int refuse_emptying(const struct selection *s) {
+        g_autoptr(GTree) installed = target_installed(s->definition->name);
+        const char *root = "", *emptied = NULL;
+
+        FOR_FILES (f, installed) {
+                if (!emptied && !path_is_below(f->path, root))
+                        emptied = root = f->path;
+                if (resolve_below(root, f->path) && !S_ISDIR(f->node.mode) &&
+                    (disk_stat(f->path).stx_mode || !g_tree_lookup(s->changed, f->path)))
+                        emptied = NULL;
+        }
+        return emptied ? fail(s->cli,
+                              disk_refusal(
+                                      emptied,
+                                      "all its files were removed, which is not published; `coterie service discard` puts them back"))
+                       : 0;
+}
+
 static int publish(const struct selection *s) {
         g_autoptr(GHashTable) sources = g_hash_table_new(g_str_hash, g_str_equal);
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
-        int exit = plan_locate(s->cli, NULL, false, &root, &path);
+        int exit = refuse_emptying(s) ?: plan_locate(s->cli, NULL, false, &root, &path);
         CLEANUP(plan_freep)
         struct plan *plan = plan_new(s->cli, root,
                                      (struct plan_options){.keeps = is_unselected, .ctx = sources});
