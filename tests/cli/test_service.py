@@ -110,8 +110,12 @@ def a_revert_restores_all_paths_at_once(t):
     key = s.d.mnt / 'key'
     s.define('app', f'path = {s.app}\npath = {key}\nsettle = 1s\non_failure = revert\n'
              f'reload = cat {s.app}/conf >>{s.log} && ! grep BAD {s.app}/conf\n')
+    key.touch()
     with s.runner():
         s.run('service', 'wait', 'app')
+        key.unlink()
+        s.run('service', 'wait', 'app')
+        s.log.write_text('one\n')
         source = t.dir / 'source'
         (source / 'app/sub').mkdir(parents=True)
         for name in ('key', 'other', 'app/sub/new'):
@@ -197,10 +201,12 @@ def a_missing_path_is_pointed_out(t):
     s = Stage(t)
     s.define('app', f'path = {s.app}  # a comment\npath = {s.app}s\nsettle = 0\nreload = true\n')
     with s.runner():
-        for argv in (['service', 'wait', 'app'], ['doctor', '--json']):
-            eq(f'{s.app}s does not exist' in s.run(*argv), True, argv)
+        for argv, status in ((['service', 'wait', 'app'], 1), (['doctor', '--json'], 0)):
+            eq(f'{s.app}s does not exist' in s.run(*argv, status=status), True, argv)
         (s.d.mnt / 'apps').mkdir()
         eq('not exist' in s.run('service', 'wait', 'app'), False)
+        (s.d.mnt / 'apps').rmdir()
+        eq('note that' in s.run('service', 'wait', 'app'), True)
 
 
 @test

@@ -44,12 +44,12 @@ class Rollout:
         return subprocess.Popen(['nsenter', '-t', str(self.c.init_pid(node)), '-m', '-n', '-u',
                                  '-p', '--', *map(str, argv)], **kw)
 
-    def start(self, node):
+    def start(self, node, programs=None):
         with open(self.dir / f'runner{node}.log', 'a') as log:
             self.runners[node] = self.spawn(
                 node, *self.environment(node), 'sh', '-c',
-                'echo $$ >/run/runner.pid && exec "$0" service run', self.c.bin / 'coterie',
-                stderr=log)
+                'echo $$ >/run/runner.pid && exec "$0" service run',
+                (programs or self.c.bin) / 'coterie', stderr=log)
 
     def kill(self, node):
         self.c.inside(node, 'sh', '-c', 'kill -KILL $(cat /run/runner.pid)', check=False)

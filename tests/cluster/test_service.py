@@ -3,6 +3,7 @@ import contextlib
 import json
 import shutil
 
+import releases
 import web_servers
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
@@ -74,10 +75,12 @@ def nodes_take_turns_and_a_failure_ends_the_rollout(c):
     with App(c, health=True) as app:
         app.change('good', 2)
         app.wait('app', node=3)
-        log = app.take_log()
-        order = [n for n, _ in log[::3]]
-        eq((sorted(order), log),
-           (list(ALL), [(n, step) for n in order for step in ('check', 'reload', 'health')]))
+        log, steps = [], ('check', 'health', 'reload', 'health')
+        for n, step in app.take_log():  # `wait` may ask for another health test after a turn
+            if step != 'health' or log.count((n, step)) < 2:
+                log.append((n, step))
+        order = [n for n, _ in log[::4]]
+        eq((sorted(order), log), (list(ALL), [(n, step) for n in order for step in steps]))
         app.change('check-fails', 2)
         said = app.wait('app', 1)
         eq(('output of check' in said, 'changed by root on' in said), (True, True), said)
@@ -223,3 +226,58 @@ def a_node_without_a_report_is_no_success(c):
         app.wait('app')
         (app.dir / 'removed').rename(definition)
         eq('node3 is still behind' in app.wait('app', 1, 3, '--timeout=2s'), True)
+
+
+@test(timeout=180)
+def an_unhealthy_node_holds_nobody_back(c):
+    app = App(c, 'on_failure = revert')
+    down = app.dir / 'down'
+    with open(app.dir / '2/app.conf', 'a') as definition:
+        definition.write(f'timeout = 2s\nhealth = test ! -e {down}\n')
+    with app:
+        down.touch()
+        app.change('good')
+        eq('node2: the service fails on this node' in app.wait('app', 1), True)
+        eq((c.read(1, 'app/conf'), app.take_log('reload')[2:]), ('good', [(2, 'good')]))
+        eq(app.phases(1), {1: ('current', True), 2: ('failed', False), 3: ('current', True)})
+        down.unlink()
+        app.wait('app')
+        eq(app.take_log('reload'), [(2, 'good')])
+
+
+@test(timeout=180)
+def wait_names_a_replaced_node_and_no_old_failure(c):
+    with App(c, 'on_failure = revert', settle='1s') as app:
+        app.change('check-fails')
+        app.wait('app', 1)
+        app.wait('app')
+        app.kill(3)
+        c.wait(lambda: 'node3 is stopped' in app.coterie(1, 'service', 'status').stdout, 30,
+               'the runner is seen to be stopped')
+        database = json.loads(app.coterie(3, 'status', '--json').stdout)['database']
+        c.inside(3, 'rm', '-r', database + '-rollouts')
+        app.coterie(3, 'node', 'unset', 'coterie.service.app')
+        (app.dir / '3/app.conf').rename(app.dir / 'removed')
+        app.coterie(3, 'service', 'run')
+        eq('node3 had the service app, but lacks' in app.wait('app', 1, 1, '--timeout=1s'), True)
+        (app.dir / 'removed').rename(app.dir / '3/app.conf')
+        app.start(3)
+        c.wait(lambda: app.phases(3)[3][0] != 'behind', 30, 'it reports')
+        eq('the last change failed' in app.wait('app', node=3), True)
+
+
+@test(timeout=600)
+def runners_of_0_3_0_take_part(c):
+    old = releases.programs(c.bin.parent, '0.3.0')
+    with App(c) as app:
+        app.kill(3)
+        app.start(3, old)
+        c.write(1, 'app/.git', 'only 0.3.0 counts this')
+        for text, status in (('good', 0), ('reload-fails', 1), ('reload-fails-on-3', 1),
+                             ('reload-fails-on-1', 1), ('better', 0)):
+            app.change(text)
+            eq('silent' in app.wait('app', status), False)
+            done = c.inside(3, old / 'coterie', 'service', 'wait', 'app', check=False)
+            eq((done.returncode, 'silent' in done.stderr), (status, False), done.stderr)
+        loaded = [text for _, text in app.take_log('reload')]
+        eq([loaded.count(text) for text in ('good', 'reload-fails', 'better')], [3, 1, 3])

@@ -56,11 +56,12 @@ bool changes_follow(struct changes *c, const struct cli *cli, json_t *paths) {
         return false;
 }
 
-void changes_wait(struct changes *c, int timeout_ms) {
+bool changes_wait(struct changes *c, int timeout_ms) {
         for (int i = 0; i < REPLIES_MAX; i++)
                 if (poll(&(struct pollfd){.fd = c->fd, .events = POLLIN}, 1,
                          i == 0 ? timeout_ms : 0) == 1)
                         take_reply(c);
                 else
-                        return;
+                        return i > 0;
+        return true;
 }

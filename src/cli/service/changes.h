@@ -13,6 +13,6 @@ struct changes {
 
 /* Subscribes unless it follows these paths already; then returns true. */
 bool changes_follow(struct changes *c, const struct cli *cli, json_t *paths);
-/* Returns after an event, the daemon's end, a signal or the timeout. */
-void changes_wait(struct changes *c, int timeout_ms);
+/* Returns after an event, the daemon's end, a signal or the timeout; true for the first two. */
+bool changes_wait(struct changes *c, int timeout_ms);
 void changes_done(struct changes *c);

@@ -97,5 +97,6 @@ void command_run(const struct command *c, struct command_result *ret) {
                 (void)snprintf(ret->reason, size, "exited with status %d", WEXITSTATUS(status));
         else
                 (void)snprintf(ret->reason, size, "was killed by signal %d", WTERMSIG(status));
+        ret->answered = r == 0 && WIFEXITED(status) && WEXITSTATUS(status) < 126;
         take_output(output, ret->output);
 }

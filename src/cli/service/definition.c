@@ -109,11 +109,13 @@ static char *take_owner(struct definition *d, const char *value) {
         struct definition_target *t = last_target(d);
         g_auto(GStrv) names = g_strsplit(value, ":", 3);
 
-        if (!t || t->user)
+        if (t ? t->user != NULL : d->n_targets > 0)
                 return g_strdup("each owner needs its own line \"target = PATH\" before it");
         if (g_strv_length(names) != 2 || !names[0][0] || !names[1][0] ||
             !text_is_printable(value, strlen(value)))
                 return bad_value("owner", value, "USER:GROUP");
+        if (!t) /* as in an example, to which `service adopt` adds the target */
+                return NULL;
         t->user = g_strdup(names[0]);
         t->group = g_strdup(names[1]);
         return NULL;

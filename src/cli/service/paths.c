@@ -5,6 +5,7 @@
 #include "cli.h"
 #include "core/feed.h"
 #include "mounted/mounted.h"
+#include "target.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -44,9 +45,7 @@ bool paths_ignore(const char *relative) {
         return false;
 }
 
-static bool add_path(const struct resolution *r, const char *resolved) {
-        const char *path = resolve_below(r->mountpoint, resolved);
-
+static bool add_path(const struct resolution *r, const char *path) {
         if (!path || txn_path_check(path) < 0)
                 return false;
         for (size_t i = json_array_size(r->paths); i-- > 0;) {
@@ -59,8 +58,10 @@ static bool add_path(const struct resolution *r, const char *resolved) {
 }
 
 static void add_symlink(void *resolution, const char *symlink, const char *rest) {
+        const struct resolution *r = resolution;
+
         (void)rest;
-        (void)add_path(resolution, symlink); /* it may be outside the tree, or virtual */
+        (void)add_path(r, resolve_below(r->mountpoint, symlink)); /* unless outside or virtual */
 }
 
 static char *resolve_one(struct resolution *r, const char *path) {
@@ -71,14 +72,19 @@ static char *resolve_one(struct resolution *r, const char *path) {
 
         if (resolve_path(path, options, &resolved, why) < 0)
                 return g_strdup_printf("path %s: %s", path, why);
-        if (add_path(r, resolved))
+        if (add_path(r, resolve_below(r->mountpoint, resolved)))
                 return NULL;
         cleanup_free char *mountpoint = cli_shown(r->mountpoint);
         return g_strdup_printf("path %s is outside the tree, which is mounted at %s", path,
                                mountpoint);
 }
 
-char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret) {
+static bool fit(const json_t *paths) {
+        return json_array_size(paths) <= FEED_FILTERS_MAX &&
+               json_dumpb(paths, NULL, 0, JSON_COMPACT) <= PATHS_TEXT_MAX;
+}
+
+static char *resolve_named(const struct definition *d, const char *mountpoint, json_t **ret) {
         struct resolution r = {.mountpoint = mountpoint, .paths = json_array()};
         char *problem = NULL;
 
@@ -87,12 +93,55 @@ char *paths_resolve(const struct definition *d, const char *mountpoint, json_t *
                 problem = problem ?: g_steal_pointer(&fault);
         }
         *ret = r.paths;
-        if (!problem && (json_array_size(r.paths) > FEED_FILTERS_MAX ||
-                         json_dumpb(r.paths, NULL, 0, JSON_COMPACT) > PATHS_TEXT_MAX))
+        if (!problem && !fit(r.paths))
                 problem = g_strdup_printf("its paths are longer than %u bytes together; name a "
                                           "directory above them",
                                           PATHS_TEXT_MAX);
         return problem;
+}
+
+/* If the linked paths do not fit into a report, their directories stand for them. */
+char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret) {
+        char *problem = resolve_named(d, mountpoint, ret);
+        g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint);
+
+        for (bool done = problem; !done; done = done && fit(*ret)) {
+                done = true;
+                for (guint i = 0; i < linked->len; i++) {
+                        char *path = linked->pdata[i], *slash = strrchr(path, '/');
+                        if (g_utf8_validate(path, -1, NULL))
+                                (void)add_path(&(struct resolution){.paths = *ret},
+                                               path); /* unless virtual */
+                        else
+                                done = false;
+                        slash[slash == path] = '\0';
+                }
+        }
+        return problem;
+}
+
+json_t *paths_linked(const struct definition *d, const char *mountpoint) {
+        g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint);
+        json_t *set = json_object();
+
+        for (guint i = 0; i < linked->len; i++)
+                (void)json_object_set_new(set, linked->pdata[i], json_true());
+        return set;
+}
+
+json_int_t paths_spared(const struct definition *d, const char *mountpoint, const json_t *paths,
+                        const json_t *good_links) {
+        json_auto_t *named = NULL;
+        json_int_t spared = 0;
+
+        g_free(resolve_named(d, mountpoint, &named));
+        for (size_t i = 0; i < json_array_size(paths); i++) {
+                bool known = cli_flag(good_links, path_at(paths, i));
+                for (size_t k = 0; k < json_array_size(named); k++)
+                        known = known || covers(path_at(named, k), path_at(paths, i));
+                spared |= (json_int_t)!known << i;
+        }
+        return spared;
 }
 
 /* A directory's times are left out: a temporary file changes them on its own node only. */
@@ -124,16 +173,20 @@ static errint_t add_inode(struct sha256 *h, int root, const char *path, bool con
         return 0;
 }
 
-static errint_t digest_paths(int root, const json_t *paths, bool contents, char ret[STATE_TEXT]) {
+static errint_t digest_paths(int root, const json_t *paths, bool contents, bool filtered,
+                             char ret[STATE_TEXT]) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root, .sorted = true};
         uint8_t digest[SHA256_SIZE];
         struct sha256 h;
+        size_t visited = 0; /* the paths themselves come first */
 
         ret[0] = '\0';
         sha256_begin(&h);
         for (size_t i = 0; i < json_array_size(paths); i++)
                 mounted_walk_add(&walk, path_at(paths, i));
         for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                if (visited++ >= json_array_size(paths) && filtered && paths_ignore(e->name))
+                        continue;
                 bool is_directory = false;
                 errint_t r = add_inode(&h, root, e->path, contents, &is_directory);
                 if (is_directory)
@@ -148,9 +201,13 @@ static errint_t digest_paths(int root, const json_t *paths, bool contents, char 
 }
 
 errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return digest_paths(root, paths, false, ret);
+        return digest_paths(root, paths, false, true, ret);
+}
+
+errint_t paths_unfiltered_change(int root, const json_t *paths, char ret[STATE_TEXT]) {
+        return digest_paths(root, paths, false, false, ret);
 }
 
 errint_t paths_state(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return digest_paths(root, paths, true, ret);
+        return digest_paths(root, paths, true, true, ret);
 }

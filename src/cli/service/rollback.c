@@ -14,6 +14,8 @@
 
 struct rollback {
         const struct view *view;
+        struct report *report;
+        bool would_undo;
         const char *good;
         const struct rule_shaper *rules;
         struct plan *plan;
@@ -37,6 +39,34 @@ static int plan_restoration(struct rollback *r) {
         return exit;
 }
 
+static bool holds_ignored(int root, const char *directory) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root};
+
+        (void)mounted_walk_enter(&walk, directory); /* it may be a file */
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                if (paths_ignore(e->name))
+                        return true;
+                if (e->is_directory)
+                        (void)mounted_walk_enter(&walk, e->path);
+        }
+        return false;
+}
+
+/* A new directory stays for the sake of the ignored names in it. */
+static void skip_ignored(int root, const char *top, GTree *changes) {
+        g_autoptr(GPtrArray) skipped = g_ptr_array_new();
+
+        for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (paths_ignore(resolve_below(top, c->path) ?: "") ||
+                    (c->from.known && !S_ISDIR(restoration_node(&c->from.state).mode) &&
+                     holds_ignored(root, c->path)))
+                        g_ptr_array_add(skipped, c->path);
+        }
+        for (guint i = 0; i < skipped->len; i++)
+                g_tree_remove(changes, skipped->pdata[i]);
+}
+
 static int plan_path(struct rollback *r, const char *path) {
         SESSION(s, r->view->cli);
         CLEANUP(restoration_done)
@@ -48,6 +78,7 @@ static int plan_path(struct rollback *r, const char *path) {
 
         if (exit != 0 || (exit = session_compare(&s, r->good, "", &changes)) != 0)
                 return exit;
+        skip_ignored(r->view->root, path, changes);
         x.changes = changes;
         restoration_skip_locks(&x);
         r->current = &x;
@@ -75,14 +106,15 @@ static gboolean holds(const void *directory, const void *path) {
 /* A symlink comes before its target. If the symlink is taken back, that target, such as a new
  * release, was no part of the good state, and stays. Should the service still fail, the next revert
  * restores what the symlink leads to then. */
-static int plan_paths(struct rollback *r, const json_t *paths) {
+static int plan_paths(struct rollback *r, const json_t *paths, uint64_t left_alone) {
         g_autoptr(GPtrArray) spared = g_ptr_array_new_with_free_func(g_free);
         int exit = 0;
 
         for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++) {
                 const char *path = json_string_value(json_array_get(paths, i));
                 const size_t planned = plan_count(r->plan);
-                if (!g_ptr_array_find_with_equal_func(spared, path, holds, NULL))
+                if (!((left_alone >> (i % 64)) & 1) &&
+                    !g_ptr_array_find_with_equal_func(spared, path, holds, NULL))
                         exit = plan_path(r, path);
                 if (plan_count(r->plan) > planned)
                         g_ptr_array_add(spared, target_of(r->view, path));
@@ -90,20 +122,58 @@ static int plan_paths(struct rollback *r, const json_t *paths) {
         return exit;
 }
 
+static int refuse_to_undo(struct rollback *r) {
+        json_auto_t *reverts = view_reverts(r->report->view);
+        g_autoptr(GArray) entries = plan_entries(r->plan);
+        const json_t *revert;
+        size_t i;
+
+        json_array_foreach(reverts, i, revert) {
+                for (guint k = 0; k < entries->len; k++) {
+                        const struct txn_entry *e = &g_array_index(entries, struct txn_entry, k);
+                        r->would_undo = e->action != TXN_CHECK &&
+                                        paths_overlap(json_object_get(revert, "paths"), e->path);
+                        if (r->would_undo)
+                                return cli_fail(r->view->cli, CTL_FAILED,
+                                                "that would undo a revert of the service %s",
+                                                cli_text(revert, "service"));
+                }
+        }
+        return reverts ? 0 : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
+}
+
+/* The revert is published first, so that nobody can take its result for an ordinary change. */
+static int submit(struct rollback *r, json_t *paths, const char *change) {
+        json_t *revert = json_pack("{sOss}", "paths", paths, "change", change);
+        char after[STATE_TEXT];
+
+        report_put(r->report, "revert", revert);
+        const int exit = report_publish(r->report)
+                                 ? plan_submit(r->plan)
+                                 : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
+        if (exit != 0)
+                report_put(r->report, "revert", NULL);
+        else if (paths_change(r->view->root, paths, after) == 0)
+                (void)json_object_set_new(revert, "after", json_string(after));
+        return exit;
+}
+
 /* The plan has a condition on each path as it read it. The last look shows that this was still the
  * state that failed. */
-static int revert(const struct view *v, const json_t *failure, const char *good) {
+static int revert(struct rollback *r) {
+        const struct view *v = r->view;
+        const json_t *failure = json_object_get(r->report->json, "failure");
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
-        struct rollback r = {.view = v, .good = good, .rules = rules};
         CLEANUP(plan_freep)
         struct plan *plan =
-                plan_new(v->cli, v->root, (struct plan_options){.keeps = keeps, .ctx = &r});
-        const json_t *paths = json_object_get(failure, "paths");
+                plan_new(v->cli, v->root, (struct plan_options){.keeps = keeps, .ctx = r});
+        json_t *paths = json_object_get(failure, "paths");
         char change[STATE_TEXT];
         int exit = submit_load_rules(v->cli, rules);
 
-        r.plan = plan;
-        exit = exit ?: plan_paths(&r, paths);
+        r->rules = rules;
+        r->plan = plan;
+        exit = exit ?: plan_paths(r, paths, cli_number(failure, "spared"));
         if (exit != 0)
                 return exit;
         (void)paths_change(v->root, paths, change); /* "" after an error */
@@ -111,19 +181,22 @@ static int revert(const struct view *v, const json_t *failure, const char *good)
                 return cli_fail(v->cli, CTL_CONDITION, "the paths have changed again");
         if (plan_count(plan) == 0)
                 return cli_fail(v->cli, CTL_FAILED, "the paths are as in the last good state");
-        return plan_submit(plan);
+        return refuse_to_undo(r) ?: submit(r, paths, change);
 }
 
-char *rollback(const struct view *v, const json_t *failure, const char *good) {
+enum attempt rollback(struct report *report, const char *good, char **ret_problem) {
         g_autofree char *error = NULL;
-        struct cli cli = *v->cli;
-        struct view quiet = *v;
+        struct view quiet = *report->view;
+        struct cli cli = *quiet.cli;
+        struct rollback r = {.view = &quiet, .report = report, .good = good};
 
-        if (!good[0])
-                return g_strdup("no earlier state is known to be good");
         cli.error = &error;
         quiet.cli = &cli;
-        if (revert(&quiet, failure, good) == 0)
-                return NULL;
-        return error ? g_utf8_make_valid(error, (gssize)strnlen(error, ERROR_MAX)) : g_strdup("");
+        if (!good[0])
+                error = g_strdup("no earlier state is known to be good");
+        else if (revert(&r) == 0)
+                return ATTEMPT_DONE;
+        *ret_problem =
+                error ? g_utf8_make_valid(error, (gssize)strnlen(error, ERROR_MAX)) : g_strdup("");
+        return r.would_undo ? ATTEMPT_WOULD_UNDO : ATTEMPT_FAILED;
 }

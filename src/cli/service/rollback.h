@@ -1,8 +1,9 @@
 /* rollback.h: takes a failed change back, in one transaction. Main thread only. */
 #pragma once
 
-#include "view.h"
+#include "report.h"
 
-/* Gives the failure's paths the state that they had at `good`, unless they have changed since the
- * failure. Returns NULL, or why nothing was changed; g_free that. */
-char *rollback(const struct view *v, const json_t *failure, const char *good);
+/* Gives the paths of the report's failure the state that they had at `good`, unless they have
+ * changed since the failure, or that would change a path of a revert that stands. Notes the revert
+ * in the report. Unless it is done, *ret_problem says why nothing was changed; g_free that. */
+enum attempt rollback(struct report *report, const char *good, char **ret_problem);

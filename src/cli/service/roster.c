@@ -1,17 +1,52 @@
 /* roster.c: see roster.h. */
 #include "roster.h"
 
+#include "core/nodestatus.h"
+#include "record.h"
+
+#include <fcntl.h>
 #include <string.h>
+#include <sys/file.h>
+
+static bool defines(const GPtrArray *definitions, const char *service) {
+        for (guint i = 0; definitions && i < definitions->len; i++)
+                if (strcmp(((const struct definition *)definitions->pdata[i])->name, service) == 0)
+                        return true;
+        return false;
+}
+
+static int withdraw_undefined(const struct cli *cli, const GPtrArray *definitions, GString *list) {
+        json_auto_t *self = NULL, *status = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status)
+                           ?: cli_ask_json(cli, 3, (const char *const[]){"node", "get", "self"},
+                                           &self);
+        g_autoptr(GPtrArray) names = report_names(self);
+        const guint reported = names->len;
+
+        record_add_names(status, names);
+        for (guint i = 0; exit == 0 && i < names->len; i++) {
+                const char *name = names->pdata[i];
+                g_autofree char *key = g_strconcat(SERVICE_KEY, name, NULL);
+                if (defines(definitions, name))
+                        continue;
+                if (list->len + strlen(name) < NODESTATUS_VALUE_MAX)
+                        g_string_append_printf(list, " %s", name);
+                (void)record_save(status, name, NULL, true); /* else at the next start */
+                if (i < reported)
+                        exit = cli_ask(cli, 3, (const char *const[]){"node", "unset", key}, NULL);
+        }
+        return exit;
+}
 
 int roster_publish(const struct cli *cli, const GPtrArray *definitions) {
-        g_autoptr(GString) names = g_string_new(NULL);
+        g_autoptr(GString) names = g_string_new(NULL), removed = g_string_new(NULL);
 
         for (guint i = 0; i < definitions->len; i++) {
                 const struct definition *d = definitions->pdata[i];
                 if (definition_name_is_valid(d->name))
                         g_string_append_printf(names, "%s%s", names->len ? " " : "", d->name);
         }
-        return cli_ask(cli, 4, (const char *const[]){"node", "set", SERVICE_NAMES_KEY, names->str},
+        return withdraw_undefined(cli, definitions, removed) ?: cli_ask(cli, 4, (const char *const[]){"node", "set", SERVICE_REMOVED_KEY, removed->str}, NULL) ?: cli_ask(cli, 4, (const char *const[]){"node", "set", SERVICE_NAMES_KEY, names->str},
                        NULL);
 }
 
@@ -22,17 +57,21 @@ static bool reports(const struct view *v, uint64_t id) {
         return false;
 }
 
+/* Whether the node has published that list, and the service is not in it. */
+static bool omits(const struct view *v, const char *node, const char *key) {
+        json_auto_t *members = cli_ask_quietly(v->cli, v->cli->timeout_ms, 4,
+                                               (const char *const[]){"node", "get", node, key});
+        const char *list = member_value(json_array_get(members, 0));
+        g_auto(GStrv) names = g_strsplit(list ?: "", " ", -1);
+
+        return list && !g_strv_contains((const char *const *)names, v->service);
+}
+
 static bool has_withdrawn(const struct view *v, uint64_t id) {
         const char *name = view_node_name(v, id);
 
-        if (!name || reports(v, id))
-                return false;
-        json_auto_t *members =
-                cli_ask_quietly(v->cli, v->cli->timeout_ms, 4,
-                                (const char *const[]){"node", "get", name, SERVICE_NAMES_KEY});
-        const json_t *item = json_array_get(json_object_get(json_array_get(members, 0), "keys"), 0);
-        g_auto(GStrv) names = g_strsplit(cli_text(item, "value"), " ", -1);
-        return item && !g_strv_contains((const char *const *)names, v->service);
+        return name && !reports(v, id) && omits(v, name, SERVICE_NAMES_KEY) &&
+               !omits(v, name, SERVICE_REMOVED_KEY);
 }
 
 static uint64_t id_at(const json_t *ids, size_t i) {
@@ -80,10 +119,33 @@ void roster_update(const struct view *v, json_t *report) {
 static bool is_defined_here(const char *service) {
         g_autoptr(GPtrArray) definitions = definitions_load();
 
-        for (guint i = 0; definitions && i < definitions->len; i++)
-                if (strcmp(((const struct definition *)definitions->pdata[i])->name, service) == 0)
-                        return true;
-        return false;
+        return defines(definitions, service);
+}
+
+static bool is_stopped_here(const struct cli *cli) {
+        g_autofree char *path = g_build_filename(cli->run_dir, RUNNER_LOCK, NULL);
+        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+        return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) == 0;
+}
+
+char *roster_complaint(const struct view *v, const struct view_node *n) {
+        const bool unreported = json_object_size(n->report) == 0;
+
+        if (unreported &&
+            (n->self ? !is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))
+                return g_strdup_printf(
+                        "%s had the service %s, but lacks it now; run `coterie service adopt %s` there",
+                        n->name, v->service, v->service);
+        if (unreported && !n->self)
+                return g_strdup_printf(
+                        "%s had the service %s, but its runner is stopped; start coterie-service.service there, or if the machine was replaced, run `coterie service adopt %s`",
+                        n->name, v->service, v->service);
+        if (unreported || cli_flag(n->report, "stopped") || (n->self && is_stopped_here(v->cli)))
+                return g_strdup_printf(
+                        "the runner of %s on %s is stopped; restart coterie-service.service there",
+                        v->service, n->name);
+        return NULL;
 }
 
 void roster_add_unreported(struct view *v) {

@@ -44,7 +44,7 @@ static json_t *await_daemon(const struct run *r) {
 }
 
 static int lock(struct run *r) {
-        g_autofree char *path = g_build_filename(r->cli->run_dir, "service.lock", NULL);
+        g_autofree char *path = g_build_filename(r->cli->run_dir, RUNNER_LOCK, NULL);
 
         r->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
         if (r->lock < 0)
@@ -54,24 +54,6 @@ static int lock(struct run *r) {
                         return 0;
         return cli_fail(r->cli, CTL_FAILED,
                         "it is already running on this node; restart coterie-service.service");
-}
-
-static gboolean has_name(const void *definition, const void *name) {
-        return strcmp(((const struct definition *)definition)->name, name) == 0;
-}
-
-static int withdraw_undefined(const struct run *r, const json_t *self) {
-        g_autoptr(GPtrArray) names = report_names(self);
-        int exit = 0;
-
-        for (guint i = 0; exit == 0 && i < names->len; i++) {
-                g_autofree char *key = g_strconcat(SERVICE_KEY, names->pdata[i], NULL);
-                if (!g_ptr_array_find_with_equal_func(r->definitions, names->pdata[i], has_name,
-                                                      NULL))
-                        exit = cli_ask(r->cli, 3, (const char *const[]){"node", "unset", key},
-                                       NULL);
-        }
-        return exit;
 }
 
 static void report_problems(const struct run *r) {
@@ -147,7 +129,7 @@ int service_run(struct cli *cli) {
                 return 0;
         g_autofree pid_t *runners = g_new0(pid_t, definitions->len);
         r.runners = runners;
-        int exit = lock(&r) ?: withdraw_undefined(&r, self) ?: roster_publish(cli, definitions);
+        int exit = lock(&r) ?: roster_publish(cli, definitions);
         if (exit == 0)
                 report_problems(&r);
         if (exit == 0 && definitions->len > 0)

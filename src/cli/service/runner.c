@@ -1,157 +1,39 @@
 /* runner.c: see runner.h.
  *
- * There is no coordinator. Each runner looks at the tree and at the others' reports, decides what
- * it has to do, and publishes its own report:
+ * There is no coordinator. Each runner looks at the tree and at the others' reports, asks
+ * decision.h what it has to do, and publishes its own report:
  *
  * 1. When the change has stayed the same for `settle`, and the state is not the loaded one, it
- *    takes the turn. A node whose service may be broken goes first, so that a second bad change
- *    breaks no second node.
- * 2. With the turn it looks again, then runs check, reload and health. From the reload until the
- *    end, its report says that nothing known is loaded, so a death in between is no success.
- * 3. A failure blocks all nodes while the paths stay as they are. Every runner copies it into its
- *    report, so it outlasts the node that failed; that node keeps the turn until they have.
- * 4. With `on_failure = revert`, each runner tries once to take the change back, because the
- *    failed node may die or lack the history.
- * 5. A state is good when all nodes run it, apart from those whose runner is silent.
- *
- * The runner's memory restores the report after the daemon has restarted, and the report restores
- * the memory after the runner has. */
+ *    takes the turn, looks again, and loads the state (runner_steps.c).
+ * 2. A failure that counts against the change blocks all nodes while the paths stay as they are.
+ *    Every runner copies it into its report, so it outlasts the node that failed; that node keeps
+ *    the turn until they have. Any other failure is the node's own problem, and blocks nobody.
+ * 3. With `on_failure = revert`, each runner tries once to take the change back, because the
+ *    failed node may die or lack the history. Reverts are copied like failures.
+ * 4. A state is good when all nodes run it, apart from those that are silent or unhealthy.
+ * 5. At rest it tests the health now and then, and whenever `wait` asks. */
 #include "runner.h"
 
 #include "base/env.h"
-#include "changes.h"
-#include "command.h"
 #include "common/interrupt.h"
-#include "core/feed.h"
-#include "core/nodestatus.h"
 #include "rollback.h"
 #include "roster.h"
-#include "turn.h"
+#include "runner_private.h"
+#include "target.h"
 
-#include <inttypes.h>
-#include <pwd.h>
 #include <string.h>
+#include <unistd.h>
 
-#define BUSY_MS   100
-#define RETRY_MS  500
-#define IDLE_MS   30000
-#define BEAT_MS   1000U
-#define SILENT_MS 6000U /* behind without a beat: its runner is dead or paused */
-#define HEALTH_MS 1000U /* before each try; a reload may return before it takes effect */
-
-struct runner {
-        const struct cli *cli;
-        const struct definition *definition;
-        char *key, *commands; /* a digest of them */
-        struct view view;
-        struct changes changes;
-        struct turn turn;
-
-        json_t *report;    /* as it is to be published */
-        json_t *published; /* as the daemon has it */
-        uint64_t beat_ms, changed_ms, good_ms;
-        bool confirmed;              /* the change was the same at two looks */
-        char state[STATE_TEXT];      /* of the change; "" until it has settled */
-        char good[STATE_TEXT];       /* the change that was last seen to be good */
-        char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */
-        char *complaint;             /* the last one */
-};
-
-/* --- the report */
-
-static const char *get(const struct runner *r, const char *key) {
-        return cli_text(r->report, key);
-}
-
-static void set(struct runner *r, const char *key, const char *value) {
-        (void)json_object_set_new(r->report, key, json_string(value));
-}
-
-static void set_position(struct runner *r, const char *key, struct position position) {
-        char text[POSITION_TEXT];
-
-        position_text(position, text);
-        set(r, key, text);
-}
-
-static void set_first(struct runner *r, bool first) {
-        (void)json_object_set_new(r->report, "first", json_boolean(first));
-}
+#define RETRY_MS    500
+#define IDLE_MS     30000
+#define SILENT_MS   6000U /* behind without a beat: its runner is dead or paused */
+#define EARLIER_MAX 4U
 
 static json_t *failure_of(const json_t *report) {
         return json_object_get(report, "failure");
 }
 
-/* Once for as long as it stays the same; NULL ends it. */
-static void complain(struct runner *r, const char *text) {
-        if (text && g_strcmp0(text, r->complaint) != 0)
-                (void)cli_fail(r->cli, 0, "%s", text);
-        g_free(r->complaint);
-        r->complaint = g_strdup(text);
-}
-
-static bool tell_daemon(struct runner *r, size_t n, const char *const *words) {
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        cleanup_fd int fd = -1;
-
-        if (ctl_connect(r->cli->run_dir, r->cli->timeout_ms, &fd) < 0 ||
-            ctl_ask(fd, n, words, &result) < 0)
-                return false;
-        if (result.status != CTL_OK) {
-                g_autofree char *text =
-                        g_strdup_printf("%s %s: %s", words[0], words[1], result.message);
-                complain(r, text);
-        }
-        return result.status == CTL_OK;
-}
-
-static bool publish(struct runner *r) {
-        const bool busy =
-                report_is(r->report, PHASE_WAITING) || report_is(r->report, PHASE_RUNNING);
-
-        if (busy && env_now_ms() - r->beat_ms >= BEAT_MS) {
-                r->beat_ms = env_now_ms();
-                (void)json_object_set_new(
-                        r->report, "beat",
-                        json_integer((json_int_t)cli_number(r->report, "beat") + 1));
-        }
-        if (json_dumpb(r->report, NULL, 0, JSON_COMPACT) > NODESTATUS_VALUE_MAX)
-                (void)json_object_set_new(failure_of(r->report), "output",
-                                          json_string("(too long; see the cluster log)"));
-        if (json_equal(r->report, r->published))
-                return true;
-        cleanup_free char *text = json_dumps(r->report, JSON_COMPACT);
-        if (!tell_daemon(r, 4, (const char *const[]){"node", "set", r->key, text}))
-                return false;
-        json_decref(r->published);
-        r->published = json_deep_copy(r->report);
-        return true;
-}
-
-/* To standard error and to the cluster log. */
-static void announce(struct runner *r, const char *severity, const char *text) {
-        char line[LIMIT_LOG_TEXT];
-
-        (void)cli_fail(r->cli, 0, "%s", text);
-        (void)snprintf(line, sizeof(line), "%s: %s", r->definition->name, text);
-        (void)tell_daemon(r, 5, (const char *const[]){"log", "append", severity, "service", line});
-}
-
-static void recall(struct runner *r) {
-        g_clear_pointer(&r->published, json_decref);
-        FOR_NODES (n, &r->view)
-                if (n->self)
-                        r->published = json_incref(n->report);
-        if (!r->report)
-                r->report =
-                        json_is_object(r->published) ? json_deep_copy(r->published) : json_object();
-}
-
 /* --- the other nodes */
-
-static bool is_awaited(const struct view_node *n) {
-        return !n->self && n->behind && n->quiet_ms < SILENT_MS;
-}
 
 static bool is_own(const struct runner *r, const json_t *failure) {
         return cli_number(failure, "node") ==
@@ -163,7 +45,8 @@ static bool blocks(struct runner *r, const json_t *failure) {
         if (!view_blocks(&r->view, failure))
                 return false;
         if (is_own(r, failure))
-                return strcmp(cli_text(failure, "commands"), r->commands) == 0;
+                return strcmp(cli_text(failure, "commands"),
+                              cli_text(r->report.json, "commands")) == 0;
         FOR_NODES (n, &r->view)
                 if (n->id == cli_number(failure, "node") && !n->behind &&
                     report_is(n->report, PHASE_CURRENT))
@@ -173,344 +56,360 @@ static bool blocks(struct runner *r, const json_t *failure) {
 
 /* A reverted failure stays in the report until the next change, for people to see. */
 static void update_failure(struct runner *r) {
-        const json_t *own = failure_of(r->report);
+        const json_t *own = failure_of(r->report.json);
         const char *change = view_change(&r->view, json_object_get(own, "paths"));
 
         if (change[0] && !blocks(r, own) && strcmp(change, cli_text(own, "after")) != 0)
-                (void)json_object_del(r->report, "failure");
+                (void)json_object_del(r->report.json, "failure");
         FOR_NODES (n, &r->view) {
                 const json_t *theirs = failure_of(n->report);
                 const bool original = cli_number(theirs, "node") == n->id;
-                own = failure_of(r->report);
+                own = failure_of(r->report.json);
                 if (n->self || !blocks(r, theirs) ||
                     (blocks(r, own) && (!original || is_own(r, own))))
                         continue;
                 if (is_own(r, theirs)) /* from before a reboot */
-                        set_first(r, true);
-                (void)json_object_set_new(r->report, "failure", json_deep_copy(theirs));
+                        r->report.standing.first = true;
+                (void)json_object_set_new(r->report.json, "failure", json_deep_copy(theirs));
         }
 }
 
-static bool all_know_of_failure(struct runner *r) {
-        FOR_NODES (n, &r->view)
-                if (is_awaited(n) && !view_blocks(&r->view, failure_of(n->report)))
-                        return false;
-        return true;
-}
+/* A revert without `after` is of a runner that died while it made it. */
+static void update_revert(struct runner *r) {
+        json_t *own = json_object_get(r->report.json, "revert");
+        const char *change = view_change(&r->view, json_object_get(own, "paths"));
 
-static bool yields(const struct runner *r) {
+        if (view_revert_stands(&r->view, own)) {
+                (void)json_object_set_new(own, "after", json_string(change));
+                return;
+        }
+        if (change[0])
+                (void)json_object_del(r->report.json, "revert");
         FOR_NODES (n, &r->view) {
-                if (!is_awaited(n))
-                        continue;
-                if (cli_flag(n->report, "first") && !cli_flag(r->report, "first"))
-                        return true;
-                if (r->turn.fd < 0 && report_is(n->report, PHASE_RUNNING))
-                        return true; /* each request for the lease would be an operation */
+                const json_t *theirs = report_revert(n->report);
+                if (json_object_get(theirs, "after") && view_revert_stands(&r->view, theirs))
+                        report_put(&r->report, "revert",
+                                   json_pack("{sOss}", "paths", json_object_get(theirs, "paths"),
+                                             "after", cli_text(theirs, "after")));
         }
-        return false;
+}
+
+static bool is_reverted(const struct runner *r) {
+        return strcmp(cli_text(r->report.json, "change"),
+                      cli_text(report_revert(r->report.json), "after")) == 0;
 }
 
 static void update_good(struct runner *r) {
-        const bool known = strcmp(r->good, get(r, "change")) == 0;
+        const bool known = strcmp(r->good, cli_text(r->report.json, "change")) == 0;
 
-        if (!r->view.writable || (known && env_now_ms() - r->good_ms < IDLE_MS))
+        if (!r->view.writable || !decision_is_good(&r->facts) ||
+            (known && env_now_ms() - r->good_ms < IDLE_MS))
                 return;
-        FOR_NODES (n, &r->view)
-                if (is_awaited(n) || (!n->self && !n->behind && report_is(n->report, PHASE_HELD)))
-                        return;
         r->good_ms = env_now_ms();
+        if (cli_text(r->report.json, "still_good")[0] &&
+            strcmp(r->state, cli_text(r->report.json, "good_state")) != 0) {
+                json_t *earlier = json_pack("[s]", cli_text(r->report.json, "still_good"));
+                (void)json_array_extend(earlier, json_object_get(r->report.json, "earlier"));
+                (void)json_array_remove(earlier, EARLIER_MAX);
+                report_put(&r->report, "earlier", earlier);
+        }
         if (!known)
-                set_position(r, "good", r->view.position);
-        set_position(r, "still_good", r->view.position);
-        (void)g_strlcpy(r->good, get(r, "change"), sizeof(r->good));
+                report_set_position(&r->report, "good");
+        report_set_position(&r->report, "still_good");
+        report_set(&r->report, "good_state", r->state);
+        report_put(&r->report, "good_links", paths_linked(r->definition, r->view.mountpoint));
+        (void)g_strlcpy(r->good, cli_text(r->report.json, "change"), sizeof(r->good));
 }
 
-static const char *latest(const struct runner *r, const char *key) {
-        const char *best = get(r, key);
+/* --- reverting */
 
-        FOR_NODES (n, &r->view) {
-                struct position ours, theirs;
-                if (position_parse(cli_text(n->report, key), &theirs) == 0 &&
-                    (position_parse(best, &ours) < 0 || position_cmp(theirs, ours) > 0))
-                        best = cli_text(n->report, key);
-        }
-        return best;
+static const char *candidate(const struct runner *r, unsigned index) {
+        const char *key = index == 0 ? "good" : "still_good";
+
+        if (index < 2)
+                return cli_text(view_latest(&r->view, r->report.json, key, NULL), key);
+        return json_string_value(
+                json_array_get(json_object_get(r->report.json, "earlier"), index - 2));
 }
 
-/* --- a turn */
-
-static bool tick(void *runner) {
-        struct runner *r = runner;
-
-        (void)publish(r); /* the next look tries again */
-        return !interrupted() && turn_keep(&r->turn);
-}
-
-static bool is_unchanged(const struct runner *r) {
-        char change[STATE_TEXT];
-
-        return paths_change(r->view.root, json_object_get(r->report, "paths"), change) == 0 &&
-               strcmp(change, get(r, "change")) == 0;
-}
-
-static bool run(struct runner *r, const char *text, uint64_t timeout_ms,
-                struct command_result *ret) {
-        command_run(&(struct command){text, timeout_ms, .tick = tick, .ctx = r}, ret);
-        return ret->end == COMMAND_SUCCEEDED;
-}
-
-static bool pause_for(struct runner *r, uint64_t ms) {
-        for (const uint64_t end = env_now_ms() + ms; env_now_ms() < end; g_usleep(BUSY_MS * 1000))
-                if (!tick(r))
-                        return false;
-        return true;
-}
-
-static bool is_healthy(struct runner *r, struct command_result *ret) {
-        const struct definition *d = r->definition;
-        uint64_t deadline = 0;
-
-        do {
-                if (!pause_for(r, HEALTH_MS)) {
-                        ret->end = COMMAND_CANCELED;
-                        return false;
-                }
-                deadline = deadline ?: env_now_ms() + d->timeout_ms;
-                if (run(r, d->health, d->timeout_ms, ret))
-                        return true;
-        } while (ret->end == COMMAND_FAILED && env_now_ms() < deadline && is_unchanged(r));
-        return false;
-}
-
-static json_t *author(struct runner *r) {
-        changes_wait(&r->changes, 0);
-        const json_t *e = r->changes.last;
-        if (!e)
-                return NULL;
-        const struct passwd *user = getpwuid((uid_t)cli_number(e, "uid"));
-        g_autofree char *uid = g_strdup_printf("uid %" PRIu64, cli_number(e, "uid"));
-        g_autofree char *node = g_strdup_printf("node %" PRIu64, cli_number(e, "node"));
-        return json_pack("{sOsssOssssss}", "node", json_object_get(e, "node"), "name",
-                         view_node_name(&r->view, cli_number(e, "node")) ?: node, "uid",
-                         json_object_get(e, "uid"), "user", user ? user->pw_name : uid, "program",
-                         cli_text(e, "program"), "position", cli_text(e, "position"));
-}
-
-static void fail(struct runner *r, const char *step, const struct command_result *result) {
-        const json_t *self = json_array_get(r->view.members, 0);
-        json_t *failure = json_pack("{sOssssssssso*sOssss}", "node", json_object_get(self, "node"),
-                                    "name", cli_text(self, "name"), "step", step, "reason",
-                                    result->reason, "output", result->output, "author", author(r),
-                                    "paths", json_object_get(r->report, "paths"), "change",
-                                    get(r, "change"), "commands", r->commands);
-        g_autofree char *what = failure_text(failure);
-        g_autofree char *output = g_strdelimit(g_strdup(result->output), "\n", ' ');
-        g_autofree char *text = g_strconcat(what, output[0] ? ": " : "", output, NULL);
-
-        (void)json_object_set_new(r->report, "failure", failure);
-        (void)publish(r);
-        announce(r, "err", text);
-}
-
-/* Returns the step that did not succeed, or NULL. */
-static const char *run_steps(struct runner *r, struct command_result *ret) {
-        const struct definition *d = r->definition;
-
-        if (d->check && !run(r, d->check, d->timeout_ms, ret))
-                return "check";
-        ret->end = COMMAND_CANCELED;
-        if (!turn_confirm(&r->turn) || !is_unchanged(r))
-                return "check";
-        set(r, "loaded", "");
-        set(r, "position", "");
-        set_first(r, true);
-        if (!publish(r) || !run(r, d->reload, d->timeout_ms, ret))
-                return "reload";
-        return d->health && !is_healthy(r, ret) ? "health" : NULL;
-}
-
-/* The commands read the tree itself, so their results count only if it has not changed. A crash of
- * the daemon makes their calls fail; it also ends the turn, and that failure does not count. */
-static void load(struct runner *r) {
-        struct command_result result = {0};
-
-        set(r, "phase", PHASE_RUNNING);
-        if (!publish(r))
-                return;
-        const char *step = run_steps(r, &result);
-        if (!is_unchanged(r)) {
-                (void)cli_fail(r->cli, 0, "the paths changed during the turn; starting over");
-        } else if (step && !interrupted() && turn_is_lost(&r->turn)) {
-                (void)cli_fail(r->cli, 0, "the turn was lost during the %s step; starting over",
-                               step);
-        } else if (step && result.end == COMMAND_FAILED) {
-                fail(r, step, &result);
-        } else if (!step) {
-                set(r, "loaded", r->state);
-                set_position(r, "position", r->view.position);
-                set_first(r, false);
-                (void)cli_fail(r->cli, 0, "loaded state %s", r->state);
-        }
-}
-
-/* Paths that were left alone for long became good before the history begins. `still_good` comes
- * second, because the per-node files of an absent node may have changed before it. */
 static char *roll_back(struct runner *r, const char **ret_good) {
-        const char *good = latest(r, "good"), *later = latest(r, "still_good");
-        char *problem = rollback(&r->view, failure_of(r->report), good);
+        char *problem = NULL;
 
-        *ret_good = good;
-        if (!problem || !later[0] || strcmp(good, later) == 0)
-                return problem;
-        g_free(problem);
-        *ret_good = later;
-        return rollback(&r->view, failure_of(r->report), later);
+        for (unsigned i = 0; candidate(r, i); i++) {
+                g_clear_pointer(&problem, g_free);
+                *ret_good = candidate(r, i);
+                if (!decision_tries_next(i, rollback(&r->report, *ret_good, &problem)))
+                        break;
+        }
+        return problem;
 }
 
 static void take_back(struct runner *r) {
-        json_t *failure = failure_of(r->report);
+        json_t *failure = failure_of(r->report.json);
         const char *good = "";
         g_autofree char *problem = roll_back(r, &good);
         g_autofree char *outcome = problem ? g_strconcat("not reverted: ", problem, NULL)
                                            : g_strconcat("reverted to ", good, NULL);
-        char after[STATE_TEXT];
 
         if (problem && !turn_confirm(&r->turn))
                 return; /* it is tried again with a quorum */
         (void)g_strlcpy(r->taken_back, cli_text(failure, "change"), sizeof(r->taken_back));
         (void)json_object_set_new(failure, "outcome", json_string(outcome));
-        if (!problem && paths_change(r->view.root, json_object_get(failure, "paths"), after) == 0)
-                (void)json_object_set_new(failure, "after", json_string(after));
+        if (!problem)
+                (void)json_object_set(failure, "after",
+                                      json_object_get(report_revert(r->report.json), "after"));
         if (!problem || is_own(r, failure))
-                announce(r, "warning", outcome);
+                report_announce(&r->report, "warning", outcome);
 }
 
-/* --- deciding */
-
-/* Each of these returns how long to wait for the next look. */
-static int work_in_turn(struct runner *r, void (*work)(struct runner *r)) {
-        if (r->turn.fd >= 0 && r->view.writable && turn_keep(&r->turn)) {
-                work(r);
-                return 0;
-        }
-        set(r, "phase", PHASE_WAITING);
-        turn_release(&r->turn);
-        return publish(r) && r->view.writable && turn_take(&r->turn, r->cli, r->definition->name)
-                       ? 0
-                       : RETRY_MS;
-}
-
-static int rest(struct runner *r, const char *phase, int ms) {
-        set(r, "phase", phase);
-        const bool published = publish(r);
-        turn_release(&r->turn);
-        return published ? ms : RETRY_MS;
-}
-
-static int follow_failure(struct runner *r) {
-        const json_t *failure = failure_of(r->report);
-        const bool runs = r->state[0] && strcmp(r->state, get(r, "loaded")) == 0;
-        const char *phase = is_own(r, failure) ? PHASE_FAILED : runs ? PHASE_CURRENT : PHASE_HELD;
-
-        if (r->definition->reverts && strcmp(r->taken_back, cli_text(failure, "change")) != 0)
-                return work_in_turn(r, take_back);
-        if (!turn_keep(&r->turn) || all_know_of_failure(r))
-                return rest(r, phase, RETRY_MS * 4); /* its node may succeed with other commands */
-        set(r, "phase", phase);
-        (void)publish(r);
-        return BUSY_MS;
-}
+/* --- the facts */
 
 /* Computes r->state once the change has settled. */
 static bool has_settled(struct runner *r, json_t *paths) {
         const char *change = view_change(&r->view, paths);
-        const bool reverted = strcmp(change, cli_text(failure_of(r->report), "after")) == 0;
+        const bool changed = strcmp(change, cli_text(r->report.json, "change")) != 0;
 
-        (void)json_object_set(r->report, "paths", paths);
-        if (!r->confirmed || strcmp(change, get(r, "change")) != 0) {
-                set(r, "change", change);
+        report_put(&r->report, "paths", json_incref(paths));
+        if (!r->confirmed || changed) {
+                runner_learn(r, EVENT_CHANGED);
+                r->report.standing.tried =
+                        !changed && cli_text(r->report.json, "loaded")[0]; /* by the last runner */
+                report_set(&r->report, "change", change);
                 r->confirmed = true;
                 r->changed_ms = env_now_ms();
-                r->state[0] = '\0';
+                r->state[0] = r->good[0] = '\0';
                 return false;
         }
-        if (!reverted && env_now_ms() - r->changed_ms < r->definition->settle_ms)
+        if (!is_reverted(r) && env_now_ms() - r->changed_ms < r->definition->settle_ms)
                 return false;
-        if (!r->state[0] && (paths_state(r->view.root, paths, r->state) < 0 || !is_unchanged(r)))
+        if (!r->state[0] &&
+            (paths_state(r->view.root, paths, r->state) < 0 || !runner_is_unchanged(r)))
                 r->state[0] = '\0';
         return r->state[0];
 }
 
-static int decide(struct runner *r, json_t *paths) {
-        const bool settled = has_settled(r, paths);
+static struct peer peer_of(struct view *v, const struct view_node *n) {
+        return (struct peer){.health = (enum health)cli_number(n->report, "health"),
+                             .first = cli_flag(n->report, "first"),
+                             .standby = cli_flag(n->report, "standby"),
+                             .awaited = n->behind && n->quiet_ms < SILENT_MS,
+                             .running = report_is(n->report, PHASE_RUNNING),
+                             .current = !n->behind && report_is(n->report, PHASE_CURRENT),
+                             .held = !n->behind && report_is(n->report, PHASE_HELD),
+                             .informed = view_blocks(v, failure_of(n->report))};
+}
 
+static void gather(struct runner *r, json_t *paths, struct peer *peers) {
+        const struct definition *d = r->definition;
+
+        update_revert(r);
+        const bool settled = has_settled(r, paths);
         update_failure(r);
-        if (blocks(r, failure_of(r->report)))
-                return follow_failure(r);
-        r->taken_back[0] = '\0';
-        if (!settled)
+        const json_t *failure = failure_of(r->report.json);
+        const json_t *good = view_latest(&r->view, r->report.json, "good", paths);
+        r->facts = (struct facts){
+                .settled = settled,
+                .has_turn = r->view.writable && turn_keep(&r->turn),
+                .standby = cli_flag(r->report.json, "standby"),
+                .loaded = settled && strcmp(r->state, cli_text(r->report.json, "loaded")) == 0,
+                .fallback = settled &&
+                            (is_reverted(r) || strcmp(r->state, cli_text(good, "good_state")) == 0),
+                .isolated = d->n_targets == d->paths->len,
+                .on_trial = json_object_get(r->report.json, "trial"),
+                .blocked = blocks(r, failure),
+                .may_revert = d->reverts && strcmp(r->taken_back, cli_text(failure, "change")) != 0,
+                .peers = peers};
+        FOR_NODES (n, &r->view)
+                if (!n->self)
+                        peers[r->facts.n_peers++] = peer_of(&r->view, n);
+        if (!r->facts.blocked)
+                r->taken_back[0] = '\0';
+        if (r->facts.blocked || env_now_ms() - r->probed_ms >= IDLE_MS)
+                r->report.standing.verified = false;
+        if (r->report.standing.health <= HEALTH_SUSPECT)
+                (void)json_object_del(r->report.json, "problem");
+}
+
+/* For people: a path that has never existed, and local changes to the targets. */
+static void update_findings(struct runner *r) {
+        const struct definition *d = r->definition;
+        json_t *seen = json_object();
+
+        (void)json_object_del(r->report.json, "missing");
+        for (guint i = 0; i < d->paths->len; i++) {
+                const char *path = d->paths->pdata[i];
+                if (cli_flag(json_object_get(r->report.json, "seen"), path) ||
+                    access(path, F_OK) == 0)
+                        (void)json_object_set_new(seen, path, json_true());
+                else
+                        report_set(&r->report, "missing", path);
+        }
+        report_put(&r->report, "seen", seen);
+        report_put(&r->report, "local", report_local_changes(d));
+}
+
+/* --- acting. Each of these returns how long to wait for the next look. */
+
+static int rest(struct runner *r, const char *phase, int ms) {
+        report_set(&r->report, "phase", phase);
+        const bool published = report_publish(&r->report);
+        turn_release(&r->turn);
+        return published ? ms : RETRY_MS;
+}
+
+static int finish(struct runner *r, const char *phase, int ms) {
+        bool over = !r->facts.blocked;
+
+        for (unsigned i = 0; i < r->facts.n_peers; i++)
+                over = over && !r->facts.peers[i].awaited;
+        if (over)
+                (void)json_object_set_new(failure_of(r->report.json), "finished", json_true());
+        update_findings(r);
+        report_put(&r->report, "answered", json_integer((json_int_t)r->report.asked));
+        return rest(r, phase, (over && r->view.writable) || r->facts.blocked ? ms : RETRY_MS);
+}
+
+static const char *blocked_phase(const struct runner *r) {
+        if (is_own(r, failure_of(r->report.json)) || cli_text(r->report.json, "problem")[0])
+                return PHASE_FAILED;
+        return r->facts.loaded ? PHASE_CURRENT : PHASE_HELD;
+}
+
+static int act(struct runner *r) {
+        switch (decision_next(r->report.standing, &r->facts)) {
+        case ACTION_WAIT:
                 return rest(r, PHASE_WAITING, BUSY_MS);
-        if (strcmp(r->state, get(r, "loaded")) != 0)
-                return yields(r) ? rest(r, PHASE_WAITING, BUSY_MS) : work_in_turn(r, load);
-        update_good(r);
-        return rest(r, PHASE_CURRENT, strcmp(r->good, get(r, "change")) == 0 ? IDLE_MS : RETRY_MS);
+        case ACTION_TAKE_TURN:
+                return rest(r, PHASE_WAITING, 0) == 0 && r->view.writable &&
+                                       turn_take(&r->turn, r->cli, r->definition->name,
+                                                 view_patience_ms(&r->view))
+                               ? 0
+                               : RETRY_MS;
+        case ACTION_LOAD:
+                runner_load(r);
+                break;
+        case ACTION_PROBE:
+                runner_probe(r);
+                break;
+        case ACTION_RESTORE:
+                runner_restore(r);
+                break;
+        case ACTION_REVERT:
+                take_back(r);
+                break;
+        case ACTION_INFORM:
+                report_set(&r->report, "phase", blocked_phase(r));
+                (void)report_publish(&r->report);
+                return BUSY_MS;
+        case ACTION_REST_BLOCKED: /* the failed node may succeed with other commands */
+                return finish(r, blocked_phase(r), RETRY_MS * 4);
+        case ACTION_REST_UNHEALTHY:
+                return finish(r, PHASE_FAILED, IDLE_MS);
+        case ACTION_REST_CURRENT:
+                update_good(r);
+                return finish(r, PHASE_CURRENT, r->good[0] ? IDLE_MS : RETRY_MS);
+        }
+        return 0;
+}
+
+/* Returns whether the report had another digest. That of an empty text is empty. */
+static bool set_digest(struct runner *r, const char *key, const char *text) {
+        g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
+
+        digest[text[0] ? STATE_TEXT - 1 : 0] = '\0';
+        const bool differs = strcmp(digest, cli_text(r->report.json, key)) != 0;
+        report_set(&r->report, key, digest);
+        return differs;
+}
+
+/* Other commands get another try, and other targets have yet to be installed. */
+static void compare_definition(struct runner *r) {
+        const struct definition *d = r->definition;
+        g_autoptr(GString) targets = g_string_new(NULL);
+
+        for (const struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++)
+                g_string_append_printf(targets, "%s\n%s\n%s:%s\n", t->path, t->local, t->user ?: "",
+                                       t->group ?: "");
+        g_autofree char *commands = g_strconcat(targets->str, d->check ?: "", "\n", d->reload ?: "",
+                                                "\n", d->health ?: "", d->standby, NULL);
+        if (set_digest(r, "commands", commands))
+                report_set(&r->report, "change", "");
+        if (set_digest(r, "targets", targets->str)) {
+                report_set(&r->report, "loaded", "");
+                (void)json_object_clear(json_object_get(r->report.json, "trial"));
+        }
 }
 
 static int look(struct runner *r) {
         const struct definition *d = r->definition;
+        const uint64_t asked = view_asked(&r->view);
         const char *obstacle = view_refresh(&r->view);
         json_auto_t *paths = NULL;
 
         if (obstacle) {
-                complain(r, obstacle);
+                report_complain(&r->report, obstacle);
                 turn_release(&r->turn);
                 return RETRY_MS;
         }
-        recall(r);
-        roster_update(&r->view, r->report);
+        if (report_recall(&r->report) && !d->problem)
+                compare_definition(r);
+        if (asked > r->report.asked) {
+                r->report.asked = asked;
+                r->report.standing.verified = false;
+        }
+        roster_update(&r->view, r->report.json);
         g_autofree char *problem =
                 d->problem ? g_strdup(d->problem) : paths_resolve(d, r->view.mountpoint, &paths);
         if (problem) {
-                g_autofree char *valid = g_utf8_make_valid(problem, -1);
-                if (strcmp(valid, get(r, "problem")) != 0 && !d->problem)
-                        announce(r, "err", valid);
-                set(r, "problem", valid);
+                g_autofree char *before = g_strdup(cli_text(r->report.json, "problem"));
+                report_set(&r->report, "problem", problem);
+                if (strcmp(before, cli_text(r->report.json, "problem")) != 0 && !d->problem)
+                        report_announce(&r->report, "err", cli_text(r->report.json, "problem"));
+                report_put(&r->report, "answered", json_integer((json_int_t)r->report.asked));
                 return rest(r, PHASE_INVALID, RETRY_MS * 10);
         }
-        (void)json_object_del(r->report, "problem");
         if (!changes_follow(&r->changes, r->cli, paths) && r->changes.fd >= 0)
                 return 0; /* what this look has read is from before the subscription */
-        const int ms = decide(r, paths);
-        if (json_equal(r->report, r->published))
-                complain(r, r->view.writable ? NULL : "no quorum; nothing is reloaded meanwhile");
+        g_autofree struct peer *peers = g_new(struct peer, r->view.nodes->len + 1);
+        gather(r, paths, peers);
+        const int ms = act(r);
+        if (r->report.delivered)
+                report_complain(&r->report, r->view.writable
+                                                    ? NULL
+                                                    : "no quorum; nothing is reloaded meanwhile");
         return r->changes.fd >= 0 ? ms : MIN_OF(ms, RETRY_MS);
 }
 
+/* A request of `wait` is no event of the feed, so it is polled for. */
+static void sleep_for(struct runner *r, int ms) {
+        if (ms <= BUSY_MS) { /* a stream of events would not let it sleep */
+                g_usleep((gulong)ms * 1000);
+                (void)changes_wait(&r->changes, 0);
+                return;
+        }
+        for (; ms > 0 && !interrupted(); ms -= RETRY_MS)
+                if (changes_wait(&r->changes, RETRY_MS) || view_asked(&r->view) > r->report.asked)
+                        return;
+}
+
 void runner_run(const struct cli *cli, const struct definition *d) {
-        g_autofree char *commands =
-                g_strjoin("\n", d->check ?: "", d->reload ?: "", d->health ?: "", NULL);
-        g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, commands, -1);
-        g_autofree char *key = g_strconcat(SERVICE_KEY, d->name, NULL);
         struct runner r = {.cli = cli,
                            .definition = d,
-                           .key = key,
-                           .commands = digest,
                            .view = {.cli = cli, .service = d->name},
+                           .report.view = &r.view,
                            .changes.fd = -1,
                            .turn.fd = -1};
+        g_autofree char *note = NULL, *problem = target_recover(d->name, &note);
 
-        digest[STATE_TEXT - 1] = '\0';
+        report_announce(&r.report, "warning", note);
+        report_announce(&r.report, "err", problem);
         while (!interrupted()) {
                 const int ms = look(&r);
                 view_close(&r.view);
-                if (ms > 0 && ms <= BUSY_MS) /* a stream of events would not let it sleep */
-                        g_usleep((gulong)ms * 1000);
-                changes_wait(&r.changes, ms > BUSY_MS && !interrupted() ? ms : 0);
+                sleep_for(&r, ms);
         }
         turn_release(&r.turn);
+        report_done(&r.report);
         changes_done(&r.changes);
         view_done(&r.view);
-        json_decref(r.report);
-        json_decref(r.published);
-        g_free(r.complaint);
 }

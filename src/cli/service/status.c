@@ -3,19 +3,22 @@
 #include "common/progress.h"
 #include "roster.h"
 #include "service.h"
+#include "target.h"
 #include "view.h"
 
+#include <inttypes.h>
 #include <string.h>
 
-#define POLL_MS     100U
-#define PATIENCE_MS 15000U /* with a silent runner, and without a daemon or a quorum */
-#define START_MS    3000U  /* for the first report of a runner that is just starting */
+#define POLL_MS  100U
+#define START_MS 3000U /* for the first report of a runner that is just starting */
 
 /* A report describes the change that its runner last saw. */
 static const char *phase_of(const struct view_node *n) {
         const bool busy =
                 report_is(n->report, PHASE_WAITING) || report_is(n->report, PHASE_RUNNING);
 
+        if (!n->behind && report_is(n->report, PHASE_CURRENT) && cli_flag(n->report, "standby"))
+                return "standby";
         return n->behind && !busy ? "behind" : cli_text(n->report, "phase");
 }
 
@@ -50,24 +53,54 @@ static json_t *text_or_null(const json_t *o, const char *key) {
         return cli_text(o, key)[0] ? json_string(cli_text(o, key)) : json_null();
 }
 
+/* Another node's are as its runner last saw them. */
+static json_t *local_changes(const struct view *v, const struct view_node *n) {
+        g_autoptr(GPtrArray) definitions = n->self ? definitions_load() : NULL;
+
+        for (guint i = 0; definitions && i < definitions->len; i++) {
+                const struct definition *d = definitions->pdata[i];
+                if (!d->problem && strcmp(d->name, v->service) == 0)
+                        return report_local_changes(d);
+        }
+        return json_incref(json_object_get(n->report, "local"));
+}
+
 static json_t *describe(struct view *v) {
+        static const char *const internal[] = {"after", "change", "commands", "finished", "spared"};
         json_t *nodes = json_array(), *failure = json_deep_copy(failure_in(v));
 
-        FOR_NODES (n, v)
+        FOR_NODES (n, v) {
+                g_autofree char *complaint = roster_complaint(v, n);
                 (void)json_array_append_new(
-                        nodes,
-                        json_pack("{sIsssssososo}", "node", (json_int_t)n->id, "name", n->name,
-                                  "phase", phase_of(n), "loaded", text_or_null(n->report, "loaded"),
-                                  "position", text_or_null(n->report, "position"), "problem",
-                                  text_or_null(n->report, "problem")));
+                        nodes, json_pack("{sIsssssosososo?ss?}", "node", (json_int_t)n->id, "name",
+                                         n->name, "phase", phase_of(n), "loaded",
+                                         text_or_null(n->report, "loaded"), "position",
+                                         text_or_null(n->report, "position"), "problem",
+                                         text_or_null(n->report, "problem"), "local_changes",
+                                         local_changes(v, n), "runner_problem", complaint));
+        }
         if (failure) {
                 (void)json_object_set_new(failure, "reverted",
                                           json_boolean(json_object_get(failure, "after")));
-                (void)json_object_del(failure, "after");
-                (void)json_object_del(failure, "change");
-                (void)json_object_del(failure, "commands");
+                for (size_t i = 0; i < ARRAY_LEN(internal); i++)
+                        (void)json_object_del(failure, internal[i]);
         }
         return json_pack("{sssoso?}", "service", v->service, "nodes", nodes, "failure", failure);
+}
+
+static void print_remarks(const char *service, const json_t *node) {
+        const json_t *local = json_object_get(node, "local_changes");
+        const size_t n = cli_number(local, "count");
+        g_autofree char *changes =
+                n ? target_changes_text(service, n, cli_text(local, "path")) : NULL;
+        const char *remarks[] = {cli_text(node, "problem"), cli_text(node, "runner_problem"),
+                                 changes ?: ""};
+
+        for (size_t i = 0; i < ARRAY_LEN(remarks); i++) {
+                cleanup_free char *shown = cli_shown(remarks[i]);
+                if (remarks[i][0])
+                        (void)printf("%s on %s: %s\n", service, cli_text(node, "name"), shown);
+        }
 }
 
 static void print_services(const json_t *services) {
@@ -90,10 +123,7 @@ static void print_services(const json_t *services) {
         table_free(t);
         json_array_foreach(services, i, s) {
                 json_array_foreach(json_object_get(s, "nodes"), k, n) {
-                        cleanup_free char *problem = cli_shown(cli_text(n, "problem"));
-                        if (cli_text(n, "problem")[0])
-                                (void)printf("%s on %s: %s\n", cli_text(s, "service"),
-                                             cli_text(n, "name"), problem);
+                        print_remarks(cli_text(s, "service"), n);
                 }
                 if (json_is_object(json_object_get(s, "failure")))
                         print_failure(stdout, cli_text(s, "service"),
@@ -145,36 +175,129 @@ int service_status(struct cli *cli) {
 struct wait {
         const struct cli *cli;
         struct view view;
-        json_t *earlier; /* a failure that was over when this began */
-        json_t *failure; /* of the rollout that this waits for */
-        bool looked;
+        json_t *earlier;         /* a failure that was over when this began */
+        json_t *failure;         /* of the rollout that this waits for */
+        json_t *paths;           /* of the first report that was seen */
+        char change[STATE_TEXT]; /* of those paths, at that time */
+        bool moved;              /* they have changed since */
+        json_t *reverts;         /* that stood when this began */
 };
 
+/* NULL withdraws the request. */
+static void set_request(const struct wait *w, const char *number) {
+        g_autofree char *key = g_strconcat(SERVICE_WAIT_KEY, w->view.service, NULL);
+
+        json_decref(cli_ask_quietly(
+                w->cli, w->cli->timeout_ms, number ? 4 : 3,
+                (const char *const[]){"node", number ? "set" : "unset", key, number}));
+}
+
 static void wait_done(struct wait *w) {
+        if (w->view.request > 0)
+                set_request(w, NULL);
         view_done(&w->view);
         json_decref(w->earlier);
         json_decref(w->failure);
+        json_decref(w->paths);
+        json_decref(w->reverts);
+}
+
+static void begin(struct wait *w) {
+        struct view *v = &w->view;
+        json_t *failure = failure_in(v);
+        uint64_t highest = view_asked(v);
+        bool busy = false;
+
+        FOR_NODES (n, v) {
+                highest = MAX_OF(highest, cli_number(n->report, "answered"));
+                busy = busy || (n->behind && !cli_flag(n->report, "stopped"));
+                w->paths = w->paths ?: json_incref(json_object_get(n->report, "paths"));
+        }
+        if (json_object_get(failure, "after") && (!busy || cli_flag(failure, "finished")))
+                w->earlier = json_incref(failure);
+        (void)g_strlcpy(w->change, view_change(v, w->paths), sizeof(w->change));
+        w->reverts = view_reverts(v);
+        v->request = highest + 1;
 }
 
 /* Returns whether there is anything left to wait for. */
 static bool observe(struct wait *w) {
         struct view *v = &w->view;
         json_t *failure = failure_in(v);
-        const char *change = view_change(v, json_object_get(failure, "paths"));
-        const bool reverted = failure && strcmp(change, cli_text(failure, "after")) == 0;
-        bool pending = false;
+        const bool reverted = json_object_get(failure, "after") && view_revert_stands(v, failure);
+        bool pending = v->request == 0;
 
+        if (pending)
+                begin(w);
+        if (view_asked(v) < v->request) { /* also after another `wait` or the daemon has ended */
+                g_autofree char *number = g_strdup_printf("%" PRIu64, v->request);
+                set_request(w, number);
+        }
         roster_add_unreported(v);
         FOR_NODES (n, v)
-                pending = pending || (n->behind && n->quiet_ms < PATIENCE_MS);
-        if (!w->looked && reverted && !pending)
-                w->earlier = json_incref(failure);
-        w->looked = true;
-        if (view_blocks(v, failure) || (reverted && !json_equal(failure, w->earlier))) {
+                pending = pending || (n->behind && n->quiet_ms < view_patience_ms(v));
+        const char *change = view_change(v, w->paths);
+        w->moved |= change[0] && strcmp(change, w->change) != 0;
+        if (w->moved || !reverted)
+                g_clear_pointer(&w->earlier, json_decref);
+        if (view_blocks(v, failure) ||
+            (reverted && !w->earlier && (w->moved || !cli_flag(failure, "finished")))) {
                 json_decref(w->failure);
                 w->failure = json_incref(failure);
+        } else if (view_blocks(v, w->failure)) { /* its node has other commands now */
+                g_clear_pointer(&w->failure, json_decref);
         }
         return pending;
+}
+
+/* A revert without a failure here: of a service that shares a path, or of a node that has died. */
+static int judge_reverts(struct wait *w) {
+        json_auto_t *reverts = w->moved ? view_reverts(&w->view) : NULL;
+        const json_t *revert, *item;
+        size_t i, k;
+
+        json_array_foreach(reverts, i, revert) {
+                bool counts = false;
+                json_array_foreach(w->paths, k, item) {
+                        counts |= paths_overlap(json_object_get(revert, "paths"),
+                                                json_string_value(item) ?: "");
+                }
+                json_array_foreach(w->reverts, k, item) {
+                        counts &= !json_equal(item, revert);
+                }
+                if (counts)
+                        return cli_fail(
+                                w->cli, CTL_FAILED,
+                                "the change was reverted, because the service %s failed with it",
+                                cli_text(revert, "service"));
+        }
+        return 0;
+}
+
+static int judge_node(const struct wait *w, const struct view_node *n, bool timed_out) {
+        cleanup_free char *problem = cli_shown(cli_text(n->report, "problem"));
+        cleanup_free char *missing = cli_shown(cli_text(n->report, "missing"));
+        g_autofree char *complaint = roster_complaint(&w->view, n);
+
+        if (n->behind && n->quiet_ms >= view_patience_ms(&w->view))
+                return cli_fail(w->cli, CTL_FAILED,
+                                "%s %s the current state, and its runner is silent; %s", n->name,
+                                strcmp(cli_text(n->report, "change"), w->change) == 0
+                                        ? "may not run"
+                                        : "does not run",
+                                complaint ?: "restart coterie-service.service there");
+        if (n->behind && timed_out)
+                return cli_fail(w->cli, CTL_FAILED, "timed out: %s is still %s%s%s", n->name,
+                                phase_of(n), complaint ? "; " : "", complaint ?: "");
+        if (cli_text(n->report, "problem")[0])
+                return cli_fail(w->cli, CTL_FAILED, "%s: %s", n->name, problem);
+        if (cli_text(n->report, "missing")[0])
+                return cli_fail(w->cli, CTL_FAILED,
+                                "%s does not exist; create it, or correct %s.conf on %s", missing,
+                                w->view.service, n->name);
+        if (!w->failure && !report_is(n->report, PHASE_CURRENT))
+                return cli_fail(w->cli, CTL_FAILED, "%s is %s", n->name, phase_of(n));
+        return 0;
 }
 
 static void note_missing_path(const struct view *v) {
@@ -191,7 +314,7 @@ static void note_missing_path(const struct view *v) {
 
 static int conclude(struct wait *w, bool timed_out) {
         const struct view *v = &w->view;
-        int exit = w->failure ? CTL_FAILED : 0;
+        size_t standby = 0;
 
         progress_end();
         if (w->cli->json) {
@@ -200,29 +323,20 @@ static int conclude(struct wait *w, bool timed_out) {
         }
         if (w->failure)
                 print_failure(stderr, "coterie service: the rollout failed", w->failure);
+        int exit = w->failure ? CTL_FAILED : judge_reverts(w);
         FOR_NODES (n, v) {
-                cleanup_free char *problem = cli_shown(cli_text(n->report, "problem"));
-                if (report_is(n->report, PHASE_INVALID))
-                        exit = cli_fail(w->cli, CTL_FAILED, "%s: %s", n->name, problem);
-                else if (n->behind && n->quiet_ms >= PATIENCE_MS)
-                        exit = cli_fail(w->cli, CTL_FAILED,
-                                        "%s does not run the current state, and its runner is "
-                                        "silent; restart coterie-service.service there",
-                                        n->name);
-                else if (n->behind && timed_out)
-                        exit = cli_fail(w->cli, CTL_FAILED, "timed out: %s is still %s", n->name,
-                                        phase_of(n));
-                else if (!w->failure && !report_is(n->report, PHASE_CURRENT))
-                        exit = cli_fail(w->cli, CTL_FAILED, "%s is %s", n->name, phase_of(n));
+                exit = judge_node(w, n, timed_out) ?: exit;
+                standby += cli_flag(n->report, "standby");
         }
         if (exit != 0)
                 return exit;
-        if (w->earlier && json_equal(w->earlier, failure_in(&w->view)))
+        if (w->earlier)
                 print_failure(stderr, "coterie service: note that the last change failed",
                               w->earlier);
         note_missing_path(v);
-        return cli_done(w->cli, "%s is current on %s", v->service,
-                        counted(v->nodes->len, "node", "nodes").text);
+        g_autofree char *note = standby ? g_strdup_printf(" (%zu on standby)", standby) : NULL;
+        return cli_done(w->cli, "%s is current on %s%s", v->service,
+                        counted(v->nodes->len, "node", "nodes").text, note ?: "");
 }
 
 int service_wait(struct cli *cli) {
@@ -239,7 +353,7 @@ int service_wait(struct cli *cli) {
                 const uint64_t now = env_now_ms();
                 const bool timed_out = timeout_ms > 0 && now - began >= timeout_ms;
                 if (obstacle || !w.view.writable) {
-                        if (timed_out || now - informed >= PATIENCE_MS)
+                        if (timed_out || now - informed >= view_patience_ms(&w.view))
                                 return cli_fail(cli, CTL_FAILED, "the result is unknown: %s",
                                                 obstacle ?: "this node has no quorum");
                 } else if (w.view.nodes->len == 0) {

@@ -4,8 +4,7 @@
 #include "base/env.h"
 
 #include <glib.h>
-
-#define TTL_MS 15000 /* outlasts a membership change; the others wait this long for a dead node */
+#include <inttypes.h>
 
 void turn_release(struct turn *t) {
         cleanup_fdp_(&t->fd);
@@ -24,11 +23,13 @@ static enum ctl_status ask(struct turn *t, size_t n, const char *const *words) {
         return r.status;
 }
 
-bool turn_take(struct turn *t, const struct cli *cli, const char *service) {
+bool turn_take(struct turn *t, const struct cli *cli, const char *service, uint64_t ttl_ms) {
         g_autofree char *name = g_strconcat("coterie.service.", service, NULL);
+        g_autofree char *ttl = g_strdup_printf("%" PRIu64, ttl_ms);
 
+        t->ttl_ms = ttl_ms;
         if (ctl_connect(cli->run_dir, cli->timeout_ms, &t->fd) == 0 &&
-            ask(t, 4, (const char *const[]){"lease", name, G_STRINGIFY(TTL_MS), "1000"}) == CTL_OK)
+            ask(t, 4, (const char *const[]){"lease", name, ttl, "1000"}) == CTL_OK)
                 return true;
         turn_release(t);
         return false;
@@ -37,13 +38,13 @@ bool turn_take(struct turn *t, const struct cli *cli, const char *service) {
 static enum ctl_status renew(struct turn *t) {
         const enum ctl_status status = ask(t, 1, (const char *const[]){"keep"});
 
-        if (status == CTL_FAILED || env_now_ms() - t->renewed_ms >= TTL_MS)
+        if (status == CTL_FAILED || env_now_ms() - t->renewed_ms >= t->ttl_ms)
                 turn_release(t);
         return status;
 }
 
 bool turn_keep(struct turn *t) {
-        if (t->fd >= 0 && env_now_ms() - t->renewed_ms >= TTL_MS / 3)
+        if (t->fd >= 0 && env_now_ms() - t->renewed_ms >= t->ttl_ms / 3)
                 (void)renew(t); /* without a quorum, the lease lasts until it expires */
         return t->fd >= 0;
 }

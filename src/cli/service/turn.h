@@ -6,11 +6,11 @@
 
 struct turn {
         int fd; /* -1: not held */
-        uint64_t renewed_ms;
+        uint64_t renewed_ms, ttl_ms;
 };
 
-/* Waits for a second at most. */
-bool turn_take(struct turn *t, const struct cli *cli, const char *service);
+/* Waits for a second at most. The others wait for ttl_ms if this node dies. */
+bool turn_take(struct turn *t, const struct cli *cli, const char *service, uint64_t ttl_ms);
 /* Renews the lease when that is due. False: it is lost, or may be. */
 bool turn_keep(struct turn *t);
 /* Renews it now, which also proves that this node has a quorum. */

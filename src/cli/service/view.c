@@ -2,11 +2,15 @@
 #include "view.h"
 
 #include "base/env.h"
+#include "core/feed.h"
 #include "mounted/mounted.h"
+#include "target.h"
 #include "txn/plan.h"
 
 #include <string.h>
 #include <unistd.h>
+
+#define PATIENCE_MIN_MS UINT64_C(15000)
 
 struct quiet {
         json_t *report;
@@ -42,17 +46,155 @@ void view_done(struct view *v) {
         g_clear_pointer(&v->quiet, g_hash_table_unref);
 }
 
-const char *view_change(struct view *v, const json_t *paths) {
+static const char *change_of(struct view *v, const json_t *paths, bool filtered) {
         if (!json_is_array(paths))
                 return "";
-        cleanup_free char *key = json_dumps(paths, JSON_COMPACT);
+        cleanup_free char *text = json_dumps(paths, JSON_COMPACT);
+        g_autofree char *key = g_strdup_printf("%d%s", filtered, text);
         char *change = g_hash_table_lookup(v->changes, key);
         if (!change) {
                 change = g_malloc(STATE_TEXT);
-                (void)paths_change(v->root, paths, change); /* "" after an error */
+                /* "" after an error */
+                (void)(filtered ? paths_change : paths_unfiltered_change)(v->root, paths, change);
                 g_hash_table_insert(v->changes, g_strdup(key), change);
         }
         return change;
+}
+
+const char *view_change(struct view *v, const json_t *paths) {
+        return change_of(v, paths, true);
+}
+
+/* Version 0.3.0 ignores no names. A published digest is therefore the one that it would compute,
+ * with ours beside it. One that comes alone can be translated as long as it is the present one. */
+static void translate_digest(struct view *v, json_t *o, const char *key, bool outward) {
+        g_autofree char *beside = g_strconcat("filtered_", key, NULL);
+        const json_t *paths = json_object_get(o, "paths");
+
+        if (outward)
+                (void)json_object_set(o, beside, json_object_get(o, key));
+        if (!outward && json_object_set(o, key, json_object_get(o, beside)) == 0)
+                (void)json_object_del(o, beside);
+        else if (cli_text(o, key)[0] && strcmp(cli_text(o, key), change_of(v, paths, outward)) == 0)
+                (void)json_object_set_new(o, key, json_string(change_of(v, paths, !outward)));
+}
+
+static json_t *translate(struct view *v, json_t *report, bool outward) {
+        translate_digest(v, report, "change", outward);
+        translate_digest(v, json_object_get(report, "failure"), "change", outward);
+        translate_digest(v, json_object_get(report, "failure"), "after", outward);
+        return report;
+}
+
+json_t *view_export(struct view *v, const json_t *report) {
+        return translate(v, json_deep_copy(report), true);
+}
+
+/* A runner of 0.3.0 that follows a newer one repeats the keys that it does not know. */
+static json_t *import(struct view *v, const char *text) {
+        static const char *const newer[] = {"filtered_change", "answered",   "stopped", "health",
+                                            "standby",         "good_state", "revert",  "missing",
+                                            "local",           "targets"};
+        json_t *report = json_loads(text, 0, NULL);
+
+        if (cli_number(report, "echo") != cli_number(report, "beat"))
+                for (size_t i = 0; i < ARRAY_LEN(newer); i++)
+                        (void)json_object_del(report, newer[i]);
+        return translate(v, report, false);
+}
+
+static json_t *ask_members(const struct view *v, const char *prefix) {
+        g_autofree char *key = g_strconcat(prefix ?: "", v->service, NULL);
+
+        return cli_ask_quietly(v->cli, v->cli->timeout_ms, prefix ? 4 : 3,
+                               (const char *const[]){"node", "get", "", key});
+}
+
+const char *member_value(const json_t *member) {
+        return json_string_value(
+                json_object_get(json_array_get(json_object_get(member, "keys"), 0), "value"));
+}
+
+uint64_t view_asked(const struct view *v) {
+        json_auto_t *members = ask_members(v, SERVICE_WAIT_KEY);
+        uint64_t highest = 0;
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                const uint64_t n =
+                        strtoull(member_value(json_array_get(members, i)) ?: "", NULL, 10);
+                highest = MAX_OF(highest, n);
+        }
+        return highest;
+}
+
+const json_t *report_revert(const json_t *report) {
+        const json_t *failure = json_object_get(report, "failure"); /* all that 0.3.0 has */
+
+        return json_object_get(report, "revert")
+                       ?: json_object_get(failure, "after") ? failure
+                                                            : NULL;
+}
+
+bool view_revert_stands(struct view *v, const json_t *revert) {
+        const char *change = view_change(v, json_object_get(revert, "paths"));
+
+        if (json_object_get(revert, "after"))
+                return strcmp(change, cli_text(revert, "after")) == 0;
+        return change[0] && strcmp(change, cli_text(revert, "change")) != 0;
+}
+
+json_t *view_reverts(struct view *v) {
+        json_auto_t *members = ask_members(v, NULL);
+        json_t *reverts = members ? json_array() : NULL;
+        const json_t *member, *item;
+        size_t i, k;
+
+        json_array_foreach(members, i, member) {
+                json_array_foreach(json_object_get(member, "keys"), k, item) {
+                        if (!g_str_has_prefix(cli_text(item, "key"), SERVICE_KEY))
+                                continue;
+                        json_auto_t *report = import(v, cli_text(item, "value"));
+                        const json_t *revert = report_revert(report);
+                        if (view_revert_stands(v, revert))
+                                (void)json_array_append_new(
+                                        reverts,
+                                        json_pack("{sssO}", "service",
+                                                  cli_text(item, "key") + strlen(SERVICE_KEY),
+                                                  "paths", json_object_get(revert, "paths")));
+                }
+        }
+        return reverts;
+}
+
+const json_t *view_latest(const struct view *v, const json_t *own, const char *key,
+                          const json_t *paths) {
+        struct position latest = {0}, at;
+        const json_t *best = NULL;
+
+        for (guint i = 0; i <= v->nodes->len; i++) {
+                const json_t *report = i < v->nodes->len
+                                               ? g_array_index(v->nodes, struct view_node, i).report
+                                               : own;
+                if (position_parse(cli_text(report, key), &at) < 0 ||
+                    position_cmp(at, latest) < 0 ||
+                    (paths && !json_equal(paths, json_object_get(report, "paths"))))
+                        continue;
+                if (position_cmp(at, v->position) > 0)
+                        continue; /* recorded for a tree that has been replaced */
+                latest = at;
+                best = report;
+        }
+        return best;
+}
+
+json_t *report_local_changes(const struct definition *d) {
+        json_auto_t *changes = NULL;
+
+        g_free(target_local_changes(d, &changes)); /* `doctor` and `service diff` show a problem */
+        if (json_array_size(changes) == 0)
+                return NULL;
+        return json_pack("{sIss}", "count", (json_int_t)json_array_size(changes), "path",
+                         cli_text(json_array_get(changes, 0), "path"));
 }
 
 bool view_blocks(struct view *v, const json_t *failure) {
@@ -67,6 +209,8 @@ bool report_is(const json_t *report, const char *phase) {
 }
 
 static bool is_behind(struct view *v, const json_t *report) {
+        if (json_object_get(report, "answered") && cli_number(report, "answered") < v->request)
+                return true;
         if (report_is(report, PHASE_INVALID))
                 return false;
         const char *change = view_change(v, json_object_get(report, "paths"));
@@ -110,16 +254,13 @@ void view_add(struct view *v, const json_t *member, json_t *report) {
 }
 
 static void add_node(struct view *v, const json_t *member) {
-        const json_t *item = json_array_get(json_object_get(member, "keys"), 0);
-        json_t *report = json_loads(cli_text(item, "value"), 0, NULL);
+        json_t *report = import(v, member_value(member));
 
         if (report)
                 view_add(v, member, report);
 }
 
 const char *view_refresh(struct view *v) {
-        g_autofree char *key = g_strconcat(SERVICE_KEY, v->service, NULL);
-
         forget(v);
         v->quiet = v->quiet ?: g_hash_table_new_full(NULL, NULL, NULL, quiet_free);
         v->changes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -130,18 +271,24 @@ const char *view_refresh(struct view *v) {
                 return "coteried does not answer";
         if (json_is_false(json_object_get(v->status, "has_tree")))
                 return "this node has not received the tree yet";
-        v->members = cli_ask_quietly(v->cli, v->cli->timeout_ms, 4,
-                                     (const char *const[]){"node", "get", "", key});
+        v->members = ask_members(v, SERVICE_KEY);
         if (!v->members)
                 return "coteried does not know this node's id yet";
         if (!plan_open_mount(cli_text(v->status, "mountpoint"), &v->mountpoint, &v->root))
                 return "the daemon's tree is not mounted here";
+        const json_t *cluster = json_object_get(v->status, "cluster");
+        v->ring_ms = cli_number(cluster, "token_ms") + cli_number(cluster, "consensus_ms");
         v->writable = cli_flag(v->status, "primary");
         v->position = (struct position){cli_number(v->status, "epoch"),
                                         cli_number(v->status, "sequence")};
         for (size_t i = 0; i < json_array_size(v->members); i++)
                 add_node(v, json_array_get(v->members, i));
         return NULL;
+}
+
+/* A third of a lease may have passed when the change begins. */
+uint64_t view_patience_ms(const struct view *v) {
+        return MAX_OF(PATIENCE_MIN_MS, (v->ring_ms + 1000) * 3 / 2);
 }
 
 const char *view_node_name(const struct view *v, uint64_t id) {

@@ -1,0 +1,55 @@
+/* record.c: see record.h. */
+#include "record.h"
+
+#include "base/io.h"
+
+#include <string.h>
+
+#define DIRECTORY "-rollouts"
+#define SUFFIX    ".json"
+#define FORMAT    1
+
+static char *path_of(const json_t *status, const char *service) {
+        return g_strconcat(cli_text(status, "database"), DIRECTORY "/", service, SUFFIX, NULL);
+}
+
+json_t *record_load(const json_t *status, const char *service) {
+        g_autofree char *path = path_of(status, service);
+        json_auto_t *file = json_load_file(path, 0, NULL);
+        json_t *report = json_object_get(file, "report");
+
+        return cli_number(file, "format") == FORMAT && json_is_object(report) ? json_incref(report)
+                                                                              : json_object();
+}
+
+errint_t record_save(const json_t *status, const char *service, json_t *report, bool renew) {
+        static const char *const keys[] = {"paths",   "good",       "still_good", "good_state",
+                                           "earlier", "good_links", "revert",     "nodes",
+                                           "seen",    "trial"};
+        g_autofree char *path = path_of(status, service), *directory = g_path_get_dirname(path);
+        json_auto_t *old = record_load(status, service), *kept = json_object();
+
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+                (void)json_object_set(kept, keys[i], json_object_get(report, keys[i])); /* if any */
+        if (!renew)
+                (void)json_object_set(old, "still_good", json_object_get(kept, "still_good"));
+        if (report && json_equal(old, kept))
+                return 0;
+        json_auto_t *file = json_pack("{sisO}", "format", FORMAT, "report", kept);
+        cleanup_free char *text = json_dumps(file, JSON_COMPACT);
+        const errint_t r = mkdir(directory, 0700) == 0 ? io_flush_parent(AT_FDCWD, directory) : 0;
+        return r ?: io_replace(AT_FDCWD, path, text, strlen(text), (struct io_options){0});
+}
+
+void record_add_names(const json_t *status, GPtrArray *names) {
+        g_autofree char *path = g_strconcat(cli_text(status, "database"), DIRECTORY, NULL);
+        g_autoptr(GDir) directory = g_dir_open(path, 0, NULL);
+
+        for (const char *file; directory && (file = g_dir_read_name(directory));) {
+                if (!g_str_has_suffix(file, SUFFIX))
+                        continue;
+                g_autofree char *name = g_strndup(file, strlen(file) - strlen(SUFFIX));
+                if (!g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL))
+                        g_ptr_array_add(names, g_steal_pointer(&name));
+        }
+}
