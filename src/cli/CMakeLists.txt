@@ -11,6 +11,18 @@ configure_file(pmxcfs/pmxcfs_rules.h.in generated/pmxcfs_rules.h @ONLY)
 add_library(coterie_pmxcfs_rules INTERFACE)
 target_include_directories(coterie_pmxcfs_rules INTERFACE ${CMAKE_CURRENT_BINARY_DIR}/generated)
 
+# The examples of services, as initializers for service/draft.c.
+file(GLOB examples CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/services.d/*.conf)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${examples})
+set(initializers "")
+foreach(example ${examples})
+  get_filename_component(name ${example} NAME_WLE)
+  file(READ ${example} text HEX)
+  string(REGEX REPLACE "(..)" "\\\\x\\1" text ${text})
+  string(APPEND initializers "{\"${name}\", \"${text}\"},\n")
+endforeach()
+file(CONFIGURE OUTPUT generated/service_examples.h CONTENT "@initializers@" @ONLY)
+
 add_executable(coterie ${cli_sources})
 target_include_directories(coterie PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl coterie_store coterie_config coterie_repo PkgConfig::LIBARCHIVE
@@ -18,13 +30,17 @@ target_link_libraries(coterie PRIVATE coterie_base coterie_ctl coterie_repl cote
 target_compile_definitions(coterie PRIVATE COTERIE_VERSION="${PROJECT_VERSION}")
 install(TARGETS coterie DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT cli)
 
-foreach(unit coterie-backup.service coterie-backup.timer coterie-service.service)
+foreach(unit coterie-backup.service coterie-backup.timer coterie-service.service coterie-service-recover.service)
   file(READ ${CMAKE_SOURCE_DIR}/systemd/${unit} text)
   string(REPLACE /usr/bin/ ${CMAKE_INSTALL_FULL_BINDIR}/ text "${text}")
   file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/systemd/${unit} CONTENT "${text}" @ONLY)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/systemd/${unit})
   install(FILES ${CMAKE_BINARY_DIR}/systemd/${unit} DESTINATION lib/systemd/system COMPONENT cli)
 endforeach()
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/systemd/sysinit.target.wants)
+file(CREATE_LINK ../coterie-service-recover.service
+  ${CMAKE_BINARY_DIR}/systemd/sysinit.target.wants/coterie-service-recover.service SYMBOLIC)
+install(DIRECTORY ${CMAKE_BINARY_DIR}/systemd/sysinit.target.wants DESTINATION lib/systemd/system COMPONENT cli)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/services.d/ DESTINATION share/doc/coterie/examples COMPONENT cli)
 
 # Completion scripts, from the same table as --help.

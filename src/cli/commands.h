@@ -25,6 +25,7 @@ extern const struct command_group command_groups[]; /* ended by one without a ti
                      (c) = *++next)
 
 int cluster_status(struct cli *cli); /* observe/status.c */
+int service_adopt(struct cli *cli);  /* cluster/adopt.c */
 
 /* help/help.c */
 void help_print_overview(FILE *f);

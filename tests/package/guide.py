@@ -32,15 +32,15 @@ def check_site(m):
 
 def move_in(m, guide):
     wait_writable(m)
-    m.sh('ssh-keygen -A; systemctl enable --now ssh nginx; ' + CERTIFICATE)
+    m.sh('ssh-keygen -A; systemctl enable --now ssh nginx haproxy; ' + CERTIFICATE)
     renewal = re.search(r'.*fullchain.*', guide.left['Certificates'][0]).group()
-    for heading in ('Move /etc/nginx in', 'Files that differ by node', 'Certificates',
-                    'Reload one node at a time'):
+    for heading in ('Adopt a service', 'Reload one node at a time', 'Files that differ by node',
+                    'Certificates', 'Other services and unit files', 'Read the tree directly'):
         guide.follow(m, heading)
     check_site(m)
-    assert m.sh('stat -c %%a %s/tls/site.pem' % TREE) == '600\n'
-    m.sh(f'cd /root; cp {TREE}/tls/site.pem .; rm fullchain.pem; ({renewal} --no-check) || true; '
-         f'cmp site.pem {TREE}/tls/site.pem')
+    assert m.sh('stat -c %a /etc/nginx/site.pem') == '600\n'
+    m.sh(f'cd /root; cp {TREE}/nginx/site.pem .; rm fullchain.pem; ({renewal} --no-check) || true; '
+         f'cmp site.pem {TREE}/nginx/site.pem')
     said = guide.follow(m, 'Containers')
     assert 'listen 443 ssl' in said and 'X-Node one' in said, said
     guide.follow(m, 'Keep a way in')
@@ -49,10 +49,7 @@ def move_in(m, guide):
 # Per example: commands that set its service up, a file, a good text and a bad one.
 EXAMPLES = {
     'nginx': ('', 'nginx/conf.d/new.conf', 'tcp_nodelay on;', 'nonsense;'),
-    'haproxy': (f'coterie apply /etc/haproxy --to {TREE}/haproxy; rm -r /etc/haproxy; '
-                'ln -s cluster.d/haproxy /etc/haproxy; '
-                f'echo "{SITE}" >/etc/haproxy/haproxy.cfg; systemctl start haproxy',
-                'haproxy/haproxy.cfg', SITE + '\n maxconn 10', SITE + '\n nonsense'),
+    'haproxy': ('', 'haproxy/haproxy.cfg', SITE + '\n maxconn 10', SITE + '\n nonsense'),
     'sshd': ('', 'sshd/new.conf', 'MaxAuthTries 5', 'Nonsense yes'),
     'sudoers': (f'mkdir {TREE}/sudoers.d; echo "@includedir {TREE}/sudoers.d" >>/etc/sudoers',
                 'sudoers.d/new', 'nobody ALL=/bin/true', 'nobody nonsense')}
@@ -125,7 +122,9 @@ def the_guide_works(host):
         assert 'Read-only file system' in m.inside('touch', TREE + '/new', check=False).stderr
     host.write('etc/coterie/coterie.conf', CLUSTERED + 'nonsense\n')
     with host.booted() as m:
-        assert m.show('nginx', 'ExecMainStartTimestampMonotonic') == '0'
+        check_site(m)
+        assert m.show('nginx', 'LimitNOFILE') == '4000'
+        assert m.show('haproxy', 'ExecMainStartTimestampMonotonic') == '0'
         assert login_methods(m) == '(publickey).', login_methods(m)
     assert not any(guide.left.values()), guide.left
 

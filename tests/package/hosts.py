@@ -39,6 +39,7 @@ class Host:
             shutil.rmtree(root / built_for, ignore_errors=True)
             (root / built_for).symlink_to('/etc/coterie')
         self.systemctl('enable', 'coterie')
+        self.systemctl('add-wants', 'sysinit.target', 'coterie-service-recover.service')
 
     def mkdir(self, *paths):
         for path in paths:

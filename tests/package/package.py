@@ -23,6 +23,7 @@ done
 # Each place is the one that its kind of file has.
 for file in /usr/sbin/coteried /usr/sbin/mount.coterie /usr/bin/coterie /lib/systemd/system-generators/coterie-generator /lib/systemd/system/coterie-early@.target \
         /lib/systemd/system/coterie-shutdown.service /lib/systemd/system/coterie@.service /usr/lib/tmpfiles.d/coterie.conf /usr/lib/sysusers.d/coterie.conf \
+        /lib/systemd/system/sysinit.target.wants/coterie-service-recover.service /var/lib/dpkg/info/coterie.postinst \
         /usr/share/bash-completion/completions/coterie /usr/share/doc/coterie-doc/guide/recover.md /usr/share/doc/coteried/copyright /etc/coterie/coterie.conf; do
         [ -f $file ] || { echo "no $file"; exit 1; }
 done

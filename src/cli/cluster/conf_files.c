@@ -34,6 +34,13 @@ int where_find(const struct cli *cli, struct where *ret) {
         return 0;
 }
 
+char *conf_address_of(const struct conf *c, const struct conf_node *node) {
+        for (size_t link = 0; link < CONF_LINKS_MAX; link++)
+                if (node->address[link].len > 0)
+                        return conf_span_text(c, node->address[link]);
+        return conf_span_text(c, node->name);
+}
+
 void where_done(struct where *w) {
         json_decref(w->status);
 }

@@ -23,6 +23,9 @@ const json_t *where_cluster(const struct where *w, const char *key);
 /* The member with this id, or NULL. */
 const json_t *where_member(const struct where *w, uint32_t node);
 
+/* Where ssh reaches the node. g_free it. */
+char *conf_address_of(const struct conf *c, const struct conf_node *node);
+
 /* A parsed configuration that owns its text. */
 struct conf_file {
         char *text;

@@ -3,6 +3,7 @@
 #include "setup.h"
 
 #include "addresses.h"
+#include "adopt_node.h"
 #include "core/feature.h"
 #include "host.h"
 #include "retire.h"
@@ -82,6 +83,8 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
 
         if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0)
                 return retire_serve(e->cli, request, reply);
+        if (strcmp(kind, "adopt") == 0)
+                return adopt_node_serve(e->cli, request, reply);
         if (strcmp(kind, "describe") == 0 && !e->inspected)
                 return describe(e, request, reply);
         if (strcmp(kind, "check") == 0 && e->key)

@@ -54,13 +54,6 @@ static bool is_leaver(const struct removal *r, uint64_t id) {
         return false;
 }
 
-static char *address_of(const struct conf *c, const struct conf_node *node) {
-        for (size_t link = 0; link < CONF_LINKS_MAX; link++)
-                if (node->address[link].len > 0)
-                        return conf_span_text(c, node->address[link]);
-        return conf_span_text(c, node->name);
-}
-
 /* An earlier run may have taken the node out of the tree's copy only. */
 static int choose(struct removal *r, const char *word) {
         const struct conf *c = &r->copies.newest->conf;
@@ -82,7 +75,7 @@ static int choose(struct removal *r, const char *word) {
         r->leavers[r->n++] = (struct leaver){
                 .id = node->id,
                 .label = g_strdup_printf("node %u (%s)", node->id, name[0] ? name : "-"),
-                .address = address_of(c, node)};
+                .address = conf_address_of(c, node)};
         return 0;
 }
 

@@ -14,6 +14,8 @@
  * identify | cluster, key_digest, node     | is_node
  * retire   | the same                      | is_node, report
  *
+ * So does `service adopt`; see adopt_node.h.
+ *
  * A request names its kind in "request". `key` is base64. Each of `links` has `peer`, an address of
  * the cluster, and `address` if one was given. A reply has "reply", which is ENROLL_VERSION, and
  * "problem" if the request has failed. */

@@ -1,7 +1,8 @@
-/* doctor_services.c: the services that are defined on this node. */
+/* doctor_services.c: the services of this node, and nodes that no longer follow theirs. */
 #include "doctor.h"
 
-#include "service/view.h"
+#include "service/roster.h"
+#include "service/target.h"
 
 #define RESTART "run `systemctl restart coterie-service`"
 
@@ -17,6 +18,9 @@ static void check_report(struct doctor *d, struct view *v, const struct view_nod
                 found(d, view_blocks(v, failure) ? LEVEL_FAULT : LEVEL_ADVICE, "service",
                       "see `coterie service status`; the next change starts a new rollout",
                       "%s: %s", v->service, text);
+        else if (report_is(self->report, PHASE_FAILED))
+                found(d, LEVEL_FAULT, "service", "repair the service on this node", "%s: %s",
+                      v->service, cli_text(self->report, "problem"));
         else if (self->behind)
                 found(d, LEVEL_ADVICE, "service", "run `coterie service wait` for it",
                       "%s does not run the current state yet", v->service);
@@ -24,7 +28,17 @@ static void check_report(struct doctor *d, struct view *v, const struct view_nod
                 found(d, LEVEL_ADVICE, "service", "create it, or correct `path` and " RESTART,
                       "%s: %s does not exist", v->service, missing);
         else
-                found(d, LEVEL_OK, "service", "", "%s runs the current state", v->service);
+                found(d, LEVEL_OK, "service", "", "%s %s", v->service,
+                      cli_flag(self->report, "standby") ? "is on standby, with the current state"
+                                                        : "runs the current state");
+}
+
+/* `text` is "FINDING; REMEDY". */
+static void advise(struct doctor *d, const char *text) {
+        const char *end = g_strrstr(text, "; ");
+
+        found(d, LEVEL_ADVICE, "service", end ? end + 2 : "", "%.*s",
+              end ? (int)(end - text) : INT_MAX, text);
 }
 
 static void check_service(struct doctor *d, const char *name) {
@@ -35,22 +49,36 @@ static void check_service(struct doctor *d, const char *name) {
                 found(d, LEVEL_UNSEEN, "service", "", "%s: %s", name, obstacle);
                 return;
         }
-        FOR_NODES (n, &v)
-                if (n->self) {
+        roster_add_unreported(&v);
+        FOR_NODES (n, &v) {
+                g_autofree char *complaint = roster_complaint(&v, n);
+                if (complaint)
+                        advise(d, complaint);
+                else if (n->self)
                         check_report(d, &v, n);
-                        return;
-                }
-        found(d, LEVEL_ADVICE, "service", RESTART, "%s is defined, but nothing reloads it", name);
+        }
 }
 
-/* The runner may have another directory than this command, so its reports count too. */
+static void check_targets(struct doctor *d, const struct definition *x) {
+        json_auto_t *changes = NULL;
+        g_autofree char *problem = target_local_changes(x, &changes);
+
+        if (problem)
+                found(d, LEVEL_UNSEEN, "service", "", "%s: %s", x->name, problem);
+        if (json_array_size(changes) == 0)
+                return;
+        g_autofree char *text = target_changes_text(x->name, json_array_size(changes),
+                                                    cli_text(json_array_get(changes, 0), "path"));
+        advise(d, text);
+}
+
+/* All nodes' reports count too: this node may have lost a service that the others remember. */
 void check_services_state(struct doctor *d) {
         g_autoptr(GPtrArray) definitions = definitions_load();
-        json_auto_t *self = d->status
-                                    ? cli_ask_quietly(d->cli, d->cli->timeout_ms, 3,
-                                                      (const char *const[]){"node", "get", "self"})
-                                    : NULL;
-        g_autoptr(GPtrArray) names = report_names(self);
+        json_auto_t *members = d->status ? cli_ask_quietly(d->cli, d->cli->timeout_ms, 3,
+                                                           (const char *const[]){"node", "get", ""})
+                                         : NULL;
+        g_autoptr(GPtrArray) names = report_names(members);
 
         for (guint i = 0; definitions && i < definitions->len; i++) {
                 const struct definition *x = definitions->pdata[i];
@@ -62,6 +90,8 @@ void check_services_state(struct doctor *d) {
                               x->problem);
                 else
                         check_service(d, x->name);
+                if (!x->problem)
+                        check_targets(d, x);
         }
         for (guint i = 0; i < names->len; i++)
                 check_service(d, names->pdata[i]);

@@ -11,10 +11,23 @@ const struct cli_command command_service = COMMAND(
                 "(30s), settle (2s) and on_failure (hold or revert). When changes to the paths "
                 "have settled, the nodes take turns: check, reload, health. A failure ends the "
                 "rollout.",
-        .examples = "coterie service status\n"
+        .examples = "coterie service adopt nginx --all\n"
+                    "coterie service status\n"
                     "coterie service wait nginx --timeout 5min",
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
+                COMMAND("adopt", "NAME [DIRECTORY]", service_adopt,
+                        "put a service's files into the tree, and run it from a checked copy",
+                        .options = OPTIONS(
+                                OPTION("--all", "on every member, over ssh"),
+                                OPTION("--dry-run", "only show the differences and the steps"),
+                                OPTION("--yes", "do not ask if files differ"),
+                                OPTION("--exclude PATTERN",
+                                       "keep these paths below DIRECTORY out of the tree; may be repeated"),
+                                OPTION("--ssh COMMAND",
+                                       "the program that connects to a node's address",
+                                       .fallback =
+                                               "ssh -o ConnectTimeout=10 -o ServerAliveInterval=10"))),
                 COMMAND("run", NULL, service_run,
                         "follow the changes, as coterie-service.service does"),
                 COMMAND("status", "[NAME]", service_status,

@@ -1,0 +1,293 @@
+/* adopt.c: `coterie service adopt`: sets a service up to run from a checked copy of the tree.
+ *
+ * Nothing changes until every node has been surveyed and the user has accepted the differences.
+ * Then one transaction fills the tree, and each node gets its definition and its runner. The first
+ * rollout does the rest: it saves what it replaces, and turns a symlink into a copy. So the command
+ * never touches the service's files, and a second run completes an interrupted one. */
+#include "adopt_node.h"
+#include "commands.h"
+#include "common/unified.h"
+#include "conf_files.h"
+#include "config/options.h"
+#include "mounted/mounted.h"
+#include "remote.h"
+#include "repl/repl.h"
+
+#include <string.h>
+#include <unistd.h>
+
+struct member {
+        uint64_t id;
+        const char *name;
+        struct remote *remote; /* NULL: this node */
+        json_t *survey;
+};
+
+struct adoption {
+        const struct cli *cli;
+        struct adopt_node here;
+        json_t *request;
+        struct plan *plan; /* fills the tree; NULL: that has the files */
+        json_t *planned;   /* the plan's files */
+        struct member members[REPL_MEMBERS_MAX];
+        size_t n;
+};
+#define FOR_MEMBERS(m, a) for (struct member *m = (a)->members; (m) < (a)->members + (a)->n; (m)++)
+
+static void adoption_done(struct adoption *a) {
+        FOR_MEMBERS (m, a) {
+                remote_close(m->remote);
+                json_decref(m->survey);
+        }
+        plan_free(a->plan);
+        json_decref(a->planned);
+        json_decref(a->request);
+        adopt_node_done(&a->here);
+}
+
+/* Takes the problem, which may be NULL, and returns an exit status. */
+static int report(const struct adoption *a, char *problem) {
+        g_autofree char *taken = problem;
+        cleanup_free char *shown = taken && taken[0] ? cli_shown(taken) : NULL;
+
+        return shown ? cli_fail(a->cli, CTL_FAILED, "%s", shown) : taken ? CTL_FAILED : 0;
+}
+
+/* Returns the reply, or NULL after printing the problem. */
+static json_t *ask(struct adoption *a, const struct member *m, const char *step) {
+        json_auto_t *reply = json_object();
+
+        (void)json_object_update_new(a->request,
+                                     json_pack("{sssI}", "step", step, "node", (json_int_t)m->id));
+        if (m->remote)
+                return remote_ask(m->remote, json_incref(a->request));
+        return report(a, adopt_node_serve(a->cli, a->request, reply)) ? NULL : json_incref(reply);
+}
+
+static int begin(struct adoption *a) {
+        const struct arguments *args = &a->cli->args;
+        json_auto_t *status = NULL;
+
+        if (!definition_name_is_valid(args->words[0]))
+                return cli_bad_value(a->cli, "NAME", args->words[0],
+                                     "letters, digits, dots, dashes and underscores");
+        int exit = cli_ask_json(a->cli, 1, (const char *const[]){"status"}, &status);
+        if (exit != 0)
+                return exit;
+        if (!cli_flag(status, "writable"))
+                return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
+                                cli_text(status, "reason"));
+        const json_t *cluster = json_object_get(status, "cluster");
+        const uint64_t id = cli_number(cluster, "node");
+        a->request = json_pack("{sssssssssI}", "request", "adopt", "service", args->words[0],
+                               "directory", args->words[1] ?: "", "cluster",
+                               cli_text(cluster, "name"), "node", (json_int_t)id);
+        if (!a->request)
+                return cli_bad_value(a->cli, "DIRECTORY", args->words[1], "a path in UTF-8");
+        if ((exit = report(a, adopt_node_open(a->cli, a->request, &a->here))) != 0)
+                return exit;
+        const char *name =
+                cli_text(cli_node(json_object_get(a->here.status, "members"), id), "name");
+        a->members[a->n++] = (struct member){.id = id, .name = name[0] ? name : "this node"};
+        g_autoptr(GString) excluded = g_string_new(NULL);
+        for (size_t i = 0; i < arg_count(args, "--exclude"); i++)
+                g_string_append_printf(excluded, "%s\n", arg_nth(args, "--exclude", i));
+        if (excluded->len > 0 && a->here.is_shared)
+                (void)cli_fail(a->cli, 0, "the tree has its files already; --exclude removes none");
+        for (char **pattern = a->here.draft.excluded; *pattern; pattern++)
+                g_string_append_printf(excluded, "%s\n", *pattern);
+        if (json_object_update_new(a->request,
+                                   json_pack("{ssssss}", "directory", a->here.draft.local, "offer",
+                                             a->here.draft.offer, "excluded", excluded->str)) < 0)
+                return cli_fail(a->cli, CTL_FAILED, "the definition or a pattern is not in UTF-8");
+        return 0;
+}
+
+/* Planned before the question, so that it fails if somebody else fills the path meanwhile. */
+static int plan_copy(struct adoption *a) {
+        const struct adopt_node *n = &a->here;
+        g_auto(GStrv) excluded = g_strsplit(cli_text(a->request, "excluded"), "\n", -1);
+        g_autofree char *parent = g_path_get_dirname(n->path);
+
+        if (!S_ISDIR(mounted_type(n->root, parent)))
+                return report(a, g_strdup_printf("first create the directory %s%s", n->mountpoint,
+                                                 parent));
+        a->plan = plan_new(a->cli, n->root, (struct plan_options){0});
+        a->planned = json_object();
+        int exit =
+                n->draft.is_link ? 0 : report(a, adopt_node_read(n, excluded, a->planned, a->plan));
+        if (exit == 0 && json_object_size(a->planned) <
+                                 (g_file_test(n->draft.local, G_FILE_TEST_IS_DIR) ? 2U : 1U))
+                return report(
+                        a,
+                        g_strdup_printf(
+                                "%s is missing or empty, and so is %s; install the service, or name its DIRECTORY",
+                                n->draft.local, n->draft.path));
+        return exit ?: report(a, adopt_node_check(n)) ?: plan_dry_run(a->plan);
+}
+
+/* The addresses come from the local corosync.conf, which only root can have written. */
+static int connect_to_members(struct adoption *a) {
+        const json_t *members = json_object_get(a->here.status, "members");
+        CLEANUP(conf_file_freep) struct conf_file *file = NULL;
+        int exit = json_array_size(members) > 1 ? conf_file_load(a->cli, COROSYNC_CONF, &file) : 0;
+
+        for (size_t i = 0; file && i < json_array_size(members) && a->n < REPL_MEMBERS_MAX; i++) {
+                const json_t *member = json_array_get(members, i);
+                struct member m = {.id = cli_number(member, "node"),
+                                   .name = cli_text(member, "name")};
+                g_autofree char *id = g_strdup_printf("%u", (unsigned)m.id);
+                const struct conf_node *node = conf_node_by(&file->conf, id);
+                if (m.id == a->members[0].id)
+                        continue;
+                if (!node)
+                        return cli_fail(a->cli, CTL_FAILED,
+                                        "%s lacks node %s; run `coterie doctor`", COROSYNC_CONF,
+                                        id);
+                g_autofree char *address = conf_address_of(&file->conf, node);
+                if (!(m.remote = remote_open(a->cli, arg_text(&a->cli->args, "--ssh"), address)))
+                        return CTL_FAILED;
+                m.survey = ask(a, &m, "survey"); /* before the next ssh can ask for a password */
+                a->members[a->n++] = m;
+                if (!m.survey)
+                        return CTL_FAILED;
+                if (strcmp(cli_text(m.survey, "path"), a->here.path) != 0)
+                        return cli_fail(
+                                a->cli, CTL_FAILED,
+                                "%s defines the service with another path; correct or remove its definition there",
+                                m.name);
+        }
+        return exit;
+}
+
+static struct blob *content_of(const json_t *file) {
+        size_t len = 0;
+        g_autofree uint8_t *bytes = g_base64_decode(cli_text(file, "content"), &len);
+        struct blob *content = NULL;
+
+        (void)blob_from_bytes(bytes, len, &content); /* without memory, it is shown as empty */
+        return content;
+}
+
+/* Keys stay off the screen: a file is shown only if everybody can reach and read it. */
+static bool is_public(const json_t *files, const char *name) {
+        g_autofree char *path = g_strdup(name);
+        bool public =
+                name[0] == '/' && (cli_number(json_object_get(files, name), "mode") & S_IROTH);
+
+        for (char *slash; public && (slash = strrchr(path, '/'));) {
+                *slash = '\0';
+                const json_t *directory = json_object_get(files, path);
+                public = !directory || (cli_number(directory, "mode") & S_IXOTH);
+        }
+        return public;
+}
+
+/* Returns how many of the member's files would change. */
+static size_t show_differences(const struct adoption *a, const struct member *m) {
+        json_t *has = json_object_get(m->survey, "has");
+        json_t *gets = a->planned ?: json_object_get(m->survey, "gets");
+        const char *name = NULL;
+        json_t *new = NULL;
+        size_t n = 0;
+
+        json_object_foreach(gets, name, new) {
+                const json_t *old = json_object_get(has, name);
+                if (!has || json_equal(old, new))
+                        continue;
+                CLEANUP(blob_unrefp)
+                struct blob *before = content_of(old),
+                            *after = content_of(new);
+                n++;
+                if (!old)
+                        (void)cli_done(a->cli, "%s: %s will be added", m->name, name);
+                else if (blob_equal(before, after))
+                        (void)cli_done(a->cli, "%s: %s has mode %04o, not %04o", m->name, name,
+                                       (unsigned)cli_number(old, "mode") & ALLPERMS,
+                                       (unsigned)cli_number(new, "mode") & ALLPERMS);
+                else
+                        (void)cli_done(a->cli, "%s: %s differs; it will be saved and replaced",
+                                       m->name, name);
+                if (!a->cli->json && is_public(has, name) && is_public(gets, name))
+                        (void)cli_unified_diff(a->cli, m->name, before,
+                                               a->plan ? a->members[0].name : "the tree",
+                                               after); /* the line above suffices */
+        }
+        json_object_foreach(has, name, new) if (!json_object_get(gets, name))(void)
+                cli_done(a->cli, "%s: %s stays local", m->name, name);
+        return n;
+}
+
+static int confirm(const struct cli *cli) {
+        char answer[16] = "";
+
+        (void)fputs("Go on? [y/N] ", stderr);
+        if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
+                (void)fputc('\n', stderr);
+        return g_ascii_tolower(answer[0]) == 'y'
+                       ? 0
+                       : cli_fail(cli, CTL_FAILED,
+                                  "nothing was changed; --yes accepts the differences");
+}
+
+static int propose(struct adoption *a, bool dry_run) {
+        const char *verb = dry_run ? "would" : "will";
+        size_t differences = 0;
+
+        FOR_MEMBERS (m, a)
+                differences += show_differences(a, m);
+        if (a->plan)
+                (void)cli_done(a->cli, "%s: %s copy %s to %s (%s)", a->members[0].name, verb,
+                               a->here.draft.local, a->here.draft.path,
+                               counted(plan_count(a->plan), "path", "paths").text);
+        FOR_MEMBERS (m, a) {
+                const json_t *steps = json_object_get(m->survey, "steps");
+                for (size_t i = 0; i < json_array_size(steps); i++)
+                        (void)cli_done(a->cli, "%s: %s %s", m->name, verb,
+                                       json_string_value(json_array_get(steps, i)) ?: "");
+        }
+        return differences == 0 || dry_run || arg_given(&a->cli->args, "--yes") ? 0
+                                                                                : confirm(a->cli);
+}
+
+static int carry_out(struct adoption *a) {
+        static const char *const steps[] = {"start", "finish"};
+        bool runs = true;
+
+        for (size_t i = 0; runs && i < ARRAY_LEN(steps); i++)
+                FOR_MEMBERS (m, a) {
+                        json_auto_t *reply = ask(a, m, steps[i]);
+                        if (!reply)
+                                return cli_fail(
+                                        a->cli, CTL_FAILED,
+                                        "the set-up is not complete; correct that, and run this again");
+                        if (!json_object_get(reply, "note"))
+                                continue;
+                        (void)cli_fail(a->cli, 0, "%s: %s", m->name, cli_text(reply, "note"));
+                        runs = false;
+                }
+        return cli_done(a->cli, "%s is set up on %s; from now on, make changes in %s",
+                        a->here.draft.definition->name, counted(a->n, "node", "nodes").text,
+                        a->here.draft.path);
+}
+
+int service_adopt(struct cli *cli) {
+        CLEANUP(adoption_done) struct adoption a = {.cli = cli};
+        const bool dry_run = arg_given(&cli->args, "--dry-run"),
+                   all = arg_given(&cli->args, "--all");
+        int exit = begin(&a);
+
+        if (exit == 0 && !a.here.is_shared)
+                exit = plan_copy(&a);
+        if (exit == 0 && !(a.members[0].survey = ask(&a, a.members, "survey")))
+                exit = CTL_FAILED;
+        if (exit != 0 || (all && (exit = connect_to_members(&a)) != 0))
+                return exit;
+        const json_t *offline = json_object_get(a.here.status, "offline");
+        for (size_t i = 0; all && i < json_array_size(offline); i++)
+                (void)cli_fail(cli, 0, "%s is offline; run this again when it is back",
+                               cli_text(json_array_get(offline, i), "name"));
+        if ((exit = propose(&a, dry_run)) != 0 || dry_run)
+                return exit;
+        return (a.plan ? plan_submit(a.plan) : 0) ?: carry_out(&a);
+}

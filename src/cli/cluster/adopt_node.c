@@ -1,0 +1,248 @@
+/* adopt_node.c: see adopt_node.h. */
+#include "adopt_node.h"
+
+#include "base/child.h"
+#include "base/io.h"
+#include "base/program.h"
+#include "host.h"
+#include "mounted/mounted.h"
+#include "service/command.h"
+#include "service/paths.h"
+#include "service/target.h"
+#include "service/target_files.h"
+
+#include <fnmatch.h>
+#include <string.h>
+#include <unistd.h>
+
+#define RUNNER "coterie-service.service"
+
+void adopt_node_done(struct adopt_node *n) {
+        if (n->mountpoint)
+                cleanup_fdp_(&n->root);
+        free(n->mountpoint);
+        json_decref(n->status);
+        draft_done(&n->draft);
+}
+
+static bool has_files(int root, const char *path) {
+        g_autoptr(GPtrArray) entries = NULL;
+
+        if (mounted_list(root, path, &entries) < 0)
+                return mounted_type(root, path) != 0;
+        for (guint i = 0; i < entries->len; i++)
+                if (!paths_ignore(((const struct mounted_entry *)entries->pdata[i])->name))
+                        return true;
+        return false;
+}
+
+char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt_node *ret) {
+        const char *name = cli_text(request, "service");
+
+        ret->status = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+        const json_t *cluster = json_object_get(ret->status, "cluster");
+        if (!definition_name_is_valid(name))
+                return g_strdup("that is not the name of a service");
+        if (!ret->status ||
+            !plan_open_mount(cli_text(ret->status, "mountpoint"), &ret->mountpoint, &ret->root))
+                return g_strdup("the tree is not mounted; run `coterie doctor` on that node");
+        if (cli_number(cluster, "node") != cli_number(request, "node") ||
+            strcmp(cli_text(cluster, "name"), cli_text(request, "cluster")) != 0)
+                return g_strdup("ssh has reached another machine than that node; check --ssh");
+        char *problem = draft_make(name, cli_text(request, "directory"), cli_text(request, "offer"),
+                                   ret->mountpoint, &ret->draft);
+        if (problem)
+                return problem;
+        ret->path = resolve_below(ret->mountpoint, ret->draft.path);
+        ret->is_shared = has_files(ret->root, ret->path);
+        return NULL;
+}
+
+static char *content_of(const struct txn_node *node) {
+        char *bytes = g_malloc0(blob_size(node->content) + 1);
+
+        if (node->content)
+                (void)blob_read(node->content, 0, bytes, blob_size(node->content));
+        return bytes;
+}
+
+static void list_file(json_t *list, const char *local, const struct txn_node *node) {
+        cleanup_free char *name = cli_shown(local);
+        g_autofree char *bytes = content_of(node);
+        g_autofree char *content = g_base64_encode((uint8_t *)bytes, blob_size(node->content));
+
+        (void)json_object_set_new(list, name,
+                                  json_pack("{siss}", "mode", (int)node->mode, "content", content));
+}
+
+/* A relative symlink that leaves the directory would lead elsewhere from within the tree. */
+static errint_t anchor_link(const char *top, const char *local, struct txn_node *node) {
+        g_autofree char *text = content_of(node), *parent = g_path_get_dirname(local);
+        g_autofree char *absolute = g_canonicalize_filename(text, parent);
+
+        if (text[0] == '/' || resolve_below(top, absolute))
+                return 0;
+        g_clear_pointer(&node->content, blob_unref);
+        return blob_from_bytes(absolute, strlen(absolute), &node->content);
+}
+
+static bool is_excluded(char *const *patterns, const char *relative) {
+        for (; patterns && *patterns; patterns++)
+                if (fnmatch(*patterns, relative, 0) == 0)
+                        return true;
+        return paths_ignore(relative);
+}
+
+char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
+                      struct plan *plan) {
+        const char *top = n->draft.local;
+        const bool is_directory = g_file_test(top, G_FILE_TEST_IS_DIR);
+        g_autofree char *base = is_directory ? g_strdup(top) : g_path_get_dirname(top);
+        cleanup_fd int root = -1;
+        char why[RESOLVE_WHY];
+        uint64_t bytes = 0;
+
+        if (resolve_open(base, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
+                return g_strdup_printf("%s: %s", base, why);
+        CLEANUP(mounted_walk_done)
+        struct mounted_walk walk = {.root = root, .sorted = true, .foreign = true};
+        mounted_walk_add(&walk, is_directory ? "/" : strrchr(top, '/'));
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                CLEANUP(mounted_state_done) struct mounted_state item = {0};
+                const char *relative = is_directory && e->path[1] ? e->path + 1 : NULL;
+                g_autofree char *local = g_build_filename(top, relative, NULL);
+                g_autofree char *shared = g_build_filename(n->path, relative, NULL);
+                if (relative && is_excluded(excluded, relative))
+                        continue;
+                errint_t r = mounted_read(root, e->path, &item);
+                if (r == 0 && S_ISDIR(item.node.mode))
+                        r = mounted_walk_enter(&walk, e->path);
+                else if (r == 0 && S_ISLNK(item.node.mode))
+                        r = anchor_link(top, local, &item.node);
+                else if (r == 0 && !S_ISREG(item.node.mode))
+                        continue; /* sockets and the like belong to this machine */
+                if (r == -EFBIG || (bytes += blob_size(item.node.content)) > LIMIT_TXN_CONTENT)
+                        return g_strdup_printf("%s holds more than %u MiB; use --exclude", top,
+                                               (unsigned)(LIMIT_TXN_CONTENT / MIB));
+                if (r < 0)
+                        return g_strdup_printf(
+                                "%s: %s", local,
+                                r == -EXDEV ? "another filesystem is mounted there; use --exclude"
+                                            : strerror(-r));
+                list_file(list, local, &item.node);
+                if (plan && plan_want(plan, shared, &item.node) != 0)
+                        return g_strdup("");
+        }
+        return NULL;
+}
+
+char *adopt_node_check(const struct adopt_node *n) {
+        const struct definition *d = n->draft.definition;
+        struct command_result result = {.end = COMMAND_SUCCEEDED};
+
+        if (d->check)
+                command_run(&(struct command){.text = d->check, .timeout_ms = d->timeout_ms},
+                            &result);
+        if (result.end == COMMAND_SUCCEEDED)
+                return NULL;
+        return g_strdup_printf("install or repair %s first: its check %s: %s", d->name,
+                               result.reason, program_one_line(result.output));
+}
+
+/* The drop-in with which a service that read the tree directly required the mount, if it is
+ * unedited and all paths have targets; else NULL. It would stop a boot without the daemon. */
+static char *needless_drop_in(const struct adopt_node *n) {
+        const struct definition *d = n->draft.definition;
+        g_autofree char *path =
+                g_strdup_printf("/etc/systemd/system/%s.service.d/tree.conf", d->name);
+        g_autofree char *usual = g_strdup_printf("[Unit]\nRequiresMountsFor=%s\n", n->mountpoint);
+        char text[PATH_MAX];
+
+        (void)io_read_text(AT_FDCWD, path, text, sizeof(text)); /* usually there is none */
+        return d->n_targets == d->paths->len && strcmp(text, usual) == 0 ? steal_pointer(&path)
+                                                                         : NULL;
+}
+
+static char *list_shared(const struct adopt_node *n, json_t *list) {
+        g_autoptr(GTree) files = NULL;
+        char *problem = target_take(n->draft.definition, n->mountpoint, true, &files);
+
+        if (problem)
+                return problem;
+        FOR_FILES (f, files)
+                if (resolve_below(n->draft.local, f->path))
+                        list_file(list, f->path, &f->node);
+        return NULL;
+}
+
+static char *survey(const struct adopt_node *n, const json_t *request, json_t *reply) {
+        const struct draft *d = &n->draft;
+        const bool exists = access(d->local, F_OK) == 0;
+        g_autofree char *drop_in = needless_drop_in(n);
+        g_auto(GStrv) excluded = g_strsplit(cli_text(request, "excluded"), "\n", -1);
+        json_t *steps = json_array(), *has = json_object(), *gets = json_object();
+
+        (void)json_object_update_new(reply, json_pack("{sssososo}", "path", n->path, "steps", steps,
+                                                      "has", has, "gets", gets));
+        if (!d->is_written)
+                (void)json_array_append_new(
+                        steps, json_sprintf("write %s, with the target %s", d->file, d->local));
+        if (d->is_link)
+                (void)json_array_append_new(
+                        steps, json_sprintf("replace the symlink %s by a copy", d->local));
+        if (drop_in)
+                (void)json_array_append_new(steps, json_sprintf("remove %s", drop_in));
+        (void)json_array_append_new(steps, json_string("enable and restart " RUNNER));
+        char *problem = n->is_shared ? list_shared(n, gets) : NULL;
+        if (exists && !d->is_link)
+                return problem ?: adopt_node_read(n, excluded, has, NULL);
+        (void)json_object_del(reply, "has");
+        return problem ?: adopt_node_check(n);
+}
+
+static char *start(const struct draft *d, json_t *reply) {
+        struct stat old;
+        const struct io_options options = stat(d->file, &old) == 0
+                                                  ? (struct io_options){.like = &old}
+                                                  : (struct io_options){.mode = 0644};
+        errint_t r = g_mkdir_with_parents(definitions_directory(), 0755) < 0 ? -errno : 0;
+
+        if (r == 0 && !d->is_written)
+                r = io_replace(AT_FDCWD, d->file, d->text, strlen(d->text), options);
+        if (r < 0)
+                return g_strdup_printf("%s: %s", d->file, strerror(-r));
+        g_autofree char *no_manager = SYSTEMCTL("show", "--property=Version");
+        if (no_manager) {
+                (void)json_object_set_new(
+                        reply, "note",
+                        json_string(
+                                "systemd is not running; start or restart `coterie service run` yourself"));
+                return NULL;
+        }
+        free(SYSTEMCTL("reset-failed", RUNNER)); /* the limit on starts must not refuse it */
+        return SYSTEMCTL("enable", RUNNER) ?: SYSTEMCTL("restart", RUNNER);
+}
+
+static char *finish(const struct cli *cli, const struct adopt_node *n) {
+        g_autofree char *drop_in = needless_drop_in(n);
+        char *problem = program_run(CHILD_ARGV("/proc/self/exe", "--run-dir", cli->run_dir,
+                                               "service", "wait", "--", n->draft.definition->name),
+                                    NULL);
+
+        if (problem || !drop_in)
+                return problem ? program_one_line(problem) : NULL;
+        return unlink(drop_in) < 0 ? g_strdup_printf("%s: %s", drop_in, strerror(errno))
+                                   : SYSTEMCTL("daemon-reload");
+}
+
+char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *reply) {
+        CLEANUP(adopt_node_done) struct adopt_node n = {0};
+        const char *step = cli_text(request, "step");
+        char *problem = adopt_node_open(cli, request, &n);
+
+        if (problem)
+                return problem;
+        if (strcmp(step, "start") == 0)
+                return start(&n.draft, reply);
+        return strcmp(step, "finish") == 0 ? finish(cli, &n) : survey(&n, request, reply);
+}

@@ -1,0 +1,37 @@
+/* adopt_node.h: one node's part of `coterie service adopt`. Main thread only.
+ *
+ * The request "adopt" (setup.h) has "step", "service", "directory" and "offer" (service/draft.h),
+ * "excluded" (one pattern per line), and "cluster" and "node", which say whom it is meant for.
+ * Each step can be repeated.
+ *
+ * survey | changes nothing; replies with the keys below
+ * start  | writes the definition, and enables and restarts the runner
+ * finish | waits for the rollout
+ *
+ * "path" is the path within the tree, and "steps" says in words what would change. "has" lists the
+ * local files, unless there is nothing to compare, and "gets" those that the tree would install.
+ * Both map a name, as it is shown, to "mode" and "content" (base64). A "note" says why no runner
+ * was started. */
+#pragma once
+
+#include "service/draft.h"
+#include "txn/plan.h"
+
+struct adopt_node {
+        json_t *status;
+        char *mountpoint;
+        int root; /* valid while there is a mountpoint */
+        struct draft draft;
+        const char *path; /* within the tree */
+        bool is_shared;   /* the tree has files there */
+};
+
+/* These return NULL, or a problem to g_free. *ret begins as zeros, and needs adopt_node_done. */
+char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt_node *ret);
+void adopt_node_done(struct adopt_node *n);
+/* Adds the local files that match none of the patterns to `list`, and to `plan` unless that is
+ * NULL. The plan prints its own failures, and the problem is then empty. */
+char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
+                      struct plan *plan);
+char *adopt_node_check(const struct adopt_node *n); /* runs the service's check on what is here */
+char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *reply);

@@ -1,0 +1,153 @@
+"""`coterie service adopt` on three nodes, with stand-ins for ssh, systemctl and the service."""
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+
+from harness import eq, group_options, test
+from rollout import ALL, Rollout
+
+group_options(__name__, seconds=40, labels=['asan-nightly'])
+
+# ssh NODE COMMAND. Addresses end in the id. It keeps our PID namespace, so that it can be nested.
+SSH = '''#!/bin/sh
+while [ "$1" = -o ]; do shift 2; done
+node=${{1##*.}}
+export NODE=$node COTERIE_SERVICES_DIR={dir}/$node PATH={dir}:{bin}:$PATH
+exec nsenter -t "$(cat {dir}/init$node)" -m -n -u -- unshare --mount-proc sh -c "$2"
+'''
+SYSTEMCTL = '''#!/bin/sh
+[ ! -e {dir}/fail-$1-$NODE ] || exit 1
+case $1 in restart | stop)
+    [ ! -e {dir}/pid$NODE ] || kill "$(cat {dir}/pid$NODE)"
+    rm -f {dir}/pid$NODE
+    flock {dir}/lock$NODE true
+esac
+[ "$1" = restart ] || exit 0
+exec 9>{dir}/lock$NODE
+flock 9
+coterie service run >>{dir}/runner$NODE.log 2>&1 &
+echo $! >{dir}/pid$NODE
+'''
+LOCAL = '/run/app'  # each node has its own /run
+
+
+class Machines(Rollout):
+    def __init__(self, c):
+        super().__init__(c)
+        for name, text in (('ssh', SSH), ('systemctl', SYSTEMCTL), ('nginx', '#!/bin/sh\n')):
+            (self.dir / name).write_text(text.format(dir=self.dir, bin=c.bin))
+            (self.dir / name).chmod(0o755)
+        self.shared = c.mnt(1) / 'app'
+        shutil.rmtree(self.shared, ignore_errors=True)
+        for n in ALL:
+            (self.dir / f'init{n}').write_text(str(c.init_pid(n)))
+            self.on(n, f'rm -rf {LOCAL}; mkdir {LOCAL}; echo same >{LOCAL}/conf')
+        self.text = f'check = ! grep -r BAD {LOCAL}/\nreload = true\nsettle = 50ms\n'
+        self.define(1, 'app', 'path = /mnt/app\n' + self.text)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *failure):
+        for n in ALL:
+            self.on(n, 'systemctl stop')
+        super().__exit__(*failure)
+
+    def on(self, node, command, status=0, answer=''):
+        done = subprocess.run([self.dir / 'ssh', str(node), command], input=answer, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=140)
+        assert status in (None, done.returncode), f'{command}: {done.returncode}: {done.stdout}'
+        return done.stdout
+
+    def adopt(self, options='', status=0, answer=''):
+        return self.on(1, f'coterie service adopt app {LOCAL} {options}', status, answer)
+
+    def definitions(self):
+        return [path.read_text() for path in sorted(self.dir.glob('[123]/*.conf'))]
+
+    @contextlib.contextmanager
+    def failing(self, verb, node):
+        (self.dir / f'fail-{verb}-{node}').touch()
+        yield
+        (self.dir / f'fail-{verb}-{node}').unlink()
+
+
+def says(said, *texts):
+    eq([text for text in texts if text not in said], [], said)
+
+
+@test
+def it_asks_first_and_can_be_repeated(c):
+    with Machines(c) as m:
+        for n in ALL:
+            m.on(n, f'cd {LOCAL}; echo {n} >id; umask 077; echo secret{n} >key')
+        m.on(1, f'cd {LOCAL}; mkdir .git; ln -s ../elsewhere link')
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(f'/proc/{c.init_pid(1)}/root{LOCAL}/socket')
+        m.on(2, f'cd {LOCAL}; echo other >conf; echo mine >extra')
+        before, options = m.definitions(), '--all --exclude id'
+        for said in (m.adopt(options + ' --dry-run'), m.adopt(options, 1),
+                     m.adopt(options, 1, 'n\n')):
+            says(said, '-other\n+same', 'key differs', 'extra stays local', 'link will be added')
+            eq('secret' in said, False, said)
+        eq((m.shared.exists(), m.definitions()), (False, before))
+        for verb, node in (('enable', 1), ('restart', 2)):
+            with m.failing(verb, node):
+                says(m.adopt(options, 1, 'y\n'), 'run this again')
+        m.adopt('--all --yes')
+        eq(sorted(os.listdir(m.shared)), ['conf', 'key', 'link'])
+        eq(m.on(2, f'cd {LOCAL}; cat conf key id extra; readlink link').split(),
+           ['same', 'secret1', '2', 'mine', '/run/elsewhere'])
+        m.on(2, 'grep -rqx other $COTERIE_SERVICES_DIR/.state')
+        m.on(3, 'coterie service adopt app --all')
+        eq(m.definitions(), [f'path = /mnt/app\ntarget = {LOCAL}\n' + m.text] * 3)
+
+        m.on(2, f'echo edited >{LOCAL}/conf')
+        m.on(3, 'systemctl stop')
+        says(m.on(2, 'coterie doctor', None), f'{LOCAL}/conf', 'service publish app', 'runner')
+
+
+@test
+def it_converts_a_symlink(c):
+    with Machines(c) as m:
+        m.on(1, f'mv {LOCAL} /mnt/app; ln -s /mnt/app {LOCAL}; echo BAD >/mnt/app/typo')
+        m.define(1, 'app', f'# mine\npath = /mnt/app/conf\npath = "{LOCAL}"\n' + m.text)
+        says(m.adopt(status=1), 'its check')
+        (m.shared / 'typo').unlink()
+        with m.failing('restart', 1):
+            m.adopt(status=1)
+        says(m.adopt(), 'replace the symlink')
+        eq(m.definitions(),
+           [f'# mine\npath = /mnt/app/conf\npath = /mnt/app\ntarget = {LOCAL}\n' + m.text])
+        m.on(1, f'test ! -L {LOCAL} && rm {LOCAL}/conf')  # as a purge would
+        eq((m.shared / 'conf').read_text(), 'same\n')
+
+
+@test
+def it_refuses_before_it_changes_anything(c):
+    with Machines(c) as m:
+        m.on(1, 'mkdir -p /run/empty')
+        before = m.definitions()
+        for arguments, status, text in (
+                ('../app', 2, 'NAME'), ('other', 1, 'haproxy, nginx'),
+                ('app /run/none', 1, 'missing or empty'), ('app /run/empty', 1, 'missing or empty'),
+                ('app /mnt/app', 1, 'overlaps'), ('app /', 1, 'overlaps'),
+                ('app "/run/a\nhealth = id"', 1, 'add the target'),
+                (f'app {LOCAL} --all --ssh false', 1, 'session ended'),
+                (f'''app {LOCAL} --all --ssh "sh -c 'ssh 1 \\"\\$1\\"'"''', 1, 'another machine')):
+            says(m.on(1, 'coterie service adopt ' + arguments, status), text)
+        m.define(3, 'app', 'path = /mnt/other\n' + m.text)
+        says(m.adopt('--all', 1), 'another path')
+        (m.dir / '3/app.conf').chmod(0o666)
+        says(m.adopt('--all', 1), 'others can write it')
+        eq((m.shared.exists(), m.definitions()[:-1]), (False, before))
+
+
+@test
+def an_example_gets_a_target_also_without_systemd(c):
+    with Machines(c) as m, m.failing('show', 2):
+        says(m.on(2, f'coterie service adopt nginx {LOCAL}/conf'), '`coterie service run`')
+        says(m.definitions()[1], f'path = /mnt/nginx\ntarget = {LOCAL}/conf\n', 'nginx -t')
+        eq((c.mnt(1) / 'nginx').read_text(), 'same\n')
