@@ -155,6 +155,11 @@ static int publish_file(const struct selection *s, struct plan *plan, int root,
                         disk_refusal(
                                 f->path,
                                 "it has changed in the tree too; merge the two with `coterie edit`; nothing was changed"));
+        if (!(local.node.mode & S_IROTH) &&
+            (local.node.uid != f->node.uid || local.node.gid != f->node.gid)) {
+                node.uid = local.node.uid; /* it may be another's file, renamed into this place */
+                node.gid = local.node.gid;
+        }
         node.content = local.node.content;
         node.mtime = local.node.mtime;
         if (local.node.mode != f->node.mode)

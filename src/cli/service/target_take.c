@@ -64,16 +64,18 @@ static bool permits(const struct txn_node *n, uid_t user, uint32_t bits) {
                ((n->mode & bits) == bits || is_member(user, n->gid));
 }
 
-/* Whether this user or group, or with SEVERAL anybody but root, can have put the entry there. */
-static bool may_have_placed(const struct way *w, uid_t uid, gid_t gid) {
-        for (w = w->up; w; w = w->up) {
-                const struct txn_node *n = &w->node;
-                if (n->mode & S_IWOTH || (!is_trusted(n->uid) && (uid == SEVERAL || uid == n->uid ||
-                                                                  is_member(n->uid, gid))))
+/* Whether this user or group can have moved somebody else's entry there. With SEVERAL: whether
+ * anybody but root can have put it there. */
+static bool may_have_placed(const struct way *entry, uid_t uid, gid_t gid) {
+        for (const struct way *w = entry->up; w; w = w->up) {
+                const struct txn_node *d = &w->node;
+                const bool is_owner = uid == SEVERAL || (d->uid != entry->node.uid &&
+                                                         (uid == d->uid || is_member(d->uid, gid)));
+                if (d->mode & S_IWOTH || (is_owner && !is_trusted(d->uid)))
                         return true;
-                if (n->mode & S_IWGRP &&
-                    (has_acl(n) || (n->gid != getegid() &&
-                                    (uid == SEVERAL || gid == n->gid || is_member(uid, n->gid)))))
+                if (d->mode & S_IWGRP &&
+                    (has_acl(d) || (d->gid != getegid() &&
+                                    (uid == SEVERAL || gid == d->gid || is_member(uid, d->gid)))))
                         return true;
         }
         return false;
@@ -81,17 +83,24 @@ static bool may_have_placed(const struct way *w, uid_t uid, gid_t gid) {
 
 static void choose_owner(const struct way *w, const struct statx *local, struct txn_node *n) {
         const bool replaces = (local->stx_mode & S_IFMT) == (n->mode & S_IFMT);
-        const uid_t uid = w->take->has_owner ? w->take->uid : replaces ? local->stx_uid : n->uid;
-        const gid_t gid = w->take->has_owner ? w->take->gid : replaces ? local->stx_gid : n->gid;
+        const bool keeps_directory = replaces && S_ISDIR(n->mode);
+        /* Making a directory of the same name must not open a private local one. */
+        const bool sets = w->take->has_owner && !(keeps_directory && !(local->stx_mode & S_IXOTH) &&
+                                                  may_have_placed(w, SEVERAL, 0));
+        const uid_t uid = sets ? w->take->uid : replaces ? local->stx_uid : n->uid;
+        const gid_t gid = sets ? w->take->gid : replaces ? local->stx_gid : n->gid;
         const uint32_t needed = S_ISDIR(n->mode) ? S_IXOTH : S_IROTH;
         const bool new_reader = !permits(n, uid, needed) ||
                                 (gid != n->gid && gid != getegid() && n->mode & needed << 3);
 
         /* Renaming an unreadable file over one's own must not make it one's own. */
-        if (!(n->mode & needed) && new_reader && may_have_placed(w, uid, gid))
-                return;
-        n->uid = uid;
-        n->gid = gid;
+        if (n->mode & needed || !new_reader || !may_have_placed(w, uid, gid)) {
+                n->uid = uid;
+                n->gid = gid;
+        } else if (keeps_directory) {
+                n->uid = geteuid();
+                n->gid = getegid();
+        }
 }
 
 static void add(const struct way *w, const char *source, const char *path) {

@@ -13,10 +13,14 @@
  * `pending` of target.c covers that, and the time between two targets. */
 #include "target_write.h"
 
+#include "base/env.h"
 #include "target_disk.h"
 
 #include <stdio.h>
 #include <unistd.h>
+
+#define QUIET_MS    20U /* without a change by another program, before an exchange */
+#define PATIENCE_MS 1000U
 
 struct site {
         struct target_write *write;
@@ -149,12 +153,33 @@ static errint_t flush_directories(const char *root, GTree *scan) {
         return r;
 }
 
-/* The flushes take long, so the mirror is brought up to date again after them. */
+static bool is_same_scan(GTree *a, GTree *b) {
+        for (GTreeNode *at = g_tree_node_first(a); at; at = g_tree_node_next(at)) {
+                const void *other = g_tree_lookup(b, g_tree_node_key(at));
+                if (!other || !g_int64_equal(other, g_tree_node_value(at)))
+                        return false;
+        }
+        return g_tree_nnodes(a) == g_tree_nnodes(b);
+}
+
+/* A program that writes during an exchange can miss its newest file, so this waits for a pause.
+ * Without one, the original is not hidden in the first place. */
+static errint_t mirror_until_quiet(const struct site *s, GTree **base) {
+        for (const uint64_t end = env_now_ms() + PATIENCE_MS; env_now_ms() < end;) {
+                g_autoptr(GTree) before = g_tree_ref(*base);
+                g_usleep(QUIET_MS * 1000);
+                errint_t r = disk_mirror(s->root, s->copy, s->spare, base);
+                if (r < 0 || is_same_scan(before, *base))
+                        return r;
+        }
+        return is_exchanged(s) ? 0 : -EBUSY;
+}
+
 static errint_t exchange(const struct site *s, GTree **base) {
         errint_t r = disk_mirror(s->root, s->copy, s->spare, base);
 
         r = r ?: flush_directories(s->copy, *base);
-        r = r ?: disk_mirror(s->root, s->copy, s->spare, base);
+        r = r ?: mirror_until_quiet(s, base);
         r = r ?: disk_rename(s->copy, s->root, RENAME_EXCHANGE);
         r = r ?: disk_mirror(s->copy, s->root, s->spare, base);
         return r ?: disk_flush(s->work) ?: disk_flush_parent(s->root);
@@ -267,7 +292,11 @@ static char *change(const struct site *s) {
                 return apply(s, s->copy) ?: disk_problem(s->root, exchange(s, &base));
         const bool unsupported = r == -EXDEV || r == -EBUSY || r == -EINVAL || r == -EPERM ||
                                  r == -EACCES || r == -EOPNOTSUPP;
-        return unsupported && !is_exchanged(s) ? apply(s, s->root) : disk_problem(s->root, r);
+        if (!unsupported || is_exchanged(s))
+                return disk_problem(s->root, r);
+        g_autofree char *marker = marker_of(s, s->copy);
+        return disk_problem(s->copy, disk_remove(marker) ?: disk_remove_all(s->copy))
+                       ?: apply(s, s->root);
 }
 
 static struct site site_of(struct target_write *w, const char *root) {
