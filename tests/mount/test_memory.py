@@ -73,7 +73,8 @@ def files_replaced_by_a_transaction(t):
 @test(tier='full')
 def a_scrub_returns_its_memory(t):
     t.on_coterie()
-    d = t.daemon()
+    d = t.daemon(start=False)
+    d.start(env=dict(os.environ, G_SLICE=''))  # the harness turns GLib's slabs off
     need_plain_build(d, 'a build with sanitizers needs memory of its own')
     create(d, 10, 15000, 1)
     d.sync(checkpoint=True)
