@@ -218,6 +218,44 @@ def a_revert_is_never_reverted(t):
     eq((os.listdir(tls), s.said().count('reverted to')), (['one'], 2))
 
 
+@test
+def wait_fails_if_another_service_reverts_the_change(t):
+    s = App(t, 'settle = 2s', health=False)
+    asked = s.d.mnt / '.coterie/self/coterie.wait.app'
+    s.define('proxy', f'path = {s.app}\nsettle = 0\non_failure = revert\nreload = true\ncheck = '
+             f'grep one {s.conf} && exit; until test -e {asked}; do sleep 0.05; done; exit 1\n')
+    with s.runner(2):
+        s.run('service', 'wait', 'proxy')
+        s.wait()
+        s.put('two')
+        eq('because the service proxy failed' in s.wait(1), True)
+        s.wait()
+
+
+@test
+def wait_works_if_its_request_is_refused(t):
+    s = App(t, health=False)
+    with s.runner():
+        s.wait()
+        for number in range(64 - len(json.loads(s.run('node', 'get', '--json'))[0]['keys'])):
+            s.run('node', 'set', f'filler{number}', 'x')
+        s.put('two')
+        eq(('not tested again' in s.wait(), s.reloads()), (True, ['one', 'two']))
+
+
+@test
+def targets_and_owners_are_validated(t):
+    s = Stage(t)
+    for lines, cause in (('target = etc', 'an absolute path'), ('target = /a/..', 'other than /'),
+                         (f'target = {t.dir}/a\ntarget = {t.dir}/b', 'its own line "path'),
+                         (f'target = {t.dir}/a\npath = /x\ntarget = {t.dir}/a/b', 'overlaps'),
+                         ('owner = root', 'USER:GROUP'),
+                         (f'owner = no-such:root\ntarget = {t.dir}/a', 'no-such')):
+        s.define('app', f'check = true\nreload = true\npath = {s.app}\n{lines}\n')
+        said = s.run('put', s.app / 'conf', status=1)
+        eq(cause in said, True, said)
+
+
 # systemctl is a stand-in that reloads as Debian's unit does. $1 is the service's path.
 NGINX = '''
 ip link set lo up
@@ -227,7 +265,7 @@ site() { echo "events {} http { server { listen 80; $2 return 200; } }" >"$1/ngi
 site "$1" ""
 coterie service run &
 coterie service wait app | grep standby
-test ! -e /run/nginx.pid
+test ! -s /run/nginx.pid
 nginx
 echo "pid /run/other.pid; events {} http { server { listen 8080; } }" >/run/other.conf
 nginx -c /run/other.conf
@@ -240,8 +278,8 @@ grep 8081 "$1/nginx.conf"
 '''
 SYSTEMCTL = '''#!/bin/sh
 case $1 in
-reload-or-restart) if test -e /run/nginx.pid; then nginx -s reload; else nginx; fi ;;
-is-active) if test -e /run/nginx.pid; then echo active; else echo inactive; exit 3; fi ;;
+reload-or-restart) if test -s /run/nginx.pid; then nginx -s reload; else nginx; fi ;;
+is-active) if test -s /run/nginx.pid; then echo active; else echo inactive; exit 3; fi ;;
 show) cat /run/nginx.pid ;;
 esac
 '''

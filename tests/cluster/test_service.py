@@ -8,7 +8,7 @@ import web_servers
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
 
-group_options(__name__, seconds=150, includes=[web_servers])
+group_options(__name__, seconds=180, includes=[web_servers])
 
 # Each step appends "NODE STEP CONTENT" to the log. It fails if the content is "STEP-fails" or
 # "STEP-fails-on-NODE", and waits while there is a file "pause-STEP-NODE".
@@ -248,7 +248,7 @@ def an_unhealthy_node_holds_nobody_back(c):
 @test(timeout=180)
 def wait_names_a_replaced_node_and_no_old_failure(c):
     with App(c, 'on_failure = revert', settle='1s') as app:
-        app.change('check-fails')
+        app.change('check-fails-on-1')
         app.wait('app', 1)
         app.wait('app')
         app.kill(3)

@@ -12,8 +12,9 @@ void service_metrics_print(struct nodekeys *nodekeys, FILE *f) {
         CLEANUP(enc_done) struct enc keys;
         struct nodestatus_item item;
 
-        (void)fputs("# HELP coterie_service_failed 1 if the service's last rollout failed, or its "
-                    "definition is invalid\n# TYPE coterie_service_failed gauge\n",
+        (void)fputs("# HELP coterie_service_failed 1 if the service's last rollout failed, it is "
+                    "unhealthy, or its definition is invalid\n"
+                    "# TYPE coterie_service_failed gauge\n",
                     f);
         enc_init(&keys, NODESTATUS_MAX);
         if (nodekeys_get(nodekeys, nodekeys_self(nodekeys), &keys) < 0)

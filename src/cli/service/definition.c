@@ -32,6 +32,8 @@ void definition_free(void *definition) {
                 g_free(d->targets[i].user);
                 g_free(d->targets[i].group);
         }
+        g_free(d->defaults.user);
+        g_free(d->defaults.group);
         free(d);
 }
 
@@ -106,16 +108,14 @@ static char *take_target(struct definition *d, const char *value) {
 }
 
 static char *take_owner(struct definition *d, const char *value) {
-        struct definition_target *t = last_target(d);
+        struct definition_target *t = d->n_targets > 0 ? last_target(d) : &d->defaults;
         g_auto(GStrv) names = g_strsplit(value, ":", 3);
 
-        if (t ? t->user != NULL : d->n_targets > 0)
+        if (!t || t->user)
                 return g_strdup("each owner needs its own line \"target = PATH\" before it");
         if (g_strv_length(names) != 2 || !names[0][0] || !names[1][0] ||
             !text_is_printable(value, strlen(value)))
                 return bad_value("owner", value, "USER:GROUP");
-        if (!t) /* as in an example, to which `service adopt` adds the target */
-                return NULL;
         t->user = g_strdup(names[0]);
         t->group = g_strdup(names[1]);
         return NULL;
@@ -172,6 +172,10 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
                                                : NULL;
                 if (fault && !d->problem)
                         d->problem = g_strdup_printf("%s:%u: %s", file, k.line, fault);
+        }
+        for (struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
+                t->user = t->user ?: g_strdup(d->defaults.user);
+                t->group = t->group ?: g_strdup(d->defaults.group);
         }
         if (!d->problem && ferror(f))
                 d->problem = g_strdup_printf("%s: read error", file);

@@ -309,7 +309,8 @@ void runner_load(struct runner *r) {
                         blame_node(&s);
         }
         runner_restore(r);
-        (void)report_publish(&r->report);
+        if (!interrupted())
+                (void)report_publish(&r->report);
         r->probed_ms = env_now_ms();
 }
 

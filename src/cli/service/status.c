@@ -181,15 +181,21 @@ struct wait {
         char change[STATE_TEXT]; /* of those paths, at that time */
         bool moved;              /* they have changed since */
         json_t *reverts;         /* that stood when this began */
+        bool began;
 };
 
-/* NULL withdraws the request. */
-static void set_request(const struct wait *w, const char *number) {
+/* NULL withdraws the request. A user who may only read has to rely on the periodic tests. */
+static void set_request(struct wait *w, const char *number) {
         g_autofree char *key = g_strconcat(SERVICE_WAIT_KEY, w->view.service, NULL);
+        const char *const words[] = {"node", number ? "set" : "unset", key, number};
+        CLEANUP(ctl_result_done) struct ctl_result r = {0};
+        cleanup_fd int fd = -1;
 
-        json_decref(cli_ask_quietly(
-                w->cli, w->cli->timeout_ms, number ? 4 : 3,
-                (const char *const[]){"node", number ? "set" : "unset", key, number}));
+        if (ctl_connect(w->cli->run_dir, w->cli->timeout_ms, &fd) < 0 ||
+            ctl_ask(fd, number ? 4 : 3, words, &r) < 0 || r.status == CTL_OK || !number)
+                return;
+        (void)cli_fail(w->cli, 0, "note that the health is not tested again: %s", r.message);
+        w->view.request = 0;
 }
 
 static void wait_done(struct wait *w) {
@@ -218,6 +224,7 @@ static void begin(struct wait *w) {
         (void)g_strlcpy(w->change, view_change(v, w->paths), sizeof(w->change));
         w->reverts = view_reverts(v);
         v->request = highest + 1;
+        w->began = true;
 }
 
 /* Returns whether there is anything left to wait for. */
@@ -225,7 +232,7 @@ static bool observe(struct wait *w) {
         struct view *v = &w->view;
         json_t *failure = failure_in(v);
         const bool reverted = json_object_get(failure, "after") && view_revert_stands(v, failure);
-        bool pending = v->request == 0;
+        bool pending = !w->began;
 
         if (pending)
                 begin(w);
@@ -289,6 +296,8 @@ static int judge_node(const struct wait *w, const struct view_node *n, bool time
         if (n->behind && timed_out)
                 return cli_fail(w->cli, CTL_FAILED, "timed out: %s is still %s%s%s", n->name,
                                 phase_of(n), complaint ? "; " : "", complaint ?: "");
+        if (complaint)
+                return cli_fail(w->cli, CTL_FAILED, "%s", complaint);
         if (cli_text(n->report, "problem")[0])
                 return cli_fail(w->cli, CTL_FAILED, "%s: %s", n->name, problem);
         if (cli_text(n->report, "missing")[0])
