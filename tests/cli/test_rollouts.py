@@ -138,6 +138,19 @@ def current_means_healthy(t):
 
 
 @test
+def an_unhealthy_service_condemns_no_change(t):
+    s = App(t, 'on_failure = revert\ntimeout = 1s', target=True)
+    with s.runner():
+        s.wait()
+        s.down.touch()
+        s.put('two')
+        eq(('fails on this node' in s.wait(1), s.conf.read_text()), (True, 'one\n'))
+        s.down.unlink()
+        s.wait()
+    eq(s.reloads(), ['one', 'two', 'one', 'two'])
+
+
+@test
 def the_last_good_state_survives_a_boot(t):
     s = App(t, 'on_failure = revert', health=False)
     with s.runner():

@@ -56,7 +56,7 @@ static bool enter_preview(void *steps) {
 }
 
 static bool is_at(const struct steps *s, const char *step) {
-        return strcmp(s->step, step) == 0;
+        return g_strcmp0(s->step, step) == 0;
 }
 
 /* --- Each of these returns whether to go on. If not, s->result says why. */
