@@ -1,0 +1,318 @@
+"""Services with a `target`, on one node: what is installed, and what stays local."""
+import grp
+import json
+import os
+import pwd
+import shutil
+import socket
+import subprocess
+from pathlib import Path
+
+from daemon import BIN, wait_until
+from harness import eq, group_options, test
+from test_service import Stage
+
+group_options(__name__, labels=['asan-nightly'])
+
+USER = 4321
+
+
+def contents(root):
+    return {str(p.relative_to(root)): '-> ' + os.readlink(p) if p.is_symlink() else p.read_text()
+            for p in root.rglob('*') if p.is_symlink() or p.is_file()}
+
+
+def write(root, files, mode=0o644, owner=0):
+    for name, text in files.items():
+        path = root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if text.startswith('-> '):
+            path.symlink_to(text[3:])
+        else:
+            path.write_text(text)
+        os.lchown(path, owner, owner)
+        if not path.is_symlink():
+            path.chmod(mode)
+
+
+def attributes(path):
+    st = path.lstat()
+    return st.st_uid, st.st_gid, st.st_mode & 0o7777
+
+
+class Site(Stage):
+    """`app` is installed at etc/app. Its check refuses BAD, and its reload SICK."""
+
+    def __init__(self, t):
+        super().__init__(t)
+        self.etc = t.dir / 'etc'
+        self.etc.mkdir()
+        self.target = self.etc / 'app'
+        self.records = self.services / '.state' / socket.gethostname() / 'app'
+        self.configure()
+
+    def configure(self, extra='', check='true'):
+        self.define('app', f'path = {self.app}\ntarget = {self.target}\n{extra}\nsettle = 100ms\n'
+                    f'check = {check} && ! grep -r BAD {self.target}/\n'
+                    f'reload = ! grep -r SICK {self.target}/\n')
+
+    def wait(self, status=0):
+        said = self.run('service', 'wait', 'app', status=status)
+        wait_until(lambda: self.status()['app']['nodes'][0]['phase'] != 'running', 100, 'the end')
+        return said
+
+    def change(self, files, to=None):
+        """Gives the path exactly these files, in one transaction."""
+        source = self.t.dir / 'source'
+        shutil.rmtree(source, ignore_errors=True)
+        source.mkdir()
+        write(source, files)
+        self.run('apply', source, '--to', to or self.app, '--delete', '--no-check')
+
+    def saved(self):
+        return sorted(contents(self.records / 'saved').values())
+
+    def local_changes(self):
+        changes = json.loads(self.run('service', 'diff', 'app', '--json'))['changes']
+        return {Path(c['path']).name: c['change'] for c in changes}
+
+
+@test
+def only_what_passes_stays_installed(t):
+    s = Site(t)
+    local = {'local': 'mine', 'old/local': 'mine too'}
+    write(s.target, {'conf': 'stock', **local})
+    s.configure(check=f'test -f {s.target}/local')
+    inodes = [(s.target / name).stat().st_ino for name in ('.', 'old', *local)]
+    s.change({'conf': 'SICK', 'new': 'x'})
+    with s.runner():
+        s.wait(1)
+        eq(contents(s.target), {'conf': 'stock', **local})
+        good = {'conf': '1', 'old/a': '1', 'kind/a': '1', 'link': '-> conf', 'out': '-> /dev/null'}
+        s.change(good)
+        s.wait()
+        for word in ('BAD', 'SICK'):
+            s.change({'conf': word, 'local': 'theirs', 'kind': 'a file', 'link/a': '2'})
+            s.wait(1)
+            eq(contents(s.target), {**good, **local})
+        s.change({'conf': '3', 'kind': '3', '.conf.swp': 'BAD'})
+        s.wait()
+        eq(contents(s.target), {'conf': '3', 'kind': '3', **local})
+        s.change({'conf': '4', 'old': 'a file'})
+        eq('local files is in the way' in s.wait(1), True)
+    eq([(s.target / name).stat().st_ino for name in ('.', 'old', 'old/local')],
+       inodes[:2] + inodes[3:])
+    eq((os.listdir(s.etc), set(s.saved())), (['app'], {'stock', 'mine'}))
+
+
+@test
+def the_checks_before_a_change_see_the_target(t):
+    s = Site(t)
+    write(s.d.mnt, {'key': 'k', 'cert': 'c'})
+    write(s.etc, {'key': 'old', 'cert': 'old'})
+    s.configure(f'path = {s.d.mnt}/key\ntarget = {s.etc}/key\n'
+                f'path = {s.d.mnt}/cert\ntarget = {s.etc}/cert',
+                f'grep -x k {s.etc}/key && grep -x c {s.etc}/cert && test -f {s.target}/conf')
+    write(t.dir / 'new', {'sub/x': 'BAD'})
+    for prepare in (lambda: None, lambda: s.target.symlink_to(s.app),
+                    lambda: (s.target.unlink(), s.target.mkdir())):
+        prepare()
+        eq(f'{s.target}/conf:BAD' in s.run('put', s.app / 'conf', input='BAD', status=1), True)
+        s.run('apply', t.dir / 'new', '--to', s.app, status=1)
+        s.run('edit', s.app / 'conf', EDITOR='sed -i s/./BAD/', status=1)
+        s.run('put', s.d.mnt / 'key', input='x', status=1)
+        s.run('put', s.app / 'conf', input='fine')
+    write(s.target, {'local': 'BAD'})
+    s.run('put', s.app / 'conf', input='fine', status=1)
+    eq(contents(s.etc), {'key': 'old', 'cert': 'old', 'app/local': 'BAD'})
+
+
+@test
+def local_changes_are_shown_published_discarded_and_saved(t):
+    s = Site(t)
+    s.change({'conf': '1\n', 'b': '1\n', 'sub/c': '1\n'})
+    with s.runner():
+        s.wait()
+        eq(s.local_changes(), {})
+        write(s.target, {'conf': 'hotfix\n', 'local': 'mine'})
+        (s.target / 'b').unlink()
+        eq(s.local_changes(), {'conf': 'changed', 'b': 'removed'})
+        eq('-1\n+hotfix\n' in s.run('service', 'diff', 'app'), True)
+        doctor = subprocess.run([BIN / 'coterie', 'doctor', '--json'], env=s.env, text=True,
+                                capture_output=True).stdout
+        for said in (s.run('service', 'diff', 'app'), s.run('service', 'status'), doctor):
+            eq(('service publish app' in said, 'service discard app' in said), (True, True), said)
+        s.run('service', 'discard', 'app', s.target / 'b')
+        eq(s.local_changes(), {'conf': 'changed'})
+        (s.target / 'b').unlink()
+        s.run('service', 'publish', 'app')
+        s.wait()
+        published = {'conf': 'hotfix\n', 'sub/c': '1\n'}
+        eq((contents(s.app), s.local_changes(), s.saved()), (published, {}, []))
+        write(s.target, {'conf': 'BAD'})
+        s.run('service', 'publish', 'app', status=1)
+        eq(f'saved 1 local file in {s.records}' in s.run('service', 'discard', 'app'), True)
+        shutil.rmtree(s.target)  # as a purge does
+        s.run('service', 'publish', 'app', status=1)
+        s.run('service', 'discard', 'app')
+        eq((contents(s.target), contents(s.app)), (published, published))
+        write(s.target, {'conf': 'second', 'sub/c': 'third'})
+        s.change({'conf': '2'})
+        s.wait()
+        eq((contents(s.target), s.saved()), ({'conf': '2'}, ['BAD', 'second', 'third']))
+        eq(f'saved 2 local files in {s.records}' in s.run('log'), True)
+    write(s.target, {'conf': 'here'})
+    s.change({'conf': 'there'})
+    eq('changed in the tree too' in s.run('service', 'publish', 'app', status=1), True)
+    eq('no such service' in s.run('service', 'diff', 'other', status=1), True)
+
+
+@test
+def links_into_the_tree_arrive_as_content(t):
+    s = Site(t)
+    own = (s.d.mnt / '.coterie/local').resolve()
+    write(s.d.mnt, {'tls/key': 'key'})
+    (s.d.mnt / 'tls').chmod(0o700)
+    write(s.app, {'node': '-> ../.coterie/local/node', 'dir': f'-> {s.d.mnt}/.coterie/local/dir',
+                  'key': '-> ../tls/key', 'enabled': f'-> {s.target}/conf'})
+    s.target.symlink_to(s.app)
+    shared = {'conf': 'one\n', 'key': 'key', 'enabled': f'-> {s.target}/conf'}
+    with s.runner():
+        s.wait()
+        eq((s.target.is_symlink(), contents(s.target)), (False, shared))
+        eq(attributes(s.target / 'key'), (0, 0, 0o600))
+        for text in ('1', '2'):
+            write(own, {'node': text, 'dir/a': text})
+            s.wait()
+            eq(contents(s.target), {**shared, 'node': text, 'dir/a': text})
+        s.run('put', own / 'node', input='BAD', status=1)
+        write(s.target, {'node': '3'})
+        s.run('service', 'publish', 'app')
+        eq(((s.app / 'node').is_symlink(), (own / 'node').read_text()), (True, '3'))
+        write(own, {'dir/loop': '-> .'})
+        eq('Too many levels' in s.wait(1), True)
+
+
+@test
+def owners_are_local(t):
+    s = Site(t)
+    write(s.target, {'conf': 'stock'}, owner=USER)
+    (s.app / 'conf').chmod(0o640)
+    with s.runner():
+        s.wait()
+        eq(attributes(s.target / 'conf'), (USER, USER, 0o640))
+        os.chown(s.target / 'conf', 77, 78)
+        write(s.target, {'conf': 'edited'}, 0o640, 77)
+        s.run('service', 'discard', 'app')
+        eq(attributes(s.target / 'conf'), (77, 77, 0o640))
+        s.run('put', s.app / 'conf', input='SICK')
+        s.wait(1)
+        eq(attributes(s.target / 'conf'), (77, 77, 0o640))
+    s.run('put', s.app / 'conf', input='one\n')
+    s.configure('owner = daemon:bin')
+    with s.runner():
+        s.wait()
+    eq(attributes(s.target / 'conf'),
+       (pwd.getpwnam('daemon').pw_uid, grp.getgrnam('bin').gr_gid, 0o640))
+    s.configure('owner = daemon:no-such-group')
+    with s.runner():
+        eq('no-such-group: this node has no such' in s.wait(1), True)
+
+
+@test
+def a_writer_of_the_path_gains_nothing(t):
+    s = Site(t)
+    outside = t.dir / 'outside'
+    write(outside, {'secret': 'SECRET'}, 0o600)
+    write(s.d.mnt, {'secret': 'SECRET', 'app/roots': 'SECRET'}, 0o600)
+    write(s.d.mnt, {'closed/secret': 'SECRET'})
+    write(s.target, {'private/key': 'local', 'local-link': f'-> {outside}'})
+    for directory in (s.d.mnt / 'closed', s.target / 'private'):
+        directory.chmod(0o700)
+    os.chown(s.app, USER, USER)
+    write(s.app, {'tool': 'x', 'out': f'-> {outside}', 'private/a': 'x', 'local-link/a': 'x'},
+          0o6755, USER)
+    os.mkfifo(s.app / 'fifo')
+    with s.runner():
+        s.wait()
+        eq((attributes(s.target / 'tool'), (s.target / 'fifo').exists()),
+           ((USER, USER, 0o755), False))
+        (s.app / 'out').unlink()
+        write(s.app, {'out/secret': 'replaced'}, owner=USER)
+        (s.app / 'private').chmod(0o777)
+        (s.app / 'roots').rename(s.app / 'tool')
+        s.wait()
+        eq(contents(outside), {'secret': 'SECRET'})
+        eq([attributes(s.target / n) for n in ('tool', 'private')], [(0, 0, 0o600), (0, 0, 0o700)])
+        for text in ('../secret', '../closed/secret', '../closed', f'{s.app}/tool'):
+            write(s.app, {'peek': '-> ' + text}, owner=USER)
+            eq('may not read' in s.wait(1), True, text)
+            eq(os.path.lexists(s.target / 'peek'), False)
+            (s.app / 'peek').unlink()
+
+
+@test
+def a_writer_of_the_path_gets_no_local_secret(t):
+    s = Site(t)
+    user = pwd.getpwnam('daemon').pw_uid
+    s.configure('owner = daemon:daemon')
+    s.app.chmod(0o777)
+    write(s.app, {'roots/a': 'x', 'others/a': 'x', 'own': 'x'}, owner=user)
+    write(s.target, {'roots/key': 'SECRET', 'others/key': 'SECRET', 'key': 'SECRET'}, 0o600)
+    for name, owner in (('roots', 0), ('others', USER)):
+        for directory, uid in ((s.target / name, owner), (s.app / name, user)):
+            directory.chmod(0o700)
+            os.chown(directory, uid, uid)
+    with s.runner():
+        s.wait()
+        (s.target / 'key').rename(s.target / 'own')
+        s.run('service', 'publish', 'app')
+        s.wait()
+    for path in (s.target / 'roots', s.target / 'others', s.target / 'own', s.app / 'own'):
+        eq((path.stat().st_uid, path.stat().st_mode & 0o77), (0, 0), path)
+
+
+@test
+def nothing_empties_a_target(t):
+    s = Site(t)
+    write(s.d.mnt, {'file': 'text'})
+    s.configure(f'path = {s.d.mnt}/file\ntarget = {s.etc}/new/file')
+    whole = {'app/conf': 'one\n', 'new/file': 'text'}
+    with s.runner():
+        s.wait()
+        for step in (lambda: write(s.d.mnt, {'file': ''}), lambda: s.change({'.git/HEAD': 'x'}),
+                     lambda: shutil.rmtree(s.app)):
+            step()
+            s.wait(1)
+            eq(contents(s.etc), whole)
+    write(s.app, {'conf': 'one\n'})
+    s.configure()  # without the second target
+    with s.runner():
+        s.wait()
+        s.change({'conf': 'SICK'})
+        s.wait(1)
+        s.d.stop()
+        s.run('service', 'recover')
+    eq(contents(s.etc), whole)
+
+
+@test
+def a_target_cannot_hold_the_tree_or_the_definitions(t):
+    s = Site(t)
+    for s.target in (s.d.mnt / 'copy', s.services, s.services / 'new.conf', t.dir):
+        s.configure()
+        eq('cannot overlap' in s.run('put', s.app / 'conf', status=1), True)
+
+
+@test
+def two_services_share_a_target(t):
+    s = Site(t)
+    s.define('web', f'path = {s.d.mnt}/web\ntarget = {s.target}\nreload = true\nsettle = 100ms\n')
+    with s.runner(2):
+        for i in '123':
+            files = {f'{name}/{sub}{name}{i}': i for name in ('app', 'web') for sub in ('', 'd/')}
+            s.change(files, s.d.mnt)
+            s.wait()
+            s.run('service', 'wait', 'web')
+            eq(contents(s.target), {name[4:]: i for name in files})
+    eq(s.saved(), [])

@@ -1,0 +1,211 @@
+"""An installation at a target that is killed, runs out of space, or meets another writer."""
+import collections
+import contextlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+from daemon import wait_until
+from harness import at_least, eq, test
+from machine import need_program, run
+from test_target import Site, contents, write
+
+OLD = {'conf': 'old', 'sub/gone': 'old'}
+NEW = {'conf': 'new', 'added/a': 'new'}
+LOCAL = {'sub/local': 'mine'}
+STEPS = 'renameat,renameat2,unlinkat,mkdirat'
+
+
+def children(pid):
+    return [int(child) for child in Path(f'/proc/{pid}/task/{pid}/children').read_text().split()]
+
+
+@contextlib.contextmanager
+def traced(s, *options):
+    """A runner that has installed OLD, with strace on the service's process, which is yielded.
+    Nothing starts that process again."""
+    need_program('strace')
+    s.change(OLD)
+    with s.runner() as runner:
+        s.wait()
+        worker, = children(runner.pid)
+        runner.send_signal(signal.SIGSTOP)
+        with subprocess.Popen(['strace', '-y', '-o', s.t.dir / 'trace', '-p', str(worker),
+                               *map(str, options)], stderr=subprocess.PIPE) as strace:
+            try:
+                strace.stderr.readline()  # attached
+                yield worker, strace
+            finally:
+                strace.terminate()
+                runner.terminate()
+                runner.send_signal(signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def tmpfs(path):
+    path.mkdir(exist_ok=True)
+    subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=256k,mode=755', 'tmpfs', path], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(['umount', '-l', path], check=True)
+
+
+@contextlib.contextmanager
+def power_cut(s, disks):
+    """Covers each filesystem with what its device has received."""
+    with contextlib.ExitStack() as stack:
+        for number, disk in enumerate(disks):
+            copy = s.t.dir / f'cut{number}'
+            disk.snapshot(str(copy))
+            stack.callback(copy.unlink)
+            run('mount', '-o', 'loop', copy, disk.directory)
+            stack.callback(run, 'umount', disk.directory)
+        yield
+
+
+def kill_at_every_step(s, states, at_once, disks=()):
+    """`states` are the whole states of etc. Only with `at_once` is the target whole before the
+    recovery."""
+    def recover(step):
+        if at_once:
+            eq(contents(s.target) in ({**OLD, **LOCAL}, {**NEW, **LOCAL}), True, step)
+        if (s.records / 'pending').exists():
+            eq('was interrupted' in s.run('service', 'diff', 'app', status=1), True)
+        s.run('service', 'recover', COTERIE_RUN_DIR=str(s.t.dir / 'no-daemon'))
+        eq(contents(s.etc) in states, True, f'{step}: {contents(s.etc)}')
+        eq((s.target.stat().st_ino, s.saved(), list(s.etc.rglob('.coterie*')), s.local_changes()),
+           (inode, [], [], {}), step)
+
+    write(s.target, LOCAL)
+    for disk in disks:
+        disk.settle()
+    inode = s.target.stat().st_ino
+    with traced(s, '-e', 'trace=' + STEPS):
+        s.change(NEW)
+        s.wait()
+    seen, kills = collections.Counter(), 0
+    for line in (s.t.dir / 'trace').read_text().splitlines():
+        call = line.partition('(')[0]
+        seen[call] += 1
+        if not line.endswith('= 0') or 'report' in line or '"spare"' in line:
+            continue
+        with traced(s, '-e', 'trace=' + call, '-e',
+                    f'inject={call}:signal=KILL:when={seen[call]}') as (_, strace):
+            s.change(NEW)
+            # The runner's own report takes a varying number of these calls.
+            wait_until(lambda: strace.poll() is not None or
+                       b'added' in (s.records / 'good').read_bytes(), 100, 'the kill')
+            kills += strace.poll() is not None
+        if disks:
+            with power_cut(s, disks):
+                recover(line)
+        recover(line)
+    at_least(kills, 8, 'steps')
+
+
+def in_etc(files):
+    return {'app/' + name: text for name, text in {**files, **LOCAL}.items()}
+
+
+@test
+def a_kill_or_a_power_cut_at_any_step_leaves_a_whole_state(t):
+    s = Site(t)
+    disks = [t.image(name, 16 << 20) for name in ('etc', 'services.d/.state')]
+    kill_at_every_step(s, [in_etc(OLD), in_etc(NEW)], True, disks)
+
+
+@test
+def a_mount_point_and_a_second_target_are_recovered_together(t):
+    s = Site(t)
+    s.configure(f'path = {s.app}/conf\ntarget = {s.etc}/file')
+    with tmpfs(s.target):
+        kill_at_every_step(s, [{**in_etc(f), 'file': f['conf']} for f in (OLD, NEW)], False)
+
+
+@test
+def everything_is_flushed_before_it_counts(t):
+    s = Site(t)
+    write(s.target, LOCAL)
+    with traced(s, '-e', 'trace=fsync,renameat,renameat2'):
+        write(s.target, {'conf': 'edited'})
+        s.change(NEW)
+        s.wait()
+    steps = []
+    for line in (t.dir / 'trace').read_text().splitlines():
+        if line.startswith('fsync'):
+            steps.append(re.sub('-[0-9a-f]{32}', '', re.search('([^/]*)>', line)[1]))
+        elif line.startswith('rename'):
+            steps.append('EXCHANGE' if 'EXCHANGE' in line else '>' + line.split('"')[3])
+    remaining = iter(steps)
+    for step in ('pending.coterie-partial >pending app new new conf app .coterie-work etc copy sub '
+                 'EXCHANGE etc >a >conf copy added sub EXCHANGE etc >installed app '
+                 'good.coterie-partial >good app').split():
+        eq(step in remaining, True, f'{step} in {steps}')
+
+
+@test
+def what_others_write_meanwhile_is_kept(t):
+    s = Site(t)
+    write(s.target, {'a': 'old', 'a.dpkg-new': 'new', 'obsolete': 'x', **LOCAL})
+    inode = s.target.stat().st_ino
+    with open(s.target / 'log', 'w') as log, traced(
+            s, '-P', s.etc, '-e', 'inject=renameat2:signal=STOP:when=1') as (worker, _):
+        s.change(NEW)
+        wait_until(lambda: 'stopped by' in (t.dir / 'trace').read_text(), 100, 'the exchange')
+        exchanged = s.target.stat().st_ino != inode
+        (s.target / 'a.dpkg-new').rename(s.target / 'a')
+        (s.target / 'obsolete').unlink()
+        write(s.target, {'made/b': 'b', 'conf.dpkg-new': 'packaged'})
+        (s.target / 'conf.dpkg-new').rename(s.target / 'conf')
+        os.kill(worker, signal.SIGCONT)
+        s.wait()
+        log.write('still open')
+    eq(contents(s.target), {**NEW, **LOCAL, 'a': 'new', 'made/b': 'b', 'log': 'still open'})
+    eq((exchanged, s.saved()), (True, ['packaged']))
+
+
+@test
+def a_full_disk_changes_nothing(t):
+    s = Site(t)
+    for full in (s.etc, s.services / '.state'):
+        s.change(OLD)
+        with tmpfs(full), s.runner():
+            s.change({**OLD, 'conf': full.name})
+            s.wait()
+            before = contents(s.etc)
+            s.change({**NEW, 'large': 'x' * 300000})
+            eq('No space left' in s.wait(1), True)
+            eq(contents(s.target), {name[4:]: text for name, text in before.items()})
+            s.change(NEW)
+            s.wait()
+            eq((contents(s.target), os.listdir(s.etc)), (NEW, ['app']))
+
+
+@test
+def a_damaged_record_is_reported_and_never_installed(t):
+    s = Site(t)
+    with s.runner():
+        for number, names in enumerate((['good'], ['installed'], ['good', 'installed'])):
+            good = {'conf': f'good {number}'}
+            s.change(good)
+            s.wait()
+            eq(s.local_changes(), {})
+            for record in (s.records / name for name in names):
+                record.write_bytes(record.read_bytes().replace(b'good ', b'food '))
+            eq('it is damaged' in s.run('service', 'diff', 'app', status=1), True)
+            s.change({'conf': 'SICK', 'new': 'x'})
+            s.wait(1)
+            eq(contents(s.target), good)
+
+
+@test
+def the_golden_record_is_read(t):
+    s = Site(t)
+    s.records.mkdir(parents=True)
+    shutil.copy(Path(__file__).parents[1] / 'data/target-record-v1', s.records / 'installed')
+    eq(s.local_changes(), dict.fromkeys(('example', 'conf', 'link'), 'removed'))
+    eq('-listen 80;\n' in s.run('service', 'diff', 'app'), True)
