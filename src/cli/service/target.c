@@ -88,7 +88,8 @@ static char *load(struct records *r) {
                 cleanup_free char *bytes = NULL;
                 size_t n = 0;
                 errint_t e = io_read_file(AT_FDCWD, path, TARGET_BYTES_MAX, &bytes, &n);
-                r->error[i] = e = e == -EIO ? -EBADMSG : e ?: target_files_decode(bytes, n, &read[i]);
+                e = e ?: target_files_decode(bytes, n, &read[i]);
+                r->error[i] = e = e == -EIO ? -EBADMSG : e;
                 read[i] = read[i] ?: target_files_new();
                 g_clear_pointer(&r->files[i], g_tree_unref);
                 if (!problem && e != -ENOENT && e != -EBADMSG && (e != -EACCES || r->note))
@@ -365,8 +366,8 @@ char *target_changed_files(const struct definition *d, GTree **ret) {
                 problem = load(&r);
                 return problem || r.error[PENDING] == -ENOENT
                                ? problem
-                               : g_strdup(
-                                         "an installation was interrupted; run `coterie service recover`");
+                               : g_strdup("an installation was interrupted; run `coterie service "
+                                          "recover`");
         }
         FOR_FILES (f, r.files[INSTALLED]) {
                 DISK_STATE(local);

@@ -34,7 +34,8 @@ char *target_changes_text(const char *service, size_t n, const char *first_path)
         cleanup_free char *shown = cli_shown(first_path);
 
         return g_strdup_printf(
-                "%s changed or removed locally (%s%s); see `coterie service diff %s`, then run `coterie service publish %s` or `coterie service discard %s`",
+                "%s changed or removed locally (%s%s); see `coterie service "
+                "diff %s`, then run `coterie service publish %s` or `coterie service discard %s`",
                 counted(n, "installed file was", "installed files were").text, shown,
                 n > 1 ? ", ..." : "", service, service, service);
 }
@@ -88,11 +89,9 @@ static int with_selection(const struct cli *cli, int (*run)(const struct selecti
                                        ?: select_and_run((struct selection){cli, d, only, NULL},
                                                          run);
         }
-        return fail(
-                cli,
-                disk_refusal(
-                        name,
-                        "this node has no such service with a target; see `coterie service status`"));
+        return fail(cli,
+                    disk_refusal(name, "this node has no such service with a target; see `coterie "
+                                       "service status`"));
 }
 
 static int print_json(const struct selection *s) {
@@ -142,9 +141,9 @@ static int publish_file(const struct selection *s, struct plan *plan, int root,
         if (local.node.mode && (local.node.mode & S_IFMT) != (f->node.mode & S_IFMT))
                 return fail(
                         s->cli,
-                        disk_refusal(
-                                f->path,
-                                "its type has changed; make that change in the tree; nothing was changed"));
+                        disk_refusal(f->path,
+                                     "its type has changed; make that change in the tree; nothing "
+                                     "was changed"));
         if (!local.node.mode && !node.mode)
                 return 0;
         if ((node.mode & S_IFMT) != (f->node.mode & S_IFMT) ||
@@ -152,9 +151,9 @@ static int publish_file(const struct selection *s, struct plan *plan, int root,
              !blob_equal(node.content, local.node.content)))
                 return fail(
                         s->cli,
-                        disk_refusal(
-                                f->path,
-                                "it has changed in the tree too; merge the two with `coterie edit`; nothing was changed"));
+                        disk_refusal(f->path,
+                                     "it has changed in the tree too; merge the two with `coterie "
+                                     "edit`; nothing was changed"));
         if (!(local.node.mode & S_IROTH) &&
             (local.node.uid != f->node.uid || local.node.gid != f->node.gid)) {
                 node.uid = local.node.uid; /* it may be another's file, renamed into this place */
@@ -185,9 +184,9 @@ static int refuse_emptying(const struct selection *s) {
                         emptied = NULL;
         }
         return emptied ? fail(s->cli,
-                              disk_refusal(
-                                      emptied,
-                                      "all its files were removed, which is not published; `coterie service discard` puts them back"))
+                              disk_refusal(emptied,
+                                           "all its files were removed, which is not published; "
+                                           "`coterie service discard` puts them back"))
                        : 0;
 }
 
@@ -206,7 +205,8 @@ static int publish(const struct selection *s) {
                                 s->cli,
                                 disk_refusal(
                                         f->path,
-                                        "another changed file is a copy of the same file; name the one to publish"));
+                                        "another changed file is a copy of the same file; name the "
+                                        "one to publish"));
         FOR_FILES (f, s->changed)
                 exit = exit ?: publish_file(s, plan, root, f);
         if (exit != 0)
@@ -228,11 +228,11 @@ static int discard(const struct selection *s) {
         if (note)
                 (void)cli_fail(s->cli, 0, "%s", note);
         return exit
-                       ?: cli_done(
-                                  s->cli,
-                                  "restored %s; reload the service if it has read the local changes",
-                                  counted((uint64_t)g_tree_nnodes(s->changed), "file", "files")
-                                          .text);
+                       ?: cli_done(s->cli,
+                                   "restored %s; reload the service if it has read the "
+                                   "local changes",
+                                   counted((uint64_t)g_tree_nnodes(s->changed), "file", "files")
+                                           .text);
 }
 
 int service_diff(struct cli *cli) {

@@ -307,7 +307,8 @@ static char *locate(const char *target, const char *mountpoint, char **ret) {
                 if (resolve_below(reserved[i], *ret) || path_is_below(reserved[i], *ret))
                         return disk_refusal(
                                 target,
-                                "a target cannot overlap the tree, the services' definitions or their records; choose another");
+                                "a target cannot overlap the tree, the services' definitions "
+                                "or their records; choose another");
         return NULL;
 }
 
@@ -337,9 +338,9 @@ static char *take_target(struct take t, const struct definition_target *target, 
         if (problem || (!t.has_files && lenient))
                 return problem;
         if (!t.has_files)
-                return disk_refusal(
-                        target->path,
-                        "it is missing or empty, so the target stays as it is; put the files there");
+                return disk_refusal(target->path,
+                                    "it is missing or empty, so the target stays as it is; put "
+                                    "the files there");
         const struct target_file *top = g_tree_lookup(files, root);
         const mode_t mode = disk_stat(root).stx_mode;
         if (mode && !S_ISLNK(mode) && (mode & S_IFMT) != (top->node.mode & S_IFMT))
