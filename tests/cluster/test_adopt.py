@@ -92,6 +92,7 @@ def it_asks_first_and_can_be_repeated(c):
                      m.adopt(options, 1, 'n\n')):
             says(said, '-other\n+same', 'key differs', 'extra stays local', 'link will be added')
             eq('secret' in said, False, said)
+        says(m.adopt(options + ' --json', 1, 'y\n'), 'files differ')
         eq((m.shared.exists(), m.definitions()), (False, before))
         for verb, node in (('enable', 1), ('restart', 2)):
             with m.failing(verb, node):
@@ -105,6 +106,7 @@ def it_asks_first_and_can_be_repeated(c):
         eq(m.definitions(), [f'path = /mnt/app\ntarget = {LOCAL}\n' + m.text] * 3)
 
         m.on(2, f'echo edited >{LOCAL}/conf')
+        says(m.adopt('--all --dry-run'), 'service discard app')
         m.on(3, 'systemctl stop')
         says(m.on(2, 'coterie doctor', None), f'{LOCAL}/conf', 'service publish app', 'runner')
 

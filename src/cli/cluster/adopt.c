@@ -55,13 +55,17 @@ static int report(const struct adoption *a, char *problem) {
 
 /* Returns the reply, or NULL after printing the problem. */
 static json_t *ask(struct adoption *a, const struct member *m, const char *step) {
-        json_auto_t *reply = json_object();
+        json_auto_t *reply = m->remote ? NULL : json_object();
 
         (void)json_object_update_new(a->request,
                                      json_pack("{sssI}", "step", step, "node", (json_int_t)m->id));
         if (m->remote)
-                return remote_ask(m->remote, json_incref(a->request));
-        return report(a, adopt_node_serve(a->cli, a->request, reply)) ? NULL : json_incref(reply);
+                reply = remote_ask(m->remote, json_incref(a->request));
+        else if (report(a, adopt_node_serve(a->cli, a->request, reply)) != 0)
+                return NULL;
+        if (json_object_get(reply, "note"))
+                (void)cli_fail(a->cli, 0, "%s: %s", m->name, cli_text(reply, "note"));
+        return json_incref(reply);
 }
 
 static int begin(struct adoption *a) {
@@ -196,8 +200,7 @@ static size_t show_differences(const struct adoption *a, const struct member *m)
                 if (!has || json_equal(old, new))
                         continue;
                 CLEANUP(blob_unrefp)
-                struct blob *before = content_of(old),
-                            *after = content_of(new);
+                struct blob *before = content_of(old), *after = content_of(new);
                 n++;
                 if (!old)
                         (void)cli_done(a->cli, "%s: %s will be added", m->name, name);
@@ -221,6 +224,9 @@ static size_t show_differences(const struct adoption *a, const struct member *m)
 static int confirm(const struct cli *cli) {
         char answer[16] = "";
 
+        if (cli->json)
+                return cli_fail(cli, CTL_FAILED,
+                                "files differ; see them without --json, or accept them with --yes");
         (void)fputs("Go on? [y/N] ", stderr);
         if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
                 (void)fputc('\n', stderr);
@@ -261,10 +267,7 @@ static int carry_out(struct adoption *a) {
                                 return cli_fail(
                                         a->cli, CTL_FAILED,
                                         "the set-up is not complete; correct that, and run this again");
-                        if (!json_object_get(reply, "note"))
-                                continue;
-                        (void)cli_fail(a->cli, 0, "%s: %s", m->name, cli_text(reply, "note"));
-                        runs = false;
+                        runs = runs && !json_object_get(reply, "note");
                 }
         return cli_done(a->cli, "%s is set up on %s; from now on, make changes in %s",
                         a->here.draft.definition->name, counted(a->n, "node", "nodes").text,

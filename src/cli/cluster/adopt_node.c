@@ -59,7 +59,7 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
 }
 
 static char *content_of(const struct txn_node *node) {
-        char *bytes = g_malloc0(blob_size(node->content) + 1);
+        char *bytes = g_strnfill(blob_size(node->content), '\0');
 
         if (node->content)
                 (void)blob_read(node->content, 0, bytes, blob_size(node->content));
@@ -175,6 +175,18 @@ static char *list_shared(const struct adopt_node *n, json_t *list) {
         return NULL;
 }
 
+/* On a node that is set up already, they stay until the user decides or the tree changes. */
+static bool notes_local_changes(const struct draft *d, json_t *reply) {
+        json_auto_t *changes = NULL;
+
+        g_free(target_local_changes(d->definition, &changes)); /* the runner reports problems */
+        if (!d->is_written || json_array_size(changes) == 0)
+                return false;
+        g_autofree char *text = target_changes_text(d->definition->name, json_array_size(changes),
+                                                    cli_text(json_array_get(changes, 0), "path"));
+        return json_object_set_new(reply, "note", json_string(text)) == 0;
+}
+
 static char *survey(const struct adopt_node *n, const json_t *request, json_t *reply) {
         const struct draft *d = &n->draft;
         const bool exists = access(d->local, F_OK) == 0;
@@ -187,6 +199,9 @@ static char *survey(const struct adopt_node *n, const json_t *request, json_t *r
         if (!d->is_written)
                 (void)json_array_append_new(
                         steps, json_sprintf("write %s, with the target %s", d->file, d->local));
+        if (d->updates_reload)
+                (void)json_array_append_new(
+                        steps, json_string("take `standby` and `reload` from the current example"));
         if (d->is_link)
                 (void)json_array_append_new(
                         steps, json_sprintf("replace the symlink %s by a copy", d->local));
@@ -194,10 +209,10 @@ static char *survey(const struct adopt_node *n, const json_t *request, json_t *r
                 (void)json_array_append_new(steps, json_sprintf("remove %s", drop_in));
         (void)json_array_append_new(steps, json_string("enable and restart " RUNNER));
         char *problem = n->is_shared ? list_shared(n, gets) : NULL;
-        if (exists && !d->is_link)
+        if (!notes_local_changes(d, reply) && exists && !d->is_link)
                 return problem ?: adopt_node_read(n, excluded, has, NULL);
         (void)json_object_del(reply, "has");
-        return problem ?: adopt_node_check(n);
+        return problem || json_object_get(reply, "note") ? problem : adopt_node_check(n);
 }
 
 static char *start(const struct draft *d, json_t *reply) {
@@ -242,6 +257,7 @@ char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *rep
 
         if (problem)
                 return problem;
+        POST(n.draft.file && n.draft.local && n.draft.definition);
         if (strcmp(step, "start") == 0)
                 return start(&n.draft, reply);
         return strcmp(step, "finish") == 0 ? finish(cli, &n) : survey(&n, request, reply);

@@ -10,8 +10,8 @@
  *
  * "path" is the path within the tree, and "steps" says in words what would change. "has" lists the
  * local files, unless there is nothing to compare, and "gets" those that the tree would install.
- * Both map a name, as it is shown, to "mode" and "content" (base64). A "note" says why no runner
- * was started. */
+ * Both map a name, as it is shown, to "mode" and "content" (base64). A "note" is for the user;
+ * after "start", it means that no runner was started. */
 #pragma once
 
 #include "service/draft.h"

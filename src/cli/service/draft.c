@@ -143,6 +143,7 @@ static char *add_target(struct draft *d, const char *name, const char *chosen, c
                         g_string_append_printf(text, "path = %s\ntarget = %s\n", path, d->local);
                         chosen = NULL;
                 } else if (g_strcmp0(key, "reload") == 0 && has_old_reload(d->definition)) {
+                        d->updates_reload = true;
                         g_string_append_printf(text, "standby = %s\nreload = %s\n", standby,
                                                reload);
                 } else {

@@ -6,12 +6,13 @@
 #include "definition.h"
 
 struct draft {
-        char *file, *text;  /* where it belongs, and its content */
-        char *offer;        /* the text for another node, whose mount point may differ */
-        bool is_written;    /* the file has that text already */
-        bool is_link;       /* the target is still a symlink into the tree */
-        char *path, *local; /* the path, resolved, and its target */
-        char **excluded;    /* patterns of the files that the example keeps out of the tree */
+        char *file, *text;   /* where it belongs, and its content */
+        char *offer;         /* the text for another node, whose mount point may differ */
+        bool is_written;     /* the file has that text already */
+        bool updates_reload; /* it had an old example's command */
+        bool is_link;        /* the target is still a symlink into the tree */
+        char *path, *local;  /* the path, resolved, and its target */
+        char **excluded;     /* patterns of the files that the example keeps out of the tree */
         struct definition *definition;
 };
 
