@@ -4,8 +4,8 @@
  *   view.c      views, rounds, messages in      join.c     promise, JOINED, activation, adopting
  *   send.c      messages out                    order.c    operations in their order: parts, apply, the newcomer's buffer
  *   stable.c    acknowledgements, barriers      request.c  requests that wait
- *   holders.c   locks of the gone, leases
- *   expel.c     who owes what, back-off         conflict.c lost requests and reused inode numbers
+ *   holders.c   locks of the gone, leases       debt.c     who owes what, and who is slow
+ *   expel.c     expulsion, back-off             conflict.c lost requests and reused inode numbers
  *   election.c  what a node adds to STATE       takeover.c switching to another history; fork.c, losses.c what that discards
  *   catchup.c   the newcomer's side of a transfer; difference.c what differs; staged.c content that has come
  *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
@@ -118,7 +118,6 @@ struct member {
         uint64_t claimed, claimed_medium; /* what its last ACK said */
         struct hash128 claimed_digest;
         bool claim_open;               /* not yet compared: we have not applied so far */
-        uint64_t owes_since, progress; /* on the quiet clock; owes_since 0: owes nothing */
         struct opbuf *part;            /* an operation arriving in pieces */
         uint32_t part_total, part_cap; /* what it will have; what there is room for */
 };
@@ -170,6 +169,7 @@ struct op_queue { /* ascending sequences */
 };
 
 struct catchup;
+struct debts;
 struct donor;
 struct heard;
 struct share;
@@ -182,6 +182,7 @@ struct repl {
         struct state *state; /* the driver's */
         struct election *election;
         struct stall *stall;
+        struct debts *debts;
         struct healing *healing; /* NULL: the state is sound */
         struct state_cell phase;
         const char *reason; /* why not primary */
@@ -439,7 +440,6 @@ bool conflict_one(struct repl *r, const struct state *now, struct opbuf *b, stru
 
 /* expel.c */
 void expel_check(struct repl *r);
-void expel_progress(struct repl *r, size_t from);
 void expel_delivered(struct repl *r, size_t from, const void *body, size_t len);
 void expel_readmit(struct repl *r, size_t from);
 void expel_out(struct repl *r); /* we are not in the round */

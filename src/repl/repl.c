@@ -1,4 +1,5 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
+#include "member/debt.h"
 #include "catchup/share.h"
 #include "member/stall.h"
 #include "member/election.h"
@@ -80,6 +81,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         r->election = election_new(config, state);
         r->healing = config->damage ? healing_new(r, config->damage) : NULL;
         r->stall = stall_new();
+        r->debts = debts_new();
         r->share = share_new();
         change_set_init(&r->changes);
         stable_rebase(r, false);
@@ -124,6 +126,7 @@ void repl_free(struct repl *r) {
         election_free(r->election);
         free(r->healing);
         free(r->stall);
+        free(r->debts);
         free(r->share);
         free(r->recent);
         free(r->barriers);
@@ -320,7 +323,9 @@ static void settle(struct repl *r) {
                 repl_fail(r, "stopped");
         stall_check(r);
         tell_role(r);
-        uint64_t at = next_check(r);
+        uint64_t at = next_check(r), debts_at = debts_update(r);
+        if (debts_at && (!at || debts_at < at))
+                at = debts_at;
         if (at && (!r->timer_at || at < r->timer_at)) {
                 struct repl_effect *e = repl_effect(r, EFFECT_ARM);
                 e->arm.id = REPL_TIMER_CHECK;
@@ -388,6 +393,7 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 break;
         case REPL_DELIVER:
                 stall_delivered(r, ev->deliver.sender.node);
+                debts_delivered(r);
                 view_deliver(r, ev);
                 break;
         case REPL_VIEW:
@@ -466,6 +472,9 @@ struct repl_effects repl_step(struct repl *r, const struct repl_event *ev) {
                  * of whose messages none has been seen yet. */
                 if (!r->busy && r->now)
                         r->quiet += MIN_OF(ev->now_ms - r->now, MAX_OF(repl_ack_timeout(r) / 4, (uint64_t)1));
+                uint64_t still_ms = debts_advance(r, ev->now_ms - r->now);
+                if (r->config.grace_follows_ring && repl_phase(r) != PHASE_ACTIVE && !r->stopping)
+                        r->lost_at += still_ms;
                 stall_advance(r, ev->now_ms - r->now);
                 r->now = ev->now_ms;
         }
@@ -485,6 +494,7 @@ void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds) {
         r->config.ack_timeout_ms = bounds->ack_timeout_ms;
         r->config.forgetful_wait_ms = bounds->forgetful_wait_ms;
         r->config.read_only_grace_ms = bounds->read_only_grace_ms;
+        r->config.grace_follows_ring = bounds->grace_follows_ring;
         r->config.window_bytes = bounds->window_bytes;
         r->config.stall_timeout_ms = bounds->stall_timeout_ms;
 }
@@ -529,6 +539,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
         memcpy(ret->cluster_id, r->config.cluster_id, sizeof(ret->cluster_id));
         memcpy(ret->awaited, r->choice.awaited.nodes, sizeof(ret->awaited));
         catchup_progress(r, &ret->progress);
+        ret->n_slow = debts_report(r, ret->slow);
         if (repl_phase(r) == PHASE_OFFLINE) /* the last view says nothing about the others any more */
                 ret->n_members = 0;
         for (size_t i = 0; i < ret->n_members; i++) {

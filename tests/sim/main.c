@@ -65,6 +65,7 @@ static void usage(FILE *to) {
                     "  --temp-names      the programs mostly write files through temporary names\n"
                     "  --txn             every node also submits transactions\n"
                     "  --flood           writers fill the ring whenever a node catches up\n"
+                    "  --hung-disk       no faults but disks that take writes and never flush; waits are bounded\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
                     "  --keep-going      do not end at the first seed that fails\n"
@@ -344,6 +345,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'X':
                 p->config.txn = true;
                 break;
+        case 'U':
+                p->config.hung_disk = true;
+                break;
         case 'F':
                 p->config.flood = true;
                 break;
@@ -393,6 +397,7 @@ int main(int argc, char **argv) {
                                                 {"temp-names", 0, 0, 'E'},
                                                 {"slow-writers", 0, 0, 'W'},
                                                 {"flood", 0, 0, 'F'},
+                                                {"hung-disk", 0, 0, 'U'},
                                                 {"txn", 0, 0, 'X'},
                                                 {"variant", 1, 0, 'v'},
                                                 {"jobs", 1, 0, 'j'},
@@ -432,9 +437,9 @@ int main(int argc, char **argv) {
                 return EXIT_USAGE;
         }
         if (p.config.cluster != CLUSTER_PLAIN &&
-            (p.config.nodes || p.config.old_release || p.config.flood || p.script != -1 || p.scripts)) {
+            (p.config.nodes || p.config.old_release || p.config.flood || p.config.hung_disk || p.script != -1 || p.scripts)) {
                 fprintf(stderr,
-                        "coterie-sim: --nodes, --old-release, --flood and schedules are for plain clusters; leave them or --cluster out\n");
+                        "coterie-sim: --nodes, --old-release, --flood, --hung-disk and schedules are for plain clusters; leave them or --cluster out\n");
                 return EXIT_USAGE;
         }
         for (size_t k = 0; k < ARRAY_LEN(fatal_signals); k++)

@@ -8,6 +8,7 @@
 #include "flood.h"
 #include "history.h"
 #include "holds.h"
+#include "hung_disk.h"
 #include "nemesis.h"
 #include "node.h"
 #include "simnet.h"
@@ -213,7 +214,9 @@ void sim_run(struct sim *s, const struct sim_config *config) {
                   s->config.store ? "sqlite" : "memory");
         nodes_found_cluster(s);
         s->clients = clients_new(s);
-        if (cluster_is_plain(s)) {
+        if (config->hung_disk) {
+                hung_disk_start(s);
+        } else if (cluster_is_plain(s)) {
                 nemesis_start(s);
         } else {
                 editors_start(s);

@@ -131,6 +131,7 @@ struct sim_config {
         bool temp_names;     /* the clients mostly write through temporary names */
         bool txn;            /* every node also submits transactions */
         bool flood;          /* writers fill the ring whenever a node catches up */
+        bool hung_disk;      /* the only fault is a disk that takes writes but never flushes */
         bool trace;
         bool quiet;
 };

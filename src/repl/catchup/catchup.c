@@ -1,5 +1,6 @@
 /* catchup.c: a node that does not hold the best state: whom it asks, by log or by difference, and how it takes the new state over in one
  * step. Until then its state, on disk and in STATE, is its old one. */
+#include "member/debt.h"
 #include "catchup.h"
 #include "member/healing.h"
 
@@ -258,7 +259,7 @@ void catchup_give(struct repl *r, size_t from, const void *body, size_t len) {
         struct piece p;
         dec_init(&d, body, len);
         transfer_head_decode(&d, &h);
-        expel_progress(r, from);
+        debt_progress(r, from, DEBT_ANSWER);
         const struct repl_member *me = &repl_me(r)->id;
         if (!c || d.err || repl_phase(r) != PHASE_CATCHUP || from != c->donor || h.target.node != me->node || h.target.pid != me->pid)
                 return;

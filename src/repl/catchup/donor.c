@@ -3,6 +3,7 @@
  *
  * Proving and freezing take as long as log and tree are large. They are done in portions, between which operations have their turn. After
  * each an empty GIVE tells the newcomer that it is not forgotten; the next one follows when that has come round. */
+#include "member/debt.h"
 #include "transfer.h"
 #include "base/array.h"
 
@@ -248,7 +249,7 @@ void donor_ask(struct repl *r, size_t from, const void *body, size_t len) {
         struct wish w;
         dec_init(&d, body, len);
         transfer_head_decode(&d, &h);
-        expel_progress(r, from); /* it catches up, and is not idle */
+        debt_progress(r, from, DEBT_ANSWER); /* it catches up, and is not idle */
         const struct repl_member *me = &repl_me(r)->id;
         if (d.err || h.target.node != me->node || h.target.pid != me->pid || from == r->self || !repl_applies(r))
                 return;

@@ -1,46 +1,13 @@
-/* expel.c: who owes what, and for how long without progress; the way out of the round and back in. Deadlines run on the quiet clock, which
- * stands still while the transport refuses our messages, and goes on by a quarter of ack_timeout at most over a gap in which this node did
- * not run. */
-#include "machine.h"
+/* expel.c: the way out of the round for a member that is overdue (debt.h), and back in. */
+#include "debt.h"
 
 #include <inttypes.h>
 
 #define READMIT_MAX_MS    60000u
 #define READMIT_STEADY_MS 600000u /* in S for so long: the back-off falls */
 
-void expel_progress(struct repl *r, size_t from) {
-        r->members[from].progress = r->quiet;
-}
-
-/* What member i owes, as we see it. */
-static bool owes(const struct repl *r, size_t i) {
-        const struct member *m = &r->members[i];
-        if (i == r->self || !m->in_round || m->aside != ASIDE_NO)
-                return false;
-        switch (repl_phase(r)) {
-        case PHASE_COLLECT:
-                return !m->has_state;
-        case PHASE_CATCHUP:
-        case PHASE_PROMISE:
-        case PHASE_JOINING:
-                /* JOINED, from those who need no transfer at once; from those who do as long as they ask for nothing. */
-                return (!m->synced && !r->epoch_active) || catchup_owes(r, i);
-        case PHASE_ADOPTING:
-        case PHASE_ACTIVE:
-                if (m->synced)
-                        return m->acked < r->members[r->self].acked || (r->n_barriers > 0 && m->medium < r->barriers[0].seq);
-                return false; /* a late newcomer stalls nobody */
-        default:
-                return false;
-        }
-}
-
-static bool overdue(const struct repl *r, size_t i, uint64_t patience) {
-        const struct member *m = &r->members[i];
-        if (m->owes_since == 0)
-                return false;
-        uint64_t since = MAX_OF(m->owes_since - 1, m->progress);
-        return r->quiet - MIN_OF(since, r->quiet) >= patience;
+static uint64_t waited_ms(const struct repl *r, size_t i) {
+        return MAX_OF(debt_age_ms(r, i, DEBT_ANSWER), debt_age_ms(r, i, DEBT_FLUSH));
 }
 
 void expel_check(struct repl *r) {
@@ -57,14 +24,9 @@ void expel_check(struct repl *r) {
         }
         size_t rank = 0;
         for (size_t i = 0; i < r->n_members; i++) {
-                struct member *m = &r->members[i];
-                if (!owes(r, i))
-                        m->owes_since = 0;
-                else if (m->owes_since == 0)
-                        m->owes_since = r->quiet + 1;
-                if (overdue(r, i, patience))
+                if (waited_ms(r, i) >= patience)
                         late |= UINT64_C(1) << i;
-                else if (i < r->self && m->in_round && m->aside == ASIDE_NO)
+                else if (i < r->self && r->members[i].in_round && r->members[i].aside == ASIDE_NO)
                         rank++; /* it is for those to speak first */
         }
         if (late == 0 || r->busy)
@@ -74,16 +36,17 @@ void expel_check(struct repl *r) {
                 view_ask_round(r, ROUND_OVERDUE);
                 return;
         }
+        /* Those before us may not be waiting for anything, so all turns together take only a quarter more. */
+        patience += patience * rank / (repl_variant(VARIANT_WAIT_BY_RANK) ? 1 : 4 * r->n_members);
         for (size_t i = 0; i < r->n_members; i++)
-                if (late >> i & 1 && !overdue(r, i, patience * (1 + rank)))
+                if (waited_ms(r, i) < patience)
                         late &= ~(UINT64_C(1) << i);
         if (late == 0 || r->round_told)
                 return;
         r->round_told = true;
         for (size_t i = 0; i < r->n_members; i++)
                 if (late >> i & 1)
-                        repl_log(r, 4, "node %u has made no progress for %" PRIu64 " ms: expelling it", r->members[i].id.node,
-                                 patience * (1 + rank));
+                        repl_log(r, 4, "node %u has made no progress for %" PRIu64 " ms: expelling it", r->members[i].id.node, patience);
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, 8);
         enc_u64(&e, late);
@@ -108,6 +71,9 @@ void expel_delivered(struct repl *r, size_t from, const void *body, size_t len) 
                         stable_update(r);
                 return;
         }
+        for (size_t i = 0; i < r->n_members; i++)
+                if ((out & in) >> i & 1)
+                        debt_expelled(r, i);
         view_round(r, in & ~out, "a new round without members that made no progress");
 }
 

@@ -1,5 +1,6 @@
 /* join.c: from the chosen state to an active epoch: catching up, the promise, JOINED from a quorum, the adopted record. And what is
  * persisted: one thing at a time. */
+#include "debt.h"
 #include "election.h"
 #include "healing.h"
 
@@ -247,7 +248,7 @@ void join_joined(struct repl *r, size_t from, const void *body, size_t len) {
                 return;
         }
         m->synced = true;
-        expel_progress(r, from);
+        debt_progress(r, from, DEBT_ANSWER);
         if (follows_best(r) && from == r->choice.best && repl_phase(r) == PHASE_PROMISE)
                 promise(r);
         if (!r->epoch_active && join_quorum(r, is_synced) && !continuation_is_awaited(r)) {

@@ -1,4 +1,5 @@
 /* view.c: views and their rounds, quorum notices, and the way in for messages: which of them belong to this round, in which order. */
+#include "debt.h"
 #include "catchup/share.h"
 #include "election.h"
 #include "healing.h"
@@ -114,6 +115,7 @@ static void round_reset(struct repl *r) {
         catchup_stop(r, true);
         donor_stop(r);
         share_round_ended(r);
+        debts_round_ended(r);
         stable_rebase(r, true);
 }
 
@@ -168,6 +170,7 @@ void view_begin(struct repl *r, const struct repl_event *ev) {
                 view_closed(r);
                 return;
         }
+        debts_view_ends(r, ev);
         request_round_ended(r); /* while the old names still hold */
         for (size_t i = 0; i < r->n_members; i++)
                 order_reset_part(&r->members[i]);
@@ -300,7 +303,7 @@ static void on_state(struct repl *r, size_t from, const struct wire_header *h, c
         m->state.lowest = h->lowest;
         m->state.highest = h->highest;
         m->election_info = r->config.version_max >= 2 ? election_take_info(r->election, from, info, info_len) : NULL;
-        expel_progress(r, from);
+        debt_progress(r, from, DEBT_ANSWER);
         for (size_t i = 0; i < r->n_members; i++)
                 if (r->members[i].in_round && !r->members[i].has_state)
                         return;

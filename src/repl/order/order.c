@@ -1,5 +1,6 @@
 /* order.c: operations in the order in which they are delivered: pieces put together, positions counted, applied by those who hold the
  * state, kept for later by a newcomer. One operation is applied per step. */
+#include "member/debt.h"
 #include "machine.h"
 
 #include "core/op_traits.h"
@@ -303,7 +304,7 @@ void order_part(struct repl *r, size_t from, const struct wire_header *h, const 
         (void)h;
         if (wire_part_decode(body, len, &p) < 0 || !of_epoch(r, p.epoch, from))
                 return;
-        expel_progress(r, from);
+        debt_piece(r, from, p.offset == 0);
         if (from == r->self) { /* we have the whole already: it counts when its last piece has come */
                 if (p.offset + p.len == p.total && r->next_apply && r->next_apply->op->len == p.total) {
                         const struct opbuf *b = r->next_apply->op;

@@ -1,5 +1,6 @@
 /* stable.c: what is applied, written, on the medium and clear of the kernel's caches here; what every member of S has acknowledged, with
  * the same digest; barriers. */
+#include "member/debt.h"
 #include "member/election.h"
 #include "base/array.h"
 
@@ -146,8 +147,10 @@ void stable_ack(struct repl *r, size_t from, const struct wire_traffic *t) {
         struct member *m = &r->members[from];
         if (from == r->self)
                 return;
-        if (t->ack_seq > m->claimed || t->ack_medium > m->claimed_medium)
-                expel_progress(r, from);
+        if (t->ack_medium > m->claimed_medium || repl_variant(VARIANT_ACK_HIDES_FLUSH))
+                debt_progress(r, from, DEBT_FLUSH);
+        if (t->ack_seq > m->claimed)
+                debt_progress(r, from, DEBT_ANSWER);
         m->claimed = t->ack_seq;
         m->claimed_medium = t->ack_medium;
         m->claimed_digest = t->ack_digest;

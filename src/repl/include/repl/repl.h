@@ -194,6 +194,7 @@ struct repl_config {
         uint64_t ack_timeout_ms;    /* no progress for so long: overdue (rule 11) */
         uint64_t forgetful_wait_ms; /* UINT64_MAX: never */
         uint64_t read_only_grace_ms; /* how long requests wait for a primary view during a view change before they are refused */
+        bool grace_follows_ring;    /* time in which the ring stands still does not count towards that */
         uint64_t stall_timeout_ms;  /* no progress of the ring for so long: requests fail (rule 19). 0: not watched, as on a standalone node */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
@@ -210,6 +211,7 @@ void repl_set_node(struct repl *r, uint32_t node);
 /* Other bounds than the configuration's, while it runs: they count from the next event on, for what waits already too; a REPL_TIMER makes one. */
 struct repl_bounds {
         uint64_t ack_timeout_ms, forgetful_wait_ms, read_only_grace_ms, window_bytes, stall_timeout_ms;
+        bool grace_follows_ring;
 };
 void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds);
 
@@ -231,6 +233,18 @@ struct repl_progress { /* of catching up; donor 0: none is under way */
         bool writing; /* all is here and being written */
         bool save_failed; /* the status's reason is that conflict records cannot be saved */
 };
+enum repl_symptom { /* in ascending order of importance */
+        SLOW_DROPOUTS = 1, /* it keeps dropping out of corosync's ring */
+        SLOW_LATE,
+        SLOW_EXPELLED,
+        SLOW_FLAPPING, /* it keeps being expelled */
+};
+struct repl_slow { /* a node that holds up the others, as this one sees it */
+        uint32_t node;
+        enum repl_symptom symptom;
+        bool flush;        /* it answered, but did not flush */
+        uint64_t delay_ms; /* SLOW_LATE: on average, when it is late */
+};
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
 struct repl_status {
         const char *state; /* the machine's state in words */
@@ -244,6 +258,8 @@ struct repl_status {
         size_t n_members;
         struct { uint32_t node, pid; bool synced, expelled, damaged; uint64_t acked_seq, acked_medium;
                  unsigned feature_level_max; /* 0: not known yet */ } members[REPL_MEMBERS_MAX];
+        size_t n_slow;
+        struct repl_slow slow[REPL_MEMBERS_MAX];
         size_t waiting; /* requests */
         struct repl_progress progress;
         bool founded;   /* belongs to a cluster */
