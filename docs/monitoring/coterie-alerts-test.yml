@@ -36,6 +36,10 @@ tests:
       - {series: 'coterie_members{instance="a"}', values: '3x180'}
       - {series: 'coterie_members_synced{instance="a"}', values: '2x10 3x170'}
       - {series: 'coterie_members_expelled{instance="a"}', values: '0x180'}
+      - {series: 'coterie_member_slow{instance="a",node="2"}', values: '0x180'}
+      - {series: 'coterie_member_slow_disk{instance="a",node="2"}', values: '0x180'}
+      - {series: 'coterie_member_slow{instance="a",node="3"}', values: '0x180'}
+      - {series: 'coterie_member_slow_disk{instance="a",node="3"}', values: '0x180'}
       - {series: 'coterie_catching_up{instance="a"}', values: '1x20 0x160'}
       - {series: 'coterie_catching_up_received_bytes{instance="a"}', values: '0+1000x20 0x160'}
       - {series: 'coterie_sequence{instance="a"}', values: '1+10x180'}
@@ -89,6 +93,10 @@ tests:
       - {series: 'coterie_members{instance="a"}', values: '3x180'}
       - {series: 'coterie_members_synced{instance="a"}', values: '1x180'}
       - {series: 'coterie_members_expelled{instance="a"}', values: '1x180'}
+      - {series: 'coterie_member_slow{instance="a",node="2"}', values: '1x180'}
+      - {series: 'coterie_member_slow_disk{instance="a",node="2"}', values: '0x180'}
+      - {series: 'coterie_member_slow{instance="a",node="3"}', values: '1x180'}
+      - {series: 'coterie_member_slow_disk{instance="a",node="3"}', values: '1x180'}
       - {series: 'coterie_catching_up{instance="a"}', values: '1x180'}
       - {series: 'coterie_catching_up_received_bytes{instance="a"}', values: '1000x180'}
       - {series: 'coterie_sequence{instance="a"}', values: '20x180'}
@@ -135,6 +143,8 @@ tests:
           - {labels: '{alertname="CoterieMemberExpelled"}', value: 1}
           - {labels: '{alertname="CoterieMemberJoins"}', value: 1}
           - {labels: '{alertname="CoterieCatchingUpStuck"}', value: 1}
+          - {labels: '{alertname="CoterieMemberSlow"}', value: 1}
+          - {labels: '{alertname="CoterieMemberSlowDisk"}', value: 1}
           - {labels: '{alertname="CoterieLags"}', value: 1}
           - {labels: '{alertname="CoterieConflicts"}', value: 1}
           - {labels: '{alertname="CoterieConflictsInCluster"}', value: 1}

@@ -132,6 +132,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} members that make no progress"
           remedy: "coterie members shows which; check its disk and load. It rejoins automatically"
+      - alert: CoterieMemberSlow
+        expr: coterie_member_slow == 1 unless coterie_member_slow_disk == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: node {{ $labels.node }} ({{ $labels.name }}) holds up writes"
+          remedy: "run coterie doctor on that node, and check its load, swapping and network"
+      - alert: CoterieMemberSlowDisk
+        expr: coterie_member_slow_disk == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the disk of node {{ $labels.node }} ({{ $labels.name }}) is slow or hangs"
+          remedy: "check the disk of that node's database; if the others have a quorum without it, stop coterie there meanwhile"
       - alert: CoterieMemberJoins
         expr: coterie_members_synced < coterie_members - coterie_members_expelled
         for: 15m

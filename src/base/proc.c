@@ -63,6 +63,9 @@ errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_g
                                     .killed = (pending >> (SIGKILL - 1) & 1) != 0,
                                     .dumping = number(text, "\nCoreDumping:", 10) != 0,
                                     .capabilities = number(text, "\nCapEff:", 16)};
+        ret->memory_bytes =
+                1024 * (number(text, "\nRssAnon:", 10) + number(text, "\nRssShmem:", 10) +
+                        number(text, "\nVmSwap:", 10));
         if (ret_groups)
                 *ret_groups = parse_groups(field(text, "\nGroups:\t"), ret_n);
         return 0;
@@ -157,6 +160,18 @@ errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n) {
                 return list_numbers(open_file(pid, "task"), ret, ret_n);
         const int fd = open("/proc", O_RDONLY | O_CLOEXEC);
         return fd < 0 ? -errno : list_numbers(fd, ret, ret_n);
+}
+
+char *proc_cgroup(pid_t pid, const char *controller) {
+        cleanup_fd int fd = open_file(pid, "cgroup");
+        cleanup_free char *text = NULL;
+        char key[32];
+
+        if (fd < 0 || io_read_fd(fd, STATUS_MAX, &text, NULL) < 0)
+                return NULL;
+        (void)snprintf(key, sizeof(key), ":%s:", controller);
+        const char *path = field(text, key);
+        return *path == '/' ? strndup(path, strcspn(path, "\n")) : NULL;
 }
 
 bool proc_has_exited(pid_t pid) {

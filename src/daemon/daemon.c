@@ -358,6 +358,7 @@ static void make_admin(struct daemon *d) {
                                             .conflicts = d->conflicts,
                                             .alarm = d->admin.alarm,
                                             .scrubber = d->admin.scrubber,
+                                            .slow = slow_new(&d->cluster, nodekeys, d->admin.messages),
                                             .nodekeys = nodekeys,
                                             .edge = &d->edge,
                                             .herald = &d->herald,

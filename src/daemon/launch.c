@@ -55,6 +55,7 @@ static void run(struct daemon *d, int signals) {
                 if (!d->cluster.standalone) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
                         due_ms = sooner(due_ms, daemon_heal(d));
+                        due_ms = sooner(due_ms, slow_tick(d->report.slow));
                         pong_answer(d->admin.nodekeys);
                         if (nodekeys_follow_name(d->admin.nodekeys))
                                 fs_node_renamed(d->fs);
@@ -123,6 +124,7 @@ static void done(struct daemon *d) {
         scrubber_free(d->admin.scrubber);
         images_free(d->admin.images);
         feed_free(d->feed);
+        free(d->report.slow);
         conflict_alarm_free(d->admin.alarm);
         conf_installer_free(d->admin.installer);
         messages_free(d->admin.messages);

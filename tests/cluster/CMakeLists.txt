@@ -14,7 +14,8 @@ set_tests_properties(cluster.kept_checker PROPERTIES LABELS quick TIMEOUT 30)
 # A wall clock that jumps, for the daemons of one nemesis.
 add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
-set_target_properties(clockjump PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+add_library(slowflush MODULE slowflush.c)
+set_target_properties(clockjump slowflush PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 coterie_python_tests()
 

@@ -54,7 +54,7 @@ class Cluster:
     def __init__(self, directory, binaries, count=3, options=(), token_ms=3000):
         """`options`: what its daemons are always started with."""
         self.dir, self.bin, self.count, self.options, self.token_ms = Path(directory), Path(binaries).resolve(), count, options, token_ms
-        self.is_up, self.preload = False, ''
+        self.is_up, self.preload, self.group_preload = False, '', ''
         self.layout = Layout(count)
 
     # --- life
@@ -69,7 +69,7 @@ class Cluster:
     def up(self, *options, preload=False):
         """`preload`: the daemons have a wall clock that jumps (clockjump.c)."""
         began = time.monotonic()
-        self.preload = str(self.bin / 'libclockjump.so') if preload else ''
+        self.preload = str(self.bin / 'libclockjump.so') if preload else self.group_preload
         flags = [word for line in self.layout.quorum for word in ('--quorum', line)]
         if self.layout.votes:
             flags += ['--votes', ','.join(map(str, self.layout.votes))]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs groups of tests on a real cluster on this machine: tests/cluster/run.py [--bin DIR] GROUP...
 
-A group (test_GROUP.py) shares one cluster of three nodes, whose daemons have its OPTIONS and whose corosync has its TOKEN_MS; after a failed test it
+A group (test_GROUP.py) shares one cluster of three nodes, whose daemons have its OPTIONS and PRELOAD and whose corosync has its TOKEN_MS; after a failed test it
 is made anew. A test chooses other nodes, votes or a quorum device with @cluster.on(LAYOUT).
 Everything is in namespaces of its own and ends with this process. Exit code: 0 all passed, 1 some failed, 77 none could run; each line says why.
 """
@@ -57,6 +57,8 @@ def run_one(test, cluster):
 def run_group(name, module, tests, options, directory, counts):
     cluster = Cluster(directory, options.bin, getattr(module, 'NODES', 3), getattr(module, 'OPTIONS', ()), getattr(module, 'TOKEN_MS', 3000))
     default = cluster.layout
+    if hasattr(module, 'PRELOAD'):
+        cluster.group_preload = str(cluster.bin / module.PRELOAD)
     try:
         for test in tests:
             cluster.notes = []

@@ -2,6 +2,7 @@
 #include "admin/report.h"
 
 #include "admin/holders.h"
+#include "base/disk_wait.h"
 #include "fields.h"
 #include "config/small_vm.h"
 #include "report_locks.h"
@@ -110,6 +111,7 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "written_sequence", number(s->written_seq));
         set(o, "flushed_sequence", number(s->flushed_seq));
         set(o, "waiting", json_boolean(s->stalled));
+        set(o, "disk_wait_ms", number(disk_wait_oldest_ms()));
         set(o, "failed", json_boolean(report_store_failed(src, s)));
         set(o, "unrepaired", json_boolean(s->unrepaired));
         set(o, "damaged", json_boolean(s->store_damaged && !src->looks));
@@ -267,6 +269,7 @@ char *report_status(const struct report_sources *src) {
         set(root, "queued_messages", number(s.unsent));
         set(root, "members", members(src, &s.repl));
         set(root, "offline", offline(src, &s.repl));
+        set(root, "slow", slow_status(src->slow));
         add_settings(src, root);
         set(root, "store", store_object(src, &s));
         set(root, "scrub", scrubber_status(src->scrubber));

@@ -3,6 +3,7 @@
 #include "report_metrics.h"
 
 #include "admin/report.h"
+#include "base/disk_wait.h"
 #include "fields.h"
 #include "service_metrics.h"
 #include <jansson.h>
@@ -56,6 +57,7 @@ static void print_node(const struct report_sources *src, FILE *f, const struct e
                 {"store_failed", "1 if the database has failed and refuses writes", report_store_failed(src, s)},
                 {"stalled", "1 if the corosync ring is stalled and calls fail", s->repl.stalled},
                 {"store_waiting", "1 if operations are waiting for the disk", s->stalled},
+                {"disk_wait_seconds", "for how long the oldest call to the database's disk has been in progress", disk_wait_oldest_ms() / 1000},
                 {"epoch", "epoch of the last operation applied", s->repl.epoch},
                 {"stable_sequence", "last operation confirmed by all synced members", s->repl.stable_seq},
                 {"written_sequence", "last operation that is as durable on this node as the sync level requires", s->written_seq},
@@ -166,6 +168,24 @@ static void print_member(const struct report_sources *src, FILE *f, const char *
         (void)fprintf(f, "\"} %.*f\n", digits, value);
 }
 
+/* Every member has a sample, and so has a slow node that is offline just now. */
+static void print_slow(const struct report_sources *src, FILE *f, const struct repl_status *r, const json_t *slow, bool disk) {
+        const char *metric = disk ? "member_slow_disk" : "member_slow";
+        bool printed[REPL_MEMBERS_MAX] = {0};
+
+        head(f, metric, "gauge", disk ? "1 if the member is slow because of its disk" : "1 if the member holds up writes, or is expelled for that");
+        for (size_t i = 0; i < json_array_size(slow); i++) {
+                const json_t *item = json_array_get(slow, i);
+                uint32_t node = (uint32_t)json_integer_value(json_object_get(item, "node"));
+                print_member(src, f, metric, node, !disk || json_is_true(json_object_get(item, "disk")), 0);
+                for (size_t j = 0; j < r->n_members; j++)
+                        printed[j] = printed[j] || r->members[j].node == node;
+        }
+        for (size_t j = 0; j < r->n_members; j++)
+                if (!printed[j])
+                        print_member(src, f, metric, r->members[j].node, 0, 0);
+}
+
 static void print_members(const struct report_sources *src, FILE *f, const struct repl_status *r) {
         unsigned synced = 0, expelled = 0;
 
@@ -179,6 +199,9 @@ static void print_members(const struct report_sources *src, FILE *f, const struc
                 {"members_expelled", "members expelled for making no progress", expelled},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
+        json_auto_t *slow = slow_status(src->slow);
+        print_slow(src, f, r, slow, false);
+        print_slow(src, f, r, slow, true);
         head(f, "member_acked_sequence", "gauge", "last operation confirmed by the member");
         for (size_t i = 0; i < r->n_members; i++)
                 print_member(src, f, "member_acked_sequence", r->members[i].node, (double)r->members[i].acked_seq, 0);

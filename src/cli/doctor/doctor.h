@@ -58,6 +58,9 @@ void check_ring(struct doctor *d);
 void check_conf_versions(struct doctor *d);
 /* doctor_peers.c */
 void check_peers(struct doctor *d);
+void check_slow(struct doctor *d);
+/* doctor_memory.c */
+void check_memory(struct doctor *d);
 /* doctor_cluster.c */
 void check_corosync(struct doctor *d);
 void check_timeouts(struct doctor *d);

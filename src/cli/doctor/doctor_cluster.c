@@ -295,6 +295,10 @@ void check_members(struct doctor *d) {
 
         if (!cli_flag(cluster_of(d), "connected"))
                 return; /* check_corosync reports that */
+        if (overview_disk_hangs(d->status)) {
+                found(d, LEVEL_UNSEEN, "members", "run `coterie doctor` on another node", "not checked while this node's disk hangs");
+                return;
+        }
         json_array_foreach((json_t *)(uintptr_t)members, i, m) {
                 if (cli_flag(m, "expelled"))
                         found(d, LEVEL_FAULT, "members", "check its disk and load; it rejoins automatically when it keeps up",

@@ -1,5 +1,6 @@
 /* doctor_node.c: the daemon, its tree, and the machine. */
 #include "doctor.h"
+#include "observe/overview.h"
 
 #include "ctl/client.h"
 #include <fcntl.h>
@@ -96,6 +97,9 @@ void check_writable(struct doctor *d) {
                       "the database has failed: %s", cli_text(store, "reason"));
         else if (!cli_flag(d->status, "writable"))
                 found(d, LEVEL_FAULT, "writable", read_only_remedy(d), "read-only%s%s", reason[0] ? ": " : "", reason);
+        else if (overview_disk_hangs(d->status))
+                found(d, LEVEL_FAULT, "writable", "see the check \"slow\" below", "this node has been waiting for its disk for %" PRIu64 " s, and may show old content",
+                      cli_number(store, "disk_wait_ms") / 1000);
         else if (!cli_flag(d->status, "primary"))
                 found(d, LEVEL_ADVICE, "writable", "run `coterie doctor` again in a few seconds", "writes are waiting: %s", reason);
         else

@@ -1,9 +1,10 @@
-/* doctor_peers.c: do the daemons of the other members respond (ctl/ping.h)? */
+/* doctor_peers.c: do the daemons of the other members respond (ctl/ping.h), and in time? */
 #include "doctor.h"
 
 #include "base/env.h"
 #include "core/nodestatus.h"
 #include "ctl/ping.h"
+#include "observe/overview.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -94,14 +95,41 @@ static bool await_answers(struct doctor *d, json_t *silent) {
         return asked;
 }
 
+/* Such a daemon may have sent no ping, or not have read the answers. */
+static bool own_daemon_lags(const struct doctor *d) {
+        json_auto_t *now = ask(d, 1, (const char *const[]){"status"});
+
+        return !cli_flag(now, "primary") || overview_disk_hangs(now) ||
+               cli_flag(json_object_get(now, "store"), "waiting") ||
+               cli_number(json_object_get(now, "store"), "disk_wait_ms") >=
+                       d->cli->timeout_ms / 2 ||
+               cli_node(json_object_get(now, "slow"), cli_number(cluster_of(d), "node"));
+}
+
+void check_slow(struct doctor *d) {
+        const json_t *list = json_object_get(d->status, "slow"), *slow;
+
+        for (size_t i = 0; (slow = json_array_get(list, i)); i++)
+                found(d,
+                      strcmp(cli_text(slow, "symptom"), "dropouts") == 0 ? LEVEL_ADVICE
+                                                                         : LEVEL_FAULT,
+                      "slow", cli_text(slow, "remedy"), "%s", cli_text(slow, "finding"));
+}
+
 void check_peers(struct doctor *d) {
         json_auto_t *silent = members_to_ask(d);
 
-        if (!d->ring_moves || json_array_size(silent) == 0)
+        if (!d->ring_moves || json_array_size(silent) == 0 || overview_disk_hangs(d->status))
                 return;
         if (!await_answers(d, silent)) {
                 found(d, LEVEL_UNSEEN, "peers", "run `coterie doctor` as root",
                       "cannot ask whether the other daemons respond");
+                return;
+        }
+        if (json_array_size(silent) > 0 && own_daemon_lags(d)) {
+                found(d, LEVEL_FAULT, "peers",
+                      "check this node's disk and load, and run `coterie doctor` again",
+                      "this node does not keep up, so it cannot tell whether the others respond");
                 return;
         }
         if (json_array_size(silent) == 0)

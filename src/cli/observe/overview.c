@@ -49,17 +49,30 @@ bool overview_is_local_mode(const json_t *status) {
                g_file_test(record, G_FILE_TEST_EXISTS);
 }
 
+bool overview_disk_hangs(const json_t *status) {
+        const json_t *cluster = json_object_get(status, "cluster");
+        const json_t *slow = json_object_get(status, "slow");
+        const json_t *own =
+                cluster ? cli_node(slow, cli_number(cluster, "node")) : json_array_get(slow, 0);
+
+        return strcmp(cli_text(own, "symptom"), "hung") == 0;
+}
+
 static void state_row(struct table *t, const json_t *s) {
         const char *reason = cli_text(s, "reason");
         const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
+        bool hangs = overview_disk_hangs(s);
 
         if (cli_flag_or_text(s, "reason_is_stall", "reason", "stalled*"))
                 state = "";
         else if (!cli_flag(s, "writable"))
                 state = "read-only";
+        else if (hangs)
+                state = "blocked";
         add(&(struct rows){.table = t, .label = "state"}, "%s%s%s%s", state,
             state[0] && reason[0] ? ": " : "", reason,
-            cli_flag(json_object_get(s, "store"), "waiting") ? " (waiting for the disk)" : "");
+            hangs || cli_flag(json_object_get(s, "store"), "waiting") ? " (waiting for the disk)"
+                                                                      : "");
         if (json_is_false(json_object_get(s, "has_tree")))
                 add(&(struct rows){.table = t, .label = "tree"},
                     "none yet: listings and lookups fail until this node receives or founds one");
@@ -77,7 +90,7 @@ static void quorum_rows(struct table *t, const json_t *cluster) {
                 add(&rows, "weak: %s; two partitions may both have been writable", weak);
 }
 
-/* Returns the number of members that lag although there is a quorum. */
+/* Returns the number of members that lag although there is a quorum, for no known cause. */
 static size_t missing_rows(struct table *t, const json_t *s) {
         const json_t *cluster = json_object_get(s, "cluster"), *node;
         struct rows rows = {.table = t, .label = "missing"};
@@ -85,6 +98,10 @@ static size_t missing_rows(struct table *t, const json_t *s) {
 
         if (!cli_flag(cluster, "connected")) {
                 add(&rows, "unknown: this node is not connected to its corosync");
+                return 0;
+        }
+        if (overview_disk_hangs(s) && cli_number(s, "queued_events") > 0) {
+                add(&rows, "unknown: this node has fallen behind, and may have been expelled");
                 return 0;
         }
         json_array_foreach(json_object_get(s, "offline"), i, node) {
@@ -97,7 +114,7 @@ static size_t missing_rows(struct table *t, const json_t *s) {
                 if (strcmp(state, "synced") == 0 || strcmp(state, "no-quorum") == 0)
                         continue;
                 add(&rows, "%s is %s", label, state);
-                lagging++;
+                lagging += !cli_node(json_object_get(s, "slow"), cli_number(node, "node"));
         }
         if (rows.n == 0)
                 add(&rows, "none");
@@ -178,11 +195,18 @@ static void advise_on_tree(struct rows *advice, const json_t *s) {
 void overview_print(const json_t *status) {
         struct table *t = table_new(2);
         struct rows conflicts = {.table = t, .label = "conflicts"};
+        const json_t *slow = json_object_get(status, "slow");
+        struct rows slow_rows = {.table = t, .label = "slow"};
         struct rows advice = {.table = t, .label = "advice"};
 
         state_row(t, status);
         size_t lagging = json_object_get(status, "cluster") ? missing_rows(t, status) : 0;
+        for (size_t i = 0; i < json_array_size(slow); i++)
+                add(&slow_rows, "%s", cli_text(json_array_get(slow, i), "finding"));
         conflict_rows(&conflicts, status);
+        for (size_t i = 0; i < json_array_size(slow); i++)
+                add(&advice, "node %" PRIu64 ": %s", cli_number(json_array_get(slow, i), "node"),
+                    cli_text(json_array_get(slow, i), "remedy"));
         advise_on_nodes(&advice, status, lagging);
         if (overview_is_local_mode(status))
                 add(&advice, LOCAL_MODE_FINDING "; " LOCAL_MODE_REMEDY);

@@ -8,6 +8,8 @@
 void overview_print(const json_t *status);
 /* `member` is from the report's "members", or has "online": false. */
 const char *overview_member_state(const json_t *member, bool quorate);
+/* If so, what the report says about the members may be out of date. */
+bool overview_disk_hangs(const json_t *status);
 
 #define LOCAL_MODE_FINDING "local mode: what is written here may become conflict records"
 #define LOCAL_MODE_REMEDY  "stop coteried-pmxcfs and start it without -l to return to the cluster"

@@ -2,10 +2,9 @@
 #include "debt.h"
 
 #define CHECK_MS     200u
-#define PAUSE_MS     300u /* a longer gap between two events means that this node did not run */
-#define SILENCE_MS   200u /* without a delivery while we have sent: the ring stands still */
-#define LATE_MS      500u /* shorter waits are not recorded */
-#define SLOW_WAITS   3u   /* a slow member was late this often, ... */
+#define PAUSE_MS     300u    /* a longer gap between two events means that this node did not run */
+#define SILENCE_MS   200u    /* without a delivery while we have sent: the ring stands still */
+#define SLOW_WAITS   3u      /* a slow member was late this often, ... */
 #define SLOW_SUM_MS  5000u   /* for this long in all, ... */
 #define SLOW_GAP_MS  120000u /* with no longer break, ... */
 #define SLOW_LAST_MS 60000u  /* and this recently */
@@ -13,8 +12,8 @@
 
 struct debt {
         bool open;
-        bool ours;       /* this node waits for it, and not only another one */
-        uint64_t age_ms; /* while ours; includes a part of our pauses, so that every wait ends */
+        bool ours;        /* this node waits for it, and not only another one */
+        uint64_t age_ms;  /* while ours; includes a part of our pauses, so that every wait ends */
         uint64_t seen_ms; /* includes none of them, so that a starved node blames nobody */
         uint64_t age_at_piece_ms, seen_at_piece_ms;
 };
@@ -104,7 +103,7 @@ size_t debts_report(const struct repl *r, struct repl_slow ret[REPL_MEMBERS_MAX]
                 struct record c = r->debts->records[i];
                 expire(&c, r->now);
                 uint64_t sum_ms = c.sum_ms[DEBT_ANSWER] + c.sum_ms[DEBT_FLUSH];
-                struct repl_slow s = {.node = c.node, .flush = c.expelled_for == DEBT_FLUSH};
+                struct repl_slow s = {.node = c.node, .disk = c.expelled_for == DEBT_FLUSH};
                 if (c.expulsions >= 2) {
                         s.symptom = SLOW_FLAPPING;
                 } else if (is_out(r, &c)) {
@@ -112,7 +111,7 @@ size_t debts_report(const struct repl *r, struct repl_slow ret[REPL_MEMBERS_MAX]
                 } else if (c.waits >= SLOW_WAITS && sum_ms >= SLOW_SUM_MS &&
                            r->now - c.late_at_ms <= SLOW_LAST_MS) {
                         s.symptom = SLOW_LATE;
-                        s.flush = c.sum_ms[DEBT_FLUSH] > c.sum_ms[DEBT_ANSWER];
+                        s.disk = c.sum_ms[DEBT_FLUSH] > c.sum_ms[DEBT_ANSWER];
                         s.delay_ms = sum_ms / c.waits;
                 } else if (c.dropouts >= 3) {
                         s = (struct repl_slow){.node = c.node, .symptom = SLOW_DROPOUTS};
@@ -205,7 +204,7 @@ void debts_delivered(struct repl *r) {
 void debt_progress(struct repl *r, size_t member, enum debt_kind kind) {
         struct debt *d = &r->debts->of[member][kind];
 
-        if (d->seen_ms >= LATE_MS && repl_phase(r) == PHASE_ACTIVE) {
+        if (d->seen_ms >= REPL_LATE_MS && repl_phase(r) == PHASE_ACTIVE) {
                 struct record *c = record_of(r, member);
                 c->waits++;
                 c->sum_ms[kind] += d->seen_ms;

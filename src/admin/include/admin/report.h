@@ -8,6 +8,7 @@
 #include "admin/conflict_alarm.h"
 #include "admin/scrubber.h"
 #include "admin/settings.h"
+#include "admin/slow.h"
 #include "engine/conflicts.h"
 #include "inotify/herald.h"
 
@@ -21,6 +22,7 @@ struct report_sources {
         struct conflicts *conflicts;
         struct conflict_alarm *alarm;
         struct scrubber *scrubber;
+        struct slow *slow;
         struct nodekeys *nodekeys;
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;

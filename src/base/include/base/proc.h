@@ -17,6 +17,7 @@ struct proc_status {
         bool killed;           /* by any fatal signal that writes no core */
         bool dumping;          /* its threads have stopped, and a core is being written */
         uint64_t capabilities; /* the effective set */
+        uint64_t memory_bytes; /* anonymous and shared, also if swapped out */
 };
 
 errint_t proc_status(pid_t pid, struct proc_status *ret);
@@ -27,6 +28,8 @@ struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
 /* In clock ticks since boot. Unlike the others, this waits for a process that is in execve(2). */
 errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);
 errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
+/* The path of its control group for a controller, "" in cgroup v2; malloc'ed, or NULL. */
+char *proc_cgroup(pid_t pid, const char *controller);
 bool proc_has_exited(pid_t pid); /* also true for a zombie; false if that cannot be told */
 /* The threads of `pid`, or all processes if that is 0; malloc'ed. */
 errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n);

@@ -238,11 +238,13 @@ enum repl_symptom { /* in ascending order of importance */
         SLOW_LATE,
         SLOW_EXPELLED,
         SLOW_FLAPPING, /* it keeps being expelled */
+        SLOW_HUNG,     /* its disk hangs; only its own driver knows that */
 };
+#define REPL_LATE_MS UINT64_C(500) /* shorter waits for a member are not recorded */
 struct repl_slow { /* a node that holds up the others, as this one sees it */
         uint32_t node;
         enum repl_symptom symptom;
-        bool flush;        /* it answered, but did not flush */
+        bool disk;         /* is the cause: it answered, but did not flush */
         uint64_t delay_ms; /* SLOW_LATE: on average, when it is late */
 };
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
