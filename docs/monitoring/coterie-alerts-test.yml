@@ -141,10 +141,10 @@ tests:
           - {labels: '{alertname="CoterieLinkDown"}', value: 1}
           - {labels: '{alertname="CoterieQuorumWeak"}', value: 1}
           - {labels: '{alertname="CoterieMemberExpelled"}', value: 1}
-          - {labels: '{alertname="CoterieMemberJoins"}', value: 1}
-          - {labels: '{alertname="CoterieCatchingUpStuck"}', value: 1}
           - {labels: '{alertname="CoterieMemberSlow"}', value: 1}
           - {labels: '{alertname="CoterieMemberSlowDisk"}', value: 1}
+          - {labels: '{alertname="CoterieMemberJoins"}', value: 1}
+          - {labels: '{alertname="CoterieCatchingUpStuck"}', value: 1}
           - {labels: '{alertname="CoterieLags"}', value: 1}
           - {labels: '{alertname="CoterieConflicts"}', value: 1}
           - {labels: '{alertname="CoterieConflictsInCluster"}', value: 1}

@@ -56,6 +56,7 @@ static void run(struct daemon *d, int signals) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
                         due_ms = sooner(due_ms, daemon_heal(d));
                         due_ms = sooner(due_ms, slow_tick(d->report.slow));
+                        mount_settings_follow_ring(d->admin.settings, &d->cluster);
                         pong_answer(d->admin.nodekeys);
                         if (nodekeys_follow_name(d->admin.nodekeys))
                                 fs_node_renamed(d->fs);

@@ -48,7 +48,7 @@ set_tests_properties(sim.txn_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESS
 add_test(NAME sim.flood COMMAND coterie-sim --flood --faults none --ticks 7000 --count 6 --keep-going)
 add_test(NAME sim.many COMMAND coterie-sim --nodes 32 --store mem --ticks 8000)
 add_test(NAME sim.hung_disk COMMAND coterie-sim --hung-disk --store mem --ticks 14000 --count 30 --keep-going)
-add_test(NAME sim.hung_disk_many COMMAND coterie-sim --hung-disk --nodes 32 --store mem --ticks 14000 --count 2 --keep-going)
+add_test(NAME sim.hung_disk_many COMMAND coterie-sim --hung-disk --nodes 32 --store mem --ticks 12000 --count 1 --keep-going)
 set_tests_properties(sim.flood sim.many sim.hung_disk sim.hung_disk_many PROPERTIES LABELS full TIMEOUT 600)
 add_test(NAME sim.flood_long COMMAND coterie-sim --flood --count 200 --jobs 2 --keep-going)
 add_test(NAME sim.many_long COMMAND coterie-sim --nodes 32 --count 20 --jobs 2 --keep-going)

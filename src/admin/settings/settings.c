@@ -43,6 +43,7 @@ struct mount_settings {
         struct mount_settings_config config;
         pthread_mutex_t lock; /* protects the options in settings[], control_group, and records */
         struct crash_record *records[ARRAY_LEN(settings)];
+        _Atomic uint64_t failover_ms; /* corosync's token and consensus time-outs; 0: unknown */
 };
 
 static struct option_value *value_of(struct options *o, const char *name) {
@@ -101,6 +102,37 @@ void mount_setting_text(struct mount_settings *s, const char *name, char *buf, s
         (void)pthread_mutex_unlock(&s->lock);
 }
 
+/* Corosync needs failover_ms to drop a dead node, and as long again if another one dies meanwhile. */
+static void follow_ring(struct options *o, uint64_t failover_ms) {
+        if (!o->stall_timeout.set)
+                o->stall_timeout.number = MAX_OF((uint64_t)REPL_STALL_TIMEOUT_MS, 2 * failover_ms);
+        if (!o->forgetful_wait.set)
+                o->forgetful_wait.number = MAX_OF((uint64_t)REPL_FORGETFUL_WAIT_MS, 2 * failover_ms);
+}
+
+static void apply_bounds(struct mount_settings *s) {
+        struct options *o = s->config.options;
+
+        HOLD(&s->lock);
+        follow_ring(o, s->failover_ms);
+        engine_set_bounds(s->config.engine, &(struct repl_bounds){.ack_timeout_ms = o->ack_timeout.number,
+                                                                  .forgetful_wait_ms = o->forgetful_wait.number,
+                                                                  .read_only_grace_ms = o->read_only_grace.number,
+                                                                  .grace_follows_ring = !o->read_only_grace.set,
+                                                                  .stall_timeout_ms = options_stall_timeout_ms(o),
+                                                                  .window_bytes = o->send_window.number});
+}
+
+void mount_settings_follow_ring(struct mount_settings *s, const struct cluster *cluster) {
+        struct net_cluster_info ring;
+
+        if (!cluster_info(cluster, &ring) || ring.token_ms == 0)
+                return;
+        uint64_t failover_ms = (uint64_t)ring.token_ms + ring.consensus_ms;
+        if (atomic_exchange(&s->failover_ms, failover_ms) != failover_ms)
+                apply_bounds(s);
+}
+
 static uint32_t padding_bytes(uint64_t choice) {
         return choice == 0 ? 0 : choice == 1 ? 512u : 4096u;
 }
@@ -148,11 +180,7 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
                                      .method = (enum sync_method)o->sync_method.number,
                                      .direct = o->direct.number != 0,
                                      .padding = padding_bytes(o->padding.number)};
-        struct repl_bounds bounds = {.ack_timeout_ms = o->ack_timeout.number,
-                                     .forgetful_wait_ms = o->forgetful_wait.number,
-                                     .read_only_grace_ms = o->read_only_grace.number,
-                                     .stall_timeout_ms = options_stall_timeout_ms(o),
-                                     .window_bytes = o->send_window.number};
+        uint64_t ack_timeout_ms = o->ack_timeout.number;
         uint64_t interval = o->commit_interval.number, bytes = o->commit_bytes.number, log_level = o->log_level.number;
         uint64_t gather = o->gather_time.number;
         (void)pthread_mutex_unlock(&s->lock);
@@ -166,8 +194,8 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         }
         free(c);
         engine_set_commit_interval(s->config.engine, interval);
-        engine_set_bounds(s->config.engine, &bounds);
-        s->config.set_ack_timeout(s->config.ctx, bounds.ack_timeout_ms);
+        apply_bounds(s);
+        s->config.set_ack_timeout(s->config.ctx, ack_timeout_ms);
         fs_set_gather(s->config.fs, gather);
         struct store *store = engine_store(s->config.engine);
         store->ops->set_barrier_bytes(store, bytes);
@@ -227,10 +255,12 @@ static errint_t check_control_group(const struct mount_settings *s, struct optio
         return options_set(fresh, CONTROL_GROUP, name, reason);
 }
 
-static void forget_commands(struct mount_settings *s) {
+static void forget_commands(struct mount_settings *s, struct options *fresh) {
         (void)pthread_mutex_lock(&s->lock);
-        for (size_t i = 0; i < ARRAY_LEN(settings); i++)
+        for (size_t i = 0; i < ARRAY_LEN(settings); i++) {
                 value_of(s->config.options, settings[i].name)->by_command = false;
+                value_of(s->config.options, settings[i].name)->set = value_of(fresh, settings[i].name)->set;
+        }
         (void)pthread_mutex_unlock(&s->lock);
         record_all(s);
 }
@@ -244,6 +274,7 @@ void mount_settings_reload(struct mount_settings *s) {
                 error = check_control_group(s, &fresh, reason);
         if (error < 0)
                 log_error("configuration not reloaded: %s", reason);
+        follow_ring(&fresh, s->failover_ms);
         for (size_t i = 0; error == 0 && i < ARRAY_LEN(settings); i++) {
                 char before[OPTION_TEXT_MAX], after[OPTION_TEXT_MAX];
                 mount_setting_text(s, settings[i].name, before, sizeof(before));
@@ -256,7 +287,8 @@ void mount_settings_reload(struct mount_settings *s) {
                         log_error("configuration: %s", reason);
         }
         if (error == 0) {
-                forget_commands(s);
+                forget_commands(s, &fresh);
+                apply_bounds(s);
                 reload_control_group(s, &fresh);
                 tell_of_the_rest(s, &fresh);
         }

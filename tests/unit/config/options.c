@@ -61,6 +61,7 @@ START_TEST(agree_with_what_they_are_for) {
         ck_assert_uint_eq(o.ack_timeout.number, REPL_ACK_TIMEOUT_MS);
         ck_assert_uint_eq(o.forgetful_wait.number, REPL_FORGETFUL_WAIT_MS);
         ck_assert_uint_eq(o.read_only_grace.number, REPL_READ_ONLY_GRACE_MS);
+        ck_assert_uint_eq(o.stall_timeout.number, REPL_STALL_TIMEOUT_MS);
         ck_assert_uint_eq(o.send_window.number, REPL_WINDOW_DEFAULT);
         options_done(&o);
 }

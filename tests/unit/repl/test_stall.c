@@ -256,6 +256,140 @@ START_TEST(a_lost_quorum_ends_the_stall) {
 }
 END_TEST
 
+/* --- who is blamed for a wait */
+
+static void run_for(struct hcluster *c, uint64_t ms) {
+        for (uint64_t end = c->now + ms; c->now < end;)
+                hc_tick(c, 5 * TICK_MS);
+}
+
+static struct repl_slow slow_seen_by(const struct hcluster *c, size_t i) {
+        struct repl_status s;
+
+        repl_status(c->nodes[i].r, &s);
+        ck_assert_uint_le(s.n_slow, 1);
+        return s.slow[0];
+}
+
+static void assert_nobody_blamed(struct hcluster *c, uint64_t epoch) {
+        for (size_t i = 0; i < c->n; i++) {
+                ck_assert_uint_eq(c->nodes[i].epoch, epoch);
+                ck_assert_uint_eq(slow_seen_by(c, i).node, 0);
+        }
+        hc_done(c);
+}
+
+START_TEST(a_paused_ring_is_no_members_fault) {
+        struct hcluster c;
+        begin(&c, 1000);
+        uint64_t epoch = c.nodes[0].epoch;
+        for (unsigned k = 0; k < 4; k++) {
+                (void)hc_mkdir(&c, 0, "dir");
+                deliver_one(&c);
+                freeze(&c, 3000);
+                hc_settle(&c);
+        }
+        assert_nobody_blamed(&c, epoch);
+}
+END_TEST
+
+/* Node 0 calls fsync while the disks in `held`, as bits, take 3 s. */
+static void sync_slowly(struct hcluster *c, unsigned held) {
+        (void)make_file(c);
+        for (size_t i = 0; i < c->n; i++)
+                c->nodes[i].hold_flushed = held >> i & 1;
+        uint64_t token = hc_barrier(c, 0);
+        run_for(c, 3000);
+        ck_assert_ptr_null(hc_reply(c, 0, token));
+        for (size_t i = 0; i < c->n; i++)
+                hc_step(c, i, &(struct repl_event){.kind = REPL_FLUSHED, .seq = {UINT64_MAX}});
+        run_for(c, 100);
+        hc_ok(c, 0, token);
+}
+
+START_TEST(storage_that_stalls_everywhere_expels_nobody) {
+        struct hcluster c;
+        begin(&c, 1000);
+        uint64_t epoch = c.nodes[0].epoch;
+        sync_slowly(&c, 7);
+        assert_nobody_blamed(&c, epoch);
+}
+END_TEST
+
+START_TEST(a_node_that_waits_for_its_own_disk_stays) {
+        struct hcluster c;
+        begin(&c, 1000);
+        uint64_t epoch = c.nodes[0].epoch;
+        sync_slowly(&c, 1);
+        assert_nobody_blamed(&c, epoch);
+}
+END_TEST
+
+START_TEST(a_slow_disk_is_named_and_then_forgotten) {
+        struct hcluster c;
+        begin(&c, 5000);
+        uint64_t epoch = c.nodes[0].epoch;
+        for (unsigned k = 0; k < 3; k++) {
+                ck_assert_uint_eq(slow_seen_by(&c, 0).node, 0);
+                sync_slowly(&c, 4);
+        }
+        for (size_t i = 0; i < 2; i++) {
+                struct repl_slow s = slow_seen_by(&c, i);
+                ck_assert(s.node == c.nodes[2].node && s.symptom == SLOW_LATE && s.disk);
+        }
+        run_for(&c, 61000);
+        assert_nobody_blamed(&c, epoch);
+}
+END_TEST
+
+START_TEST(a_starved_node_blames_nobody) {
+        struct hcluster c;
+        begin(&c, 5000);
+        uint64_t epoch = c.nodes[0].epoch;
+        for (unsigned k = 0; k < 8; k++) {
+                (void)hc_mkdir(&c, 0, "dir");
+                while (hc_deliver(&c, 0))
+                        hc_events(&c, 0);
+                c.now += 3000;
+                hc_settle(&c);
+        }
+        assert_nobody_blamed(&c, epoch);
+}
+END_TEST
+
+START_TEST(a_node_that_keeps_dropping_out_is_named) {
+        struct hcluster c;
+        begin(&c, 5000);
+        for (unsigned k = 0; k < 3; k++) {
+                ck_assert_uint_eq(slow_seen_by(&c, 0).node, 0);
+                (void)hc_view(&c, HC_SET(0, 1));
+                (void)hc_view(&c, HC_SET(2));
+                run_for(&c, 100);
+                (void)hc_view(&c, ALL3);
+                run_for(&c, 100);
+        }
+        ck_assert_uint_eq(slow_seen_by(&c, 0).node, c.nodes[2].node);
+        ck_assert_int_eq(slow_seen_by(&c, 0).symptom, SLOW_DROPOUTS);
+        ck_assert_uint_eq(slow_seen_by(&c, 2).node, 0);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(the_grace_waits_for_the_ring) {
+        struct hcluster c;
+        begin(&c, 5000);
+        c.nodes[0].r->config.grace_follows_ring = true;
+        (void)hc_view(&c, ALL3);
+        uint64_t follows = hc_mkdir(&c, 0, "a"), fixed = hc_mkdir(&c, 1, "b");
+        freeze(&c, 3500);
+        (void)hc_view(&c, HC_SET(0, 1));
+        run_for(&c, 100);
+        hc_ok(&c, 0, follows);
+        hc_refused(&c, 1, fixed, -EROFS);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_stall(void) {
         Suite *s = suite_create("stall");
         TCase *t = tcase_create("all");
@@ -271,6 +405,13 @@ Suite *suite_stall(void) {
         tcase_add_test(t, views_that_never_last);
         tcase_add_test(t, views_that_never_reach_an_epoch);
         tcase_add_test(t, a_lost_quorum_ends_the_stall);
+        tcase_add_test(t, a_paused_ring_is_no_members_fault);
+        tcase_add_test(t, storage_that_stalls_everywhere_expels_nobody);
+        tcase_add_test(t, a_node_that_waits_for_its_own_disk_stays);
+        tcase_add_test(t, a_slow_disk_is_named_and_then_forgotten);
+        tcase_add_test(t, a_starved_node_blames_nobody);
+        tcase_add_test(t, a_node_that_keeps_dropping_out_is_named);
+        tcase_add_test(t, the_grace_waits_for_the_ring);
         suite_add_tcase(s, t);
         return s;
 }

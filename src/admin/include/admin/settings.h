@@ -4,6 +4,7 @@
  * It owns the lock that protects the changeable options, so read those with mount_setting_text. */
 #pragma once
 
+#include "admin/cluster.h"
 #include "base/crash_table.h"
 #include "config/options.h"
 #include "engine/engine.h"
@@ -37,5 +38,7 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
                            void (*done)(void *ctx, errint_t error), void *ctx,
                            char reason[OPTIONS_REASON]);
 void mount_setting_text(struct mount_settings *s, const char *name, char *buf, size_t size);
+/* Fits the time-outs that were not set to corosync's running ones. */
+void mount_settings_follow_ring(struct mount_settings *s, const struct cluster *cluster);
 /* Rereads the configuration file and logs what changed. Main thread only. */
 void mount_settings_reload(struct mount_settings *s);

@@ -53,7 +53,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(heal, OPTION_BOOL, "heal", "yes", 0, 1, NULL, "in a cluster, replace a damaged database by the tree of the other members") \
         X(heal_pause, OPTION_DURATION, "heal_pause", "10s", 0, 3600000, NULL, "wait this long before the sixth healing in a row, and twice as long before each further one, up to an hour") \
         X(read_only_grace, OPTION_DURATION, "read_only_grace", "5s", 1, 300000, NULL, "how long a request waits for the quorum to return") \
-        X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "fail calls when the corosync ring makes no progress for this long") \
+        X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "fail calls when the corosync ring makes no progress for this long; the default grows with corosync's time-outs") \
         X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "limit on bytes sent but not yet acknowledged by all members")        \
         X(scrub_interval, OPTION_DURATION, "scrub_interval", "7d", 1000, DURATION_NEVER, NULL, "how often to verify the database on disk and repair it from memory; or never") \
         X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "log an error if the daemon makes no progress for this long; or never") \

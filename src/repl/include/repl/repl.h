@@ -168,6 +168,7 @@ struct repl_effects {
 #define REPL_ACK_TIMEOUT_MS     5000u
 #define REPL_FORGETFUL_WAIT_MS  60000u
 #define REPL_READ_ONLY_GRACE_MS 5000u
+#define REPL_STALL_TIMEOUT_MS   25000u /* of the option only */
 #define REPL_WINDOW_DEFAULT     (8u * 1024u * 1024u)
 #define REPL_PORTION_DEFAULT    (512u * 1024u)
 #define REPL_BURST_DEFAULT      (8u * 1024u * 1024u)
