@@ -217,6 +217,11 @@ def owners_are_local(t):
     s.configure('owner = daemon:no-such-group')
     with s.runner():
         eq('no-such-group: this node has no such' in s.wait(1), True)
+    write(s.app, {'conf': 'valid'})
+    s.configure('owner = no-such-user:bin')
+    with s.runner():
+        said = s.wait(1)
+        eq(('fails on this node' in said, 'the rollout failed' in said), (True, False), said)
 
 
 @test

@@ -216,8 +216,10 @@ static size_t show_differences(const struct adoption *a, const struct member *m)
                                                a->plan ? a->members[0].name : "the tree",
                                                after); /* the line above suffices */
         }
-        json_object_foreach(has, name, new) if (!json_object_get(gets, name))(void)
-                cli_done(a->cli, "%s: %s stays local", m->name, name);
+        json_object_foreach(has, name, new) {
+                if (!json_object_get(gets, name))
+                        (void)cli_done(a->cli, "%s: %s stays local", m->name, name);
+        }
         return n;
 }
 

@@ -38,6 +38,10 @@ static int withdraw_undefined(const struct cli *cli, const GPtrArray *definition
         return exit;
 }
 
+static int set_key(const struct cli *cli, const char *key, const char *value) {
+        return cli_ask(cli, 4, (const char *const[]){"node", "set", key, value}, NULL);
+}
+
 int roster_publish(const struct cli *cli, const GPtrArray *definitions) {
         g_autoptr(GString) names = g_string_new(NULL), removed = g_string_new(NULL);
 
@@ -46,8 +50,9 @@ int roster_publish(const struct cli *cli, const GPtrArray *definitions) {
                 if (definition_name_is_valid(d->name))
                         g_string_append_printf(names, "%s%s", names->len ? " " : "", d->name);
         }
-        return withdraw_undefined(cli, definitions, removed) ?: cli_ask(cli, 4, (const char *const[]){"node", "set", SERVICE_REMOVED_KEY, removed->str}, NULL) ?: cli_ask(cli, 4, (const char *const[]){"node", "set", SERVICE_NAMES_KEY, names->str},
-                       NULL);
+        const int exit = withdraw_undefined(cli, definitions, removed)
+                                 ?: set_key(cli, SERVICE_REMOVED_KEY, removed->str);
+        return exit ?: set_key(cli, SERVICE_NAMES_KEY, names->str);
 }
 
 static bool reports(const struct view *v, uint64_t id) {

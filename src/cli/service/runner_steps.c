@@ -146,7 +146,8 @@ static bool run_turn(struct steps *s) {
         const struct definition *d = r->definition;
         g_autofree char *note = NULL;
 
-        if (!went_well(s, "stage", target_take(d, r->view.mountpoint, false, &s->files)) ||
+        if (!went_well(s, "install", target_obstacle(d, r->view.mountpoint)) ||
+            !went_well(s, "stage", target_take(d, r->view.mountpoint, false, &s->files)) ||
             !run(s, "check", d->check) || !ask_standby(s) || !test_before_reload(s) ||
             !go_on_if(s, turn_confirm(&r->turn) && runner_is_unchanged(r)))
                 return false;

@@ -20,6 +20,8 @@ char *target_state_directory(const char *service);
  * They need not exist. Reads no contents. */
 GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint);
 
+/* Why this node can install nothing, whatever the tree holds: an unknown owner, or a bad target. */
+char *target_obstacle(const struct definition *d, const char *mountpoint);
 /* Reads what is to be installed into memory (target_files.h); g_tree_unref it. It is from one
  * position if the paths are unchanged afterwards. A missing or empty path is a problem, or with
  * `lenient` is left out. */

@@ -326,6 +326,18 @@ static char *find_owner(struct take *t, const struct definition_target *target) 
         return NULL;
 }
 
+char *target_obstacle(const struct definition *d, const char *mountpoint) {
+        char *problem = NULL;
+
+        for (const struct definition_target *t = d->targets;
+             !problem && t < d->targets + d->n_targets; t++) {
+                cleanup_free char *root = NULL;
+                problem = t->user ? find_owner(&(struct take){0}, t) : NULL;
+                problem = problem ?: locate(t->local, mountpoint, &root);
+        }
+        return problem;
+}
+
 static char *take_target(struct take t, const struct definition_target *target, bool lenient,
                          GTree *all) {
         g_autoptr(GTree) files = target_files_new();
