@@ -19,7 +19,8 @@ void report_put(struct report *r, const char *key, json_t *value) {
 
 void report_set(struct report *r, const char *key, const char *text) {
         g_autofree char *valid =
-                text ? g_utf8_make_valid(text, (gssize)strnlen(text, TEXT_MAX)) : NULL;
+                text ? g_utf8_make_valid(text, (gssize)MIN_OF(strlen(text), (size_t)TEXT_MAX))
+                     : NULL;
 
         report_put(r, key, json_string(valid));
 }
