@@ -114,8 +114,11 @@ static void post_timer(struct engine *e) {
 static void bounds_call(struct engine *e, void *ctx) {
         cleanup_free struct repl_bounds *bounds = ctx;
 
+        (void)pthread_mutex_lock(&e->repl_lock);
         repl_set_bounds(e->repl, bounds);
-        post_timer(e);
+        (void)pthread_mutex_unlock(&e->repl_lock);
+        if (e->opened && !e->stalled) /* else the next event arms the timers anew */
+                post_timer(e);
 }
 
 static void healing_call(struct engine *e, void *ctx) {
