@@ -100,7 +100,7 @@ def a_starved_daemon_is_named_and_stays(c):
     with repeating(starve), repeating(lambda: c.write(1, 'file', str(time.time()))):
         wait_named(c, ALL, 'late', False)
     assert_told(c, ALL, 'its daemon is slow to answer', False)
-    wait_logged(c, 'node 3 (node3) delays writes by about')
+    wait_logged(c, 'node 3 (node3) delayed writes by about')
     eq(c.status(1)['adopted'], epoch)
 
 

@@ -15,6 +15,7 @@
 #define SAMPLE_MS 200     /* while others find this node slow */
 #define IDLE_MS   5000    /* a node status or a change of role ends the wait */
 #define RECENT_MS 90000u  /* for which a long call to the disk explains this node's slowness */
+#define CAUSE_MS  4000u   /* for a late member to report its disk, before it is logged */
 #define REPEAT_MS 300000u /* without findings, after which the same ones are logged again */
 
 static const char *const symptoms[] = {[SLOW_DROPOUTS] = "dropouts",
@@ -34,7 +35,8 @@ struct slow {
         struct messages *messages;
         _Atomic uint64_t disk_slow_until_ms;
         /* The main thread's: */
-        uint64_t sampled_ms, found_ms;
+        uint64_t sampled_ms, found_ms,
+                began_ms;                  /* began: the present findings; 0: there are none */
         struct findings logged, announced; /* in the daemon's log; in the cluster log */
 };
 
@@ -134,8 +136,9 @@ static char *describe(const struct slow *s, const struct repl_slow *f) {
         case SLOW_DROPOUTS:
                 return g_strdup_printf("%s keeps dropping out of corosync's ring", node);
         case SLOW_LATE:
-                return g_strdup_printf("%s delays writes by about %.1f s: %s", node,
-                                       (double)MAX_OF(f->delay_ms, REPL_LATE_MS) / 1000, cause);
+                return g_strdup_printf("%s delayed writes by about %.1f s in the last minute: %s",
+                                       node, (double)MAX_OF(f->delay_ms, REPL_LATE_MS) / 1000,
+                                       cause);
         case SLOW_EXPELLED:
                 return g_strdup_printf("%s is no longer waited for: %s", node,
                                        f->disk ? cause : "its daemon did not answer");
@@ -152,6 +155,8 @@ static const char *remedy(const struct repl_slow *f) {
         if (f->symptom == SLOW_HUNG)
                 return "check the disk of its database and dmesg, or end the freeze with "
                        "fsfreeze -u; the node then resumes by itself";
+        if (f->disk && f->symptom == SLOW_EXPELLED)
+                return "check the disk of its database; the node rejoins once that keeps up";
         if (f->disk)
                 return "check the disk of its database; if the others have a quorum without it, "
                        "stop coterie there meanwhile";
@@ -194,6 +199,8 @@ static void tell(struct slow *s, const struct repl_status *r, struct findings *a
                 if (r->members[i].synced && !find(all, r->members[i].node))
                         speaker = r->members[i].node;
         for (const struct repl_slow *f = all->items; f < all->items + all->n; f++) {
+                if (f->symptom == SLOW_LATE && !f->disk && s->found_ms - s->began_ms < CAUSE_MS)
+                        continue;
                 g_autofree char *finding = describe(s, f);
                 g_autofree char *line = g_strconcat(finding, "; ", remedy(f), NULL);
                 if (merge(&s->logged, *f))
@@ -230,6 +237,7 @@ int slow_tick(struct slow *s) {
                 s->logged.n = s->announced.n = 0;
         if (all.n > 0)
                 s->found_ms = now_ms;
+        s->began_ms = all.n > 0 ? s->began_ms ?: now_ms : 0;
         tell(s, &status.repl, &all);
         return find(&all, nodekeys_self(s->nodekeys)) ? SAMPLE_MS : IDLE_MS;
 }

@@ -34,7 +34,7 @@ void check_daemon(struct doctor *d) {
                 found(d, LEVEL_FAULT, "daemon", "run as root or as the daemon's user", "permission denied: %s/control.sock",
                       d->cli->run_dir);
         else
-                found(d, LEVEL_FAULT, "daemon", "if it is stopped, resume it with kill -CONT; if it hangs, see /proc/PID/task/*/stack",
+                found(d, LEVEL_FAULT, "daemon", "if it is stopped, resume it with kill -CONT; if it hangs, see /proc/PID/task/*/stack; a killed daemon cannot exit while its disk is frozen or hangs",
                       "the daemon at %s is not responding: %s", d->cli->run_dir, e < 0 ? strerror(-e) : "it returned no status");
         found(d, LEVEL_UNSEEN, "tree", "", "not checked without the daemon: members, settings, limits and conflicts");
 }

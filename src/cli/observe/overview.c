@@ -101,7 +101,7 @@ static size_t missing_rows(struct table *t, const json_t *s) {
                 return 0;
         }
         if (overview_disk_hangs(s) && cli_number(s, "queued_events") > 0) {
-                add(&rows, "unknown: this node has fallen behind, and may have been expelled");
+                add(&rows, "unknown: this node cannot follow the cluster while its disk hangs");
                 return 0;
         }
         json_array_foreach(json_object_get(s, "offline"), i, node) {
