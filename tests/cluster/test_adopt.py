@@ -88,6 +88,9 @@ def it_asks_first_and_can_be_repeated(c):
             listener.bind(f'/proc/{c.init_pid(1)}/root{LOCAL}/socket')
         m.on(2, f'cd {LOCAL}; echo other >conf; echo mine >extra')
         before, options = m.definitions(), '--all --exclude id'
+        for form in ('id/', './id', f'{LOCAL}/id'):
+            eq(m.adopt(f'--dry-run --exclude {form}'), m.adopt('--dry-run --exclude id'))
+        says(m.adopt('--exclude /elsewhere/id', 2), "below the service's directory")
         for said in (m.adopt(options + ' --dry-run'), m.adopt(options, 1),
                      m.adopt(options, 1, 'n\n')):
             says(said, '-other\n+same', 'key differs', 'extra stays local', 'link will be added')

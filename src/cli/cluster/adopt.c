@@ -94,8 +94,14 @@ static int begin(struct adoption *a) {
                 cli_text(cli_node(json_object_get(a->here.status, "members"), id), "name");
         a->members[a->n++] = (struct member){.id = id, .name = name[0] ? name : "this node"};
         g_autoptr(GString) excluded = g_string_new(NULL);
-        for (size_t i = 0; i < arg_count(args, "--exclude"); i++)
-                g_string_append_printf(excluded, "%s\n", arg_nth(args, "--exclude", i));
+        for (size_t i = 0; i < arg_count(args, "--exclude"); i++) {
+                const char *given = arg_nth(args, "--exclude", i), *top = a->here.draft.local;
+                g_autofree char *pattern = g_canonicalize_filename(given, top);
+                if (!path_is_below(pattern, top))
+                        return cli_bad_value(a->cli, "--exclude", given,
+                                             "a pattern of paths below the service's directory");
+                g_string_append_printf(excluded, "%s\n", pattern + strlen(top) + 1);
+        }
         if (excluded->len > 0 && a->here.is_shared)
                 (void)cli_fail(a->cli, 0, "the tree has its files already; --exclude removes none");
         for (char **pattern = a->here.draft.excluded; *pattern; pattern++)

@@ -87,8 +87,10 @@ static errint_t anchor_link(const char *top, const char *local, struct txn_node 
 }
 
 static bool is_excluded(char *const *patterns, const char *relative) {
+        g_autofree char *name = g_path_get_basename(relative);
+
         for (; patterns && *patterns; patterns++)
-                if (fnmatch(*patterns, relative, 0) == 0)
+                if (fnmatch(*patterns, relative, 0) == 0 || fnmatch(*patterns, name, 0) == 0)
                         return true;
         return paths_ignore(relative);
 }
