@@ -140,11 +140,14 @@ def local_changes_are_shown_published_discarded_and_saved(t):
         eq('-1\n+hotfix\n' in s.run('service', 'diff', 'app'), True)
         doctor = subprocess.run([BIN / 'coterie', 'doctor', '--json'], env=s.env, text=True,
                                 capture_output=True).stdout
-        for said in (s.run('service', 'diff', 'app'), s.run('service', 'status'), doctor):
+        for said in (s.run('service', 'diff', 'app'), s.run('service', 'status'), doctor, s.wait()):
             eq(('service publish app' in said, 'service discard app' in said), (True, True), said)
+        eq('coterie put' in s.run('service', 'publish', 'app', s.target / 'local', status=1), True)
         s.run('service', 'discard', 'app', s.target / 'b')
         eq(s.local_changes(), {'conf': 'changed'})
-        (s.target / 'b').unlink()
+        (s.target / 'b').rename(s.target / 'sub/renamed')
+        eq('would stay local' in s.run('service', 'publish', 'app', status=1), True)
+        (s.target / 'sub/renamed').unlink()
         s.run('service', 'publish', 'app')
         s.wait()
         published = {'conf': 'hotfix\n', 'sub/c': '1\n'}

@@ -4,6 +4,8 @@
 #include "service/roster.h"
 #include "service/target.h"
 
+#include <unistd.h>
+
 #define RESTART "run `systemctl restart coterie-service`"
 
 static void check_report(struct doctor *d, struct view *v, const struct view_node *self) {
@@ -63,7 +65,9 @@ static void check_targets(struct doctor *d, const struct definition *x) {
         json_auto_t *changes = NULL;
         g_autofree char *problem = target_local_changes(x, &changes);
 
-        if (problem)
+        if (problem && geteuid() == 0)
+                advise(d, problem);
+        else if (problem) /* only root may read the records */
                 found(d, LEVEL_UNSEEN, "service", "", "%s: %s", x->name, problem);
         if (json_array_size(changes) == 0)
                 return;

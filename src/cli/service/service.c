@@ -7,7 +7,8 @@
 const struct cli_command command_service = COMMAND(
         "service", NULL, NULL, "check changes, and reload services one node at a time",
         .help = "A file /etc/coterie/services.d/NAME.conf (or in $COTERIE_SERVICES_DIR) defines a "
-                "service. Its keys are path (may be repeated), check, reload, health, timeout "
+                "service. Its keys are path (may be repeated), target, owner, check, "
+                "standby, reload, health, timeout "
                 "(30s), settle (2s) and on_failure (hold or revert). When changes to the paths "
                 "have settled, the nodes take turns: check, reload, health. A failure ends the "
                 "rollout.",

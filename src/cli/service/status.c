@@ -321,6 +321,17 @@ static void note_missing_path(const struct view *v) {
         }
 }
 
+static void note_local_changes(const struct view *v) {
+        FOR_NODES (n, v) {
+                const json_t *local = json_object_get(n->report, "local");
+                if (!local)
+                        continue;
+                g_autofree char *text = target_changes_text(v->service, cli_number(local, "count"),
+                                                            cli_text(local, "path"));
+                (void)cli_fail(v->cli, 0, "note that on %s, %s", n->name, text);
+        }
+}
+
 static int conclude(struct wait *w, bool timed_out) {
         const struct view *v = &w->view;
         size_t standby = 0;
@@ -343,6 +354,7 @@ static int conclude(struct wait *w, bool timed_out) {
                 print_failure(stderr, "coterie service: note that the last change failed",
                               w->earlier);
         note_missing_path(v);
+        note_local_changes(v);
         g_autofree char *note = standby ? g_strdup_printf(" (%zu on standby)", standby) : NULL;
         return cli_done(w->cli, "%s is current on %s%s", v->service,
                         counted(v->nodes->len, "node", "nodes").text, note ?: "");

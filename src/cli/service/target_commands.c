@@ -54,6 +54,15 @@ struct selection {
         GTree *changed;
 };
 
+static bool is_installed(const char *service, const char *path) {
+        g_autoptr(GTree) installed = target_installed(service);
+
+        FOR_FILES (f, installed)
+                if (resolve_below(path, f->path))
+                        return true;
+        return false;
+}
+
 static int select_and_run(struct selection s, int (*run)(const struct selection *s)) {
         g_autoptr(GTree) all = NULL, changed = target_files_new();
         const int exit = fail(s.cli, target_changed_files(s.definition, &all));
@@ -64,6 +73,12 @@ static int select_and_run(struct selection s, int (*run)(const struct selection 
         s.changed = changed;
         if (g_tree_nnodes(changed) > 0)
                 return run(&s) ?: exit;
+        if (exit == 0 && s.only && !is_installed(s.definition->name, s.only))
+                return fail(
+                        s.cli,
+                        disk_refusal(s.only,
+                                     "Coterie has installed nothing there; to share a new file, "
+                                     "add it to the tree with `coterie put`"));
         if (exit == 0 && s.cli->json)
                 (void)puts("{\"changes\": []}");
         return exit
@@ -190,11 +205,45 @@ static int refuse_emptying(const struct selection *s) {
                        : 0;
 }
 
+static bool has_removed_content(const struct selection *s, const char *path) {
+        DISK_STATE(local);
+
+        if (disk_read(path, &local) < 0 || blob_size(local.node.content) == 0)
+                return false;
+        FOR_FILES (f, s->changed)
+                if (blob_equal(f->node.content, local.node.content) && !disk_stat(f->path).stx_mode)
+                        return true;
+        return false;
+}
+
+/* A new name is a local file, so only the removal of the old one would reach the other nodes. */
+static int refuse_rename(const struct selection *s) {
+        g_autoptr(GTree) installed = target_installed(s->definition->name);
+
+        FOR_FILES (f, installed) {
+                g_autoptr(GPtrArray) names = NULL;
+                if (s->only || !S_ISDIR(f->node.mode) || disk_list(f->path, &names) < 0)
+                        continue;
+                for (guint i = 0; i < names->len; i++) {
+                        g_autofree char *path = g_build_filename(f->path, names->pdata[i], NULL);
+                        if (!g_tree_lookup(installed, path) && has_removed_content(s, path))
+                                return fail(
+                                        s->cli,
+                                        disk_refusal(path,
+                                                     "it has the content of a removed file, but "
+                                                     "would stay local; rename that in the tree, "
+                                                     "or give the FILE to publish"));
+                }
+        }
+        return 0;
+}
+
 static int publish(const struct selection *s) {
         g_autoptr(GHashTable) sources = g_hash_table_new(g_str_hash, g_str_equal);
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
-        int exit = refuse_emptying(s) ?: plan_locate(s->cli, NULL, false, &root, &path);
+        int exit = refuse_emptying(s) ?: refuse_rename(s);
+        exit = exit ?: plan_locate(s->cli, NULL, false, &root, &path);
         CLEANUP(plan_freep)
         struct plan *plan = plan_new(s->cli, root,
                                      (struct plan_options){.keeps = is_unselected, .ctx = sources});
