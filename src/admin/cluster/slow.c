@@ -68,7 +68,8 @@ static bool merge(struct findings *list, struct repl_slow f) {
                 return true;
         }
         bool news = f.symptom > known->symptom || (f.disk && !known->disk);
-        known->symptom = MAX_OF(known->symptom, f.symptom);
+        if (f.symptom > known->symptom)
+                known->symptom = f.symptom;
         known->delay_ms = MAX_OF(known->delay_ms, f.delay_ms);
         known->disk = known->disk || f.disk;
         return news;
