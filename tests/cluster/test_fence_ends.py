@@ -141,7 +141,7 @@ def a_lease_fences_until_its_connection_is_closed(c):
         eq((fenced(c), do('write("leased")')), (['', ''], 'EIO'))
         eq((do('s.close(); write("leased")'), fenced(c)), ('ok', ['']))
         eq(command('write("leased")'), 'EIO')
-        command('os.kill(os.getppid(), 9)')
+        command('print(flush=True); os.kill(os.getppid(), 9)')  # it dies with its parent
         c.wait(lambda: not fenced(c), 10, 'the command has ended')
 
 
