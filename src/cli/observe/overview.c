@@ -113,6 +113,8 @@ static size_t missing_rows(struct table *t, const json_t *s) {
                 g_autofree char *label = node_label(node);
                 if (strcmp(state, "synced") == 0 || strcmp(state, "no-quorum") == 0)
                         continue;
+                if (strcmp(state, "joining") == 0 && strcmp(cli_text(s, "state"), "expelled") == 0)
+                        continue; /* an expelled node does not see the others join */
                 add(&rows, "%s is %s", label, state);
                 lagging += !cli_node(json_object_get(s, "slow"), cli_number(node, "node"));
         }

@@ -5,6 +5,17 @@
 
 #define READMIT_MAX_MS    60000u
 #define READMIT_STEADY_MS 600000u /* in S for so long: the back-off falls */
+#define NEEDED_FACTOR     6u      /* of the time to join, for a member that the quorum needs */
+
+static bool has_quorum_without(const struct repl *r, uint64_t members) {
+        const struct quorum_notice *q = view_notice(r);
+        uint64_t votes = 0;
+
+        for (size_t i = 0; i < r->n_members; i++)
+                if (r->members[i].in_round && r->members[i].aside == ASIDE_NO && !(members >> i & 1))
+                        votes += r->members[i].state.votes;
+        return q && votes + q->extra >= q->needed;
+}
 
 static uint64_t waited_ms(const struct repl *r, size_t i) {
         return MAX_OF(debt_age_ms(r, i, DEBT_ANSWER), debt_age_ms(r, i, DEBT_FLUSH));
@@ -36,6 +47,9 @@ void expel_check(struct repl *r) {
                 view_ask_round(r, ROUND_OVERDUE);
                 return;
         }
+        /* Joining takes several flushes. Requests do not wait for it without a limit, and without these members they would fail for good. */
+        if ((p == PHASE_PROMISE || p == PHASE_JOINING) && !has_quorum_without(r, late))
+                patience *= NEEDED_FACTOR;
         /* Those before us may not be waiting for anything, so all turns together take only a quarter more. */
         patience += patience * rank / (repl_variant(VARIANT_WAIT_BY_RANK) ? 1 : 4 * r->n_members);
         for (size_t i = 0; i < r->n_members; i++)
@@ -81,7 +95,7 @@ void expel_readmit(struct repl *r, size_t from) {
         view_round(r, view_round_bits(r) | UINT64_C(1) << from, "a new round with a member that came back");
 }
 
-/* --- the expelled member's side: back only when a test write shows that its disk keeps up, and not before the back-off is over */
+/* --- the expelled member's side: back only when a test write shows that its disk keeps up or the quorum needs it, and not before the back-off is over */
 void expel_out(struct repl *r) {
         if (r->readmit_at == 0 || r->readmit_at + READMIT_MAX_MS < r->now) {
                 if (r->active_since && r->now - r->active_since > READMIT_STEADY_MS)
@@ -100,7 +114,7 @@ void expel_probed(struct repl *r, uint64_t took_ms) {
         if (repl_phase(r) != PHASE_EXPELLED)
                 return;
         r->readmit_at = 0;
-        if (took_ms * 4 < repl_ack_timeout(r))
+        if (took_ms * 4 < repl_ack_timeout(r) || !has_quorum_without(r, 0))
                 send_message(r, WIRE_READMIT, NULL, 0, NULL, 0);
         expel_out(r); /* should it be lost, or refused, the next one follows */
 }

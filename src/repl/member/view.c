@@ -296,6 +296,8 @@ static void on_state(struct repl *r, size_t from, const struct wire_header *h, c
                 m->instance = h->instance;
                 m->next_number = h->number + 1;
         }
+        if (repl_phase(r) == PHASE_EXPELLED) /* to tell whether the others need this node */
+                m->state.votes = s->votes;
         if (m->has_state || (repl_phase(r) != PHASE_COLLECT && repl_phase(r) != PHASE_WAITING))
                 return;
         m->has_state = true;

@@ -375,6 +375,32 @@ START_TEST(a_node_that_keeps_dropping_out_is_named) {
 }
 END_TEST
 
+static void persist_slowly(struct hcluster *c, size_t i) {
+        run_for(c, 3000);
+        c->nodes[i].hold_persisted = false;
+        hc_step(c, i, &(struct repl_event){.kind = REPL_PERSISTED});
+        run_for(c, 100);
+}
+
+START_TEST(a_slow_disk_that_the_quorum_needs_is_taken_in) {
+        struct hcluster c;
+        begin(&c, 1000);
+        c.nodes[2].hold_persisted = true;
+        (void)hc_view(&c, HC_SET(0, 2));
+        persist_slowly(&c, 2);
+        ck_assert(c.nodes[0].primary && c.nodes[2].primary);
+
+        (void)make_file(&c);
+        c.nodes[2].hold_flushed = c.nodes[2].hold_persisted = true;
+        uint64_t token = hc_barrier(&c, 0);
+        run_for(&c, 1500);
+        hc_refused(&c, 0, token, -EIO);
+        persist_slowly(&c, 2);
+        ck_assert(c.nodes[0].primary && c.nodes[2].primary);
+        hc_done(&c);
+}
+END_TEST
+
 START_TEST(the_grace_waits_for_the_ring) {
         struct hcluster c;
         begin(&c, 5000);
@@ -412,6 +438,7 @@ Suite *suite_stall(void) {
         tcase_add_test(t, a_starved_node_blames_nobody);
         tcase_add_test(t, a_node_that_keeps_dropping_out_is_named);
         tcase_add_test(t, the_grace_waits_for_the_ring);
+        tcase_add_test(t, a_slow_disk_that_the_quorum_needs_is_taken_in);
         suite_add_tcase(s, t);
         return s;
 }
