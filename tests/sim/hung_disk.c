@@ -74,7 +74,11 @@ static void hang(struct sim *s, void *object, uint64_t value) {
         struct node *caller = &s->nodes[sim_chance(s, 50) ? s->n - 1 : sim_below(s, s->n)];
         struct node *hung = NULL;
 
-        (void)value;
+        for (unsigned i = 0; i < s->n; i++)
+                if (!s->nodes[i].primary) { /* a missing quorum notice delays the cluster's start */
+                        sim_after(s, SIM_S, hang, object, value);
+                        return;
+                }
         for (uint64_t k = sim_between(s, 1, (s->n - 1) / 2); k > 0; k--) {
                 hung = &s->nodes[(caller->i + 1 + sim_below(s, s->n - 1)) % s->n];
                 hung->stuck_until = s->config.ticks * SIM_MS;
