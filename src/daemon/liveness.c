@@ -53,6 +53,8 @@ static struct beat judge(struct liveness *l, struct excuse *excuse) {
         l->idle_ms = excused ? 0 : l->idle_ms + b.next_ms;
         if (excused || (!serves && l->idle_ms < IDLE_MS))
                 b.late = 0;
+        if (l->phase.kind != PHASE_STARTING)
+                guardian_beat(l->guardian, b.late);
         if (excused && l->phase.offer)
                 keeper_progress(l->phase.offer);
         if (b.late || l->phase.kind == PHASE_STARTING ||
@@ -71,7 +73,6 @@ static void *liveness_main(void *arg) {
 
         while (!l->loop.ending) {
                 const struct beat b = judge(l, &excuse);
-                guardian_beat(l->guardian, b.late);
                 if (b.feeds)
                         service_notify("WATCHDOG=1");
                 if (b.extends)
@@ -91,7 +92,6 @@ errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t 
         l->main_answered = l->engine_answered = true;
         l->control_turns = UINT64_MAX;
         (void)pthread_mutex_init(&l->lock, NULL);
-        guardian_beat(guardian, 0); /* it watches from the first one */
         errint_t error = waker_open(&l->loop.wake);
         return error < 0 ? error : thread_loop_start(&l->loop, "liveness", liveness_main, l);
 }
@@ -101,6 +101,10 @@ void liveness_enter(struct liveness *l, struct liveness_phase phase) {
                 return;
         HOLD(&l->lock);
         l->phase = phase;
+        if (phase.kind == PHASE_STARTING)
+                guardian_rest(l->guardian);
+        else
+                guardian_beat(l->guardian, 0); /* it watches from the first one */
         l->idle_ms = l->notified_ms = 0;
         waker_wake(l->loop.wake);
 }

@@ -3,7 +3,7 @@
  *
  * A thread that never touches the disk asks each loop to make a step. The daemon hangs if a loop
  * does not, unless it has an excuse (excuse.h), or if that thread itself falls silent. While it
- * starts or stops there are no loops to ask, so it needs an excuse every 30 s.
+ * takes over or stops there are no loops to ask, so it needs an excuse every 30 s.
  *
  * Main thread only. The caller owns the struct, which starts as zeros and must outlive the engine
  * because the engine answers into it. */
