@@ -143,7 +143,7 @@ static void drop_inode(void *notify, uint64_t ino) {
 }
 
 /* Names first: those that cannot be invalidated yet pause their directory. Dropping pages waits for
- * reads, so it needs the workers; they hold back every open until it is done. */
+ * reads and writes, so it needs the workers; they hold back every open until it is done. */
 errint_t fuse_edge_recover_end(struct fuse_edge *e) {
         sem_t done;
 
@@ -153,6 +153,7 @@ errint_t fuse_edge_recover_end(struct fuse_edge *e) {
                 ;
         (void)sem_destroy(&done);
         fuse_edge_hold(e);
+        hold_pass_writes(e->hold);
         atomic_store(&e->notify->recovering, false);
         errint_t error = edge_workers_start(e);
         if (error < 0)

@@ -21,7 +21,7 @@ struct hold {
         unsigned changing;
         enum gate gate;
         unsigned notifying;
-        bool lost;
+        bool lost, passes_writes;
 };
 
 static gint compare_unique(gconstpointer a, gconstpointer b, gpointer ctx) {
@@ -114,7 +114,7 @@ enum hold_verdict hold_admit(struct hold *h, const struct fuse_in_header *in) {
         if (!atomic_load(&h->holding))
                 return HOLD_COUNTED;
         lock(h);
-        bool held = atomic_load(&h->holding);
+        bool held = atomic_load(&h->holding) && !(h->passes_writes && in->opcode == FUSE_WRITE);
         if (held)
                 g_ptr_array_add(h->held, request_new(h, in, in));
         unlock(h);
@@ -181,6 +181,13 @@ void hold_answered(struct hold *h, uint64_t unique) {
 void hold_set(struct hold *h, bool on) {
         lock(h);
         atomic_store(&h->holding, on);
+        h->passes_writes = false;
+        unlock(h);
+}
+
+void hold_pass_writes(struct hold *h) {
+        lock(h);
+        h->passes_writes = true;
         unlock(h);
 }
 

@@ -45,6 +45,7 @@ bool hold_next_change(struct hold *h, void *buffer, struct fuse_in_header *crash
 /* --- for the thread that restarts */
 
 void hold_set(struct hold *h, bool on);
+void hold_pass_writes(struct hold *h); /* until the next hold_set */
 struct held_request {
         GList link;
         struct crash_table *table;

@@ -365,6 +365,30 @@ def kills_under_load_leave_no_stale_name(t):
         d.coterie('restart')  # the next crash does not count as a quick one
 
 
+APPENDER = '''
+import contextlib, os, select, sys
+fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+print(flush=True)
+while not select.select([0], [], [], 0.001)[0]:
+    with contextlib.suppress(OSError):
+        os.write(fd, b'line')
+'''
+
+
+@test
+def writes_that_arrive_during_a_takeover_do_not_block_it(t):
+    """Such a write keeps its page locked, and the new daemon has to drop that page."""
+    d = t.daemon(options=PATIENT)
+    writers = [python(APPENDER, d.mnt / ('log%d' % i)) for i in range(8)]
+    for writer in writers:
+        writer.stdout.readline()
+    for _ in range(2):
+        crash_and_start(d)
+    for writer in writers:
+        writer.communicate()
+        eq(writer.returncode, 0)
+
+
 @test
 def the_default_delay_is_ten_seconds(t):
     d = t.daemon()
