@@ -5,6 +5,7 @@
 #include "base/child.h"
 
 #include <corosync/cmap.h>
+#include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -54,7 +55,7 @@ static uint64_t get_link_number(cmap_handle_t map, const struct ring_peer *peer,
 static void read_peer(cmap_handle_t map, unsigned node, unsigned link, struct ring_stats *stats) {
         struct ring_peer peer = {.node = node, .link = link};
 
-        if (stats->n_peers == ARRAY_LEN(stats->peers) || !get_link_number(map, &peer, "enabled"))
+        if (!get_link_number(map, &peer, "enabled"))
                 return;
         peer.connected = get_link_number(map, &peer, "connected") != 0;
         peer.mtu = get_link_number(map, &peer, "mtu");
@@ -66,7 +67,36 @@ static void read_peer(cmap_handle_t map, unsigned node, unsigned link, struct ri
         stats->peers[stats->n_peers++] = peer;
 }
 
-static void read_peers(cmap_handle_t config, cmap_handle_t map, struct ring_stats *stats) {
+/* Connecting a UDP socket sends nothing. Host names are not resolved, as that may hang now. */
+static bool is_unroutable(const char *own, const char *peer) {
+        const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
+        struct addrinfo *from = NULL, *to = NULL;
+        bool refused = false;
+
+        if (getaddrinfo(own, NULL, &hints, &from) != 0)
+                return false;
+        if (getaddrinfo(peer, NULL, &hints, &to) == 0) {
+                cleanup_fd int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+                refused = fd >= 0 && bind(fd, from->ai_addr, from->ai_addrlen) == 0 &&
+                          connect(fd, to->ai_addr, to->ai_addrlen) < 0;
+                freeaddrinfo(to);
+        }
+        freeaddrinfo(from);
+        return refused;
+}
+
+static char *get_address(cmap_handle_t config, unsigned position, unsigned link) {
+        char key[CMAP_KEYNAME_MAXLEN], *address = NULL;
+
+        (void)snprintf(key, sizeof(key), "nodelist.node.%u.ring%u_addr", position, link);
+        return cmap_get_string(config, key, &address) == CS_OK ? address : NULL;
+}
+
+/* While knet retries a packet that the kernel refuses, asking for that link's counters blocks
+ * corosync's main loop until the link is repaired (seen with corosync 3.1.7). No token arrives in
+ * that state, and then only the kernel is asked. */
+static void read_peers(cmap_handle_t config, cmap_handle_t map, bool has_token,
+                       struct ring_stats *stats) {
         uint64_t self = get_number(config, "runtime.votequorum.this_node_id");
 
         for (unsigned i = 0;; i++) {
@@ -75,9 +105,17 @@ static void read_peers(cmap_handle_t config, cmap_handle_t map, struct ring_stat
                 uint64_t node = get_number(config, key);
                 if (node == 0)
                         return;
-                for (unsigned link = 0; link < RING_LINKS_MAX && node != self; link++)
-                        if (stats->own_address[link][0])
+                for (unsigned link = 0; link < RING_LINKS_MAX && node != self; link++) {
+                        cleanup_free char *address = get_address(config, i, link);
+                        const char *own = stats->own_address[link];
+                        if (!own[0] || stats->n_peers == ARRAY_LEN(stats->peers))
+                                continue;
+                        if (has_token)
                                 read_peer(map, (unsigned)node, link, stats);
+                        else if (address && is_unroutable(own, address))
+                                stats->peers[stats->n_peers++] = (struct ring_peer){
+                                        .node = (unsigned)node, .link = link, .unroutable = true};
+                }
         }
 }
 
@@ -85,10 +123,8 @@ static void read_own_addresses(cmap_handle_t config, struct ring_stats *stats) {
         unsigned position = (unsigned)get_number(config, "nodelist.local_node_pos");
 
         for (unsigned link = 0; link < RING_LINKS_MAX; link++) {
-                char key[CMAP_KEYNAME_MAXLEN];
-                cleanup_free char *address = NULL;
-                (void)snprintf(key, sizeof(key), "nodelist.node.%u.ring%u_addr", position, link);
-                if (cmap_get_string(config, key, &address) == CS_OK)
+                cleanup_free char *address = get_address(config, position, link);
+                if (address)
                         (void)snprintf(stats->own_address[link], sizeof(stats->own_address[link]),
                                        "%s", address);
         }
@@ -124,11 +160,7 @@ static errint_t ask_corosync(struct ring_stats *stats) {
         stats->token_age_ms = (uint32_t)get_number(map, "stats.srp.time_since_token_last_received");
         stats->retransmits = get_number(map, "stats.srp.mcast_retx");
         read_own_addresses(config, stats);
-        /* While knet retries a packet that the kernel refuses, asking for that link's counters
-         * blocks corosync's main loop until the link is repaired (seen with corosync 3.1.7). No
-         * token arrives in that state. */
-        if (token_arrives(map, stats))
-                read_peers(config, map, stats);
+        read_peers(config, map, token_arrives(map, stats), stats);
         return 0;
 }
 

@@ -12,6 +12,7 @@
 struct ring_peer {
         unsigned node, link;
         bool connected;
+        bool unroutable; /* the kernel refuses to send there; nothing else is known */
         uint64_t mtu; /* payload, as knet has discovered it */
         uint64_t down_count, pings, pongs, send_errors, send_retries;
 };
@@ -21,7 +22,7 @@ struct ring_stats {
         uint64_t token_age_ms; /* since the token was last received */
         uint64_t retransmits;
         char own_address[RING_LINKS_MAX][256]; /* "": no such link */
-        size_t n_peers; /* 0 without knet, and while the token is overdue: see ring_stats.c */
+        size_t n_peers; /* 0 without knet. While the token is overdue, only the unroutable ones */
         struct ring_peer peers[RING_PEERS_MAX];
 };
 

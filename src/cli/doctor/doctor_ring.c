@@ -6,7 +6,7 @@
 #include <string.h>
 
 static const char link_remedy[] = "compare the MTU of all interfaces and switch ports on that link "
-                                  "(ping -M do -s SIZE); check for packet loss and firewalls";
+                                  "(ping -M do -s SIZE); check routes, firewalls and packet loss";
 
 static void report_unread(struct doctor *d, errint_t error, bool stalled) {
         if (error == -ETIMEDOUT)

@@ -38,7 +38,7 @@ static void append_symptom(GString *text, const struct ring_stats *stats,
                            const struct ring_peer *peer) {
         switch (symptom_of(stats, peer)) {
         case LINK_DOWN:
-                g_string_append(text, " is down");
+                g_string_append(text, peer->unroutable ? " has no route" : " is down");
                 break;
         case LINK_SMALL_MTU:
                 g_string_append_printf(text,

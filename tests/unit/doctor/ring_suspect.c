@@ -40,6 +40,8 @@ START_TEST(the_worst_symptom_wins) {
                "link 1 (10.0.1.1) to node 3 carries 1397 bytes per packet, others 8885");
         stats.peers[0].connected = stats.peers[2].connected = false;
         expect(LINK_DOWN, "link 0 (10.0.0.1) to node 2 is down, likewise link 0 to node 3");
+        stats.peers[0].unroutable = true;
+        expect(LINK_DOWN, "link 0 (10.0.0.1) to node 2 has no route, likewise link 0 to node 3");
 }
 END_TEST
 
