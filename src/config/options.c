@@ -282,10 +282,13 @@ static errint_t set_word(struct options *o, char *word, char reason[OPTIONS_REAS
 
 errint_t options_set_list(struct options *o, const char *list, char reason[OPTIONS_REASON]) {
         cleanup_free char *copy = xstrdup(list);
-        char *save = NULL;
 
-        for (char *word = strtok_r(copy, ",", &save); word; word = strtok_r(NULL, ",", &save)) {
-                errint_t error = set_word(o, word, reason);
+        for (char *rest = copy; rest;) {
+                char *word = rest, *value = word + strcspn(word, "=,");
+                if (g_str_has_prefix(value, "=\"")) /* may contain commas, as an SELinux context does */
+                        rest = strchr(value + 2, '"') ?: word;
+                (void)strsep(&rest, ",");
+                errint_t error = word[0] ? set_word(o, word, reason) : 0;
                 if (error < 0)
                         return error;
         }

@@ -187,6 +187,7 @@ struct fuse_edge_config daemon_edge_config(struct daemon *d) {
                                           .allow_dev = o->dev.number != 0,
                                           .allow_suid = o->suid.number != 0,
                                           .no_exec = o->exec.number == 0,
+                                          .contexts = {o->context.text, o->fscontext.text, o->defcontext.text, o->rootcontext.text},
                                           .read_only = o->read_only.number != 0,
                                           .posix_locks_local = options_locks_local(o),
                                           .quick_wakeup = options_quick_wakeup(o),

@@ -186,6 +186,20 @@ static errint_t open_device(int *ret_fd, char *reason, size_t size) {
         return fail(reason, size, r, "cannot open /dev/fuse: %s", strerror(-r));
 }
 
+/* Each in one pair of quotes, since it may contain commas. Returns whether there are any. */
+static bool add_contexts(const struct fuse_edge_config *config, GString *options) {
+        static const char *const names[] = {"context", "fscontext", "defcontext", "rootcontext"};
+        size_t before = options->len;
+
+        for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+                g_autoptr(GString) value = g_string_new(config->contexts[i]);
+                (void)g_string_replace(value, "\"", "", 0);
+                if (value->len > 0)
+                        g_string_append_printf(options, ",%s=\"%s\"", names[i], value->str);
+        }
+        return options->len > before;
+}
+
 /* Without allow_other, which fusermount3 grants only if /etc/fuse.conf says so: the mount is its user's alone. */
 static errint_t mount_as_user(const struct fuse_edge_config *config, const char *path, int *ret_fd, char *reason, size_t reason_size) {
         g_autoptr(GString) options = g_string_new("subtype=coterie,default_permissions,fsname=");
@@ -195,6 +209,7 @@ static errint_t mount_as_user(const struct fuse_edge_config *config, const char 
                 g_string_append_printf(options, "%s%c", *p == ',' || *p == '\\' ? "\\" : "", *p);
         g_string_append_printf(options, ",max_read=%u%s%s", EDGE_MAX_WRITE, config->no_exec ? ",noexec" : "",
                                config->read_only ? ",ro" : "");
+        (void)add_contexts(config, options); /* fusermount3 says so if it does not allow them */
         errint_t r = fusermount_mount(path, options->str, ret_fd, message);
         return r < 0 ? fail(reason, reason_size, r, "cannot mount at %s: %s; use a directory of your own, or run as root", QUOTED(path),
                             message)
@@ -206,13 +221,17 @@ static errint_t mount_as_root(const struct fuse_edge_config *config, const char 
         errint_t r = open_device(&fd, reason, reason_size);
         if (r < 0)
                 return r;
-        char options[256];
-        (void)snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=%u,group_id=%u,default_permissions,allow_other,max_read=%u",
-                       fd, geteuid(), getegid(), EDGE_MAX_WRITE);
+        g_autoptr(GString) options = g_string_new(NULL);
+        g_string_printf(options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u,default_permissions,allow_other,max_read=%u",
+                        fd, geteuid(), getegid(), EDGE_MAX_WRITE);
+        bool labeled = add_contexts(config, options);
         unsigned long flags = (config->allow_dev ? 0 : MS_NODEV) | (config->allow_suid ? 0 : MS_NOSUID) |
                               (config->no_exec ? MS_NOEXEC : 0) | (config->read_only ? MS_RDONLY : 0);
-        if (mount(config->source ? config->source : "coterie", path, FSTYPE, flags, options) < 0) {
+        if (mount(config->source ? config->source : "coterie", path, FSTYPE, flags, options->str) < 0) {
                 r = -errno;
+                if (labeled && (r == -EINVAL || r == -EACCES))
+                        return fail(reason, reason_size, r, "cannot mount at %s with an SELinux context: %s; check that SELinux is enabled "
+                                                            "and that its policy allows the context", QUOTED(path), strerror(-r));
                 if (r == -EPERM || r == -EACCES)
                         return fail(reason, reason_size, r, "permission denied: cannot mount at %s; run as root (CAP_SYS_ADMIN)", QUOTED(path));
                 if (r == -ENODEV)

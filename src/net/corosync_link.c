@@ -300,6 +300,10 @@ static errint_t join_group(struct corosync_link *l, const char *group) {
 static const char *reason_of(errint_t e) {
         switch (e) {
         case -EACCES:
+                if (geteuid() == 0) /* corosync admits root, but only root can give it the files of the connection */
+                        return "no permission to open corosync's files in /dev/shm: if corosync runs as another user, add "
+                               "CapabilityBoundingSet=CAP_DAC_OVERRIDE under [Service] with `systemctl edit coterie`, and restart "
+                               "that unit";
                 return "corosync refuses this process: run the daemon as root, or allow its user in /etc/corosync/uidgid.d";
         case -EPROTONOSUPPORT:
                 return "corosync has no quorum provider: set `provider: corosync_votequorum` in corosync.conf";

@@ -12,6 +12,7 @@
 static const char *const fixed_options[] = {
         "standalone", "db",   "mountpoint", "run_dir",   "source", "node",  "group",  "dev",
         "suid",       "exec", "read_only",  "max_write", "cache",  "epoch", "expire", "posix_locks",
+        "context", "fscontext", "defcontext", "rootcontext",
 };
 
 static char *absolute(const char *directory, const char *path) {
@@ -124,11 +125,12 @@ static void copy_command_line(const struct options *from, struct options *to) {
         }
 }
 
-static bool is_fixed(const char *name) {
-        for (size_t i = 0; name && i < ARRAY_LEN(fixed_options); i++)
-                if (strcmp(name, fixed_options[i]) == 0)
-                        return true;
-        return false;
+/* The default, if the predecessor's version lacked the option. */
+static const char *former_value(const struct origin *o, const struct option_info *info) {
+        for (size_t i = 0; i < o->n_effective; i++)
+                if (g_strcmp0(o->effective[i].name, info->name) == 0)
+                        return o->effective[i].value;
+        return info->def;
 }
 
 /* Without the paths, which can be spelled in several ways. */
@@ -155,16 +157,15 @@ errint_t origin_new_options(const struct origin *o, struct options *ret, struct 
                 return fault_set(f, 2, r, "%s", reason);
         copy_command_line(&o->given, ret);
         origin_make_absolute(o, ret);
-        for (size_t i = 0; i < o->n_effective; i++) {
-                const struct option_late *was = &o->effective[i];
-                if (!is_fixed(was->name))
-                        continue;
-                options_text(ret, options_find(was->name), value, sizeof(value));
-                if (strcmp(value, was->value) != 0)
+        for (size_t i = 0; i < ARRAY_LEN(fixed_options); i++) {
+                const struct option_info *info = options_find(fixed_options[i]);
+                const char *was = former_value(o, info);
+                options_text(ret, info, value, sizeof(value));
+                if (strcmp(value, was) != 0)
                         return fault_set(f, 2, -EINVAL,
                                          "%s cannot change from \"%s\" to \"%s\" while the tree is "
                                          "mounted; stop and start the daemon instead",
-                                         was->name, was->value, value);
+                                         info->name, was, value);
         }
         return 0;
 }

@@ -163,7 +163,9 @@ static const char *changed_option(const struct daemon *d, struct recovery *r) {
         g_auto(GStrv) now = g_strsplit(options->str, "\n", 0);
 
         for (char **line = now; *line; line++) {
-                if (g_strv_contains((const char *const *)was, *line))
+                /* An empty option matches one that the crashed daemon's version lacked. */
+                if (g_strv_contains((const char *const *)was, *line) ||
+                    (g_strcmp0(strchr(*line, '='), "=") == 0 && !strstr(text, *line)))
                         continue;
                 (void)snprintf(r->reason, sizeof(r->reason), "the option %.*s has changed",
                                (int)strcspn(*line, "="), *line);

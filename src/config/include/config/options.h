@@ -14,6 +14,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
 
 #define OPTION_AUTO     2u /* as the maximum of an OPTION_BOOL: it also takes "auto", with this value */
 #define OPTION_TEXT_MAX 4096u
+#define OPTION_CONTEXT_MAX 900u /* four of them fit into the page that mount(2) reads */
 #define COROSYNC_CONF  "/etc/corosync/corosync.conf"
 #define GROUP_NONE     UINT32_MAX
 
@@ -45,6 +46,10 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(dev, OPTION_BOOL, "dev", "no", 0, 1, NULL, "allow device nodes on the mount to be opened")                                            \
         X(suid, OPTION_BOOL, "suid", "no", 0, 1, NULL, "honor setuid and setgid bits on the mount")                                                   \
         X(exec, OPTION_BOOL, "exec", "yes", 0, 1, NULL, "allow programs on the mount to be executed")                                               \
+        X(context, OPTION_TEXT, "context", "", 0, OPTION_CONTEXT_MAX, NULL, "SELinux context of all files, as in mount(8)") \
+        X(fscontext, OPTION_TEXT, "fscontext", "", 0, OPTION_CONTEXT_MAX, NULL, "SELinux context of the filesystem itself, as in mount(8)") \
+        X(defcontext, OPTION_TEXT, "defcontext", "", 0, OPTION_CONTEXT_MAX, NULL, "SELinux context of unlabeled files, as in mount(8)") \
+        X(rootcontext, OPTION_TEXT, "rootcontext", "", 0, OPTION_CONTEXT_MAX, NULL, "SELinux context of the root directory, as in mount(8)") \
         X(read_only, OPTION_BOOL, "read_only", "no", 0, 1, NULL, "mount read-only; with standalone, the database is not written either")   \
         X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "auto", 0, OPTION_AUTO, NULL, "under load, keep idle processors polling (/dev/cpu_dma_latency) for lower latency at higher power use; auto: only in a virtual machine with at most 4 processors") \
         X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "whether flock(2) and fcntl(2) locks apply to the whole cluster or only to this node; auto: local if standalone") \

@@ -12,6 +12,7 @@ struct fuse_edge_config {
         unsigned threads;         /* 0: number of cores + 2, at most 16 */
         bool allow_dev, allow_suid; /* default nodev,nosuid */
         bool no_exec;
+        const char *contexts[4];  /* SELinux: context, fscontext, defcontext, rootcontext; NULL or "": none */
         bool read_only;
         bool posix_locks_local;   /* FLUSH is not wanted where nothing was written */
         bool quick_wakeup;        /* processors may be kept from sleeping while requests come densely */
