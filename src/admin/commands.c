@@ -2,6 +2,7 @@
 #include "admin/commands.h"
 
 #include "admin/caller.h"
+#include "admin/owner_names.h"
 #include "base/nearest.h"
 #include "base/text.h"
 #include "base/utc.h"
@@ -54,6 +55,11 @@ static void run_locks(struct ctl_call *c) {
 static void run_usage(struct ctl_call *c) {
         if (needs_tree(c))
                 reply_text(c, report_usage(targets_of(c)->state));
+}
+
+static void run_owners(struct ctl_call *c) {
+        if (needs_tree(c))
+                reply_text(c, owner_names_report(targets_of(c)->state));
 }
 
 static void run_metrics(struct ctl_call *c) {
@@ -423,6 +429,7 @@ const struct ctl_command daemon_commands[] = {
         {"metrics", 0, 0, "metrics", run_metrics, ""},
         {"locks", 0, 0, "locks", run_locks, ""},
         {"usage", 0, 0, "usage", run_usage, NULL},
+        {"owners", 0, 0, "owners", run_owners, NULL},
         {"sync", 0, 1, "sync [checkpoint]", run_sync, NULL},
         {"scrub", 0, 0, "scrub", run_scrub, NULL},
         {"set", 2, 3, "set NAME VALUE [check]", run_set, NULL},

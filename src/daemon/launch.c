@@ -1,5 +1,6 @@
 /* launch.c: running a daemon: signals, the loop, foreground and background. */
 #include "daemon/daemon.h"
+#include "admin/owner_names.h"
 #include "base/disk_wait.h"
 #include "wiring.h"
 
@@ -48,6 +49,7 @@ static void begin_liveness(struct daemon *d) {
 
 static void run(struct daemon *d, int signals) {
         struct status_text status = {0};
+        struct owner_lookup *lookup = NULL;
 
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
@@ -56,6 +58,7 @@ static void run(struct daemon *d, int signals) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
                         due_ms = sooner(due_ms, daemon_heal(d));
                         due_ms = sooner(due_ms, slow_tick(d->report.slow));
+                        due_ms = sooner(due_ms, owner_names_tick(&lookup, d->admin.nodekeys));
                         mount_settings_follow_ring(d->admin.settings, &d->cluster);
                         pong_answer(d->admin.nodekeys);
                         if (nodekeys_follow_name(d->admin.nodekeys))
@@ -73,6 +76,7 @@ static void run(struct daemon *d, int signals) {
                         waker_clear(d->wake); /* only the flags count */
                 daemon_restart(d);
         }
+        owner_lookup_release(lookup);
 }
 
 static int block_signals(void) {

@@ -59,6 +59,8 @@ void check_conf_versions(struct doctor *d);
 /* doctor_peers.c */
 void check_peers(struct doctor *d);
 void check_slow(struct doctor *d);
+/* doctor_owners.c */
+void check_owners(struct doctor *d);
 /* doctor_memory.c */
 void check_memory(struct doctor *d);
 /* doctor_cluster.c */
