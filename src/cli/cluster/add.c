@@ -13,6 +13,7 @@
 #include "conf_apply.h"
 #include "config/conf_rollout.h"
 #include "host.h"
+#include "owner_diff.h"
 #include "quorum.h"
 #include "remote.h"
 #include "repl/repl.h"
@@ -401,5 +402,7 @@ int cluster_add(struct cli *cli) {
                 exit = plan(&a);
         if (exit == 0)
                 exit = check_host_name(&a);
+        if (exit == 0)
+                owner_diff_warn(cli, a.remote, a.name, cli_text(a.where.status, "mountpoint"));
         return exit != 0 ? exit : join(&a);
 }

@@ -5,6 +5,7 @@
 #include "addresses.h"
 #include "adopt_node.h"
 #include "core/feature.h"
+#include "ctl/accounts.h"
 #include "host.h"
 #include "retire.h"
 
@@ -83,6 +84,11 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
 
         if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0)
                 return retire_serve(e->cli, request, reply);
+        if (strcmp(kind, "accounts") == 0) {
+                (void)json_object_set_new(reply, kind,
+                                          accounts_look_up(cli_text(request, "ids"), SIZE_MAX));
+                return NULL;
+        }
         if (strcmp(kind, "adopt") == 0)
                 return adopt_node_serve(e->cli, request, reply);
         if (strcmp(kind, "describe") == 0 && !e->inspected)

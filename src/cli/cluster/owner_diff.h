@@ -1,7 +1,7 @@
 /* owner_diff.h: says where nodes have different names for an id (ctl/accounts.h). */
 #pragma once
 
-#include "cli.h"
+#include "remote.h"
 
 #define OWNER_REMEDY                                                                               \
         "give each account the same id on all nodes with `usermod -u` or `groupmod -g`, and "      \
@@ -12,3 +12,6 @@
  * *ret_exposed tells whether the file gives rights to different accounts. */
 char *owner_diff(const json_t *owners, const char *id, json_t *nodes, const char *mountpoint,
                  bool *ret_exposed);
+/* Compares this node with a machine that is about to join. Only warns. */
+void owner_diff_warn(struct cli *cli, struct remote *remote, const char *name,
+                     const char *mountpoint);

@@ -148,7 +148,7 @@ json_t *remote_ask(struct remote *r, json_t *request) {
                 return NULL;
         if (!sent)
                 return fail(r, "corosync.conf or an option is not in UTF-8");
-        if (json_dumpfd(sent, r->to, JSON_COMPACT) == 0)
+        if (r->pid != 0 && json_dumpfd(sent, r->to, JSON_COMPACT) == 0)
                 (void)io_write_all(r->to, "\n", 1); /* a failure shows when reading */
         while (getline(&line, &size, r->from) > 0) {
                 json_auto_t *reply = json_loads(line, 0, NULL);

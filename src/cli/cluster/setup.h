@@ -5,6 +5,7 @@
  *
  * request  | its keys                      | keys of the reply
  * describe | cluster, key, links           | name, addresses, enrolled, feature_level_max
+ * accounts | ids                           | accounts (see ctl/accounts.h)
  * check    | conf                          |
  * start    | conf                          |
  * status   |                               | status (absent if the daemon does not answer)

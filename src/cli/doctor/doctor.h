@@ -30,6 +30,9 @@ struct doctor {
 void found(struct doctor *d, enum level level, const char *check, const char *remedy, const char *fmt, ...)
         __attribute__((format(printf, 5, 6)));
 static inline const json_t *cluster_of(const struct doctor *d) { return json_object_get(d->status, "cluster"); } /* NULL: none, or standalone */
+/* Sends these words to the daemon; see cli_ask_quietly. */
+#define doctor_ask(d, ...) \
+        cli_ask_quietly((d)->cli, (d)->cli->timeout_ms, ARRAY_LEN(((const char *[]){__VA_ARGS__})), (const char *const[]){__VA_ARGS__})
 
 /* doctor_node.c */
 void check_daemon(struct doctor *d);

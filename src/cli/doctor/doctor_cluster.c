@@ -58,7 +58,7 @@ void check_corosync(struct doctor *d) {
         else if (c && !cli_text(c, "problem")[0] && cli_flag(json_object_get(d->status, "store"), "failed"))
                 found(d, LEVEL_UNSEEN, "corosync", "", "coteried does not connect while it cannot write its database");
         else if (c)
-                found(d, LEVEL_FAULT, "corosync", "coteried connects by itself once corosync runs; see journalctl -u corosync; " IF_OUTDATED,
+                found(d, LEVEL_FAULT, "corosync", "coteried connects by itself once that is corrected; see journalctl -u corosync; " IF_OUTDATED,
                       "not connected: %s", cli_text(c, "problem")[0] ? cli_text(c, "problem") : "coteried is still connecting");
         else if (!d->text)
                 return; /* nothing says that this is a node of a cluster */
@@ -258,7 +258,7 @@ static bool check_their_clock(struct doctor *d, const json_t *m) {
 /* Each daemon says its own. */
 static void check_versions(struct doctor *d, size_t members) {
         const char *own = cli_text(d->status, "version");
-        json_auto_t *list = cli_ask_quietly(d->cli, d->cli->timeout_ms, 4, (const char *const[]){"node", "get", "", "version"});
+        json_auto_t *list = doctor_ask(d, "node", "get", "", "version");
         const json_t *m;
         size_t i, said = 0, others = 0;
 

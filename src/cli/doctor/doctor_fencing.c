@@ -19,8 +19,7 @@ void check_fencing(struct doctor *d) {
                 found(d, LEVEL_ADVICE, "fencing", GIVE_PTRACE,
                       "the daemon cannot see what other processes have open, so one that holds a "
                       "lock across a stop may stay fenced until it exits");
-        json_auto_t *locks =
-                cli_ask_quietly(d->cli, d->cli->timeout_ms, 1, (const char *const[]){"locks"});
+        json_auto_t *locks = doctor_ask(d, "locks");
         if (!locks)
                 found(d, LEVEL_UNSEEN, "fencing", "", "the daemon did not list its locks");
         for (size_t i = 0; (lock = json_array_get(locks, i)); i++) {

@@ -13,20 +13,17 @@
 #define POLL_US      30000u
 #define QUESTION_MAX 400u /* bytes, so that the answers to several fit into one key */
 
-static json_t *get_key(const struct doctor *d, const char *key) {
-        return cli_ask_quietly(d->cli, d->cli->timeout_ms, 4,
-                               (const char *const[]){"node", "get", "", key});
-}
-
 static const char *value_of(const json_t *member) {
         return cli_text(json_array_get(json_object_get(member, "keys"), 0), "value");
 }
 
 static json_t *nodes_to_ask(struct doctor *d) {
-        json_auto_t *versions = get_key(d, "version");
+        json_auto_t *versions = doctor_ask(d, "node", "get", "", "version");
         json_t *nodes = json_object();
         const json_t *m = NULL;
 
+        if (json_array_size(versions) == 0)
+                found(d, LEVEL_UNSEEN, "owners", "", "the daemon does not list the members");
         for (size_t i = 0; (m = json_array_get(versions, i)); i++)
                 if (value_of(m)[0] && strverscmp(value_of(m), ACCOUNTS_SINCE) < 0)
                         found(d, LEVEL_UNSEEN, "owners", "upgrade that node",
@@ -40,8 +37,8 @@ static json_t *nodes_to_ask(struct doctor *d) {
 /* Returns whether it is time for a new question. Another doctor on this node may have replaced the
  * last one, which serves as well, or removed it. */
 static bool take_answers(const struct doctor *d, json_t *nodes) {
-        json_auto_t *questions = get_key(d, ACCOUNTS_QUESTION);
-        json_auto_t *answers = get_key(d, ACCOUNTS_ANSWER);
+        json_auto_t *questions = doctor_ask(d, "node", "get", "", ACCOUNTS_QUESTION);
+        json_auto_t *answers = doctor_ask(d, "node", "get", "", ACCOUNTS_ANSWER);
         const char *own = value_of(cli_node(questions, cli_number(cluster_of(d), "node")));
         const json_t *m = NULL;
         size_t n = 0;
@@ -64,15 +61,15 @@ static bool ask_next(const struct doctor *d, json_t *owners, json_t *nodes) {
 
         json_object_foreach(owners, id, value) {
                 bool missing = false;
-                json_object_foreach(nodes, node, value) missing =
-                        missing || !json_object_get(value, id);
+                json_object_foreach(nodes, node, value) {
+                        missing = missing || !json_object_get(value, id);
+                }
                 if (missing && question->len < QUESTION_MAX)
                         g_string_append_printf(question, " %s", id);
         }
         if (question->len == strlen(tag))
                 return false;
-        const char *const words[] = {"node", "set", ACCOUNTS_QUESTION, question->str};
-        json_decref(cli_ask_quietly(d->cli, d->cli->timeout_ms, ARRAY_LEN(words), words));
+        json_decref(doctor_ask(d, "node", "set", ACCOUNTS_QUESTION, question->str));
         return true;
 }
 
@@ -89,12 +86,12 @@ static void gather(struct doctor *d, json_t *owners, json_t *nodes) {
                         break;
                 (void)usleep(POLL_US);
         }
-        json_decref(cli_ask_quietly(d->cli, d->cli->timeout_ms, 3,
-                                    (const char *const[]){"node", "unset", ACCOUNTS_QUESTION}));
+        json_decref(doctor_ask(d, "node", "unset", ACCOUNTS_QUESTION));
         json_object_foreach(nodes, node, names) {
                 size_t missing = 0;
-                json_object_foreach(owners, id, file) missing +=
-                        !json_is_string(json_object_get(names, id));
+                json_object_foreach(owners, id, file) {
+                        missing += !json_is_string(json_object_get(names, id));
+                }
                 if (missing > 0)
                         found(d, LEVEL_UNSEEN, "owners",
                               "try `getent passwd` and `getent group` there, or a longer --timeout",
@@ -110,8 +107,7 @@ void check_owners(struct doctor *d) {
 
         if (json_array_size(json_object_get(d->status, "members")) < 2)
                 return;
-        json_auto_t *owners =
-                cli_ask_quietly(d->cli, d->cli->timeout_ms, 1, (const char *const[]){"owners"});
+        json_auto_t *owners = doctor_ask(d, "owners");
         if (!owners)
                 found(d, LEVEL_UNSEEN, "owners",
                       "run `coterie doctor` as root, on a synced node with coteried " ACCOUNTS_SINCE

@@ -13,10 +13,6 @@
 
 #define POLL_US 50000u
 
-static json_t *ask(const struct doctor *d, size_t n, const char *const *words) {
-        return cli_ask_quietly(d->cli, d->cli->timeout_ms, n, words);
-}
-
 /* Fails for members of the control group, who may only read. */
 static bool send_ping(const struct doctor *d) {
         g_autofree char *value = g_strdup_printf("%016" PRIx64, env_random64(env_system()));
@@ -64,7 +60,7 @@ static json_t *members_to_ask(const struct doctor *d) {
 /* Removes from `silent` those that have answered, have left, or cannot answer. Another doctor on
  * this node may have replaced the ping, which serves as well, or removed it. */
 static bool take_answers(struct doctor *d, json_t *silent) {
-        json_auto_t *nodes = ask(d, 2, (const char *const[]){"node", "get"});
+        json_auto_t *nodes = doctor_ask(d, "node", "get");
         const char *ping = value_of(keys_of(nodes, cli_number(cluster_of(d), "node")), PING_KEY);
 
         if (!ping[0])
@@ -91,13 +87,13 @@ static bool await_answers(struct doctor *d, json_t *silent) {
                 (void)usleep(POLL_US);
                 asked = take_answers(d, silent);
         }
-        json_decref(ask(d, 3, (const char *const[]){"node", "unset", PING_KEY}));
+        json_decref(doctor_ask(d, "node", "unset", PING_KEY));
         return asked;
 }
 
 /* Such a daemon may have sent no ping, or not have read the answers. */
 static bool own_daemon_lags(const struct doctor *d) {
-        json_auto_t *now = ask(d, 1, (const char *const[]){"status"});
+        json_auto_t *now = doctor_ask(d, "status");
 
         return !cli_flag(now, "primary") || overview_disk_hangs(now) ||
                cli_flag(json_object_get(now, "store"), "waiting") ||

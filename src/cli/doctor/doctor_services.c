@@ -79,9 +79,7 @@ static void check_targets(struct doctor *d, const struct definition *x) {
 /* All nodes' reports count too: this node may have lost a service that the others remember. */
 void check_services_state(struct doctor *d) {
         g_autoptr(GPtrArray) definitions = definitions_load();
-        json_auto_t *members = d->status ? cli_ask_quietly(d->cli, d->cli->timeout_ms, 3,
-                                                           (const char *const[]){"node", "get", ""})
-                                         : NULL;
+        json_auto_t *members = d->status ? doctor_ask(d, "node", "get", "") : NULL;
         g_autoptr(GPtrArray) names = report_names(members);
 
         for (guint i = 0; definitions && i < definitions->len; i++) {
