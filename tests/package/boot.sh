@@ -8,6 +8,8 @@ mount -t proc proc "$root/proc"
 # systemd itself raises fs.file-max and fs.nr_open. Only the network's sysctls are the machine's own.
 mount --bind -o ro "$root/proc/sys" "$root/proc/sys"
 mount --bind /proc/sys/net "$root/proc/sys/net"
+# Pacemaker resets its machine through this file when it panics.
+[ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null "$root/proc/sysrq-trigger"
 mount -t sysfs -o ro sysfs "$root/sys"
 mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 mount -t tmpfs -o mode=755 tmpfs "$root/run"

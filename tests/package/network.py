@@ -136,14 +136,14 @@ class Network:
         roots.run('ssh-keygen', '-t', 'ed25519', '-N', '', '-f', keys / 'id_ed25519')
         public = (keys / 'id_ed25519.pub').read_text()
         (keys / 'authorized_keys').write_text(public)
-        (keys / 'known_hosts').write_text('10.79.0.*,*.example.org ' + public)
+        (keys / 'known_hosts').write_text(f'10.79.0.*,*.example.org,{",".join(NAMES)} {public}')
 
     def install(self, *names, first_address=1):
         """Boots new machines. Those that had their names are lost."""
         self.lose(*names)
         for name in names:
             self.nodes[name] = Node(self, name, '10.79.0.%d' % (first_address + NAMES.index(name)))
-        hosts = ''.join('%s %s.example.org\n' % (n.address, n.name) for n in self.nodes.values())
+        hosts = ''.join(f'{n.address} {n.name}.example.org {n.name}\n' for n in self.nodes.values())
         for node in self.nodes.values():
             node.write('etc/hosts', '127.0.0.1 localhost\n' + hosts)
         new = [self.nodes[name] for name in names]

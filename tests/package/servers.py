@@ -15,12 +15,12 @@ Description: the command of a build directory
 '''
 
 
-def download(place):
+def download(place, packages=(*PACKAGES, 'bind9-host')):
     """The packages, and what this system lacks for them. Nothing is installed here."""
     (place / 'partial').mkdir(parents=True)
     done = roots.run('apt-get', '-y', '--download-only', '--reinstall', '--no-install-recommends',
                      '-o', f'Dir::Cache::archives={place}', '-o', 'Debug::NoLocking=1', 'install',
-                     *PACKAGES, 'bind9-host', check=False, timeout=600)
+                     *packages, check=False, timeout=600)
     if done.returncode != 0:
         raise roots.Skip('needs a Debian mirror: ' + done.stderr.strip())
 
