@@ -286,7 +286,7 @@ errint_t options_set_list(struct options *o, const char *list, char reason[OPTIO
         for (char *rest = copy; rest;) {
                 char *word = rest, *value = word + strcspn(word, "=,");
                 if (g_str_has_prefix(value, "=\"")) /* may contain commas, as an SELinux context does */
-                        rest = strchr(value + 2, '"') ?: word;
+                        rest = strstr(value + 2, "\"") ?: word;
                 (void)strsep(&rest, ",");
                 errint_t error = word[0] ? set_word(o, word, reason) : 0;
                 if (error < 0)

@@ -1,4 +1,4 @@
-/* fuzz_config.c: the configuration file.
+/* fuzz_config.c: the configuration file, and the list after -o.
  *
  * Checked: what is refused is refused with one line that begins with the file and a line of it; what is taken stays within its bounds, and
  * says the same when it is written out and read again. */
@@ -56,6 +56,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         } else {
                 check_taken(&o);
         }
+        cleanup_free char *list = strndup(size > 0 ? (const char *)data : "", size);
+        if (options_set_list(&o, list, reason) < 0)
+                POST(reason[0] && !strchr(reason, '\n'));
         options_done(&o);
         return 0;
 }

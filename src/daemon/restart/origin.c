@@ -10,9 +10,10 @@
 
 /* The kernel was told of these when the tree was mounted, or they say which tree it is. */
 static const char *const fixed_options[] = {
-        "standalone", "db",   "mountpoint", "run_dir",   "source", "node",  "group",  "dev",
-        "suid",       "exec", "read_only",  "max_write", "cache",  "epoch", "expire", "posix_locks",
-        "context", "fscontext", "defcontext", "rootcontext",
+        "standalone",  "db",        "mountpoint", "run_dir",    "source",
+        "node",        "group",     "dev",        "suid",       "exec",
+        "read_only",   "max_write", "cache",      "epoch",      "expire",
+        "posix_locks", "context",   "fscontext",  "defcontext", "rootcontext",
 };
 
 static char *absolute(const char *directory, const char *path) {
