@@ -143,7 +143,7 @@ class Network:
         self.lose(*names)
         for name in names:
             self.nodes[name] = Node(self, name, '10.79.0.%d' % (first_address + NAMES.index(name)))
-        hosts = ''.join(f'{n.address} {n.name}.example.org {n.name}\n' for n in self.nodes.values())
+        hosts = ''.join('%s %s.example.org\n' % (n.address, n.name) for n in self.nodes.values())
         for node in self.nodes.values():
             node.write('etc/hosts', '127.0.0.1 localhost\n' + hosts)
         new = [self.nodes[name] for name in names]

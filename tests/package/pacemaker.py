@@ -24,6 +24,9 @@ def install(net: Network, *names: str) -> list[Node]:
                      systemctl enable --now pcsd''')
 
     nodes = net.install(*names)
+    hosts = ''.join(f'{node.address} {name}\n' for name, node in net.nodes.items())
+    for node in net.nodes.values():
+        node.write('etc/hosts', '127.0.0.1 localhost\n' + hosts)
     on_all(prepare, nodes)
     return nodes
 
