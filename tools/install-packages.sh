@@ -10,10 +10,10 @@ quick="acl attr binutils e2fsprogs fish iproute2 kmod procps util-linux zsh zstd
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="bindfs bpftrace ca-certificates corosync corosync-qdevice corosync-qnetd git gnuplot-nox jq libacl1-dev man-db prometheus psmisc rsync systemd util-linux-extra xfsprogs
       ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
-      moreutils nano openssh-client openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
+      moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
       age btrfs-progs bzip2 curl nginx restic rrdcached rrdtool strace xz-utils
       clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
-nightly="cppcheck dbus haproxy lintian openssh-server qemu-system-x86 spin"
+nightly="cppcheck dbus haproxy lintian qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in

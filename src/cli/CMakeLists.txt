@@ -1,7 +1,7 @@
 # The `coterie` command. It asks the daemon over the control socket; `coterie check` works offline and links the store's own checker for
 # that, so that there is one implementation of what a sound database is.
 file(GLOB_RECURSE cli_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-pkg_check_modules(CMAP REQUIRED IMPORTED_TARGET libcmap) # `doctor` reads corosync's statistics
+pkg_check_modules(CMAP REQUIRED IMPORTED_TARGET libcmap libcpg) # corosync's statistics and users
 
 # The path rule that gives pmxcfs's behaviour, as the header pmxcfs_rules.h.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS pmxcfs/pmxcfs.rules)

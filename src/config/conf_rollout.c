@@ -7,6 +7,7 @@
 
 #include <glib.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -87,6 +88,12 @@ char *rollout_refusal(const char *path, const char *text, uint32_t node) {
                 return problem;
         if (access(directory, W_OK) < 0)
                 return g_strdup_printf("cannot write to %s: %s", directory, strerror(errno));
+        struct stat st;
+        if (stat(path, &st) == 0 && (st.st_uid != geteuid() || st.st_gid != getegid()) &&
+            access(path, W_OK) < 0)
+                return g_strdup_printf(
+                        "its daemon may not write to %s, and so cannot keep its owner; use `conf put`, `install` and `reload`",
+                        path);
         if (!g_file_get_contents(path, &installed, &len, NULL) ||
             conf_parse(installed, len, was, reason, sizeof(reason)) < 0 ||
             was->version < next->version || strcmp(installed, text) == 0)
@@ -99,6 +106,24 @@ char *rollout_refusal(const char *path, const char *text, uint32_t node) {
 static char *replace(const char *path, const void *data, size_t len, struct io_options options) {
         errint_t r = io_replace(AT_FDCWD, path, data, len, options);
 
+        return r < 0 ? g_strdup_printf("cannot write %s: %s", path, strerror(-r)) : NULL;
+}
+
+/* The daemon's unit forbids chown(2), so only the old inode can have the right owner. A new file
+ * takes its place while it is rewritten, so that `path` always has a whole text. */
+static char *replace_reusing_inode(const char *path, const void *data, size_t len,
+                                   struct io_options options) {
+        g_autofree char *aside = g_strconcat(path, ".rewritten", NULL);
+        cleanup_fd int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+        errint_t r = fd < 0 ? -errno : 0;
+
+        (void)unlink(aside); /* a crash may have left it */
+        r = r ?: (link(path, aside) < 0 ? -errno : 0);
+        r = r ?: io_replace(AT_FDCWD, path, data, len, options);
+        r = r ?: io_write_all(fd, data, len);
+        if (r == 0 && (ftruncate(fd, (off_t)len) < 0 || fsync(fd) < 0 || rename(aside, path) < 0))
+                r = -errno;
+        r = r ?: io_flush_parent(AT_FDCWD, path);
         return r < 0 ? g_strdup_printf("cannot write %s: %s", path, strerror(-r)) : NULL;
 }
 
@@ -117,5 +142,10 @@ char *replace_keeping_old(const char *path, const void *data, size_t len, mode_t
                 return NULL;
         g_autofree char *copy = g_strconcat(path, ".old", NULL);
         const struct io_options same = {.like = &st};
-        return replace(copy, old, old_len, same) ?: replace(target, data, len, same);
+        char *problem = replace(copy, old, old_len, same);
+        struct stat made;
+        if (!problem && stat(copy, &made) == 0 &&
+            (made.st_uid != st.st_uid || made.st_gid != st.st_gid))
+                return replace_reusing_inode(target, data, len, same);
+        return problem ?: replace(target, data, len, same);
 }

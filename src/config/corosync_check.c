@@ -14,7 +14,9 @@ static const char quiet[] = "\nlogging {\nto_stderr: yes\nto_logfile: no\nto_sys
 char *corosync_check(const char *text, const char *key_file, bool only_syntax) {
         g_autofree char *key =
                 key_file ? g_strdup_printf("totem {\nkeyfile: %s\n}\n", key_file) : NULL;
-        g_autofree char *trial = g_strconcat(text, quiet, key, NULL);
+        /* corosync's unit may create the default directory only at the first start. */
+        const char *state = strstr(text, "state_dir") ? "" : "system {\nstate_dir: /\n}\n";
+        g_autofree char *trial = g_strconcat(text, quiet, state, key, NULL);
         g_autofree char *output = program_run(
                 (const char *const[]){"corosync", "-t", "-c", "/dev/stdin", NULL}, trial);
 

@@ -100,6 +100,11 @@ static void refresh_info(struct net_corosync *c) {
         lock(c);
         c->info = info;
         c->nodelist = c->link.nodelist;
+        for (struct net_node *n = c->nodelist.node; n < c->nodelist.node + c->nodelist.n; n++) {
+                n->in_ring = false;
+                for (size_t i = 0; i < q->n_nodes; i++)
+                        n->in_ring |= q->nodes[i] == n->id;
+        }
         unlock(c);
         if (c->nodes_changed)
                 c->nodes_changed(c->nodes_ctx);

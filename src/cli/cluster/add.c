@@ -5,7 +5,10 @@
  * repeated, and a second run skips those that are done.
  *
  * A machine that has the address of a lost node takes its place, and corosync.conf stays as it is.
- * That also works under a forced quorum, which a reload would end. */
+ * That also works under a forced quorum, which a reload would end.
+ *
+ * On a node that is in the ring already, only coteried is started. That needs no writable tree:
+ * after `create --existing-ring`, these are the daemons that the quorum lacks. */
 #include "setup.h"
 
 #include "base/env.h"
@@ -17,6 +20,7 @@
 #include "quorum.h"
 #include "remote.h"
 #include "repl/repl.h"
+#include "ring_users.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -37,6 +41,8 @@ struct adding {
         uint64_t votes; /* that both ends must count before the node has arrived */
         bool in_force;  /* `file` is the installed one, and corosync knows all of its nodes */
         bool changed;   /* this run has distributed a file */
+        bool in_ring;   /* the machine's corosync is, and stays as it is */
+        bool foreign;   /* Coterie has not distributed the installed file */
         json_t *forced; /* the members whose quorum was forced; NULL: it was not */
 };
 
@@ -60,6 +66,19 @@ static bool is_synced(const struct adding *a) {
                cli_flag(a->where.status, "primary");
 }
 
+static int refuse_read_only(const struct adding *a) {
+        return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
+                        cli_text(a->where.status, "reason"));
+}
+
+/* Whether the tree waits for nodes that are in the ring without a daemon. */
+static bool lacks_daemons(const struct adding *a) {
+        return json_is_true(where_cluster(&a->where, "quorate")) &&
+               json_is_true(where_cluster(&a->where, "member")) &&
+               (quorum_spare_votes(&a->where, &a->file->conf) < 0 ||
+                strcmp(cli_text(a->where.status, "state"), "holding") == 0);
+}
+
 static int check_cluster(struct adding *a) {
         CLEANUP(conf_copies_done) struct conf_copies copies = {0};
 
@@ -78,14 +97,14 @@ static int check_cluster(struct adding *a) {
         if (quorum_is_forced(a->where.status) &&
             json_array_size(json_object_get(a->where.status, "offline")) > 0)
                 a->forced = json_incref(json_object_get(a->where.status, "members"));
+        const bool can_change = !a->forced && cli_flag(a->where.status, "writable");
         const struct conf_file *base =
-                a->forced && copies.installed ? copies.installed : copies.newest;
+                !can_change && copies.installed ? copies.installed : copies.newest;
         a->file = conf_file_of(xstrdup(base->text));
         a->in_force = base == copies.installed && quorum_knows_all(&a->where, &base->conf);
-        if (!cli_flag(a->where.status, "writable") || !node_of(a, a->where.node))
-                return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
-                                cli_text(a->where.status, "reason"));
-        return 0;
+        a->foreign = !copies.shared || strcmp(copies.shared->text, base->text) != 0;
+        const bool ready = cli_flag(a->where.status, "writable") || lacks_daemons(a);
+        return ready && node_of(a, a->where.node) ? 0 : refuse_read_only(a);
 }
 
 /* The new node needs an address on each link that this node has. */
@@ -117,8 +136,7 @@ static int meet(struct adding *a) {
                 return cli_fail(a->cli, CTL_USAGE,
                                 "too many --address options: the cluster has %zu link%s", n,
                                 n == 1 ? "" : "s");
-        if (!g_file_get_contents(COROSYNC_KEY, &key, &len, &error))
-                return cli_fail(a->cli, CTL_FAILED, "%s", error->message);
+        (void)g_file_get_contents(COROSYNC_KEY, &key, &len, &error); /* a ring may have none */
         a->remote = remote_open(a->cli, arg_text(a->arguments, "--ssh"), a->arguments->words[0]);
         if (!a->remote)
                 return CTL_FAILED;
@@ -128,6 +146,9 @@ static int meet(struct adding *a) {
                                                      encoded, "links", links));
         if (!a->machine)
                 return CTL_FAILED;
+        a->in_ring = cli_number(a->machine, "ring_node") != 0;
+        if (error && !a->in_ring)
+                return cli_fail(a->cli, CTL_FAILED, "%s", error->message);
         if (cli_number(a->machine, "feature_level_max") <
             cli_number(a->where.status, "feature_level"))
                 return cli_fail(a->cli, CTL_FAILED,
@@ -166,6 +187,42 @@ static int refuse_under_forced_quorum(const struct adding *a) {
                         lost);
 }
 
+static int plan_in_ring(struct adding *a) {
+        a->id = (uint32_t)cli_number(a->machine, "ring_node");
+        const struct conf_node *node = node_of(a, a->id);
+
+        if (!node || !where_in_ring(&a->where, a->id))
+                return cli_fail(
+                        a->cli, CTL_FAILED,
+                        "its corosync runs as node %u, which this node does not see; run `coterie doctor`",
+                        a->id);
+        a->name = node->name.len > 0 ? conf_span_text(&a->file->conf, node->name)
+                                     : g_strdup(cli_text(a->machine, "name"));
+        if (strcmp(arg_text(a->arguments, "--name") ?: a->name, a->name) != 0)
+                return cli_fail(a->cli, CTL_FAILED, "it is in the ring as %s; omit --name",
+                                a->name);
+        a->in_force = true;
+        return 0;
+}
+
+/* The machine would restart its corosync, which may be running, or stopped on purpose. */
+static int check_listed(const struct adding *a, const struct conf_node *node) {
+        if (!node || node->votes == 0 || where_member(&a->where, node->id))
+                return 0;
+        if (where_in_ring(&a->where, node->id))
+                return cli_fail(
+                        a->cli, CTL_FAILED,
+                        "node %u is in the ring, but this is another machine, or its coterie would restart corosync; upgrade it, or run `systemctl enable --now coterie` on that node",
+                        node->id);
+        g_autofree char *users = ring_users(a->where.status, NULL);
+        if (!users || !a->foreign)
+                return 0;
+        return cli_fail(
+                a->cli, CTL_FAILED,
+                "node %u is not in the ring, which other programs use (process groups: %s); start corosync there first, for example with `pcs cluster start`",
+                node->id, users);
+}
+
 static int plan(struct adding *a) {
         const struct conf *c = &a->file->conf;
         const char *addresses[CONF_LINKS_MAX] = {NULL};
@@ -177,6 +234,9 @@ static int plan(struct adding *a) {
                           : g_strdup(arg_text(a->arguments, "--name")
                                              ?: cli_text(a->machine, "name"));
         const struct conf_node *namesake = conf_node_by(c, a->name);
+        int exit = check_listed(a, holder ?: namesake ?: rollout_node_of_host(c, cli_text(a->machine, "host")));
+        if (exit != 0 || !cli_flag(a->where.status, "writable"))
+                return exit ?: refuse_read_only(a);
         if (holder && (namesake != holder || (!enrolled && where_member(&a->where, holder->id))))
                 return cli_fail(a->cli, CTL_FAILED, "node %u already has that address", holder->id);
         if (!holder && !conf_name_is_plain(a->name))
@@ -299,6 +359,8 @@ static int await_sync(struct adding *a) {
                 if (exit != 0 ||
                     (is_synced(a) && has_settled(a, a->where.status) && has_settled(a, status)))
                         return exit;
+                if (a->in_ring && where_member(&a->where, a->id) && lacks_daemons(a))
+                        return 0;
                 keep_quorum(a);
                 const json_t *transfer = json_object_get(status, "catching_up");
                 uint64_t now_ms = env_monotonic_ms(env_system());
@@ -308,7 +370,8 @@ static int await_sync(struct adding *a) {
                         moved_ms = now_ms;
                         progress_done(received);
                 }
-                if (now_ms - moved_ms < MAX_OF(STALL_TIMEOUT_MS, a->cli->timeout_ms))
+                if (now_ms - moved_ms <
+                    MAX_OF(ring_wait_ms(a->where.status, STALL_TIMEOUT_MS), a->cli->timeout_ms))
                         continue;
                 return give_up(a, status);
         }
@@ -321,6 +384,8 @@ static int start(struct adding *a) {
                 return exit;
         (void)cli_done(a->cli, "%s %s %s corosync.conf as node %u", a->in_force ? "found" : "added",
                        a->name, a->in_force ? "in" : "to", a->id);
+        if (a->in_ring)
+                return send_conf(a, "start") ?: cli_done(a->cli, "started coteried on %s", a->name);
         progress_step(a->cli, "starting corosync and coteried there", 0, PROGRESS_SHARE);
         exit = send_conf(a, "start");
         return exit != 0 ? exit : cli_done(a->cli, "started corosync and coteried on %s", a->name);
@@ -334,10 +399,15 @@ static char *without_two_node(const char *text) {
         return g_regex_replace(line, text, -1, 0, "\\g<1>0", 0, NULL);
 }
 
+/* A node that somebody else has listed without a vote stays so. */
+static bool needs_vote(const struct adding *a) {
+        return node_of(a, a->id)->votes == 0 && !(a->in_ring && a->foreign);
+}
+
 static int give_vote(struct adding *a) {
         const struct conf_node *node = node_of(a, a->id);
 
-        if (node->votes > 0)
+        if (!needs_vote(a))
                 return 0;
         g_autofree char *text = conf_with_vote(&a->file->conf, node);
         CLEANUP(conf_file_freep)
@@ -351,6 +421,9 @@ static int give_vote(struct adding *a) {
 static int rehearse(struct adding *a) {
         const struct conf_span block = node_of(a, a->id)->block;
 
+        if (a->in_ring)
+                return cli_done(a->cli, "would restart and enable only coterie.service on %s",
+                                a->name);
         if (a->in_force)
                 return cli_done(a->cli,
                                 "would copy corosync.conf and the key to %s, and restart and "
@@ -370,7 +443,7 @@ static int rehearse(struct adding *a) {
 static int join(struct adding *a) {
         bool member = where_member(&a->where, a->id) != NULL;
 
-        if (is_synced(a) && node_of(a, a->id)->votes > 0)
+        if (is_synced(a) && !needs_vote(a))
                 return cli_done(a->cli, "%s is already node %u; nothing was changed", a->name,
                                 a->id);
         int exit = send_conf(a, "check");
@@ -382,6 +455,11 @@ static int join(struct adding *a) {
                 return exit;
         size_t n = a->file->conf.n;
         g_autofree char *absent = quorum_absent_nodes(&a->where, &a->file->conf);
+        if (a->in_ring && !a->changed && absent[0])
+                return cli_done(a->cli, "%s %s; still without Coterie: %s", a->name,
+                                is_synced(a) ? "is synced"
+                                             : "has joined, but the tree waits for more nodes",
+                                absent);
         if (a->changed)
                 conf_warn_of_absent(a->cli, &a->where, &a->file->conf);
         else if (absent[0])
@@ -399,7 +477,7 @@ int cluster_add(struct cli *cli) {
         if (exit == 0)
                 exit = meet(&a);
         if (exit == 0)
-                exit = plan(&a);
+                exit = a.in_ring ? plan_in_ring(&a) : plan(&a);
         if (exit == 0)
                 exit = check_host_name(&a);
         if (exit == 0)

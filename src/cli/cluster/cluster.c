@@ -51,6 +51,10 @@ static int run_setup(struct cli *cli) {
         const struct arguments *a = &cli->args;
         const size_t n = arg_count(a, "--address");
 
+        if (strcmp(a->command->name, "create") == 0 && arg_given(a, "--existing-ring"))
+                return cluster_create_on_ring(cli);
+        if (a->n == 0)
+                return cli_usage(cli, "NAME is missing");
         if (n > CONF_LINKS_MAX)
                 return cli_usage(cli, "there are more addresses than corosync has links");
         for (size_t i = 0; i < n; i++)
@@ -64,6 +68,9 @@ static int run_setup(struct cli *cli) {
         OPTION("--address IP", "the node's address, if it has several; once per link"),                                                    \
                 OPTION("--name NAME", "the node's name, instead of its host name"),                                                        \
                 OPTION("--dry-run", "check, and show what would be done")
+
+#define YES_OPTION  OPTION("--yes", "do not ask, although other programs use corosync")
+#define KEEP_OPTION OPTION("--keep-corosync", "take only Coterie off the node, which stays in the ring")
 
 static const struct cli_command conf_subcommands[] = {
         COMMAND("apply", "[FILE]", cluster_conf_apply,
@@ -87,9 +94,10 @@ const struct cli_command command_cluster = COMMAND(
         .subcommands = SUBCOMMANDS(
                 COMMAND("status", NULL, cluster_status, "show whether the cluster is writable, and its nodes; with --json, the same as status"),
                 COMMAND(
-                        "create", "NAME", run_setup,
+                        "create", "[NAME]", run_setup,
                         "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",
-                        .options = OPTIONS(SETUP_OPTIONS)),
+                        .options = OPTIONS(SETUP_OPTIONS,
+                                           OPTION("--existing-ring", "use the running corosync as it is; NAME is then optional"))),
                 COMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
                            .options =
                                    OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"))),
@@ -98,16 +106,18 @@ const struct cli_command command_cluster = COMMAND(
                            .options = OPTIONS(OPTION("--force", "even if they would"))),
                 COMMAND("remove", "NODE…", cluster_remove_nodes, "take nodes (ids or names) out of the cluster, and retire them over ssh",
                         .options = OPTIONS(OPTION("--ssh COMMAND", "the program that connects to a node's address",
-                                                  .fallback = "ssh -o ConnectTimeout=10 -o ServerAliveInterval=10"))),
+                                                  .fallback = "ssh -o ConnectTimeout=10 -o ServerAliveInterval=10"),
+                                           KEEP_OPTION, YES_OPTION)),
                 COMMAND("retire", NULL, cluster_retire,
                         "on a removed node that ssh did not reach: disable its services, and set its database and corosync.conf aside",
-                        .options = OPTIONS(OPTION("--force", "even if this node has a quorum"))),
+                        .options = OPTIONS(OPTION("--force", "even if this node has a quorum"), KEEP_OPTION, YES_OPTION)),
                 COMMAND("rename", "NODE NAME", cluster_rename, "rename a node in corosync.conf; then run conf apply",
                         .syntax = SYNTAX_EMPTY),
                 {.name = "conf", .summary = "distribute corosync.conf", .subcommands = conf_subcommands},
                 COMMAND("upgrade", NULL, cluster_upgrade, "raise the feature level once all nodes support it; this cannot be undone"),
                 COMMAND("force-quorum", NULL, cluster_force_quorum,
-                           "make this node writable without the nodes that it waits for; switch those off first"),
+                           "make this node writable without the nodes that it waits for; switch those off first",
+                           .options = OPTIONS(YES_OPTION)),
                 COMMAND("init", "[NAME]", run_init,
                            "without systemd: make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
                            .options = OPTIONS(OPTION(

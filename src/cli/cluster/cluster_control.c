@@ -2,6 +2,7 @@
 #include "cluster_conf.h"
 
 #include "base/env.h"
+#include "ring_users.h"
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -52,9 +53,17 @@ static int report_writable(const struct cli *cli, const json_t *forced) {
 }
 
 int cluster_force_quorum(struct cli *cli) {
-        uint64_t began = env_monotonic_ms(env_system());
+        json_auto_t *before = NULL;
         json_auto_t *forced = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *[]){"status"}, &before);
 
+        if (json_is_false(json_object_get(json_object_get(before, "cluster"), "quorate")))
+                exit = ring_users_confirm(
+                        cli, before, NULL,
+                        "They get a quorum too: a cluster manager may fence the absent nodes, or start resources that still run there");
+        if (exit != 0)
+                return exit;
+        const uint64_t began = env_monotonic_ms(env_system());
         for (;; (void)usleep(FORCE_POLL_US)) {
                 json_auto_t *answer = NULL;
                 int status =
@@ -68,7 +77,7 @@ int cluster_force_quorum(struct cli *cli) {
                 }
                 if (cli_flag(answer, "primary"))
                         return report_writable(cli, forced);
-                if (env_monotonic_ms(env_system()) - began >= cli->timeout_ms)
+                if (env_monotonic_ms(env_system()) - began >= ring_timeout_ms(cli, before))
                         return cli_fail(
                                 cli, CTL_NO_QUORUM, "the node is still read-only: %s%s",
                                 cli_text(answer, "reason"),

@@ -144,7 +144,8 @@ static bool collect(const struct rollout *r, const char *request, GString *compl
 static int run_step(const struct rollout *r, const char *step, const char *consequence) {
         g_autofree char *request = rollout_request(step, r->ino, r->file->text);
         g_autoptr(GString) complaints = g_string_new(NULL);
-        uint64_t until_ms = env_monotonic_ms(env_system()) + r->cli->timeout_ms;
+        uint64_t until_ms =
+                env_monotonic_ms(env_system()) + ring_timeout_ms(r->cli, r->where->status);
         int exit = cli_ask(r->cli, 4,
                            (const char *const[]){"node", "set", ROLLOUT_REQUEST, request}, NULL);
 

@@ -53,6 +53,26 @@ const json_t *where_member(const struct where *w, uint32_t node) {
         return cli_node(json_object_get(w->status, "members"), node);
 }
 
+bool where_in_ring(const struct where *w, uint32_t node) {
+        if (where_member(w, node) ||
+            cli_flag(cli_node(json_object_get(w->status, "offline"), node), "in_ring"))
+                return true;
+        json_auto_t *running = running_conf_read(); /* daemons up to 0.3.0 lack the flag */
+        return running_has_joined(running, node);
+}
+
+/* Twice, because a change during the first attempt starts another. */
+uint64_t ring_wait_ms(const json_t *status, uint64_t base_ms) {
+        const json_t *cluster = json_object_get(status, "cluster");
+
+        return base_ms +
+               2 * (cli_number(cluster, "token_ms") + cli_number(cluster, "consensus_ms"));
+}
+
+uint64_t ring_timeout_ms(const struct cli *cli, const json_t *status) {
+        return ring_wait_ms(cli->timeout_ms == CLI_TIMEOUT_MS ? status : NULL, cli->timeout_ms);
+}
+
 void conf_file_free(struct conf_file *f) {
         if (!f)
                 return;
@@ -246,7 +266,8 @@ int conf_reload_all(const struct cli *cli, const struct where *w, uint64_t versi
         g_autoptr(GString) outdated = g_string_new(NULL);
         g_autofree char *output =
                 program_run((const char *const[]){"corosync-cfgtool", "-R", NULL}, NULL);
-        const uint64_t until_ms = env_monotonic_ms(env_system()) + RELOAD_MS;
+        const uint64_t until_ms =
+                env_monotonic_ms(env_system()) + ring_wait_ms(w->status, RELOAD_MS);
 
         if (output)
                 return cli_fail(cli, CTL_FAILED,

@@ -22,6 +22,12 @@ void where_done(struct where *w);
 const json_t *where_cluster(const struct where *w, const char *key);
 /* The member with this id, or NULL. */
 const json_t *where_member(const struct where *w, uint32_t node);
+/* Whether the node's corosync is in the ring, with or without a daemon. */
+bool where_in_ring(const struct where *w, uint32_t node);
+/* `base_ms`, plus the time that corosync may need to form a new ring. */
+uint64_t ring_wait_ms(const json_t *status, uint64_t base_ms);
+/* The same for the default of --timeout; another value is taken as it is. */
+uint64_t ring_timeout_ms(const struct cli *cli, const json_t *status);
 
 /* Where ssh reaches the node. g_free it. */
 char *conf_address_of(const struct conf *c, const struct conf_node *node);

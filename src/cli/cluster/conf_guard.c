@@ -5,6 +5,7 @@
 #include "conf_keys.h"
 #include "config/conf_needs.h"
 #include "ring_stats.h"
+#include "ring_users.h"
 #include "running_conf.h"
 
 #include <glib.h>
@@ -236,6 +237,7 @@ int conf_guard(const struct cli *cli, const struct where *w, const struct conf_c
                                 "doctor` as root");
         if (!force) {
                 exit = check_quorum(cli, w, was, &draft->conf);
+                exit = exit ?: ring_users_check_reach(cli, w, was ?: &draft->conf);
                 exit = exit ?: check_two_node(cli, w, &draft->conf);
                 exit = exit ?: check_links(cli, w, running, &draft->conf);
         }

@@ -6,6 +6,8 @@
 #include "common/progress.h"
 #include "conf_apply.h"
 #include "host.h"
+#include "ring_users.h"
+#include "running_conf.h"
 #include "store/disk.h"
 
 #include <inttypes.h>
@@ -68,21 +70,28 @@ static bool is_writable_in(const json_t *status, const char *cluster) {
                strcmp(cli_text(json_object_get(status, "cluster"), "name"), cluster) == 0;
 }
 
-static char *await_writable(const struct host *h, const char *cluster) {
-        struct cli service = *h->cli;
-        uint64_t until_ms = env_monotonic_ms(env_system()) + WAIT_MS;
+/* On a ring of several nodes, the tree becomes writable only when others are added. */
+static bool is_founded(const json_t *status, const char *cluster) {
+        const json_t *ring = json_object_get(status, "cluster");
 
-        service.run_dir = h->options.run_dir.text;
+        return is_writable_in(status, cluster) ||
+               (cli_flag(ring, "member") &&
+                json_array_size(json_object_get(status, "members")) > 0 &&
+                cli_number(ring, "votes_expected") > cli_number(ring, "votes_own"));
+}
+
+static char *await_founded(const struct host *h, const char *cluster) {
+        const uint64_t began_ms = env_monotonic_ms(env_system());
+
         progress_step(h->cli, "waiting until the tree is writable", 0, PROGRESS_SHARE);
         for (;; (void)usleep(SETUP_POLL_US)) {
-                json_auto_t *status = cli_ask_quietly(&service, service.timeout_ms, 1,
-                                                      (const char *const[]){"status"});
-                if (is_writable_in(status, cluster))
+                json_auto_t *status = host_status(h);
+                if (is_founded(status, cluster))
                         return NULL;
                 if (status && !json_object_get(status, "cluster"))
                         return g_strdup(
                                 "coteried is still standalone; remove that option from its unit");
-                if (env_monotonic_ms(env_system()) >= until_ms)
+                if (env_monotonic_ms(env_system()) - began_ms >= ring_wait_ms(status, WAIT_MS))
                         return g_strdup_printf("the tree is not writable: %s",
                                                status ? cli_text(status, "reason")
                                                       : "coteried does not answer");
@@ -113,10 +122,20 @@ static int replace_tree_copy(const struct host *h, const char *conf) {
                                     w.tree);
 }
 
+static int start(const struct host *h, const struct host_plan *plan, const char *cluster) {
+        g_autofree char *problem = host_carry_out(h, plan) ?: await_founded(h, cluster);
+
+        return problem ? cli_fail(
+                                 h->cli, CTL_FAILED,
+                                 "%s; see `journalctl -u corosync -u coterie`, then run this again",
+                                 problem)
+                       : 0;
+}
+
 static int found(const struct host *h, const char *cluster, const char *conf, bool dry_run) {
         g_autoptr(GBytes) key = find_key();
         struct host_plan plan = {.corosync_conf = conf, .key = key, .role = HOST_FOUNDS};
-        g_autofree char *problem = host_check(&plan);
+        g_autofree char *problem = host_check(h, &plan);
 
         if (problem)
                 return cli_fail(h->cli, CTL_FAILED, "%s; nothing was changed", problem);
@@ -128,12 +147,9 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                 return 0;
         }
         progress_step(h->cli, "starting corosync and coteried", 0, PROGRESS_SHARE);
-        problem = host_carry_out(h, &plan) ?: await_writable(h, cluster);
-        if (problem)
-                return cli_fail(h->cli, CTL_FAILED,
-                                "%s; see `journalctl -u corosync -u coterie`, then run this again",
-                                problem);
-        int exit = h->tree.conf_version > 0 ? replace_tree_copy(h, conf) : 0;
+        int exit = start(h, &plan, cluster);
+        if (exit == 0 && h->tree.conf_version > 0)
+                exit = replace_tree_copy(h, conf);
         if (exit != 0)
                 return exit;
         return cli_done(h->cli,
@@ -155,10 +171,10 @@ static int resume(const struct host *h, const struct arguments *a) {
                 same = same && conf_span_is(c, c->nodes[0].address[i], arg_nth(a, "--address", i));
         if (!same) {
                 g_autofree char *name = conf_span_text(c, c->cluster_name);
-                return cli_fail(h->cli, CTL_FAILED,
-                                "%s already describes the cluster \"%s\" with %zu node%s; move it "
-                                "away if that cluster is no longer in use",
-                                COROSYNC_CONF, name, c->n, c->n == 1 ? "" : "s");
+                return cli_fail(
+                        h->cli, CTL_FAILED,
+                        "%s already describes the cluster \"%s\" with %zu node%s; give --existing-ring to use it as it is, or move the file away if that cluster is no longer in use",
+                        COROSYNC_CONF, name, c->n, c->n == 1 ? "" : "s");
         }
         if (is_writable_in(h->status, cluster))
                 return cli_done(h->cli, "the cluster %s already exists; nothing was changed",
@@ -185,4 +201,53 @@ int cluster_create(struct cli *cli) {
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
         g_autofree char *conf = first_conf(&h, cluster, node, addresses);
         return found(&h, cluster, conf, arg_given(a, "--dry-run"));
+}
+
+static char *check_ring(const struct host *h, const json_t *running) {
+        const struct arguments *a = &h->cli->args;
+        const char *cluster = cli_text(running, "totem.cluster_name");
+
+        if (!h->corosync)
+                return g_strdup(
+                        "corosync is not configured for a cluster; run `coterie cluster create NAME` without --existing-ring");
+        if (running_own_node(running) == 0)
+                return g_strdup(
+                        "corosync is not running, or lacks corosync_votequorum; start it first, for example with `pcs cluster start`");
+        if (a->n > 0 && strcmp(a->words[0], cluster) != 0)
+                return g_strdup_printf("the running cluster is named \"%s\"; omit NAME", cluster);
+        const uint64_t other = ring_users_other_node(h->options.group.text);
+        if (other == 0 || is_founded(h->status, cluster))
+                return NULL;
+        return g_strdup_printf("coteried already runs on node %" PRIu64
+                               "; run `coterie cluster add` there, or stop it if it has no tree",
+                               other);
+}
+
+int cluster_create_on_ring(struct cli *cli) {
+        if (arg_given(&cli->args, "--name") || arg_given(&cli->args, "--address"))
+                return cli_usage(cli, "--existing-ring takes the name and addresses from corosync");
+        const struct host_plan plan = {.role = HOST_FOUNDS, .keeps_corosync = true};
+        json_auto_t *running = running_conf_read();
+        const char *cluster = cli_text(running, "totem.cluster_name");
+        CLEANUP(host_done) struct host h;
+        g_autofree char *problem = host_inspect(cli, &h) ?: check_ring(&h, running);
+
+        if (problem)
+                return cli_fail(cli, CTL_FAILED, "%s; nothing was changed", problem);
+        if (is_founded(h.status, cluster))
+                return cli_done(cli, "the cluster %s already has a tree; nothing was changed",
+                                cluster);
+        if (h.tree.conf_version > h.corosync->conf.version)
+                (void)cli_fail(
+                        cli, 0,
+                        "warning: the tree holds a corosync.conf with a higher config_version than the ring's; remove it, or `cluster add`, `remove` and `conf` start from it");
+        if (arg_given(&cli->args, "--dry-run"))
+                return cli_done(
+                        cli, "would %s the tree in %s, and restart and enable only coterie.service",
+                        h.tree.used ? "keep" : "create", h.options.db.text);
+        return start(&h, &plan, cluster)
+                       ?: cli_done(
+                                  cli,
+                                  "founded the tree on the ring of %s. Add the other nodes with `coterie cluster add HOST`; %s is writable once a quorum of them runs Coterie",
+                                  cluster, h.options.mount_at.text);
 }

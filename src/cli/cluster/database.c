@@ -6,6 +6,7 @@
 #include "base/resolve.h"
 #include "config/corosync_conf.h"
 #include "core/cluster_id.h"
+#include "repl/vouch.h"
 #include "store/files.h"
 #include "store/store.h"
 
@@ -103,6 +104,21 @@ char *database_found(const char *path) {
 
         env_random_bytes(id, CLUSTER_ID_SIZE);
         return prepare(path, id);
+}
+
+/* Written in place: a note that was renamed counts as a copy. */
+char *database_vouch(const char *path) {
+        CLEANUP(offline_done) struct offline o = {0};
+        g_autofree char *name = g_strconcat(path, NOTE_SUFFIX, NULL);
+        uint8_t note[REPL_NOTE_SIZE];
+        char *problem = offline_open(path, true, &o);
+
+        if (problem || access(name, F_OK) == 0)
+                return problem;
+        vouch_first_note(o.loaded.promised, note);
+        cleanup_fd int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_DSYNC | O_CLOEXEC, 0600);
+        errint_t error = fd < 0 ? -errno : io_write_all(fd, note, sizeof(note));
+        return error == 0 ? NULL : g_strdup_printf("cannot write %s: %s", name, strerror(-error));
 }
 
 char *database_create(const char *path) {

@@ -14,6 +14,8 @@ struct database_facts {
 char *database_inspect(const char *path, struct database_facts *ret);
 /* Makes an unused or missing database the founder of a cluster. */
 char *database_found(const char *path);
+/* Gives a standalone database the note that a member needs (repl/vouch.h), unless it has one. */
+char *database_vouch(const char *path);
 /* Creates an empty database if there is none. */
 char *database_create(const char *path);
 /* Moves the database and the files beside it into a new directory, PATH.LABEL.XXXXXX. Unless

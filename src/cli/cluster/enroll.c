@@ -8,6 +8,7 @@
 #include "ctl/accounts.h"
 #include "host.h"
 #include "retire.h"
+#include "running_conf.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -16,15 +17,28 @@ struct enrollment {
         const struct cli *cli;
         struct host host;
         bool inspected;
-        GBytes *key;   /* NULL until the machine was found fit */
-        bool enrolled; /* by an earlier run */
+        GBytes *key;        /* NULL until the machine was found fit */
+        bool enrolled;      /* by an earlier run */
+        uint32_t ring_node; /* 0: its corosync is not in the caller's ring */
 };
 
 static bool has_key(GBytes *key) {
         g_autofree char *own = host_key_digest();
         g_autofree char *other = g_compute_checksum_for_bytes(G_CHECKSUM_SHA256, key);
 
-        return g_strcmp0(own, other) == 0;
+        return own ? strcmp(own, other) == 0 : g_bytes_get_size(key) == 0;
+}
+
+/* This node's id if its corosync is in one ring with the node at `peer`; otherwise 0. */
+static uint32_t node_in_ring_with(const struct conf *c, const char *peer) {
+        json_auto_t *running = running_conf_read();
+
+        for (size_t i = 0; i < c->n; i++) {
+                g_autofree char *address = conf_address_of(c, &c->nodes[i]);
+                if (strcmp(address, peer) == 0 && running_has_joined(running, c->nodes[i].id))
+                        return running_own_node(running);
+        }
+        return 0;
 }
 
 static char *check_fitness(struct enrollment *e, const char *cluster, GBytes *key) {
@@ -62,6 +76,10 @@ static char *describe(struct enrollment *e, const json_t *request, json_t *reply
         e->inspected = true;
         char *problem = host_inspect(e->cli, &e->host)
                                 ?: check_fitness(e, cli_text(request, "cluster"), key);
+        if (!problem && e->host.corosync)
+                e->ring_node = node_in_ring_with(&e->host.corosync->conf,
+                                                 cli_text(json_array_get(links, 0), "peer"));
+        (void)json_object_set_new(reply, "ring_node", json_integer(e->ring_node));
         for (size_t i = 0; !problem && i < json_array_size(links); i++) {
                 const json_t *link = json_array_get(links, i);
                 const char *wanted = cli_text(link, "address");
@@ -69,6 +87,8 @@ static char *describe(struct enrollment *e, const json_t *request, json_t *reply
                         wanted[0] ? address_verify(wanted, &problem)
                                   : address_choose(cli_text(link, "peer"), &problem);
                 (void)json_array_append_new(addresses, json_string(address ?: ""));
+                if (e->ring_node != 0 && !wanted[0]) /* it needs no new address */
+                        free(steal_pointer(&problem));
         }
         (void)json_object_set_new(reply, "enrolled", json_boolean(e->enrolled));
         if (!problem)
@@ -80,9 +100,11 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
         const char *kind = cli_text(request, "request");
         struct host_plan plan = {.corosync_conf = cli_text(request, "conf"),
                                  .key = e->key,
+                                 .keeps_corosync = e->ring_node != 0,
                                  .role = e->enrolled ? HOST_REJOINS : HOST_JOINS};
 
-        if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0)
+        if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0 ||
+            strcmp(kind, "withdraw") == 0)
                 return retire_serve(e->cli, request, reply);
         if (strcmp(kind, "accounts") == 0) {
                 (void)json_object_set_new(reply, kind,
@@ -94,17 +116,13 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
         if (strcmp(kind, "describe") == 0 && !e->inspected)
                 return describe(e, request, reply);
         if (strcmp(kind, "check") == 0 && e->key)
-                return host_check(&plan);
+                return host_check(&e->host, &plan);
         if (strcmp(kind, "start") == 0 && e->key)
-                return host_check(&plan) ?: host_carry_out(&e->host, &plan);
+                return host_check(&e->host, &plan) ?: host_carry_out(&e->host, &plan);
         if (strcmp(kind, "status") != 0 || !e->key)
                 return g_strdup(
                         "it does not understand the request; install the same version on both");
-        struct cli service = *e->cli;
-        service.run_dir = e->host.options.run_dir.text;
-        (void)json_object_set_new(
-                reply, "status",
-                cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"}));
+        (void)json_object_set_new(reply, "status", host_status(&e->host));
         return NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "base/program.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
+#include "ring_users.h"
 
 #include <string.h>
 #include <sys/mman.h>
@@ -50,12 +51,15 @@ static char *read_corosync_conf(struct host *h) {
         return NULL;
 }
 
-static char *inspect_daemon(struct host *h) {
+json_t *host_status(const struct host *h) {
         struct cli service = *h->cli;
 
         service.run_dir = h->options.run_dir.text;
-        h->status =
-                cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"});
+        return cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"});
+}
+
+static char *inspect_daemon(struct host *h) {
+        h->status = host_status(h);
         if (!h->status)
                 return NULL;
         g_autofree char *inactive = SYSTEMCTL("is-active", "coterie.service");
@@ -133,7 +137,16 @@ char *host_key_digest(void) {
         return g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const uint8_t *)key, len);
 }
 
-char *host_check(const struct host_plan *plan) {
+char *host_check(const struct host *h, const struct host_plan *plan) {
+        if (plan->keeps_corosync)
+                return NULL;
+        g_autofree char *users = h->corosync ? ring_users(h->status, h->options.group.text) : NULL;
+        if (users)
+                return g_strdup_printf(
+                        "corosync would restart, and other programs use it (process groups: %s); %s",
+                        users,
+                        plan->role == HOST_FOUNDS ? "give --existing-ring"
+                                                  : "bring it into the ring, or stop it");
         cleanup_fd int key = memfd_create("authkey", MFD_CLOEXEC);
         errint_t error = key < 0 ? -errno
                                  : io_write_all(key, g_bytes_get_data(plan->key, NULL),
@@ -186,6 +199,9 @@ static char *make_directories(const struct options *o) {
 }
 
 static char *prepare_database(const struct host *h, const struct host_plan *plan) {
+        if (plan->role == HOST_FOUNDS && h->tree.used &&
+            (h->options.standalone.number || !h->corosync))
+                return database_vouch(h->options.db.text);
         if (plan->role == HOST_FOUNDS)
                 return h->tree.used ? NULL : database_found(h->options.db.text);
         if (plan->role == HOST_JOINS && h->tree.used)
@@ -200,6 +216,11 @@ char *host_carry_out(const struct host *h, const struct host_plan *plan) {
         problem = problem ?: make_directories(&h->options);
         problem = problem ?: prepare_database(h, plan);
         problem = problem ?: end_standalone();
+        if (plan->keeps_corosync) {
+                free(SYSTEMCTL("reset-failed", "coterie.service"));
+                problem = problem ?: SYSTEMCTL("enable", "coterie.service");
+                return problem ?: SYSTEMCTL("start", "coterie.service");
+        }
         problem = problem
                           ?: replace_keeping_old(COROSYNC_KEY, g_bytes_get_data(plan->key, NULL),
                                                  g_bytes_get_size(plan->key), 0400);

@@ -25,6 +25,8 @@ char *host_inspect(const struct cli *cli, struct host *ret);
 /* The same without `tree`, so it also works if the database is damaged. */
 char *host_inspect_services(const struct cli *cli, struct host *ret);
 void host_done(struct host *h);
+/* Asks the daemon of coterie.service anew. NULL: it does not answer. */
+json_t *host_status(const struct host *h);
 /* The host name up to its first dot. */
 char *host_node_name(void);
 /* The SHA-256 of corosync's key; NULL if that cannot be read. */
@@ -37,8 +39,9 @@ struct host_plan {
         const char *corosync_conf;
         GBytes *key;
         enum { HOST_FOUNDS, HOST_JOINS, HOST_REJOINS /* with the database that it has */ } role;
+        bool keeps_corosync; /* its files and its service; corosync_conf and key are not used */
 };
 /* Has corosync check the plan, and changes nothing. */
-char *host_check(const struct host_plan *plan);
+char *host_check(const struct host *h, const struct host_plan *plan);
 /* Writes the files, and restarts and enables the services. It can be repeated. */
 char *host_carry_out(const struct host *h, const struct host_plan *plan);

@@ -32,6 +32,15 @@ bool quorum_holds_under(const struct where *w, const struct conf *c) {
         return present > 0 && 2 * present + breaks_ties > listed;
 }
 
+int64_t quorum_spare_votes(const struct where *w, const struct conf *c) {
+        int64_t votes = json_integer_value(where_cluster(w, "votes"));
+
+        for (size_t i = 0; i < c->n; i++)
+                if (!where_member(w, c->nodes[i].id) && where_in_ring(w, c->nodes[i].id))
+                        votes -= c->nodes[i].votes;
+        return votes - json_integer_value(where_cluster(w, "votes_needed"));
+}
+
 char *quorum_absent_nodes(const struct where *w, const struct conf *c) {
         GString *list = g_string_new(NULL);
 

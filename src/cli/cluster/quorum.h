@@ -11,5 +11,7 @@ bool quorum_is_forced(const json_t *status);
 bool quorum_knows_all(const struct where *w, const struct conf *c);
 /* Whether the members that `c` lists would have a quorum under it. */
 bool quorum_holds_under(const struct where *w, const struct conf *c);
+/* The votes beyond a quorum, without those of nodes that have no daemon. Negative: too few. */
+int64_t quorum_spare_votes(const struct where *w, const struct conf *c);
 /* The nodes of `c` that are not members, as operands for a command line. The caller frees it. */
 char *quorum_absent_nodes(const struct where *w, const struct conf *c);

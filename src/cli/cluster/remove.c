@@ -6,6 +6,8 @@
 #include "host.h"
 #include "quorum.h"
 #include "remote.h"
+#include "retire.h"
+#include "ring_users.h"
 #include "setup.h"
 
 #include <string.h>
@@ -28,6 +30,7 @@ struct removal {
         struct conf_copies copies;
         struct leaver leavers[CONF_NODES_MAX];
         size_t n;
+        bool keep_corosync;
 };
 
 static void removal_done(struct removal *r) {
@@ -106,7 +109,8 @@ static struct conf_file *edited(const struct removal *r,
 
 static bool has_online_leaver(const struct removal *r) {
         for (size_t i = 0; i < r->n; i++)
-                if (where_member(&r->where, r->leavers[i].id))
+                if (r->keep_corosync ? where_member(&r->where, r->leavers[i].id) != NULL
+                                     : where_in_ring(&r->where, r->leavers[i].id))
                         return true;
         return false;
 }
@@ -123,7 +127,20 @@ static int check_rest(const struct removal *r, const struct conf_file *rest) {
                                         "doctor`; nothing was changed",
                                         rest->conf.nodes[i].id);
         }
-        return conf_file_next(r->cli, &r->where, &r->copies, rest, &next);
+        if (r->keep_corosync)
+                return 0;
+        return ring_users_check_reach(r->cli, &r->where, &rest->conf)
+                       ?: conf_file_next(r->cli, &r->where, &r->copies, rest, &next);
+}
+
+static bool can_spare_leavers(const struct removal *r) {
+        const struct conf *c = &(r->copies.installed ?: r->copies.newest)->conf;
+        int64_t left = quorum_spare_votes(&r->where, c);
+
+        for (size_t i = 0; i < c->n; i++)
+                if (is_leaver(r, c->nodes[i].id) && where_member(&r->where, c->nodes[i].id))
+                        left -= c->nodes[i].votes;
+        return left >= 0;
 }
 
 static int plan(struct removal *r) {
@@ -138,8 +155,12 @@ static int plan(struct removal *r) {
                                 "this node is read-only: %s; if the other nodes are switched off "
                                 "for good, run `coterie cluster force-quorum` first",
                                 cli_text(r->where.status, "reason"));
+        if (r->keep_corosync && !can_spare_leavers(r))
+                return cli_fail(
+                        r->cli, CTL_FAILED,
+                        "the remaining daemons would have no quorum, so the tree would be read-only; to go on anyway, run `coterie cluster retire --keep-corosync --force` on the node; nothing was changed");
         CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
-        if (!has_online_leaver(r) || quorum_holds_under(&r->where, &rest->conf))
+        if (r->keep_corosync || !has_online_leaver(r) || quorum_holds_under(&r->where, &rest->conf))
                 return check_rest(r, rest);
         g_autofree char *absent = quorum_absent_nodes(&r->where, &rest->conf);
         return cli_fail(r->cli, CTL_FAILED,
@@ -165,8 +186,18 @@ static json_t *ask(const struct removal *r, struct leaver *l, const char *reques
 }
 
 static int check_answer(const struct removal *r, const struct leaver *l) {
-        if (!l->missed || !where_member(&r->where, l->id))
+        if (l->missed && r->keep_corosync)
+                return cli_fail(
+                        r->cli, CTL_FAILED,
+                        "%s cannot be retired over ssh: %s; give --ssh COMMAND, or run `coterie cluster retire --keep-corosync` there",
+                        l->label, l->missed);
+        if (!l->missed || !where_in_ring(&r->where, l->id))
                 return 0;
+        if (!where_member(&r->where, l->id))
+                return cli_fail(
+                        r->cli, CTL_FAILED,
+                        "%s still runs corosync, and cannot be retired over ssh: %s; give --ssh COMMAND, or stop corosync there and run this again",
+                        l->label, l->missed);
         return cli_fail(r->cli, CTL_FAILED,
                         "%s is still a member, and cannot be retired over ssh: %s; give --ssh "
                         "COMMAND, or run `coterie cluster leave` and `coterie cluster retire` "
@@ -187,7 +218,8 @@ static int meet(struct removal *r) {
 
 static int await(struct removal *r, bool (*condition)(const struct removal *r), const char *what) {
         const uint64_t until_ms =
-                env_monotonic_ms(env_system()) + MAX_OF(SETTLE_MS, r->cli->timeout_ms);
+                env_monotonic_ms(env_system()) +
+                MAX_OF(ring_wait_ms(r->where.status, SETTLE_MS), r->cli->timeout_ms);
 
         for (;; (void)usleep(SETUP_POLL_US)) {
                 int exit = where_find(r->cli, &r->where);
@@ -197,16 +229,6 @@ static int await(struct removal *r, bool (*condition)(const struct removal *r), 
                         return cli_fail(r->cli, CTL_FAILED,
                                         "%s; run `coterie doctor`, then this again", what);
         }
-}
-
-static bool can_spare_leavers(const struct removal *r) {
-        const struct conf *c = &(r->copies.installed ?: r->copies.newest)->conf;
-        json_int_t left = json_integer_value(where_cluster(&r->where, "votes"));
-
-        for (size_t i = 0; i < c->n; i++)
-                if (is_leaver(r, c->nodes[i].id) && where_member(&r->where, c->nodes[i].id))
-                        left -= c->nodes[i].votes;
-        return left >= json_integer_value(where_cluster(&r->where, "votes_needed"));
 }
 
 static int take_votes(struct removal *r) {
@@ -232,7 +254,8 @@ static int retire_leavers(struct removal *r) {
         const bool were_online = has_online_leaver(r);
 
         for (struct leaver *l = r->leavers; l < r->leavers + r->n; l++) {
-                json_auto_t *reply = l->missed ? NULL : ask(r, l, "retire");
+                json_auto_t *reply =
+                        l->missed ? NULL : ask(r, l, r->keep_corosync ? "withdraw" : "retire");
                 int exit = check_answer(r, l);
                 if (exit != 0)
                         return exit;
@@ -319,10 +342,17 @@ static void warn_of_missed(const struct removal *r) {
 }
 
 int cluster_remove_nodes(struct cli *cli) {
-        CLEANUP(removal_done) struct removal r = {.cli = cli};
+        CLEANUP(removal_done)
+        struct removal r = {.cli = cli, .keep_corosync = arg_given(&cli->args, "--keep-corosync")};
         int exit = plan(&r);
 
         exit = exit ?: meet(&r);
+        if (r.keep_corosync)
+                return exit ?: retire_leavers(&r);
+        exit = exit
+                       ?: ring_users_confirm(cli, r.where.status, NULL,
+                                             "They lose the node and its vote too. " RETIRE_HARM);
+        exit = exit ?: where_find(cli, &r.where) ?: read_copies(&r); /* the answer may take long */
         exit = exit ?: take_votes(&r);
         exit = exit ?: retire_leavers(&r);
         exit = exit ?: put_into_tree(&r);

@@ -1,6 +1,6 @@
 /* remove.h: `coterie cluster remove`: takes nodes out of the cluster. Private to the command.
  *
- * 1. Each node is asked through ssh whether it is the one meant. A member must answer; of an
+ * 1. Each node is asked through ssh whether it is the one meant. One in the ring must answer; of an
  *    offline node, the command says that it was not reached.
  * 2. If the others need the nodes' votes for their quorum, as in a cluster of two, the nodes lose
  *    their votes while they are still there to agree.
@@ -9,7 +9,7 @@
  *    other lost nodes would keep the members from a quorum.
  *
  * The nodes are retired before corosync.conf forgets their addresses, so a second run can complete
- * an interrupted one. */
+ * an interrupted one. With --keep-corosync there are only steps 1 and 3. */
 #pragma once
 
 #include "cli.h"

@@ -5,6 +5,8 @@
 #include "base/io.h"
 #include "config/conf_rollout.h"
 #include "host.h"
+#include "quorum.h"
+#include "ring_users.h"
 
 #include <glob.h>
 #include <string.h>
@@ -37,18 +39,24 @@ static void report_other_units(GString *report) {
 }
 
 /* corosync.conf goes late: while it is there, another run recognizes the machine. */
-static char *retire(const struct host *h, GString *report) {
+static char *retire(const struct host *h, bool keep_corosync, GString *report) {
         const char *database = h->options.db.text;
         g_autofree char *kept = NULL;
-        char *problem = SYSTEMCTL("disable", "coterie.service", "corosync.service");
+        char *problem = SYSTEMCTL("disable", "coterie.service");
 
+        if (keep_corosync) /* it has no tree to follow any more, and may not be installed */
+                free(SYSTEMCTL("disable", "--now", "coterie-service.service"));
+        else
+                problem = problem ?: SYSTEMCTL("disable", "corosync.service");
         problem = problem ?: SYSTEMCTL("stop", "coterie.service");
-        problem = problem ?: SYSTEMCTL("stop", "corosync.service");
+        if (!keep_corosync)
+                problem = problem ?: SYSTEMCTL("stop", "corosync.service");
         if (!problem && access(database, F_OK) == 0)
                 problem = database_set_aside(database, LABEL, &kept);
-        problem = problem ?: set_aside(COROSYNC_CONF);
-        problem = problem ?: set_aside(COROSYNC_KEY);
-        g_string_append(report, "coterie.service and corosync.service are stopped and disabled");
+        if (!problem && !keep_corosync)
+                problem = set_aside(COROSYNC_CONF) ?: set_aside(COROSYNC_KEY);
+        g_string_append_printf(report, "coterie.service and %s.service are stopped and disabled",
+                               keep_corosync ? "coterie-service" : "corosync");
         if (kept)
                 g_string_append_printf(report, ", and the database is in %s", kept);
         report_other_units(report);
@@ -103,9 +111,9 @@ char *retire_serve(const struct cli *cli, const json_t *request, json_t *reply) 
         if (problem || !is_meant(&h, request))
                 return problem;
         (void)json_object_set_new(reply, "is_node", json_true());
-        if (strcmp(cli_text(request, "request"), "retire") != 0)
+        if (strcmp(cli_text(request, "request"), "identify") == 0)
                 return NULL;
-        problem = retire(&h, report);
+        problem = retire(&h, strcmp(cli_text(request, "request"), "withdraw") == 0, report);
         g_autofree char *valid = g_utf8_make_valid(report->str, -1);
         (void)json_object_set_new(reply, "report", json_string(valid));
         return problem;
@@ -121,11 +129,22 @@ int cluster_retire(struct cli *cli) {
         if (!h.corosync)
                 return cli_done(cli,
                                 "this machine is not a node of a cluster; nothing was changed");
-        if (cli_flag(h.status, "primary") && !arg_given(&cli->args, "--force"))
+        const bool keep = arg_given(&cli->args, "--keep-corosync");
+        const bool needed = cli_flag(h.status, "primary") && !arg_given(&cli->args, "--force");
+        const struct where w = {.status = h.status};
+        if (needed && keep &&
+            quorum_spare_votes(&w, &h.corosync->conf) <
+                    json_integer_value(where_cluster(&w, "votes_own")))
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "without this daemon the tree would be read-only on the other nodes; give --force to go on anyway");
+        if (needed && !keep)
                 return cli_fail(cli, CTL_FAILED,
                                 "this node has a quorum; run `coterie cluster remove` on another "
                                 "member, or give --force if it was removed already");
-        problem = retire(&h, report);
+        if (!keep && ring_users_confirm(cli, h.status, h.options.group.text, RETIRE_HARM) != 0)
+                return CTL_FAILED;
+        problem = retire(&h, keep, report);
         if (problem)
                 return cli_fail(cli, CTL_FAILED, "%s; correct that, then run this again", problem);
         return cli_done(cli, "retired this node: %s", report->str);

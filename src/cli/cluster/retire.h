@@ -8,8 +8,10 @@
 
 #include "cli.h"
 
+#define RETIRE_HARM                                                                                \
+        "corosync stops on a retired node, and they stop or fail with it: a cluster manager moves the node's resources, and may fence it. --keep-corosync takes only Coterie off the node"
+
 /* `coterie cluster retire`. Returns the exit code. */
 int cluster_retire(struct cli *cli);
-/* Answers "identify" and "retire" (setup.h). Returns NULL or the problem, which the caller frees.
- */
+/* Answers the requests of `remove` (setup.h). Returns NULL or the problem; g_free it. */
 char *retire_serve(const struct cli *cli, const json_t *request, json_t *reply);

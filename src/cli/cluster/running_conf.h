@@ -17,3 +17,9 @@ bool running_conf_version_of(const json_t *running, uint64_t node, uint64_t *ret
 #define RUNNING_ANY_NODE 0u /* all nodes have the same links */
 /* NULL if there is no such node or link. The string belongs to `running`. */
 const char *running_conf_address(const json_t *running, uint32_t node, unsigned link);
+
+/* This node's id; 0 without corosync or votequorum. */
+uint32_t running_own_node(const json_t *running);
+bool running_has_joined(const json_t *running, uint32_t node);
+/* The ring's process groups by name, each an array of {node, pid}. NULL as above. */
+json_t *running_groups_read(void);

@@ -4,7 +4,8 @@
  * so nothing that a user has typed passes through the remote shell:
  *
  * request  | its keys                      | keys of the reply
- * describe | cluster, key, links           | name, addresses, enrolled, feature_level_max
+ * describe | cluster, key, links           | name, addresses, enrolled, feature_level_max,
+ *          |                               | ring_node (its id, if it is in the caller's ring)
  * accounts | ids                           | accounts (see ctl/accounts.h)
  * check    | conf                          |
  * start    | conf                          |
@@ -14,6 +15,7 @@
  *
  * identify | cluster, key_digest, node     | is_node
  * retire   | the same                      | is_node, report
+ * withdraw | the same                      | the same; leaves corosync alone. Unknown up to 0.3.0
  *
  * So does `service adopt`; see adopt_node.h.
  *
@@ -28,5 +30,6 @@
 #define SETUP_POLL_US  200000u
 
 int cluster_create(struct cli *cli);
+int cluster_create_on_ring(struct cli *cli);
 int cluster_add(struct cli *cli);
 int cluster_enroll(struct cli *cli);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
+#include <unistd.h>
 
 int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) {
         va_list ap;
@@ -195,4 +196,13 @@ void cli_bytes(uint64_t v, char *buf, size_t size) {
         for (; d >= 1024 && i + 1 < ARRAY_LEN(units); i++)
                 d /= 1024;
         (void)snprintf(buf, size, i == 0 ? "%.0f %s" : "%.1f %s", d, units[i]);
+}
+
+bool cli_confirm(const char *question) {
+        char answer[16] = "";
+
+        if (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
+                return true;
+        (void)fprintf(stderr, "%s [y/N] ", question);
+        return fgets(answer, sizeof(answer), stdin) && g_ascii_tolower(answer[0]) == 'y';
 }

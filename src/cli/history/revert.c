@@ -121,15 +121,6 @@ static int get_setting(const struct cli *cli, const char *name, uint64_t *ret) {
         return exit;
 }
 
-static bool is_confirmed(void) {
-        char answer[16] = "";
-
-        if (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
-                return true;
-        (void)fputs("Revert anyway? [y/N] ", stderr);
-        return fgets(answer, sizeof(answer), stdin) && g_ascii_tolower(answer[0]) == 'y';
-}
-
 /* Pruning goes down to seven eighths of the limit. A history that is full of other versions keeps
  * small additions, as large ones go first. What the revert restores is no loss. */
 static bool fits_history(const struct revert *r, uint64_t limit) {
@@ -164,7 +155,7 @@ static int check_undoable(struct revert *r) {
                                VERSIONS_PER_PATH);
         else
                 r->undoable = true;
-        return r->undoable || r->dry_run || is_confirmed()
+        return r->undoable || r->dry_run || cli_confirm("Revert anyway?")
                        ? 0
                        : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
 }

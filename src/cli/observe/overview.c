@@ -106,7 +106,8 @@ static size_t missing_rows(struct table *t, const json_t *s) {
         }
         json_array_foreach(json_object_get(s, "offline"), i, node) {
                 g_autofree char *label = node_label(node);
-                add(&rows, "%s is offline", label);
+                add(&rows, "%s is %s", label,
+                    cli_flag(node, "in_ring") ? "in the ring without a daemon" : "offline");
         }
         json_array_foreach(json_object_get(s, "members"), i, node) {
                 const char *state = overview_member_state(node, cli_flag(cluster, "quorate"));
@@ -124,6 +125,16 @@ static size_t missing_rows(struct table *t, const json_t *s) {
         return lagging;
 }
 
+static bool lacks_only_daemons(const json_t *s) {
+        const json_t *offline = json_object_get(s, "offline");
+
+        for (size_t i = 0; i < json_array_size(offline); i++)
+                if (!cli_flag(json_array_get(offline, i), "in_ring"))
+                        return false;
+        return json_array_size(offline) > 0 && !cli_flag(s, "stalled") &&
+               !cli_flag(json_object_get(s, "store"), "waiting");
+}
+
 static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging) {
         const json_t *cluster = json_object_get(s, "cluster");
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
@@ -139,6 +150,9 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         else if (offline && json_is_false(json_object_get(s, "has_tree")))
                 add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
                             "missing. If no node has the tree any more, restore a backup");
+        else if (lacks_only_daemons(s))
+                add(advice,
+                    "start coteried on the missing nodes, or set it up there with `coterie cluster add HOST`");
         else if (offline && !writable && !cli_flag(s, "stalled"))
                 add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
                             "missing. If they are gone for good, see \"The majority is gone\" in "

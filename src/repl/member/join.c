@@ -1,8 +1,10 @@
 /* join.c: from the chosen state to an active epoch: catching up, the promise, JOINED from a quorum, the adopted record. And what is
  * persisted: one thing at a time. */
+#include "core/cluster_id.h"
 #include "debt.h"
 #include "election.h"
 #include "healing.h"
+#include "repl/vouch.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -74,11 +76,21 @@ static bool holds_best(const struct repl *r) {
         return !r->healing && mine->adopted == r->best.adopted && mine->seq == r->best.seq && hash128_equal(mine->digest, r->best.digest);
 }
 
+/* An empty node cannot tell, and leaves the warning to those with a tree. Nobody else has had a tree that was standalone until now. */
+static bool suspects_loss(const struct repl *r) {
+        const struct wire_state *mine = &r->members[r->self].state;
+        uint8_t first[REPL_NOTE_SIZE];
+
+        vouch_first_note(mine->promised, first);
+        bool founds = !(mine->flags & STATE_FORGETFUL) && memcmp(first, r->config.note, sizeof(first)) == 0;
+        return r->choice.forgiven && !founds && !cluster_id_is_none(mine->cluster_id);
+}
+
 static void chosen_ready(struct repl *r) {
         r->chosen = true;
         r->best = r->members[r->choice.best].state;
         r->hold_since = 0;
-        if (r->choice.forgiven)
+        if (suspects_loss(r))
                 repl_log(r, 4,
                          "epoch %" PRIu64 " starts from a state chosen with members that may have lost acknowledged writes",
                          r->choice.epoch);

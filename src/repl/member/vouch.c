@@ -40,3 +40,7 @@ const char *vouch_doubt(const struct vouch_evidence *e) {
         const char *doubt = note_doubt(e);
         return doubt ? doubt : watermark_doubt(e);
 }
+
+void vouch_first_note(uint64_t promised, uint8_t ret[REPL_NOTE_SIZE]) {
+        epoch_note_encode(&(struct epoch_note){.promised = promised, .peers.known = true}, ret);
+}

@@ -39,6 +39,7 @@ struct net_nodelist {
         size_t n;
         struct net_node {
                 uint32_t id, votes;
+                bool in_ring;
                 char name[256]; /* "" if it has none */
         } node[NET_NODES_MAX];
 };

@@ -28,3 +28,5 @@ struct vouch_evidence {
 
 /* NULL if the member may vouch; else the reason why not, a static string. */
 const char *vouch_doubt(const struct vouch_evidence *e);
+/* The note of a tree that has been standalone so far, and now founds a cluster. */
+void vouch_first_note(uint64_t promised, uint8_t ret[REPL_NOTE_SIZE]);

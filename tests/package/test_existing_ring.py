@@ -1,0 +1,179 @@
+"""Coterie on a ring that somebody else has set up, and that another program uses."""
+import contextlib
+import os
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from network import FACTOR, TREE, Network, Node, on_all
+from roots import Tests, group_options, need_programs, run, test
+from setup_cluster import CONF, SETTINGS
+from units import wait
+
+group_options(__name__, tier='full', steps=True, seconds=300)
+
+RING = '''totem {
+version: 2
+cluster_name: theirs
+token: 5000
+crypto_cipher: aes256
+crypto_hash: sha256
+}
+system {
+sched_rr: no
+allow_knet_handle_fallback: yes
+}
+quorum {
+provider: corosync_votequorum
+}
+nodelist {
+%s}
+'''
+NODE = 'node {\nnodeid: %d\nname: %s\nring0_addr: %s\n}\n'
+# Any process group will do as the other user.
+MANAGER = '''mkdir -p /run/manager/tree
+             systemd-run -u manager -p Requires=corosync.service coteried --foreground \\
+                 --group manager --corosync-conf= --run-dir /run/manager/run \\
+                 --db /run/manager/db /run/manager/tree'''
+STATE = '''systemctl show -p InvocationID,ActiveState,UnitFileState corosync manager
+           stat -c '%n %i %z' /etc/corosync/*'''
+WARNING = 'other programs use corosync (process groups: manager)'
+
+
+@contextlib.contextmanager
+def undisturbed(*nodes: Node) -> Iterator[None]:
+    before = [node.run(STATE) for node in nodes]
+    yield
+    assert [node.run(STATE) for node in nodes] == before
+
+
+def says(node: Node, words: str, text: str, status: int = 0) -> None:
+    said = node.run('coterie cluster ' + words, status)
+    assert text in said, said
+
+
+def declines(node: Node, words: str) -> None:
+    said = node.run(f'echo n | script -qec "coterie cluster {words}" /dev/null', 1)
+    assert WARNING in said and '[y/N]' in said, said
+
+
+def await_output(node: Node, command: str, text: str) -> None:
+    wait(lambda: text in node.run(command, None), 90 * FACTOR, lambda: node.run(command, None),
+         pause=0.3)
+
+
+def make_standalone(node: Node) -> None:
+    node.run(f'echo "standalone = yes" >>{SETTINGS}; systemctl start coterie; echo x >{TREE}/kept')
+
+
+def check_no_loss(node: Node) -> None:
+    log = node.run('journalctl --sync; journalctl -u coterie')
+    assert 'connected to corosync' in log and 'may have lost' not in log, log
+    assert node.run(f'cat {TREE}/kept') == 'x\n'
+
+
+@test
+def a_standalone_tree_moves_onto_the_ring(one: Node, two: Node, three: Node) -> None:
+    make_standalone(one)
+    with undisturbed(one, two, three):
+        says(one, 'create theirs', '--existing-ring', 1)
+        says(one, 'create ours --existing-ring', 'is named "theirs"', 1)
+        says(one, 'create --existing-ring', 'founded')
+        says(one, 'create --existing-ring', 'nothing was changed')
+        says(two, 'create --existing-ring', 'already runs on node 1', 1)
+        says(one, 'add two', 'still without Coterie: three')
+        says(one, 'add three', 'three is synced')
+    for node in one, two, three:
+        node.wait_writable(3)
+        check_no_loss(node)
+
+
+@test
+def a_terminal_is_asked(one: Node, two: Node, three: Node) -> None:
+    with undisturbed(one, two, three):
+        declines(one, 'remove three')
+        declines(three, 'retire --force')
+
+
+@test
+def a_replaced_file_keeps_its_owner(one: Node, two: Node, _: Node) -> None:
+    two.run(f'chown 7:8 {CONF}')
+    says(one, 'conf apply', 'cannot keep its owner', 1)
+    two.run(f'chown 0:8 {CONF}; chmod 640 {CONF}')
+    says(one, 'conf apply', 'on 3 nodes')
+    assert two.run(f'cmp {CONF} {TREE}/corosync.conf; stat -c %u:%g:%a {CONF}') == '0:8:640\n'
+
+
+@test
+def a_change_under_the_same_version_is_kept(_: Node, two: Node, __: Node) -> None:
+    two.run(f'echo "# changed" >>{CONF}')
+    with undisturbed(two):
+        says(two, 'conf install', 'same config_version', 1)
+
+
+@test
+def only_coterie_leaves_a_node(one: Node, two: Node, three: Node) -> None:
+    with undisturbed(one, two, three):
+        says(one, 'remove three --keep-corosync', 'retired node 3')
+        three.run('systemctl is-active coterie', 3)
+        two.wait_writable(2)
+        says(one, 'status', 'node 3 (three) is in the ring without a daemon')
+        says(one, 'remove three --ssh false', 'still runs corosync', 1)
+        says(one, 'conf apply', 'would keep its old corosync.conf', 1)
+        says(one, 'remove two --keep-corosync', 'no quorum', 1)
+        says(two, 'retire --keep-corosync', 'read-only', 1)
+
+
+@test
+def a_script_is_warned_and_goes_on(one: Node, two: Node, _: Node) -> None:
+    says(one, 'remove three', WARNING)
+    two.run('systemctl stop corosync')
+    one.wait(lambda status: not status['cluster']['quorate'])
+    declines(one, 'force-quorum')
+    assert not one.status()['cluster']['quorate']
+    says(one, 'force-quorum', WARNING)
+    assert one.status()['offline'] == [{'node': 2, 'name': 'two'}]
+
+
+@test
+def a_stopped_corosync_stays_stopped(one: Node, two: Node, _: Node) -> None:
+    one.run(f'rm {TREE}/corosync.conf')
+    with undisturbed(two):
+        says(one, 'add two', 'start corosync there first', 1)
+        says(two, 'create --existing-ring', 'corosync is not running', 1)
+
+
+@test
+def create_needs_no_state_directory(_: Node, __: Node, three: Node) -> None:
+    three.write('etc/systemd/system/corosync.service.d/state.conf',
+                '[Service]\nStateDirectory=corosync\n')
+    three.run('rm -r /var/lib/corosync; systemctl daemon-reload')
+    make_standalone(three)
+    says(three, f'create ours --address {three.address}', 'is writable')
+    check_no_loss(three)
+
+
+def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> None:
+    need_programs('systemctl', 'nsenter', 'corosync', 'ssh', 'sshd', 'script')
+    work = Path(tempfile.mkdtemp(prefix='coterie-test.'))
+    run('mount', '-t', 'tmpfs', '-o', 'mode=755', 'coterie-test', work)
+    net = Network(work, build)
+    try:
+        nodes = net.install('one', 'two', 'three')
+        listed = ''.join(NODE % (i, n.name, n.name) for i, n in enumerate(nodes, 1))
+        key = os.urandom(128).hex()
+        for node in nodes:
+            node.write(CONF[1:], RING % listed)
+            node.write('etc/corosync/authkey', key)
+        on_all(lambda node: node.run('rm -f /run/nologin; systemctl disable corosync; '
+                                     'systemctl restart corosync'), nodes)
+        nodes[0].run(MANAGER)
+        for node in nodes:
+            await_output(node, 'corosync-cpgtool', 'manager')
+        if not all(tests.run(function, *nodes) for function in functions):
+            for node in nodes:
+                print(node.run('journalctl -n 30 -u coterie -u manager', None))
+    finally:
+        net.clear()
+        run('umount', '-l', work)
+        work.rmdir()
