@@ -5,7 +5,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from network import FACTOR, TREE, Network, Node, on_all
+from network import FACTOR, NAMES, TREE, Network, Node, on_all
 from roots import Tests, group_options, need_programs, run, test
 from setup_cluster import CONF, SETTINGS
 from units import wait
@@ -159,14 +159,18 @@ def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> Non
     run('mount', '-t', 'tmpfs', '-o', 'mode=755', 'coterie-test', work)
     net = Network(work, build)
     try:
-        nodes = net.install('one', 'two', 'three')
+        nodes = [Node(net, name, f'10.79.0.{i}') for i, name in enumerate(NAMES[:3], 1)]
+        net.nodes = {node.name: node for node in nodes}
         listed = ''.join(NODE % (i, n.name, n.name) for i, n in enumerate(nodes, 1))
         key = os.urandom(128).hex()
         for node in nodes:
             node.write(CONF[1:], RING % listed)
             node.write('etc/corosync/authkey', key)
-        on_all(lambda node: node.run('rm -f /run/nologin; systemctl disable corosync; '
-                                     'systemctl restart corosync'), nodes)
+            node.write('etc/hosts', ''.join(f'{n.address} {n.name}\n' for n in nodes))
+            node.systemctl('disable', 'corosync')
+        on_all(Node.boot, nodes)
+        on_all(lambda node: node.run('rm -f /run/nologin; systemctl start corosync ssh || '
+                                     '! journalctl -u corosync -u ssh'), nodes)
         nodes[0].run(MANAGER)
         for node in nodes:
             await_output(node, 'corosync-cpgtool', 'manager')

@@ -81,16 +81,18 @@ static bool suspects_loss(const struct repl *r) {
         const struct wire_state *mine = &r->members[r->self].state;
         uint8_t first[REPL_NOTE_SIZE];
 
+        for (size_t i = 0; i < r->n_members; i++)
+                if (r->members[i].state.flags & STATE_FORGETFUL && !cluster_id_is_none(r->members[i].state.cluster_id))
+                        return true;
         vouch_first_note(mine->promised, first);
-        bool founds = !(mine->flags & STATE_FORGETFUL) && memcmp(first, r->config.note, sizeof(first)) == 0;
-        return r->choice.forgiven && !founds && !cluster_id_is_none(mine->cluster_id);
+        return r->healing || (!cluster_id_is_none(mine->cluster_id) && memcmp(first, r->config.note, sizeof(first)) != 0);
 }
 
 static void chosen_ready(struct repl *r) {
         r->chosen = true;
         r->best = r->members[r->choice.best].state;
         r->hold_since = 0;
-        if (suspects_loss(r))
+        if (r->choice.forgiven && suspects_loss(r))
                 repl_log(r, 4,
                          "epoch %" PRIu64 " starts from a state chosen with members that may have lost acknowledged writes",
                          r->choice.epoch);
@@ -154,7 +156,7 @@ void join_chosen(struct repl *r) {
         else if (c->kind == CHOICE_HOLD) {
                 if (!r->hold_since)
                         r->hold_since = r->now;
-                repl_move(r, PHASE_HOLD, c->why);
+                repl_move(r, PHASE_HOLD, suspects_loss(r) ? c->why : "too many members have no tree yet: waiting for the other nodes");
         } else
                 chosen_ready(r);
 }
