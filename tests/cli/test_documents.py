@@ -184,9 +184,9 @@ def shown(lines):
 
 
 def manual():
-    """package.guide runs every block of the page that is left out here."""
+    """package.guide and package.pacemaker run every block of the pages that are left out here."""
     pages = {*ROOT.glob('docs/*.md'), *ROOT.glob('docs/*/*.md')}
-    return [ROOT / 'README.md', *sorted(pages - {ROOT / 'docs/guide/services.md'})]
+    return [ROOT / 'README.md', *sorted(pages - {ROOT / 'docs/guide/services.md', ROOT / 'docs/guide/pacemaker.md'})]
 
 
 def all_shown():
