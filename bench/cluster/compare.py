@@ -29,6 +29,7 @@ sys.dont_write_bytecode = True
 import idle_day  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
+import wire  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from contenders import (FILESYSTEMS, Contender, Coterie, Etcd, Failure, Filesystem,  # noqa: E402
                         Floor, Pmxcfs, cpu_seconds, enter, memory_mib, wait_for, wakeups)
@@ -36,6 +37,7 @@ from rows import Phase, Result, Row  # noqa: E402
 
 DISK_CONTENT_MIN = 2 << 20
 IDLE_SECONDS = 5
+LOCAL = '--acknowledge=local'
 LIBRARIES: dict[str, list[str]] = {
     'fsclient': [], 'cpgclient': ['-lcpg'], 'etcdclient': ['-lnghttp2'],
     'floorfs': ['-lcpg', '-lfuse3']}
@@ -49,16 +51,16 @@ class Bench:
         self.init_pids = [cluster.init_pid(node) for node in (1, 2, 3)]
         self.corosyncs = [int(cluster.script('pid', node, 'corosync').stdout) for node in (1, 2, 3)]
 
-        def sees_all(node: int) -> bool:
-            text = cluster.inside(node, 'corosync-quorumtool', '-s', check=False).stdout
-            return bool(re.search(r'^Nodes: +3$', text, re.MULTILINE))
-        wait_for(lambda: all(map(sees_all, (1, 2, 3))), 'the ring has formed')
-
     def contenders(self, nodes: int) -> list[Contender]:
         o = self.options
         found: list[Contender] = [Coterie(report.COTERIE, o.bin, o.daemon_option)]
         if o.temp_names:
             found.append(Coterie(report.TEMP, o.bin, o.daemon_option,
+                                 [f'temp_names={o.temp_names}']))
+        if nodes > 1:
+            found.append(Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL]))
+        if nodes > 1 and o.temp_names:
+            found.append(Coterie(report.LOCAL_TEMP, o.bin, [*o.daemon_option, LOCAL],
                                  [f'temp_names={o.temp_names}']))
         if nodes > 1 and self.chosen([rows.FSYNC]):
             found.append(Coterie(report.LEVEL_FILE, o.bin, [*o.daemon_option, '--sync-level=file']))
@@ -86,8 +88,8 @@ class Bench:
         if contender.name == report.LEVEL_FILE:
             return [rows.OVERWRITE]
         chosen = self.chosen(rows.ALONE if len(contender.boxes) == 1 else rows.CLUSTER)
-        return [row for row in chosen
-                if contender.name != report.TEMP or row.operation == 'replace']
+        temp_names = contender.name in (report.TEMP, report.LOCAL_TEMP)
+        return [row for row in chosen if not temp_names or row.operation == 'replace']
 
     def client(self, pid: int, program: str, row: Row, *argv: str,
                fds: Sequence[int] = ()) -> subprocess.Popen[bytes]:
@@ -195,6 +197,7 @@ class Bench:
         print(f'the idle day: {o.idle_minutes} minutes', file=sys.stderr)
         contenders: list[Filesystem] = [
             Coterie(report.COTERIE, o.bin, o.daemon_option),
+            Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL]),
             Coterie(report.MINUTE, o.bin, [*o.daemon_option, '--commit-interval=60s'])]
         if o.pmxcfs:
             contenders.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
@@ -230,6 +233,38 @@ class Bench:
             if not self.options.only:
                 phase.footprint['idle: CPU ms / wakeups per second'] = idle(contenders)
         return phase
+
+
+@contextmanager
+def ring(options: argparse.Namespace, work: Path, nodes: int) -> Iterator[Cluster]:
+    cluster = Cluster(work / 'cluster', options.bin, nodes)
+
+    def sees_all(node: int) -> bool:
+        text = cluster.inside(node, 'corosync-quorumtool', '-s', check=False).stdout
+        return bool(re.search(rf'^Nodes: +{nodes}$', text, re.MULTILINE))
+    try:
+        cluster.script('up', nodes, '--no-daemon')
+        wait_for(lambda: all(map(sees_all, range(1, nodes + 1))), 'the ring has formed')
+        yield cluster
+    finally:
+        cluster.down()
+
+
+def traffic(o: argparse.Namespace, work: Path) -> dict[tuple[int, str], rows.Traffic]:
+    contenders: list[Contender] = [Coterie(report.COTERIE, o.bin, o.daemon_option),
+                                   Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL])]
+    if o.pmxcfs:
+        contenders.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
+    if o.etcd:
+        contenders.append(Etcd(report.ETCD, o.etcd))
+    found = {}
+    for nodes in o.wire_nodes:
+        with ring(o, work, nodes) as cluster:
+            for contender in contenders:
+                print(f'on the wire: {contender.name}, {nodes} nodes', file=sys.stderr)
+                with contender:
+                    found[nodes, contender.name] = wire.measure(contender, cluster, work)
+    return found
 
 
 def memory(contenders: Sequence[Contender]) -> dict[str, tuple[float, float]]:
@@ -287,13 +322,15 @@ def parse_options() -> argparse.Namespace:
     add('--seconds', type=float, default=0.4, help='per row and round (default: %(default)s)')
     add('--idle-minutes', type=int, default=5,
         help='for the row "idle day"; 0 leaves it out (default: %(default)s)')
+    add('--wire-nodes', type=int, nargs='*', default=[3, 9, 16, 32], metavar='N',
+        help='the sizes for the row "on the wire", which --nodes leaves out (default: 3 9 16 32)')
     add('--update-docs', action='store_true',
         help='also put the tables into README.md and docs/reference/performance.md')
     options = parser.parse_args()
     options.etcd = None if options.no_etcd else shutil.which('etcd')
     try:
         matches = any(re.search(options.only, row.name)
-                      for row in (*rows.CLUSTER, *rows.ETCD, *rows.CPG, rows.IDLE_DAY))
+                      for row in (*rows.CLUSTER, *rows.ETCD, *rows.CPG, rows.IDLE_DAY, rows.WIRE))
     except re.error as error:
         parser.error(f'--only: {error}')
     if not matches:
@@ -325,15 +362,13 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix='coterie-bench-') as directory:
         work = Path(directory)
         build_clients(work, bool(options.etcd))
-        cluster = Cluster(work / 'cluster', options.bin)
-        try:
-            cluster.script('up', 3, '--no-daemon')
+        wired = re.search(options.only, rows.WIRE.name) and not options.nodes
+        wire_table = report.wire_table(traffic(options, work) if wired else {})
+        with ring(options, work, 3) as cluster:
             bench = Bench(options, work, cluster)
             phases = [bench.phase(nodes) for nodes in (1, 3) if options.nodes in (None, nodes)]
-        finally:
-            cluster.down()
     texts = {'conditions': conditions(options, load, time.monotonic() - began),
-             **report.sections(phases)}
+             **report.sections(phases), **({'wire': wire_table} if wire_table else {})}
     print('\n\n'.join(report.marked(name, text) for name, text in texts.items()))
     if options.update_docs:
         for document in ('README.md', 'docs/reference/performance.md'):

@@ -6,12 +6,14 @@ from pathlib import Path
 
 import rows
 from contenders import FILESYSTEMS
-from rows import Phase, Result, Row
+from rows import Phase, Result, Row, Traffic
 
 COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
     'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
 FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
-TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', PMXCFS: 'pmxcfs'}
+LOCAL, LOCAL_TEMP = 'local', 'local_temp'
+TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
+PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
 HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC)
 ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
 FEW_SAMPLES = 200
@@ -82,6 +84,22 @@ def paired_ratio(ours: Result | None, theirs: Result | None) -> str:
     return f'{statistics.median(a / b for a, b in zip(ours.rates, theirs.rates)):.2f}'
 
 
+def local_table(phase: Phase) -> str:
+    def line(row: Row) -> Cells:
+        ours, temp, theirs = (phase.results.get((row, n)) for n in (LOCAL, LOCAL_TEMP, PMXCFS))
+        return {'operation': row.name, 'ops/s': rate_and_range(ours),
+                'p50 / p99, µs': latency(ours), 'ratio': ratio(ours, theirs),
+                'with `temp_names`, ops/s': rate_and_range(temp), 'its ratio': ratio(temp, theirs)}
+    return table(line(row) for row in rows.CLUSTER if row.writes)
+
+
+def wire_table(traffic: dict[tuple[int, str], Traffic]) -> str:
+    return table(({'nodes': str(nodes), 'program': PEERS[name], 'per second': number(t.rate),
+                   'messages': number(t.messages) if t.messages else '',
+                   'packets': number(t.packets), 'KiB': number(t.size / rows.KIB)}
+                  for (nodes, name), t in traffic.items()), labels=2)
+
+
 def baseline_table(phases: Sequence[Phase]) -> str:
     def line(row: Row) -> Cells:
         cells = {'rate against the baseline': row.name}
@@ -150,6 +168,7 @@ def etcd_table(phase: Phase) -> str:
 def fsync_table(phase: Phase) -> str:
     floor = phase.results.get((rows.OVERWRITE, LEVEL_FILE))
     results = {'with fsync': phase.results.get((rows.FSYNC, COTERIE)),
+               'with fsync and `local`': phase.results.get((rows.FSYNC, LOCAL)),
                'at sync level `file`': floor}
     return table({'overwrite 1 KiB': name, 'ops/s': rate_and_range(result),
                   'p50 / p99, µs': latency(result), 'time': f'{floor.rate / result.rate:.2f}'}
@@ -175,14 +194,14 @@ def headline_table(phase: Phase) -> str:
         cells = ['' if v is None else f'**{number(v)}**' if v in best else number(v)
                  for v in values]
         return {f'{phase.nodes} node' + 's' * (phase.nodes > 1): label,
-                **dict(zip(('Coterie', 'pmxcfs', 'etcd'), cells))}
+                **dict(zip(PEERS.values(), cells))}
 
     def rates(row: Row) -> list[float | None]:
-        keys = ((row, COTERIE), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
+        keys = ((row, COTERIE), (row, LOCAL), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
         return [phase.results[key].rate if key in phase.results else None for key in keys]
 
     days = [line(f'idle HA cluster on {fs}: MiB to disk per node and day',
-                 [phase.idle_day.get((fs, name)) for name in (COTERIE, PMXCFS, ETCD)], True)
+                 [phase.idle_day.get((fs, name)) for name in PEERS], True)
             for fs in FILESYSTEMS]
     return table(days + [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES])
 
@@ -194,6 +213,7 @@ def sections(phases: Sequence[Phase]) -> dict[str, str]:
         prefix = 'one-node' if phase.nodes == 1 else 'three-nodes'
         tables[prefix] = speed_table(phase, COTERIE)
         tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
+    tables['local'] = local_table(phases[-1])
     tables['corosync'] = corosync_table(phases[-1])
     tables['floor'] = floor_table(phases[-1])
     tables['fsync'] = fsync_table(phases[-1])

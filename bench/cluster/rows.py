@@ -48,6 +48,7 @@ CLUSTER = (*ALONE, SHARED,
 COSTS = (REPLACE, REPLACE_MEDIUM, REPLACE_LARGE)  # their processor time and disk writes count
 FLOORS = (REPLACE, CROWD, SPREAD, SHARED)
 IDLE_DAY = Row('idle day', 'replace')  # see idle_day.py
+WIRE = Row('on the wire', 'replace')  # see wire.py
 
 PUT = Row('put 1 KiB', 'put', 'key{n}')
 PUTS = Row('put 1 KiB, 8 clients', 'put', 'key{n}', clients=8)
@@ -77,6 +78,15 @@ class Result:
 
     def percentile(self, part: float) -> float:
         return sorted(self.samples_us)[int(len(self.samples_us) * part)]
+
+
+@dataclass
+class Traffic:
+    """A rate, and what all nodes together have sent per operation."""
+    rate: float
+    messages: float
+    packets: float
+    size: float
 
 
 @dataclass

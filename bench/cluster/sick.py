@@ -104,7 +104,9 @@ def main() -> None:
     parser.add_argument('--pmxcfs', type=Path, metavar='PATH', help='a binary to compare with')
     parser.add_argument('--seconds', type=float, default=15, help='per row and program')
     options = parser.parse_args()
-    contenders: list[Filesystem] = [Coterie('Coterie', options.bin.resolve())]
+    contenders: list[Filesystem] = [
+        Coterie('Coterie', options.bin.resolve()),
+        Coterie('local', options.bin.resolve(), ['--acknowledge=local'])]
     if options.pmxcfs:
         contenders.append(Pmxcfs('pmxcfs', options.pmxcfs.resolve()))
     signal.signal(signal.SIGTERM, signal.default_int_handler)
