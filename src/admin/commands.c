@@ -80,6 +80,8 @@ static void barrier_done(void *ctx, const struct op_result *result) {
         struct ctl_call *c = ctx;
         if (result->error < 0)
                 cluster_fail_call(targets_of(c)->cluster, c, result->error, "");
+        else if (fs_take_loss(targets_of(c)->fs, FS_WHOLE_TREE))
+                ctl_call_fail(c, CTL_FAILED, "changes that were acknowledged locally are lost; see `coterie conflicts`");
         else if (ctl_call_count(c) > 0)
                 engine_checkpoint(targets_of(c)->cluster->engine, checkpoint_done, c);
         else
@@ -376,6 +378,8 @@ static void run_log(struct ctl_call *c) {
 }
 
 static void run_conflicts(struct ctl_call *c) {
+        if (ctl_call_count(c) == 1) /* recount: records of this node were applied or dropped */
+                fs_forget_losses(targets_of(c)->fs);
         conflict_alarm_command(targets_of(c)->alarm, c);
 }
 

@@ -63,6 +63,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .forgetful_wait_ms = o->forgetful_wait.number,
                          .read_only_grace_ms = o->read_only_grace.number,
                          .stall_timeout_ms = options_stall_timeout_ms(o),
+                         .acknowledge_local = options_acknowledge_local(o),
                          .window_bytes = o->send_window.number},
                 .watermark = d->watermark ? d->watermark : d->crash.watermark,
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,

@@ -54,6 +54,10 @@ static errint_t hook_save_discarded(void *ctx, const struct discarded *list) {
 static errint_t hook_rebuild(void *ctx, const struct engine_rebuild *what, struct store **ret) {
         return healer_rebuild(((struct daemon *)ctx)->healer, what, ret);
 }
+static void hook_lost_changes(void *ctx, const struct lost_change *lost, size_t n) {
+        fs_lost_changes(((struct daemon *)ctx)->fs, lost, n);
+}
+
 static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
 
@@ -157,6 +161,7 @@ void daemon_set_hooks(struct daemon *d) {
         engine_set_hooks(d->engine, &(struct engine_hooks){.applied = hook_applied,
                                                            .barrier_placed = hook_barrier_placed,
                                                            .replaced = hook_replaced,
+                                                           .lost_changes = hook_lost_changes,
                                                            .operation = hook_operation,
                                                            .stable = hook_stable,
                                                            .stable_told = hook_stable_told,

@@ -127,6 +127,8 @@ static bool under_lock(struct engine *e, const struct repl_effects *effects) {
                         (void)tell_conflicts(e, effects, f->replace.old); /* written before the new history is */
                         if (e->hooks.replaced)
                                 e->hooks.replaced(e->hooks.ctx, f->replace.old, f->replace.lost_ino);
+                        if (e->hooks.lost_changes && f->replace.n_lost > 0)
+                                e->hooks.lost_changes(e->hooks.ctx, f->replace.lost, f->replace.n_lost);
                 }
         }
         return !replaced && tell_conflicts(e, effects, e->shared);
@@ -216,7 +218,7 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         ev.request.head_len = e->head.len;
         ev.request.payload = op->payload;
         ev.request.fence = q->fence;
-        ev.request.synced = q->synced;
+        ev.request.flags = q->flags;
         g_hash_table_insert(e->requests, &q->token, q);
         engine_step(e, &ev);
 }
@@ -230,6 +232,7 @@ static void step_request(struct engine *e, struct request *q) {
                 struct repl_event ev = {
                         .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = REQUEST_BARRIER, .token = q->token}};
                 ev.request.upto = q->upto;
+                ev.request.ordered = q->ordered;
                 g_hash_table_insert(e->requests, &q->token, q);
                 if (q->from_backend && e->hooks.barrier_placed)
                         e->hooks.barrier_placed(e->hooks.ctx, q->ctx, e->shared->pos);
@@ -576,22 +579,23 @@ errint_t engine_writable(const struct engine *e) {
 
 /* --- the request layer's backend */
 
-static void backend_submit(void *ctx, struct op *op, struct fence *fence, bool synced, void (*done)(void *, const struct op_result *),
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *, const struct op_result *),
                            void *done_ctx, uint64_t *ret_token) {
         struct request *q = request_new(ctx, REQUEST_OPERATION, done, done_ctx);
 
         q->from_backend = true;
-        q->synced = synced;
+        q->flags = flags;
         q->fence = fence_ref(fence);
         if (ret_token)
                 *ret_token = q->token;
         submit(ctx, q, op);
 }
-static void backend_barrier(void *ctx, struct position upto, void (*done)(void *, const struct op_result *), void *done_ctx) {
+static void backend_barrier(void *ctx, struct position upto, bool ordered, void (*done)(void *, const struct op_result *), void *done_ctx) {
         struct request *q = request_new(ctx, REQUEST_BARRIER, done, done_ctx);
 
         q->from_backend = true;
         q->upto = upto;
+        q->ordered = ordered;
         post_barrier(ctx, q);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {

@@ -28,7 +28,8 @@ struct request {
         bool applied;      /* as this node's own, of which the kernel is not told */
         uint64_t reserved; /* bytes of the store */
         struct fence *fence;
-        bool synced;          /* see repl_event.request */
+        unsigned flags;
+        bool ordered;         /* see repl_event.request */
         struct position upto; /* likewise */
         /* The operation, copied, where another thread will step it: head as encoded with an empty origin. */
         uint8_t *head;

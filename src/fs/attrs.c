@@ -176,7 +176,7 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
                 return;
         }
         if (n)
-                error = node_flush(n);
+                error = node_flush_ahead(n);
         if (error < 0) {
                 r->ops->err(r, error);
                 return;

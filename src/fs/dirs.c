@@ -100,8 +100,8 @@ static void finish_barrier(struct gate *g, errint_t error) {
 
 /* fsync of any directory is the full barrier: all that is gathered, of all files, then everything onto the medium. */
 void fs_fsyncdir(struct fs *fs, uint64_t ino, struct fs_reply *r) {
-        (void)ino;
         struct gate *g = gate_new(fs, r, finish_barrier);
+        g->ino = ino;
         g->barrier = true;
         flush_all_behind(fs, g);
         gate_pass(g);

@@ -322,7 +322,6 @@ static void finish_fsync(struct gate *g, errint_t error) {
 /* The operation with the gathered writes has the members flush. The barrier that follows it then finds that done, and sends nothing. */
 void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs_reply *r) {
         struct handle *h = handle_of(fh);
-        (void)ino;
         (void)datasync; /* content, size and times travel together */
         if (h->kind != HANDLE_FILE) {
                 r->ops->err(r, 0);
@@ -330,6 +329,10 @@ void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs
         }
         struct gate *g = gate_new(fs, r, finish_fsync);
         (void)atomic_fetch_add(&h->node->fsyncs, 1);
+        g->ino = ino;
+        (void)pthread_mutex_lock(&h->node->lock);
+        g->ordered = h->node->g.dirty && !edit_is_none(&h->node->g.edit);
+        (void)pthread_mutex_unlock(&h->node->lock);
         bool temporary = temp_publish(fs, h->node->ino, g);
         const struct state *s = shared_state_read(fs->config.state);
         bool orphan = tree_is_orphan(s->tree, h->node->ino);

@@ -30,6 +30,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
         fs->incomplete = incomplete_new(config->incomplete_table ? config->incomplete_table : config->crash_table);
+        fs->unreported = unreported_new();
         fs->rule_locks = rule_locks_new();
         fs->idle_claims = idle_claims_new();
         past_init(fs);
@@ -137,6 +138,7 @@ void fs_free(struct fs *fs) {
         past_done(fs);
         history_done(fs);
         events_done(fs);
+        unreported_free(fs->unreported);
         incomplete_free(fs->incomplete);
         grants_free(fs->grants);
         unlinked_free(fs->unlinked);

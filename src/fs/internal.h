@@ -24,6 +24,7 @@
 #include "write/redirect.h"
 #include "write/retry.h"
 #include "write/sequence.h"
+#include "write/unreported.h"
 #include "temp/temp.h"
 #include "limits/unlinked.h"
 #include "write/writers.h"
@@ -181,6 +182,7 @@ errint_t quota_fits(struct fs *fs, const struct tree *t, const struct op *op); /
 /* node_io.c: the same with all locks taken inside. */
 errint_t node_change(struct node *n, struct gather_args *w);
 errint_t node_flush(struct node *n); /* detaches and launches; nothing to do is fine */
+errint_t node_flush_ahead(struct node *n); /* only detaches: the flight that the caller queues next takes it along */
 errint_t node_send(struct node *n);  /* the same, but a refusal need not be final: see retry.h */
 void node_flush_refused(struct node *n); /* the same if gather_is_refused, so that readers stop seeing it */
 void node_list_dirty(struct node *n, bool anew); /* for the timer; anew: a gather has begun */
@@ -204,6 +206,7 @@ struct flight {
         struct waiting w;
         struct flight *next; /* protected by node->lock, as are the flags */
         bool launched, applied, done;
+        bool background, followed; /* see enum submit_flag */
         bool held_back; /* UNLOCK: changes to other files come first */
         _Atomic unsigned refs;
         struct fs *fs;
@@ -271,6 +274,7 @@ struct gate {
         _Atomic unsigned count; /* fences, and one for whoever sets it up */
         _Atomic int error;
         bool barrier; /* ask for one when open */
+        bool ordered; /* see fs_backend.barrier */
         struct position began; /* fsync of a file: its barrier covers this and the file's own flights */
         struct handle *handle; /* whose error it reports; a reference; NULL: any */
         uint64_t ino;
@@ -371,6 +375,7 @@ struct fs {
         struct unlinked *unlinked;
         struct temps *temps;
         struct incomplete *incomplete;
+        struct unreported *unreported;
         struct rule_locks *rule_locks;
         struct mapping_log mapping_log;
         struct idle_claims *idle_claims;

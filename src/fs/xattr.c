@@ -58,17 +58,29 @@ static struct flight *remove_flight(struct fs *fs, struct node *n, const struct 
         return f;
 }
 
+static void finish_plain_acl(struct flight *f, const struct op_result *r) {
+        const struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
+        const uint8_t *value = NULL;
+        size_t len = 0;
+        const struct state *s = shared_state_read(f->fs->config.state);
+        bool has = tree_xattr_get(s->tree, f->op.setattr.ino, ACL_ACCESS, strlen(ACL_ACCESS), &value, &len) == 0;
+        shared_state_done_read(f->fs->config.state);
+        if (r->error == 0 && has)
+                flight_go(remove_flight(f->fs, f->node, &c, f->op.setattr.ino, ACL_ACCESS, f->w.reply));
+        else
+                finish_done(f, r);
+}
+
 /* An access ACL that says no more than the mode is not kept: the mode is set, then an ACL that is there goes. In this order nobody has
  * more rights in between than before or after: the mode's group class bounds the old ACL. */
 static void set_plain_acl(struct fs *fs, struct node *n, const struct fs_caller *c, const struct attr *a, uint32_t mode, bool kill_sgid,
                           struct fs_reply *r) {
-        struct flight *f = flight_behind(fs, n, c, OP_SETATTR, NULL);
+        struct flight *f = flight_behind(fs, n, c, OP_SETATTR, r);
         f->op.setattr.ino = a->ino;
         f->op.setattr.mask = SETATTR_MODE;
         f->op.setattr.mode = mode & (kill_sgid ? ~(uint32_t)S_ISGID : UINT32_MAX) & 07777;
-        f->finish = NULL;
+        f->finish = finish_plain_acl;
         flight_go(f);
-        flight_go(remove_flight(fs, n, c, a->ino, ACL_ACCESS, r));
 }
 
 /* Checks an ACL; *ret_mode: what an access ACL makes of the mode, *ret_plain: that says it all. */
@@ -98,7 +110,7 @@ void fs_setxattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const c
                 error = acl_examine(&a, name, value, len, &mode, &plain);
         CLEANUP(node_unrefp) struct node *n = error == 0 ? node_find(fs, ino) : NULL;
         if (n)
-                error = node_flush(n);
+                error = node_flush_ahead(n);
         if (error < 0) {
                 r->ops->err(r, error);
                 return;
@@ -124,7 +136,7 @@ void fs_removexattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, cons
         errint_t error = target_check(fs, ino, name, true, &a);
         CLEANUP(node_unrefp) struct node *n = error == 0 ? node_find(fs, ino) : NULL;
         if (n)
-                error = node_flush(n);
+                error = node_flush_ahead(n);
         if (error < 0)
                 r->ops->err(r, error);
         else

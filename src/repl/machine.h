@@ -11,6 +11,7 @@
  *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
  *   closes.c     notices that a writer has closed a file    share.c  writers yield to a newcomer
  *   batch.c     when concurrent writers wait for each other, to share a message
+ *   early.c     answers that do not wait for the other members
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -30,6 +31,8 @@
 #define REPL_CONFLICT_BYTES (OP_PAYLOAD_MAX + MIB) /* kept of operations that are not yet stable: the largest one fits */
 #define REPL_TIMER_CHECK    1u         /* what is owed; grace; forgetful wait; back-off */
 #define REPL_ACK_IDLE_MS    10u        /* an acknowledgement that nobody waits for: others learn from it what is stable, and then tell their watchers */
+#define REPL_ACK_BATCH_MS   100u       /* the same for operations that were answered early */
+#define REPL_FOLLOWED_MS    50u        /* the longest wait of SUBMIT_FOLLOWED, should the next operation fail to come */
 #define REPL_WITHDRAWN_MS   300u       /* for an operation under way whose caller was interrupted */
 
 /* --- the machine's states */
@@ -76,7 +79,8 @@ struct request {
         uint64_t withdrawn_at; /* now, when its caller was interrupted; 0: was not */
         bool abandoned;        /* FATE_SENT, and its caller has gone with an answer: given up when it comes back or the round ends */
         bool unsure;           /* absent when an epoch began, but until that epoch has lasted a history that has it may still win */
-        bool synced;           /* sent with TRAFFIC_BARRIER_HERE */
+        unsigned flags;        /* enum submit_flag */
+        bool early;            /* sent in this round, and to be answered before it is stable */
         struct opbuf *op;
         struct blob *source;                   /* of its payload; see op.h */
         struct fence *fence;
@@ -89,7 +93,12 @@ struct request {
 };
 struct barrier {
         uint64_t token, seq, since_ms;
+        bool unplaced;   /* seq will be the position at which its message comes back (rule 23) */
+        uint32_t number; /* of that message; 0: not sent */
 };
+
+/* When the other members need our acknowledgement of an operation. */
+enum urgency { URGENCY_BATCH, URGENCY_IDLE, URGENCY_NOW };
 
 /* --- operations applied here and not yet stable; the first one kept is number recent_first */
 struct recent {
@@ -100,7 +109,7 @@ struct recent {
         struct change_id change; /* the newest one up to it */
         bool changed; /* the kernel's caches are concerned */
         bool locks;   /* a wait of ours has ended */
-        bool awaited; /* another member waits for our acknowledgement of it */
+        enum urgency urgency;
 };
 
 /* --- members of the view, sorted by (node, pid) */
@@ -171,6 +180,7 @@ struct op_queue { /* ascending sequences */
 struct catchup;
 struct debts;
 struct donor;
+struct early;
 struct heard;
 struct share;
 struct stall;
@@ -183,6 +193,7 @@ struct repl {
         struct election *election;
         struct stall *stall;
         struct debts *debts;
+        struct early *early;
         struct healing *healing; /* NULL: the state is sound */
         struct state_cell phase;
         const char *reason; /* why not primary */
@@ -237,7 +248,7 @@ struct repl {
         uint32_t ack_numbers[REPL_PIPELINE_ACKS]; /* the last messages that carried one, newest first; 0: none */
         bool ack_due;
         uint64_t ack_wanted, medium_wanted; /* up to there another member may wait for ours; ack_wanted: of what we can acknowledge */
-        uint64_t ack_idle_since;            /* now, since when one is untold that nobody waits for; 0: none is */
+        uint64_t ack_idle_end;              /* now, when one is sent that nobody waits for; 0: none is untold */
         uint64_t barrier_due, barrier_told;
 
         /* requests */
@@ -290,6 +301,7 @@ struct repl {
         size_t work_member;
         bool work_traffic, work_replay, work_late;
         bool work_synced; /* the message of work_traffic ends in a barrier */
+        bool work_unhurried;
         struct change_set changes;
         struct state old; /* what EFFECT_REPLACE replaced, until the next step */
         bool has_old;
@@ -364,6 +376,7 @@ bool join_quorum(const struct repl *r, bool (*counts)(const struct member *m));
 void send_message(struct repl *r, enum wire_type type, const void *body, size_t len, const void *body2, size_t len2);
 void send_pump(struct repl *r); /* acknowledgements and operations that are due */
 uint32_t send_under_way(const struct repl *r);
+uint64_t send_hold_end(const struct repl *r); /* until when the unsent operations wait for another one; 0: they do not */
 
 /* order.c */
 void order_traffic(struct repl *r, size_t from, const struct wire_header *h, const void *body, size_t len);
@@ -389,8 +402,8 @@ void nodestatus_delivered(struct repl *r, size_t from, const struct wire_header 
 
 /* stable.c */
 void stable_rebase(struct repl *r, bool same); /* the state was loaded or replaced: nothing recent is kept; same: in a new view */
-/* locks: it ended a wait of ours; awaited: somebody else may wait for our acknowledgement. */
-void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, bool awaited, struct hash128 digest);
+/* locks: it ended a wait of ours. */
+void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, enum urgency urgency, struct hash128 digest);
 bool stable_digest_at(const struct repl *r, uint64_t seq, struct hash128 *ret);
 void stable_ack(struct repl *r, size_t from, const struct wire_traffic *t);
 void stable_barrier(struct repl *r, uint64_t seq);
@@ -403,7 +416,8 @@ void stable_written(struct repl *r, uint64_t seq);
 void stable_flushed(struct repl *r, uint64_t seq);
 void stable_invalidated(struct repl *r, uint64_t seq);
 void stable_begin(struct repl *r); /* the epoch was adopted: acknowledge */
-void stable_request_barrier(struct repl *r, uint64_t token, struct position upto);
+void stable_request_barrier(struct repl *r, const struct repl_event *ev);
+void stable_own_barrier(struct repl *r); /* our TRAFFIC_BARRIER_HERE has come back */
 void stable_move_barriers(struct repl *r); /* another history was taken over */
 void stable_refuse_barriers(struct repl *r, int error);
 
@@ -419,7 +433,7 @@ void request_adopted(struct repl *r);
 void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino); /* before `now` is taken over */
 bool request_is_fenced(const struct request *q); /* it must not be sent */
 void request_refuse_fenced(struct repl *r, struct request *q);
-void request_stable(struct repl *r);
+void request_answer(struct repl *r); /* those that are stable, or early and acknowledged here */
 void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_refuse_all(struct repl *r, const char *why);
 void request_stalled(struct repl *r, const char *why); /* answers all callers, in any phase */

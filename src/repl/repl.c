@@ -4,6 +4,7 @@
 #include "member/stall.h"
 #include "member/election.h"
 #include "member/healing.h"
+#include "order/early.h"
 #include "base/array.h"
 
 #include <stdarg.h>
@@ -82,6 +83,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         r->healing = config->damage ? healing_new(r, config->damage) : NULL;
         r->stall = stall_new();
         r->debts = debts_new();
+        r->early = early_new();
         r->share = share_new();
         change_set_init(&r->changes);
         stable_rebase(r, false);
@@ -127,6 +129,7 @@ void repl_free(struct repl *r) {
         free(r->healing);
         free(r->stall);
         free(r->debts);
+        early_free(r->early);
         free(r->share);
         free(r->recent);
         free(r->barriers);
@@ -303,6 +306,9 @@ static uint64_t next_check(const struct repl *r) {
         uint64_t held = batch_deadline(&r->batch, r->now);
         if (held && (!at || held < at))
                 at = held;
+        held = send_hold_end(r);
+        if (held && (!at || held < at))
+                at = held;
         if (r->lease_at && p == PHASE_ACTIVE && (!at || r->lease_at < at))
                 at = r->lease_at;
         uint64_t share_at = share_next_check(r);
@@ -316,10 +322,12 @@ static uint64_t next_check(const struct repl *r) {
 
 static void settle(struct repl *r) {
         join_step(r);
+        early_announce(r);
         send_pump(r);
         nodestatus_pump(r);
         donor_pump(r);
-        if (r->stopping && r->n_requests == 0 && r->n_barriers == 0 && !r->persisting)
+        bool backlog = repl_phase(r) == PHASE_ACTIVE && early_lowest(r) != 0;
+        if (r->stopping && r->n_requests == 0 && r->n_barriers == 0 && !backlog && !r->persisting)
                 repl_fail(r, "stopped");
         stall_check(r);
         tell_role(r);
@@ -495,6 +503,7 @@ void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds) {
         r->config.forgetful_wait_ms = bounds->forgetful_wait_ms;
         r->config.read_only_grace_ms = bounds->read_only_grace_ms;
         r->config.grace_follows_ring = bounds->grace_follows_ring;
+        r->config.acknowledge_local = bounds->acknowledge_local;
         r->config.window_bytes = bounds->window_bytes;
         r->config.stall_timeout_ms = bounds->stall_timeout_ms;
 }

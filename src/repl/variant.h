@@ -42,6 +42,9 @@
         X(LOSS_UNNOTICED, "loss-unnoticed", "later writes through an open file go on after one was lost")                                  \
         X(ACK_HIDES_FLUSH, "ack-hides-flush", "any acknowledgement counts as progress of a member that owes a flush")                      \
         X(WAIT_BY_RANK, "wait-by-rank", "a member waits one more ack_timeout for each member before it")                                   \
+        X(EARLY_LOCKS, "early-locks", "`acknowledge = local` also applies to locks and transactions")                                      \
+        X(BARRIER_UNORDERED, "barrier-unordered", "a barrier overlooks what other members have answered early")                            \
+        X(EARLY_LOSS_UNTOLD, "early-loss-untold", "fsync succeeds after an answered change was lost")                                      \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")
 
 enum repl_variant {

@@ -137,7 +137,7 @@ void wire_traffic_encode(const struct wire_traffic *t, struct enc *e) {
 errint_t wire_traffic_decode(struct dec *d, struct wire_traffic *ret) {
         struct wire_traffic t = {.epoch = dec_u64(d)};
         t.flags = dec_u8(d);
-        if (t.flags & ~(TRAFFIC_ACK | TRAFFIC_BARRIER))
+        if (t.flags & ~(TRAFFIC_ACK | TRAFFIC_BARRIER | TRAFFIC_UNHURRIED))
                 dec_fail(d);
         if (t.flags & TRAFFIC_ACK) {
                 t.ack_seq = dec_varint(d);

@@ -83,6 +83,9 @@ errint_t wire_joined_decode(const void *p, size_t n, struct wire_joined *ret);
 /* TRAFFIC: epoch u64, flags u8; TRAFFIC_ACK: sequence varint, sequence on the medium varint, digest 16; TRAFFIC_BARRIER: sequence varint; then operations
  * to the end: each head length varint, head, payload length varint, payload. */
 enum { TRAFFIC_ACK = 1, TRAFFIC_BARRIER = 2 };
+/* The sender does not wait for the acknowledgement of these operations. Only if every member's election info has batches_acks. */
+#define TRAFFIC_UNHURRIED 4u
+#define TRAFFIC_FLAGS_AT  8u /* in the body */
 /* As a barrier's sequence: the position after the message's operations. Members before 0.3.0 find nothing to flush, and are asked again. */
 #define TRAFFIC_BARRIER_HERE 0u
 struct wire_traffic {

@@ -16,13 +16,16 @@ def old_content(session_id):
 def lost_write_faults(session, lines):
     """After a write that succeeded and is not in the file, nothing may land or be confirmed."""
     lost, told = None, False
+    confirming = ('fsync',) if session.get('early') else ('fsync', 'close')
     for what, line, error in session['calls']:
         if lost is None:
             lost = line if what == 'write' and not error and line not in lines else None
         elif what == 'write' and line in lines:
             yield 'landed after a lost write: %r after %r' % (line, lost)
-        elif not error and (told or what != 'write'):
+        elif not error and (told or what in confirming):
             yield '%s succeeded after a lost write: %r' % (what, lost)
+        if session.get('early'):  # its node learns of a loss only when it rejoins
+            continue
         told = told or (lost is not None and bool(error) and (what != 'write' or error == 'EIO'))
 
 

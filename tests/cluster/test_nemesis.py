@@ -87,10 +87,16 @@ class Keepers:
             process.stdin.close()
         eq([self.c.wait_ended(process, 'a keeper ends') for process in self.processes], [0] * len(ALL), 'exit statuses of the keepers')
 
-    def check(self):
+    def check(self, early=None):
+        """`early`: a node with `acknowledge = local`, where close(2) confirms nothing."""
         sessions = {s['id']: s for log in self.logs.values() for s in map(json.loads, log.read_text().splitlines())}
+        for name, s in sessions.items():
+            s['early'] = name.split('.')[1] == str(early)
         for n in ALL:
-            found = kept.faults(sessions.values(), lambda name: self.c.read(n, 'kept/' + name))
+            def read(name):
+                lost = sessions.get(name, {}).get('early') and not (self.c.mnt(n) / 'kept' / name).exists()
+                return '' if lost else self.c.read(n, 'kept/' + name)
+            found = kept.faults(sessions.values(), read)
             shown = {fault.split()[0]: '%s: %s: %s' % (name, fault, sessions.get(name)) for name, fault in found}
             assert not found, '%d faults on node %d, such as:\n%s' % (len(found), n, '\n'.join(shown.values()))
         for kind in (*kept.LOCKS, 'rewritten'):
@@ -112,17 +118,17 @@ class Register(Writer):
             eq(value == '' or int(value) >= self.acknowledged[-1], True, '%s holds %r, acknowledged was %d' % (self.name, value, self.acknowledged[-1]))
 
 
-@test(timeout=480)
-def anything(c):
+def draw_seed(c):
     seed = int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32))
-    seconds = volume(15, 180)
-    r = random.Random(seed)
     c.notes.append('seed %d' % seed)
     print('seed %d' % seed, flush=True)
-    c.wait_primary(ALL, 30, synced=3)
+    return seed
+
+
+def run_faults(c, seed, writers, keepers):
+    seconds = volume(15, 180)
+    r = random.Random(seed)
     began = time.monotonic()
-    writers = [Writer(c, n, 'any%d' % n) for n in ALL] + [Register(c, n, 'reg%d' % n) for n in ALL]
-    keepers = Keepers(c, seed)
     due = r.sample(IN_EVERY_RUN, len(IN_EVERY_RUN))
     while due or time.monotonic() - began < seconds:
         time.sleep(r.uniform(0.2, 2))
@@ -139,6 +145,15 @@ def anything(c):
         w.end()
     keepers.end()
     c.wait_equal()
+
+
+@test(timeout=480)
+def anything(c):
+    seed = draw_seed(c)
+    c.wait_primary(ALL, 30, synced=3)
+    writers = [Writer(c, n, 'any%d' % n) for n in ALL] + [Register(c, n, 'reg%d' % n) for n in ALL]
+    keepers = Keepers(c, seed)
+    run_faults(c, seed, writers, keepers)
     for w in writers:
         w.check()
     keepers.check()

@@ -110,3 +110,24 @@ def a_replace_through_a_temporary_name_is_one_round(c):
         check_rounds(c, replace, 1)
     finally:
         c.coterie(1, 'set', 'temp_names=')
+
+
+@test(timeout=240, programs=['rsync'])
+def copying_takes_no_needless_round(c):
+    """Node 2 sends one message in each round."""
+    c.wait_primary(ALL, 30, synced=3)
+    c.inside(1, 'sh', '-ec', f'mkdir /run/source; cd /run/source; for i in $(seq {2 * COUNT}); do '
+             'echo a$i >$i; done; tar cf ../source.tar .; mkdir /mnt/tar')
+    for command, most in (('tar xf /run/source.tar -C /mnt/tar', 4.2),
+                          ('cp -a /run/source /mnt/cp', 4.2),
+                          ('rsync -a /run/source/ /mnt/rsync', 6.2),
+                          ('sed -i s/a/b/ /mnt/cp/*', 6.2)):
+        before = counters(c)
+        c.inside(1, 'sh', '-ec', command)
+        after = counters(c)
+        sent = [(after[n]['messages_sent'] - before[n]['messages_sent']) / (2 * COUNT) for n in ALL]
+        c.notes.append(f'{command}: {sent} messages per file')
+        at_most(sent[1], most, command)
+        at_most(after[2]['operations_refused'] - before[2]['operations_refused'], BACKGROUND,
+                f'refused operations of {command}')
+    eq([c.read(3, f'{name}/7') for name in ('tar', 'rsync', 'cp')], ['a7\n', 'a7\n', 'b7\n'])

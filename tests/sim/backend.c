@@ -23,6 +23,7 @@ static void submit_copy(struct node *x, struct request how, const struct op *op,
         q->fence = fence_ref(how.fence);
         q->begun = x->sim->now;
         q->frontier = history_frontier(x->sim);
+        q->last_early = how.ordered ? NULL : x->sim->last_early; /* else its call began earlier */
         if (ret_token)
                 *ret_token = q->token;
         if (op) {
@@ -62,16 +63,16 @@ static void break_adoption(struct op *op) {
         }
 }
 
-static void backend_submit(void *ctx, struct op *op, struct fence *fence, bool synced, void (*done)(void *, const struct op_result *),
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *, const struct op_result *),
                            void *done_ctx, uint64_t *ret_token) {
         if (op->kind == OP_ADOPT)
                 break_adoption(op);
-        submit_copy(ctx, (struct request){.kind = REQUEST_OPERATION, .from_fs = true, .fence = fence, .synced = synced}, op, done, done_ctx,
+        submit_copy(ctx, (struct request){.kind = REQUEST_OPERATION, .from_fs = true, .fence = fence, .flags = flags}, op, done, done_ctx,
                     ret_token);
 }
-static void backend_barrier(void *ctx, struct position upto, void (*done)(void *, const struct op_result *), void *done_ctx) {
+static void backend_barrier(void *ctx, struct position upto, bool ordered, void (*done)(void *, const struct op_result *), void *done_ctx) {
         sim_probe(((struct node *)ctx)->sim, PROBE_BARRIER);
-        submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .upto = upto}, NULL, done, done_ctx, NULL);
+        submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .upto = upto, .ordered = ordered}, NULL, done, done_ctx, NULL);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {
         struct pending_event *ev = driver_event(REPL_WITHDRAW, 0);

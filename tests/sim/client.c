@@ -2,6 +2,7 @@
 #include "client_private.h"
 
 #include "cluster.h"
+#include "early_answers.h"
 #include "history.h"
 
 #include <fcntl.h>
@@ -23,6 +24,8 @@ static void answered(struct fs_reply *r, int error) {
         struct client *c = call->client;
         void (*next)(struct client *, int) = call->next;
 
+        if (call->is_barrier)
+                early_check_fsync(c->x, error);
         c->call = NULL;
         free(call);
         if (c->x->dying)
@@ -78,6 +81,13 @@ struct fs_reply *client_call(struct client *c, void (*next)(struct client *c, in
         call->next = next;
         c->call = call;
         return &call->reply;
+}
+
+void client_fsync(struct client *c, void (*next)(struct client *c, int error)) {
+        struct fs_reply *r = client_call(c, next);
+
+        c->call->is_barrier = true;
+        fs_fsync(c->x->fs, c->ino, c->fh, false, r);
 }
 
 /* --- the end of every operation: the file is closed, errors make the client patient */
@@ -280,7 +290,7 @@ static void sync_opened(struct client *c, int error) {
         if (error < 0)
                 client_finish(c, error);
         else
-                fs_fsync(c->x->fs, c->ino, c->fh, false, client_call(c, plain));
+                client_fsync(c, plain);
 }
 static void sync_found(struct client *c, int error) {
         if (error < 0)

@@ -26,6 +26,7 @@ struct client;
 struct call { /* one request under way */
         struct fs_reply reply;
         struct client *client;
+        bool is_barrier;
         void (*next)(struct client *c, int error);
 };
 struct client {
@@ -71,6 +72,7 @@ struct clients {
 extern const struct fs_caller client_caller;
 struct fs_reply *client_call(struct client *c, void (*next)(struct client *c, int error));
 void client_finish(struct client *c, int error); /* closes the file, thinks, goes on */
+void client_fsync(struct client *c, void (*next)(struct client *c, int error));
 void client_pause(struct client *c, void (*next)(struct client *c)); /* with --slow-writers, long enough for faults to come */
 void client_value(struct client *c, uint8_t text[64]); /* a register's next content */
 uint64_t client_value_read(const struct client *c);    /* of the data that the last reply brought; 0: none */

@@ -87,7 +87,7 @@ static void written(struct client *c, int error) {
         if (sim_chance(s, 30))
                 fs_flush(c->x->fs, &client_caller, c->ino, c->fh, 0, client_call(c, closed_copy));
         else if (sim_chance(s, 15))
-                fs_fsync(c->x->fs, c->ino, c->fh, false, client_call(c, synced));
+                client_fsync(c, synced);
         else
                 client_pause(c, step);
 }

@@ -42,8 +42,9 @@ static void check_named(const struct temp_file *f) {
         struct sim *s = f->x->sim;
         const struct record *r = f->x->record;
 
-        while (r && !(r->result.ino == f->ino && r->changed && r->origin.node == f->x->i + 1 &&
-                      r->acked && r->applied_at >= f->naming_at && r->kind != OP_WRITE))
+        while (r &&
+               !(r->result.ino == f->ino && r->changed && r->origin.node == f->x->i + 1 &&
+                 (r->acked || r->early) && r->applied_at >= f->naming_at && r->kind != OP_WRITE))
                 r = r->parent;
         if (!r && is_undisturbed(f))
                 sim_violation(s, VERDICT_SAFETY, "temp-rename",
@@ -156,7 +157,7 @@ static void written(struct client *c, int error) {
         if (error < 0)
                 client_finish(c, error);
         else if (sim_chance(c->x->sim, 25))
-                fs_fsync(c->x->fs, c->ino, c->fh, false, client_call(c, synced));
+                client_fsync(c, synced);
         else
                 fs_flush(c->x->fs, &client_caller, c->ino, c->fh, 0, client_call(c, closed));
 }

@@ -2,6 +2,7 @@
 #include "change_copy.h"
 #include "client.h"
 #include "cluster_faults.h"
+#include "early_answers.h"
 #include "history.h"
 #include "node.h"
 #include "simnet.h"
@@ -201,6 +202,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
 
         switch (f->kind) {
         case EFFECT_SEND:
+                early_check_sent(x, f);
                 effect_send(x, f);
                 break;
         case EFFECT_COMMIT:
@@ -294,6 +296,8 @@ static void under_lock(struct node *x, const struct repl_effects *fx) {
                                 fs_applied(x->fs, q->ctx, &f->commit.result);
                 } else if (f->kind == EFFECT_REPLACE && f->replace.old) {
                         fs_replaced(x->fs, f->replace.old, f->replace.lost_ino);
+                        if (f->replace.n_lost > 0)
+                                fs_lost_changes(x->fs, f->replace.lost, f->replace.n_lost);
                 }
         }
 }
@@ -340,7 +344,8 @@ static void step_request(struct node *x, struct request *q) {
                 if (op.payload.len > 60 * 1024)
                         sim_probe(x->sim, PROBE_FRAGMENTED);
         }
-        ev.request.synced = q->synced;
+        ev.request.flags = q->flags;
+        ev.request.ordered = q->ordered;
         ev.request.upto = q->upto;
         q->applied = q->upto.epoch == x->state->pos.epoch ? MIN_OF(q->upto.seq, x->state->pos.seq) : x->state->pos.seq;
         g_hash_table_insert(x->requests, &q->token, q);

@@ -3,6 +3,7 @@
 
 #include "client.h"
 #include "cluster.h"
+#include "early_answers.h"
 #include "holds.h"
 #include "simnet.h"
 #include "takeovers.h"
@@ -242,6 +243,7 @@ static void on_one_chain(struct node *x, struct record *r) {
                                       "), which node %u, primary in epoch %" G_GUINT64_FORMAT ", does not have",
                                       x->i + 1, r->epoch, r->seq, y->i + 1, y->epoch);
         }
+        early_confirmed(s, r);
         if (!f || r->seq > f->seq)
                 h->frontier = r;
         r->acked = true;
@@ -276,7 +278,7 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
                 if (error == 0 && q->overtaken)
                         sim_violation(s, VERDICT_SAFETY, "fsync", "node %u confirms changes that it has discarded", x->i + 1);
                 if (error == 0)
-                        history_barrier(s, x, q->applied);
+                        history_barrier(s, x, early_barrier_covers(x, q));
                 return;
         }
         if (error == -EROFS || error == -EIO || error == -EINTR) { /* rule 13: no operation of these clients is applied with one of them */
@@ -310,6 +312,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
                               "node %u: request %" G_GUINT64_FORMAT " got position %" G_GUINT64_FORMAT ", but %" G_GUINT64_FORMAT
                               " had been acknowledged before it began",
                               x->i + 1, q->origin.number, r->seq, q->frontier);
+        if (early_check_reply(x, q, r))
+                return;
         on_one_chain(x, r);
         held_by_all(x, r);
 }

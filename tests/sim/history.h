@@ -14,6 +14,7 @@ struct record {
         struct op_origin origin;
         enum op_kind kind;
         bool changed, acked, digested;
+        bool early; /* its node has answered it, with acknowledge = local */
         struct hash128 digest; /* state_digest, once an undamaged node was there */
         uint8_t *head, *payload;
         size_t head_len, payload_len;
@@ -43,6 +44,7 @@ bool history_synced(const struct node *x);
 uint64_t history_must_see(const struct sim *s, uint64_t ino);
 void history_read(struct node *x, uint64_t ino, uint64_t value, bool synced, uint64_t must_see, uint64_t last_value);
 void history_locked_read(struct node *x, uint64_t ino, uint64_t value, uint64_t must_see, bool disputed);
+void history_shown(struct sim *s, const struct record *r); /* every member has to show this write from now on */
 void history_wrote(struct sim *s, uint64_t ino, uint64_t value); /* a register's write was acknowledged to its caller */
 
 void history_final(struct sim *s); /* everything has come to rest: convergence, and the whole chain against the reference tree */

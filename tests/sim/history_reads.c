@@ -26,21 +26,28 @@ static struct record *value_record(const struct history *h, uint64_t value) {
 
 void history_wrote(struct sim *s, uint64_t ino, uint64_t value) {
         struct record *r = value_record(s->history, value);
-        uint64_t *seq;
 
+        if (r && r->early)
+                return;
         if (!r)
                 return; /* gathered with a later write of the same node */
         if (history_ancestor(s->history->frontier, r->seq) != r)
                 sim_violation(s, VERDICT_SAFETY, "close", "a write returned before its operation was acknowledged, at %" G_GUINT64_FORMAT,
                               r->seq);
-        seq = g_hash_table_lookup(s->history->acked, &ino);
+        PRE(r->ino == ino);
+        history_shown(s, r);
+}
+
+void history_shown(struct sim *s, const struct record *r) {
+        uint64_t *seq = g_hash_table_lookup(s->history->acked, &r->ino);
+
         if (seq) {
                 *seq = MAX_OF(*seq, r->seq);
                 return;
         }
         seq = g_new(uint64_t, 1);
         *seq = r->seq;
-        g_hash_table_insert(s->history->acked, g_memdup2(&ino, 8), seq);
+        g_hash_table_insert(s->history->acked, g_memdup2(&r->ino, 8), seq);
 }
 
 void history_read(struct node *x, uint64_t ino, uint64_t value, bool synced, uint64_t must_see, uint64_t last_value) {
@@ -74,6 +81,9 @@ void history_locked_read(struct node *x, uint64_t ino, uint64_t value, uint64_t 
         struct record *r = value_record(s->history, value);
         uint64_t seen = r ? r->seq : 0;
 
+        for (const struct record *w = x->record; s->config.local && !disputed && w && w->seq > must_see; w = w->parent)
+                if (w->early && w->ino == ino)
+                        must_see = w->seq;
         if (value && !r)
                 sim_violation(s, VERDICT_SAFETY, "locked-reads", "node %u reads inside its lock what was not written inside one", x->i + 1);
         else if (seen < must_see)
@@ -81,7 +91,7 @@ void history_locked_read(struct node *x, uint64_t ino, uint64_t value, uint64_t 
                               "node %u reads the state of %" G_GUINT64_FORMAT " of inode %" G_GUINT64_FORMAT
                               " inside its lock, but a write at %" G_GUINT64_FORMAT " had returned before it got it",
                               x->i + 1, seen, ino, must_see);
-        else if (r && !disputed && history_ancestor(s->history->frontier, seen) != r)
+        else if (r && !r->early && !disputed && history_ancestor(s->history->frontier, seen) != r)
                 sim_violation(s, VERDICT_SAFETY, "locked-reads",
                               "node %u reads inside its lock what is not acknowledged, at %" G_GUINT64_FORMAT, x->i + 1, seen);
 }

@@ -25,7 +25,7 @@ static void call_fsync(struct sim *s, void *object, uint64_t value) {
         (void)s;
         (void)value;
         driver_backend(object, &backend);
-        backend.barrier(backend.ctx, (struct position){0}, answered, object);
+        backend.barrier(backend.ctx, (struct position){0}, false, answered, object);
 }
 
 static void keep_writing(struct sim *s, void *object, uint64_t large) {

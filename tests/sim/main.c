@@ -65,6 +65,7 @@ static void usage(FILE *to) {
                     "  --temp-names      the programs mostly write files through temporary names\n"
                     "  --txn             every node also submits transactions\n"
                     "  --flood           writers fill the ring whenever a node catches up\n"
+                    "  --local           some nodes have acknowledge = local\n"
                     "  --hung-disk       no faults but disks that take writes and never flush; waits are bounded\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
@@ -345,6 +346,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'X':
                 p->config.txn = true;
                 break;
+        case 'A':
+                p->config.local = true;
+                break;
         case 'U':
                 p->config.hung_disk = true;
                 break;
@@ -398,6 +402,7 @@ int main(int argc, char **argv) {
                                                 {"slow-writers", 0, 0, 'W'},
                                                 {"flood", 0, 0, 'F'},
                                                 {"hung-disk", 0, 0, 'U'},
+                                                {"local", 0, 0, 'A'},
                                                 {"txn", 0, 0, 'X'},
                                                 {"variant", 1, 0, 'v'},
                                                 {"jobs", 1, 0, 'j'},

@@ -20,7 +20,9 @@ struct request {
         enum repl_request_kind kind;
         bool from_fs;
         struct fence *fence;
-        bool synced;
+        unsigned flags;
+        bool ordered;
+        const struct record *last_early; /* anywhere, when it began */
         struct position upto;
         bool overtaken; /* its node discarded changes while it waited */
         void (*done)(void *ctx, const struct op_result *result);
@@ -55,6 +57,7 @@ struct node {
         /* the machine room: survives the daemon */
         bool powered, paused;
         uint64_t boot, pids;
+        uint64_t lost_early_in; /* the life in which it lost an answered change that no fsync has reported */
         struct simdisk *disk;          /* sqlite */
         struct store_backing *backing; /* memory */
         struct side_files files;

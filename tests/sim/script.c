@@ -133,6 +133,13 @@ static const struct act donor_dies_acts[] = {{3000, CUT, 0, {0, 1, 0}, 0}, {0, L
                                              {0, FREE, 2, {0}, 1},         {0, CUT, 0, {1, 0, 0}, 1},  {0, HEAL, 0, {0}, 3000},
                                              {0, START, 0, {0}, 100}};
 
+/* A node works on for a while although nobody else gets its messages. The second time, its daemon also dies before it returns. */
+static const struct act unheard_acts[] = {
+        {3000, LATE, 1, {0}, 0},      {0, LATE, 2, {0}, 1},          {0, SHORT_TAILS, 1, {0}, 1}, {0, CUT, 0, {1, 0, 0}, 700},
+        {0, SHORT_TAILS, 0, {0}, 900}, {0, HEAL, 0, {0}, 1500},       {12000, LATE, 1, {0}, 0},    {0, LATE, 2, {0}, 1},
+        {0, SHORT_TAILS, 1, {0}, 1},  {0, CUT, 0, {1, 0, 0}, 700},   {0, SHORT_TAILS, 0, {0}, 900}, {0, KILL, 0, {0}, 100},
+        {0, START, 0, {0}, 200},      {0, HEAL, 0, {0}, 1500}};
+
 #define SCRIPT(n, text)                                                                                                                    \
         { #n, text, n##_acts, ARRAY_LEN(n##_acts) }
 static const struct script scripts[] = {
@@ -151,6 +158,7 @@ static const struct script scripts[] = {
         SCRIPT(donor_dies, "a donor dies before it has given what was asked for"),
         SCRIPT(late_sender, "a stopped daemon sends before it learns that it was expelled"),
         SCRIPT(older_files, "a member returns with an older database while the best one is cut off"),
+        SCRIPT(unheard, "a node works on although nobody else gets its messages"),
 };
 
 unsigned script_count(void) {

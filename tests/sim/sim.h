@@ -131,6 +131,7 @@ struct sim_config {
         bool temp_names;     /* the clients mostly write through temporary names */
         bool txn;            /* every node also submits transactions */
         bool flood;          /* writers fill the ring whenever a node catches up */
+        bool local;          /* some nodes have acknowledge = local */
         bool hung_disk;      /* the only fault is a disk that takes writes but never flushes */
         bool trace;
         bool quiet;
@@ -164,6 +165,7 @@ struct sim {
         bool quiet_phase; /* no more faults: everybody must converge */
         bool ended;
         uint64_t hash; /* of everything that happened */
+        const struct record *last_early; /* the newest early answer */
         uint64_t faults[FAULT_COUNT], probes[PROBE_COUNT];
         uint64_t operations; /* client operations begun */
         enum verdict verdict;

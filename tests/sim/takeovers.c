@@ -112,11 +112,16 @@ static bool same_request(const struct record *a, const struct record *b) {
                a->origin.number == b->origin.number;
 }
 
+/* Only its own node knows of an early answer. */
+static bool was_answered(const struct takeover *t, const struct record *r) {
+        return r->acked || (r->early && r->origin.node == t->x->i + 1);
+}
+
 /* An acknowledged request must also have succeeded there. */
 static bool winner_has(const struct takeover *t, const struct record *change) {
         for (const struct record *r = t->winner; r != t->fork; r = r->parent)
                 if (same_request(r, change))
-                        return r->changed || !change->acked;
+                        return r->changed || !was_answered(t, change);
         return false;
 }
 
@@ -171,7 +176,7 @@ static void check_unsaved(const struct takeover *t, const char *path,
                 const struct record *r = fate->changes->pdata[k];
                 if (winner_has(t, r))
                         continue;
-                if (r->acked)
+                if (was_answered(t, r))
                         sim_violation(s, VERDICT_SAFETY, "recoverable",
                                       "node %u discards the acknowledged %s at %" PRIu64
                                       " without a record of %s%s",
@@ -198,7 +203,9 @@ static void check_alarm(const struct takeover *t, const char *path, const struct
 
         if (c->mixed && (!c->clocks_agree || (t->winner && t->winner->seq > t->loser->seq)))
                 return;
-        if (last->acked && !first_alarm(t) && !winner_has(t, last))
+        if (last->early && last->origin.node == t->x->i + 1 && !winner_has(t, last))
+                t->x->sim->nodes[t->x->i].lost_early_in = t->x->life;
+        if (was_answered(t, last) && !first_alarm(t) && !winner_has(t, last))
                 sim_violation(t->x->sim, VERDICT_SAFETY, "alarm",
                               "node %u discards an acknowledged change of %s and raises no alarm",
                               t->x->i + 1, path);

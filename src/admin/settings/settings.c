@@ -19,6 +19,7 @@ static const struct mount_setting settings[] = {
         {"commit_interval", "at sync level filesystem, flush at least this often"},
         {"commit_bytes", "at sync level filesystem, also flush after this many bytes"},
         {"gather_time", "commit writes to an open file after this long, or at close"},
+        {"acknowledge", "which nodes an ordinary change waits for: all, local"},
         {"ack_timeout", "expel a member that makes no progress for this long"},
         {"forgetful_wait", "how long to wait for offline nodes if the quorum relies on a node that may have lost writes"},
         {"read_only_grace", "how long a request waits for the quorum to return"},
@@ -120,6 +121,7 @@ static void apply_bounds(struct mount_settings *s) {
                                                                   .read_only_grace_ms = o->read_only_grace.number,
                                                                   .grace_follows_ring = !o->read_only_grace.set,
                                                                   .stall_timeout_ms = options_stall_timeout_ms(o),
+                                                                  .acknowledge_local = options_acknowledge_local(o),
                                                                   .window_bytes = o->send_window.number});
 }
 
@@ -161,6 +163,7 @@ static void level_changed(void *ctx, errint_t error) {
                 o->padding = c->before[3];
                 (void)pthread_mutex_unlock(&c->s->lock);
         }
+        apply_bounds(c->s);
         record_all(c->s);
         c->done(c->ctx, error);
         free(c);

@@ -13,7 +13,7 @@ struct ring_peer {
         unsigned node, link;
         bool connected;
         bool unroutable; /* the kernel refuses to send there; nothing else is known */
-        uint64_t mtu; /* payload, as knet has discovered it */
+        uint64_t mtu;    /* payload, as knet has discovered it */
         uint64_t down_count, pings, pongs, send_errors, send_retries;
 };
 

@@ -194,6 +194,7 @@ static void set_mode(struct handle *h, enum mapping_mode mode) {
         if (m->claimed > 0 && idle_claims_take(n->fs->idle_claims, n->ino))
                 m->may_hold = m->resumed = true;
         if (m->claimed == 0 && !m->blocked) {
+                f->background = !m->stored && !m->wanted;
                 if (m->granted && !m->stored && !m->wanted)
                         idle_claims_add(n->fs->idle_claims, n->ino);
                 else if (m->may_hold)
@@ -381,6 +382,7 @@ static void queue_claim(struct node *n, struct flight *f) {
 static void claim_without_waiting(struct handle *h) {
         struct node *n = h->node;
         struct flight *f = background_claim(n, MAPPING_CLAIMED, h->opener.uid);
+        f->background = true;
         (void)pthread_mutex_lock(&n->lock);
         queue_claim(n, f);
         (void)pthread_mutex_unlock(&n->lock);

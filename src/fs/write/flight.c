@@ -243,7 +243,9 @@ static void launch_to_backend(struct flight *f) {
         }
         uint64_t token = 0;
         bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
-        b->submit(b->ctx, &op, fence_of(f), synced, flight_done, f, &token);
+        unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (f->followed ? SUBMIT_FOLLOWED : 0u) | (f->background ? SUBMIT_BACKGROUND : 0u) |
+                         (op_kind_has(op.kind, OP_KEPT_IF_LOST) ? SUBMIT_ORDINARY : 0u);
+        b->submit(b->ctx, &op, fence_of(f), flags, flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
 }
@@ -300,6 +302,7 @@ void node_pump(struct node *n) {
         n->pumping = true;
         while ((f = next_to_launch(n))) {
                 bool alone = n->queue == f;
+                f->followed = f->next && !f->next->launched && !has_to_wait(n, f->next);
                 n->pump_again = false;
                 flight_ref(f);
                 (void)pthread_mutex_unlock(&n->lock);

@@ -162,7 +162,7 @@ static void gate_open(struct gate *g) {
 
 static void gate_barrier_done(void *ctx, const struct op_result *result) {
         struct gate *g = ctx;
-        gate_fail(g, result->error);
+        gate_fail(g, result->error == 0 && fs_take_loss(g->fs, g->ino) ? -EIO : result->error);
         gate_open(g);
 }
 
@@ -182,7 +182,7 @@ void gate_pass(struct gate *g) {
         if (g->handle)
                 upto.seq = MAX_OF(upto.seq, atomic_load(&g->handle->node->applied_seq));
         if (g->barrier && atomic_load(&g->error) == 0)
-                b->barrier(b->ctx, upto, gate_barrier_done, g);
+                b->barrier(b->ctx, upto, g->ordered, gate_barrier_done, g);
         else
                 gate_open(g);
 }

@@ -162,14 +162,7 @@ errint_t node_change(struct node *n, struct gather_args *w) {
         return r;
 }
 
-errint_t node_flush(struct node *n) {
-        (void)pthread_mutex_lock(&n->lock);
-        n->retry = (struct retry){0};
-        (void)pthread_mutex_unlock(&n->lock);
-        return node_send(n);
-}
-
-errint_t node_send(struct node *n) {
+static errint_t detach(struct node *n) {
         struct fs *fs = n->fs;
         CLEANUP(blob_unrefp) struct blob *base = NULL;
         const struct state *s = shared_state_read(fs->config.state);
@@ -191,9 +184,30 @@ errint_t node_send(struct node *n) {
         for (const GSList *l = failed; l; l = l->next)
                 sequence_fail(n, l->data, "the file no longer exists");
         sequences_free(failed);
-        node_pump(n);
         if (unlisted)
                 node_unref(n); /* the caller has one of its own */
+        return r;
+}
+
+errint_t node_send(struct node *n) {
+        errint_t r = detach(n);
+        node_pump(n);
+        return r;
+}
+
+errint_t node_flush_ahead(struct node *n) {
+        (void)pthread_mutex_lock(&n->lock);
+        n->retry = (struct retry){0};
+        (void)pthread_mutex_unlock(&n->lock);
+        errint_t r = detach(n);
+        if (r < 0) /* the caller will queue nothing */
+                node_pump(n);
+        return r;
+}
+
+errint_t node_flush(struct node *n) {
+        errint_t r = node_flush_ahead(n);
+        node_pump(n);
         return r;
 }
 

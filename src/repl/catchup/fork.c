@@ -179,6 +179,33 @@ void fork_find(const struct state *ours, const struct state *theirs, bool incomp
         *ret = f;
 }
 
+void fork_add_overlays(struct fork *f, uint32_t node, const struct change_id *stable) {
+        const struct lineage *l = &f->ours.state->lineage;
+        const struct lineage_mark *lost = NULL;
+
+        for (size_t i = 0; i < l->n && !lost; i++)
+                if (l->marks[i].node == node && fork_lookup(f, &l->marks[i].last) == LINEAGE_LACKS)
+                        lost = &l->marks[i];
+        if (!lost)
+                return;
+        const struct lineage_mark *kept = lineage_find(&f->theirs.state->lineage, &lost->last);
+        uint64_t shared_seq = fork_lookup(f, stable) == LINEAGE_HAS ? stable->seq : 0;
+        if (kept && kept->last.number < lost->last.number)
+                shared_seq = MAX_OF(shared_seq, kept->last.seq);
+        for (const struct lineage_mark *m = l->marks; m < l->marks + l->n; m++) {
+                if (m == lost || m->last.epoch != lost->last.epoch || m->last.seq <= shared_seq ||
+                    !lineage_find(&f->theirs.state->lineage, &m->last))
+                        continue;
+                const struct fork_span span = {.from_ns = m->earliest_ns,
+                                               .to_ns = m->latest_ns,
+                                               .pos = {m->last.epoch, shared_seq + 1},
+                                               .overlay = true};
+                fork_add_span(&f->ours, &span);
+                memmove(f->ours.spans + 1, f->ours.spans, (f->ours.n_spans - 1) * sizeof(span));
+                f->ours.spans[0] = span;
+        }
+}
+
 void fork_done(struct fork *f) {
         free(f->ours.spans);
         free(f->theirs.spans);
@@ -191,6 +218,8 @@ const struct fork_span *fork_changed(const struct fork_side *side, const struct 
 
         for (size_t i = side->n_spans; i > 0; i--) {
                 const struct fork_span *span = &side->spans[i - 1];
+                if (span->overlay && attr->change_seq != 0 && attr->change_seq < span->pos.seq)
+                        continue;
                 if ((span->from_ns <= time && time <= span->to_ns) || (span->unstamped & bit))
                         return span;
         }
@@ -214,7 +243,9 @@ static bool in_shared_mark(const struct fork *f, const struct lineage *l, uint64
 }
 
 bool fork_stamped(const struct fork *f, struct timestamp time) {
-        return fork_changed(&f->ours, &(struct attr){.ctime = time}) &&
+        const struct fork_span *span = fork_changed(&f->ours, &(struct attr){.ctime = time});
+
+        return span && !span->overlay &&
                !in_shared_mark(f, &f->ours.state->lineage, lineage_time_ns(time)) &&
                !in_shared_mark(f, &f->theirs.state->lineage, lineage_time_ns(time));
 }

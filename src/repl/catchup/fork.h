@@ -17,7 +17,8 @@ struct fork_span {
         uint64_t unstamped; /* as in struct lineage_mark */
         struct position pos;
         uint32_t node;
-        bool single; /* one known operation, described below */
+        bool overlay; /* see fork_add_overlays; pos is its beginning */
+        bool single;  /* one known operation, described below */
         enum op_kind operation;
         struct op_caller caller;
 };
@@ -46,6 +47,10 @@ void fork_done(struct fork *f);
 /* Whether their history has a change of ours. */
 enum lineage_answer fork_lookup(const struct fork *f, const struct change_id *id);
 void fork_add_span(struct fork_side *side, const struct fork_span *span);
+/* When a ring breaks, the other side may lack a change of `node`, and yet have a later change by
+ * somebody else, whose ctime hides it. This adds those later changes, which prove nothing.
+ * stable: a change that was acknowledged on our side. */
+void fork_add_overlays(struct fork *f, uint32_t node, const struct change_id *stable);
 /* The span in which this side last changed the inode, or NULL. */
 const struct fork_span *fork_changed(const struct fork_side *side, const struct attr *attr);
 /* Whether both lineages reach back to the fork. Only then do spans and touches prove anything. */

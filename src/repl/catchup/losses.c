@@ -190,8 +190,8 @@ static bool may_undo_theirs(const struct walk *w, const struct path_pair *p, enu
         return !wrote || (a->mode & ~b->mode) || a->uid != b->uid || a->gid != b->gid;
 }
 
-static enum certainty certainty_of(bool proven) {
-        return proven ? CERTAINTY_KNOWN : CERTAINTY_ESTIMATED;
+static enum certainty certainty_of(const struct fork_span *span, bool proven) {
+        return proven && !(span && span->overlay) ? CERTAINTY_KNOWN : CERTAINTY_ESTIMATED;
 }
 
 /* --- the list */
@@ -226,8 +226,8 @@ static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operatio
         item->content = blob_ref(content_of(w->ours, &p->ours));
         item->xattrs = xattrs.data;
         item->xattrs_len = xattrs.len;
-        item->certainty = certainty_of(entry_is_proven(w, p) && !may_be_partial(p, item) &&
-                                       !may_undo_theirs(w, p, operation));
+        item->certainty = certainty_of(span, entry_is_proven(w, p) && !may_be_partial(p, item) &&
+                                                     !may_undo_theirs(w, p, operation));
 }
 
 /* Restoring a path needs the directories above it that their side lacks. */
@@ -348,7 +348,7 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
         struct discarded_item *item = add_item(w, DISCARDED_REMOVAL, path_of(w, &p),
                                                S_ISDIR(mode) ? OP_RMDIR : OP_UNLINK, p.moved);
         p.original = is_original(w, &p);
-        item->certainty = certainty_of(removal_is_proven(w, &p));
+        item->certainty = certainty_of(p.moved, removal_is_proven(w, &p));
         item->attr = p.theirs;
         item->contested = is_contested(w, &p);
         if (S_ISDIR(mode))
@@ -406,9 +406,9 @@ static void compare_setting(struct walk *w, const struct setting_info *info) {
                 add_item(w, DISCARDED_SETTING, xstrdup(info->name), OP_SETTING, span);
         discarded_set_value(item, tree_settings(w->ours), info);
         item->contested = setting_changed(&w->fork->theirs, info) != NULL;
-        item->certainty =
-                certainty_of(fork_is_exact(w->fork) &&
-                             tree_setting_change(w->ours, info)->seq > w->fork->shared_seq);
+        item->certainty = certainty_of(span, fork_is_exact(w->fork) &&
+                                                     tree_setting_change(w->ours, info)->seq >
+                                                             w->fork->shared_seq);
 }
 
 struct discarded *losses_find(const struct fork *f) {

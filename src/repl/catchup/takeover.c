@@ -5,6 +5,7 @@
 #include "fork.h"
 #include "member/election.h"
 #include "member/healing.h"
+#include "order/early.h"
 
 static const struct recent *recent_nth(const struct repl *r, size_t i) {
         return &r->recent[(r->recent_at + i) & (r->recent_cap - 1)];
@@ -24,6 +25,8 @@ static bool only_recent_differ(const struct repl *r, const struct fork *f) {
 /* A request is not lost if it was sent again in their history, or is going to be. */
 static bool is_lost(const struct repl *r, const struct fork *f, const struct recent *x,
                     const struct op_origin *o) {
+        if (early_is_lost(r, f->theirs.state, o))
+                return true;
         return fork_lookup(f, &x->change) != LINEAGE_HAS && !request_waits(r, o) &&
                sessions_find(f->theirs.state->sessions, o->node, o->incarnation, o->number, NULL) !=
                        SESSION_KNOWN;
@@ -68,17 +71,20 @@ void takeover_begin(struct repl *r) {
         fork_find(r->state, &c->built, healing_is_incomplete(r), &f);
         healing_adjust_fork(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
-        if (only_recent_differ(r, &f))
+        if (only_recent_differ(r, &f)) {
                 narrow_to_recent(r, &f);
-        else if (repl_variant(VARIANT_TRUST_STABLE))
+        } else if (repl_variant(VARIANT_TRUST_STABLE)) {
                 f.ours.n_spans = 0;
-        else
+        } else {
+                early_widen_fork(r, &f);
                 c->lost_ino = MIN_OF(c->lost_ino, fork_first_reused_ino(&f));
+        }
         c->saved_from_seq = f.ours.n_spans == 0      ? UINT64_MAX
                             : f.ours.spans[0].single ? f.ours.spans[0].pos.seq
                                                      : 0;
         CLEANUP(discarded_freep) struct discarded *list = losses_find(&f);
         healing_adjust_losses(r, &f, list);
+        early_find_losses(r, &f, list);
         if (list->n == 0) {
                 mark_built(r);
                 return;
@@ -111,8 +117,12 @@ void catchup_saved(struct repl *r, const struct repl_event *ev) {
 
 static void replace(struct repl *r) {
         struct catchup *c = r->catchup;
+        size_t n_lost = 0;
+        const struct lost_change *lost = early_take_losses(r, &n_lost);
 
         request_lost(r, &c->built, c->lost_ino);
+        if (n_lost > 0) /* a rename must not follow the lost write of its file */
+                request_stalled(r, "changes before them were lost");
         for (size_t i = 0; i < r->recent_n; i++) {
                 const struct recent *x = recent_nth(r, i);
                 if (x->pos.seq >= c->saved_from_seq && x->change.seq == x->pos.seq &&
@@ -132,6 +142,8 @@ static void replace(struct repl *r) {
         struct repl_effect *e = repl_effect(r, EFFECT_REPLACE);
         e->replace.everything = true;
         e->replace.old = &r->old;
+        e->replace.lost = lost;
+        e->replace.n_lost = n_lost;
         e->replace.lost_ino = c->lost_ino;
         e->replace.adopted = c->begin.adopted;
         if (r->healing) {

@@ -11,7 +11,9 @@ struct election {
 };
 
 /* The note may be ahead of a log that lost its tail, or belong to a discarded history. */
-static struct change_id acked_and_held(const struct change_id *acked, const struct lineage *l) {
+struct change_id election_acked(const struct repl *r) {
+        const struct change_id *acked = &r->election->note.acked;
+        const struct lineage *l = &r->state->lineage;
         const struct lineage_mark *m = lineage_find(l, acked);
 
         if (lineage_lookup(l, acked) == LINEAGE_HAS)
@@ -127,8 +129,10 @@ void election_encode_info(const struct repl *r, struct enc *e) {
         tree_usage(r->state->tree, &usage);
         struct election_info c = {.survivor = s->survivor,
                                   .restarted = r->config.continuation.in_place,
+                                  .batches_acks = !r->config.plain_acks,
+                                  .answers_early = r->config.acknowledge_local,
                                   .empty = usage.next_ino == INO_ROOT + 1,
-                                  .acked = acked_and_held(&s->note.acked, &r->state->lineage),
+                                  .acked = election_acked(r),
                                   .lineage = r->state->lineage};
         if (s->note.promised == r->promised)
                 c.peers = s->note.peers;

@@ -5,7 +5,7 @@
 #define NOTE_VERSION 1u
 #define NOTE_BODY    (REPL_NOTE_SIZE - 4u)
 
-enum { INFO_SURVIVOR = 1, INFO_EMPTY = 2, INFO_RESTARTED = 128 };
+enum { INFO_SURVIVOR = 1, INFO_EMPTY = 2, INFO_BATCHES = 4, INFO_EARLY = 8, INFO_RESTARTED = 128 };
 
 bool peers_has(const struct peers *p, uint32_t node) {
         for (size_t i = 0; i < p->n; i++)
@@ -33,6 +33,8 @@ static struct peers peers_decode(struct dec *d) {
 
 void election_info_encode(const struct election_info *c, struct enc *e) {
         enc_u8(e, (uint8_t)((c->survivor ? INFO_SURVIVOR : 0) | (c->empty ? INFO_EMPTY : 0) |
+                            (c->batches_acks ? INFO_BATCHES : 0) |
+                            (c->answers_early ? INFO_EARLY : 0) |
                             (c->restarted ? INFO_RESTARTED : 0)));
         peers_encode(&c->peers, e);
         change_id_encode(&c->acked, e);
@@ -45,6 +47,8 @@ errint_t election_info_decode(const void *p, size_t n, struct election_info *ret
         dec_init(&d, p, n);
         unsigned flags = dec_u8(&d);
         struct election_info c = {.survivor = flags & INFO_SURVIVOR, .empty = flags & INFO_EMPTY};
+        c.batches_acks = flags & INFO_BATCHES;
+        c.answers_early = flags & INFO_EARLY;
         c.restarted = flags & INFO_RESTARTED;
         c.peers = peers_decode(&d);
         c.acked = change_id_decode(&d);

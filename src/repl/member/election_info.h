@@ -14,9 +14,11 @@ struct peers {
 bool peers_has(const struct peers *p, uint32_t node);
 
 struct election_info {
-        bool survivor;  /* was primary, and has not been cut off since */
-        bool empty;     /* no file was ever created in its tree */
-        bool restarted; /* its kernel still serves cached data: no epoch without it */
+        bool survivor;      /* was primary, and has not been cut off since */
+        bool empty;         /* no file was ever created in its tree */
+        bool restarted;     /* its kernel still serves cached data: no epoch without it */
+        bool batches_acks;  /* it knows TRAFFIC_UNHURRIED */
+        bool answers_early; /* it may, in this round */
         struct peers peers;
         struct change_id acked; /* the newest change that it knows to be acknowledged */
         struct lineage lineage; /* brief */

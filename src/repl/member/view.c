@@ -105,7 +105,7 @@ static void round_reset(struct repl *r) {
         memset(r->ack_numbers, 0, sizeof(r->ack_numbers));
         batch_release(&r->batch);
         r->ack_due = false;
-        r->ack_wanted = r->medium_wanted = r->ack_idle_since = 0;
+        r->ack_wanted = r->medium_wanted = r->ack_idle_end = 0;
         r->barrier_due = r->barrier_told = 0;
         r->flush_wanted = 0; /* asked for again where it is still wanted */
         r->want_adopted = 0;

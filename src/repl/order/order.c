@@ -1,5 +1,6 @@
 /* order.c: operations in the order in which they are delivered: pieces put together, positions counted, applied by those who hold the
  * state, kept for later by a newcomer. One operation is applied per step. */
+#include "early.h"
 #include "member/debt.h"
 #include "machine.h"
 
@@ -57,7 +58,12 @@ static bool ends_our_wait(const struct repl *r) {
         return false;
 }
 
-static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const struct op_result *result, struct request *q) {
+static bool is_unhurried(const struct repl *r) {
+        return r->work_traffic && r->work_unhurried;
+}
+
+static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const struct op_result *result, struct request *q,
+                     bool names_lock) {
         bool changed = r->changes.n > 0;
         struct repl_effect *e = repl_effect(r, EFFECT_COMMIT);
         e->commit.pos = r->state->pos;
@@ -78,8 +84,12 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
         /* Our own operations are waited for here alone; but one may end a wait for a lock elsewhere. Another member's message is
          * acknowledged as a whole, and after its barrier if it ends in one. */
         bool ends_message = !r->work_traffic || (dec_left(&r->work) == 0 && !r->work_synced);
-        bool awaited = (!q && ends_message) || r->changes.n_locks > 0;
-        stable_push(r, b, changed, ends_our_wait(r), awaited, state_digest(r->state));
+        bool lock_directory = names_lock || early_took_lock(&r->changes);
+        bool awaited = !q && (is_unhurried(r) ? lock_directory : ends_message);
+        enum urgency urgency = awaited || r->changes.n_locks > 0 ? URGENCY_NOW : is_unhurried(r) ? URGENCY_BATCH : URGENCY_IDLE;
+        if (q && lock_directory)
+                q->early = false;
+        stable_push(r, b, changed, ends_our_wait(r), urgency, state_digest(r->state));
         donor_applied(r);
         if (op_is_lock(op->kind))
                 holders_changed(r);
@@ -116,6 +126,7 @@ static void apply_one(struct repl *r, struct opbuf *b, uint64_t epoch, struct re
         if (q)
                 op->payload.source = q->source;
         struct op_result result = {0};
+        bool names_lock = err == 0 && (q ? q->early : is_unhurried(r)) && early_names_lock(r->state->tree, op);
         if (err == 0 && repl_variant(VARIANT_SKIP_DELETIONS) && repl_phase(r) == PHASE_CATCHUP &&
             (op->kind == OP_UNLINK || op->kind == OP_RMDIR))
                 op->kind = OP_NOTHING;
@@ -133,7 +144,7 @@ static void apply_one(struct repl *r, struct opbuf *b, uint64_t epoch, struct re
                 repl_fail(r, "an operation could not be applied");
                 return;
         }
-        conclude(r, op, b, &result, q);
+        conclude(r, op, b, &result, q, names_lock);
 }
 
 void order_apply(struct repl *r, const struct wire_op *op, struct opbuf *kept, uint64_t epoch, bool own) {
@@ -217,7 +228,7 @@ static void deliver_barrier(struct repl *r, size_t from, uint64_t seq) {
         if (!repl_in_s(r))
                 return;
         if (from == r->self)
-                stable_barrier(r, seq);
+                stable_own_barrier(r);
         else if (!repl_variant(VARIANT_FSYNC_ORIGIN))
                 stable_foreign_barrier(r, seq);
 }
@@ -240,6 +251,7 @@ void order_traffic(struct repl *r, size_t from, const struct wire_header *h, con
                 return;
         }
         r->work = d;
+        r->work_unhurried = t.flags & TRAFFIC_UNHURRIED;
         r->work_member = from;
         r->work_traffic = true;
         order_more(r);

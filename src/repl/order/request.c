@@ -1,5 +1,6 @@
 /* request.c: this node's own requests, from their number to their answer. They stand in order of number: applied ones, then those under
  * way, then those that wait. What is sent again goes in that order too and before anything new. */
+#include "early.h"
 #include "member/stall.h"
 
 #include <inttypes.h>
@@ -78,7 +79,8 @@ static void judge_given_up(struct repl *r) {
 }
 
 uint64_t request_lowest(const struct repl *r) {
-        return r->first ? r->first->number : 0;
+        uint64_t early = early_lowest(r);
+        return r->first && (early == 0 || r->first->number < early) ? r->first->number : early;
 }
 
 bool request_waits(const struct repl *r, const struct op_origin *o) {
@@ -151,7 +153,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 return;
         }
         if (ev->request.kind == REQUEST_BARRIER) {
-                stable_request_barrier(r, ev->request.token, ev->request.upto);
+                stable_request_barrier(r, ev);
                 return;
         }
         PRE(ev->request.head_len <= OP_HEAD_MAX && ev->request.payload.len <= OP_PAYLOAD_MAX);
@@ -161,7 +163,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .token = ev->request.token,
                 .number = r->next_number - 1, /* repl_next_origin gave it out just before */
                 .fate = FATE_QUEUED,
-                .synced = ev->request.synced && r->n_members > 1,
+                .flags = r->n_members > 1 ? ev->request.flags : 0,
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
                 .fence = fence_ref(ev->request.fence),
@@ -230,6 +232,7 @@ void request_round_ended(struct repl *r) {
                 next = q->next;
                 if (q->fate == FATE_SENT)
                         q->fate = FATE_UNKNOWN;
+                q->early = false;
                 q->sent = 0; /* one that was sent in part was delivered to nobody */
                 if (q->abandoned)
                         give_up(r, q);
@@ -333,16 +336,19 @@ void request_adopted(struct repl *r) {
         r->next_send = r->next_apply = q;
 }
 
-static bool first_is_stable(const struct repl *r) {
-        return r->first && r->first->fate == FATE_APPLIED && r->first->seq <= r->stable;
-}
-
-void request_stable(struct repl *r) {
-        if (r->n_members > 1 && first_is_stable(r))
-                batch_answering(&r->batch, r->n_requests, r->now);
-        while (first_is_stable(r)) {
-                reply(r, r->first->token, &r->first->result, r->first->pos);
-                request_remove(r, r->first);
+void request_answer(struct repl *r) {
+        bool first = true;
+        for (struct request *q = r->first, *next; q && q->fate == FATE_APPLIED; q = next) {
+                next = q->next;
+                if (q->seq > r->stable && !(q->early && q->seq <= repl_me(r)->acked))
+                        continue;
+                if (first && r->n_members > 1)
+                        batch_answering(&r->batch, r->n_requests, r->now);
+                first = false;
+                if (q->seq > r->stable)
+                        early_answered(r, q);
+                reply(r, q->token, &q->result, q->pos);
+                request_remove(r, q);
         }
 }
 

@@ -1,5 +1,6 @@
 /* send.c: messages out: their names and numbers; acknowledgements and operations that travel together; the window. */
 #include "catchup/share.h"
+#include "early.h"
 
 uint32_t send_under_way(const struct repl *r) {
         return r->own_number - r->own_seen;
@@ -30,11 +31,23 @@ void send_message(struct repl *r, enum wire_type type, const void *body, size_t 
 }
 
 /* --- operations */
+static bool is_synced(const struct request *q) {
+        return (q->flags & SUBMIT_SYNCED) != 0;
+}
+
+uint64_t send_hold_end(const struct repl *r) {
+        uint64_t end = r->next_send ? UINT64_MAX : 0;
+        for (const struct request *q = r->next_send; q && end > r->now; q = q->next)
+                end = MIN_OF(end, q->since_ms + (q->flags & SUBMIT_FOLLOWED ? REPL_FOLLOWED_MS : q->flags & SUBMIT_BACKGROUND ? BATCH_HOLD_MS : 0));
+        return end > r->now ? end : 0;
+}
+
 static bool window_open(struct repl *r, const struct request *q) {
         if (q->sent == 0 && !share_admits(r))
                 return false;
-        bool fits = q->sent > 0 /* counted already */ || r->window_used == 0 || r->window_used + q->op->len <= r->config.window_bytes;
-        return fits && q->number - r->first->number < SESSION_RESULTS; /* its result must still be kept when it is looked up */
+        uint64_t used = r->window_used + early_bytes(r);
+        bool fits = q->sent > 0 /* counted already */ || used == 0 || used + q->op->len <= r->config.window_bytes;
+        return fits && q->number - request_lowest(r) < SESSION_RESULTS; /* its result must still be kept when it is looked up */
 }
 
 static void mark_sent(struct repl *r, struct request *q, uint32_t number) {
@@ -47,6 +60,7 @@ static void mark_sent(struct repl *r, struct request *q, uint32_t number) {
 static void mark_begun(struct repl *r, struct request *q, uint32_t number) {
         q->instance = r->instance;
         q->round = r->round;
+        q->early = early_applies(r, q);
         q->first = q->last = number;
         r->window_used += q->op->len;
         share_charge(r, q->op->len);
@@ -78,7 +92,7 @@ static void pump_parts(struct repl *r, struct request *q) {
         if (q->sent < q->op->len)
                 return;
         mark_sent(r, q, r->own_number);
-        if (q->synced)
+        if (is_synced(q))
                 send_barrier_here(r);
 }
 
@@ -90,13 +104,18 @@ static void pump_small(struct repl *r, struct wire_traffic *t) {
         wire_traffic_encode(t, &e);
         uint32_t number = r->own_number + 1;
         struct request *q = r->next_send;
-        while (q && q->synced == synced && !request_is_fenced(q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
+        size_t n = 0, n_early = 0;
+        while (q && is_synced(q) == synced && !request_is_fenced(q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
                 mark_begun(r, q, number);
                 mark_sent(r, q, number);
                 enc_raw(&e, q->op->bytes, q->op->len);
+                n++;
+                n_early += q->early;
                 q = r->next_send;
         }
         PRE(!e.err);
+        if (n > 0 && n_early == n && early_is_unhurried(r))
+                e.data[TRAFFIC_FLAGS_AT] |= TRAFFIC_UNHURRIED;
         send_message(r, WIRE_TRAFFIC, e.data, e.len, NULL, 0);
 }
 
@@ -119,11 +138,11 @@ static bool take_due(struct repl *r, bool riding, struct wire_traffic *t) {
                 r->told_seq = me->acked;
                 r->told_medium = me->medium;
                 r->ack_due = false;
-                r->ack_idle_since = 0;
+                r->ack_idle_end = 0;
                 memmove(r->ack_numbers + 1, r->ack_numbers, sizeof(r->ack_numbers) - sizeof(*r->ack_numbers));
                 r->ack_numbers[0] = r->own_number + 1;
         }
-        if (riding && r->next_send->synced) {
+        if (riding && is_synced(r->next_send)) {
                 t->flags |= TRAFFIC_BARRIER;
                 t->barrier = TRAFFIC_BARRIER_HERE;
         } else if (r->barrier_due > r->barrier_told) {
@@ -131,6 +150,15 @@ static bool take_due(struct repl *r, bool riding, struct wire_traffic *t) {
                 t->barrier = r->barrier_told = r->barrier_due;
         }
         return t->flags != 0;
+}
+
+static void pump_barriers(struct repl *r) {
+        uint32_t number = 0;
+        for (size_t i = 0; i < r->n_barriers; i++)
+                if (r->barriers[i].unplaced && r->barriers[i].number == 0)
+                        r->barriers[i].number = number = r->own_number + 1;
+        if (number != 0)
+                send_barrier_here(r);
 }
 
 void send_pump(struct repl *r) {
@@ -152,11 +180,12 @@ void send_pump(struct repl *r) {
                         break; /* what waits travels together in the next */
                 if (ack_goes_now(r))
                         batch_release(&r->batch);
-                if (batch_holds(&r->batch, r->n_requests, r->now))
+                if (batch_holds(&r->batch, r->n_requests, r->now) || (send_hold_end(r) && !ack_goes_now(r)))
                         break;
                 (void)take_due(r, true, &t);
                 pump_small(r, &t);
         }
+        pump_barriers(r);
         if (take_due(r, false, &t))
                 pump_small(r, &t);
 }

@@ -1,5 +1,6 @@
 /* stable.c: what is applied, written, on the medium and clear of the kernel's caches here; what every member of S has acknowledged, with
  * the same digest; barriers. */
+#include "early.h"
 #include "member/debt.h"
 #include "member/election.h"
 #include "base/array.h"
@@ -56,7 +57,7 @@ void stable_rebase(struct repl *r, bool same) {
         r->flush_wanted = 0;
 }
 
-void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, bool awaited, struct hash128 digest) {
+void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, enum urgency urgency, struct hash128 digest) {
         if (r->recent_n == r->recent_cap) {
                 size_t cap = r->recent_cap ? 2 * r->recent_cap : 64;
                 struct recent *grown = xmalloc(cap * sizeof(*grown));
@@ -75,7 +76,7 @@ void stable_push(struct repl *r, struct opbuf *op, bool changed, bool locks, boo
                                                                                         .change = lineage_head(&r->state->lineage),
                                                                                         .changed = changed,
                                                                                         .locks = locks,
-                                                                                        .awaited = awaited};
+                                                                                        .urgency = urgency};
         r->recent_n++;
         if (keep)
                 r->recent_bytes += op->len;
@@ -93,17 +94,22 @@ static void own_ack(struct repl *r) {
         uint64_t medium = MIN_OF(r->medium, seq);
         if (seq < me->acked || r->n_members == 0)
                 return;
+        uint64_t idle_ms = MIN_OF((uint64_t)REPL_ACK_BATCH_MS, repl_ack_timeout(r) / 10 + 1);
         for (uint64_t s = MAX_OF(me->acked + 1, r->recent_first); s <= seq && s < r->recent_first + r->recent_n; s++)
-                if (recent_at(r, s)->awaited)
+                if (recent_at(r, s)->urgency == URGENCY_NOW)
                         r->ack_wanted = s;
+                else if (recent_at(r, s)->urgency == URGENCY_IDLE)
+                        idle_ms = REPL_ACK_IDLE_MS;
+        if (medium > me->medium && seq == me->acked && !r->ack_idle_end)
+                idle_ms = REPL_ACK_IDLE_MS;
         me->acked = seq;
         me->medium = MAX_OF(me->medium, medium);
         if (!stable_ack_untold(r))
                 return;
         if (r->ack_wanted > r->told_seq || (me->medium > r->told_medium && r->medium_wanted > r->told_medium))
                 r->ack_due = true;
-        else if (!r->ack_idle_since)
-                r->ack_idle_since = MAX_OF(r->now, (uint64_t)1);
+        else if (!r->ack_idle_end || r->now + idle_ms < r->ack_idle_end)
+                r->ack_idle_end = r->now + idle_ms;
 }
 
 /* What nobody waits for rides on our next message, or goes by itself after a while. */
@@ -113,7 +119,7 @@ bool stable_ack_untold(const struct repl *r) {
 }
 
 uint64_t stable_ack_idle_end(const struct repl *r) {
-        return r->ack_idle_since && !r->ack_due ? r->ack_idle_since + REPL_ACK_IDLE_MS : 0;
+        return r->ack_due ? 0 : r->ack_idle_end;
 }
 
 void stable_check(struct repl *r) {
@@ -186,7 +192,7 @@ static void barriers_answer(struct repl *r) {
         uint64_t medium = synced_min(r, true);
         size_t kept = 0;
         for (size_t i = 0; i < r->n_barriers; i++) {
-                if (r->barriers[i].seq > medium || r->barriers[i].seq > r->stable) {
+                if (r->barriers[i].unplaced || r->barriers[i].seq > medium || r->barriers[i].seq > r->stable) {
                         r->barriers[kept++] = r->barriers[i];
                         continue;
                 }
@@ -216,8 +222,9 @@ void stable_update(struct repl *r) {
                         recent_pop(r);
                 }
                 election_stable(r);
-                request_stable(r);
+                early_stable(r);
         }
+        request_answer(r);
         if (tell || (r->stable_due && r->stable_due <= r->stable)) {
                 r->stable_due = r->stable_due <= r->stable ? 0 : r->stable_due;
                 repl_effect(r, EFFECT_STABLE)->stable.seq = r->stable;
@@ -232,6 +239,10 @@ void stable_begin(struct repl *r) {
         r->ack_due = r->n_members > 1;
         own_ack(r);
         for (size_t i = 0; i < r->n_barriers; i++) {
+                if (r->barriers[i].unplaced) /* a member that has left may have answered early too */
+                        r->barriers[i].seq = r->state->pos.seq;
+                r->barriers[i].unplaced = r->barriers[i].unplaced && early_elsewhere(r);
+                r->barriers[i].number = 0;
                 stable_barrier(r, r->barriers[i].seq);
                 if (r->n_members > 1)
                         r->barrier_due = MAX_OF(r->barrier_due, r->barriers[i].seq);
@@ -287,17 +298,33 @@ static bool others_have_flushed(const struct repl *r, uint64_t seq) {
         return true;
 }
 
-void stable_request_barrier(struct repl *r, uint64_t token, struct position upto) {
+void stable_request_barrier(struct repl *r, const struct repl_event *ev) {
+        const struct position upto = ev->request.upto;
+        bool unplaced = !ev->request.ordered && (repl_phase(r) != PHASE_ACTIVE || early_elsewhere(r));
         ARRAY_GROW(r->barriers, r->n_barriers, r->cap_barriers, 8);
         uint64_t seq = r->state->pos.seq;
         if (repl_phase(r) == PHASE_ACTIVE && upto.epoch == r->choice.epoch)
                 seq = MIN_OF(seq, upto.seq);
-        r->barriers[r->n_barriers++] = (struct barrier){.token = token, .seq = seq, .since_ms = r->now};
+        r->barriers[r->n_barriers++] = (struct barrier){.token = ev->request.token, .seq = seq, .since_ms = r->now, .unplaced = unplaced};
         if (repl_phase(r) != PHASE_ACTIVE)
                 return;
         stable_barrier(r, seq);
-        if (!others_have_flushed(r, seq))
+        if (!unplaced && !others_have_flushed(r, seq))
                 r->barrier_due = MAX_OF(r->barrier_due, seq);
+        stable_update(r);
+}
+
+void stable_own_barrier(struct repl *r) {
+        uint64_t seq = r->state->pos.seq;
+        stable_barrier(r, seq);
+        for (struct barrier *b = r->barriers; b && b < r->barriers + r->n_barriers; b++) {
+                if (!b->unplaced || b->number == 0 || b->number > r->own_seen)
+                        continue;
+                b->unplaced = false;
+                b->seq = seq;
+                if (r->choice.version < 3) /* some member may not know TRAFFIC_BARRIER_HERE */
+                        r->barrier_due = seq;
+        }
         stable_update(r);
 }
 

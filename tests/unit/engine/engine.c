@@ -251,7 +251,7 @@ START_TEST(hooks_in_order) {
         }
         ck_assert_int_eq(do_mkdir(1, 0), 0); /* not the request layer's: it is not asked */
         struct answer b = ANSWER;
-        backend.barrier(backend.ctx, (struct position){0}, answered, &b);
+        backend.barrier(backend.ctx, (struct position){0}, false, answered, &b);
         ck_assert_int_eq(wait_answer(&b), 0);
         ck_assert_int_eq(do_barrier(), 0);
         ck_assert_uint_eq(placed, 1);

@@ -210,11 +210,11 @@ static void hand_over(struct fake *k, struct fake_item *i) {
         (void)pthread_mutex_unlock(&k->lock);
 }
 
-static void b_submit(void *ctx, struct op *op, struct fence *fence, bool synced,
+static void b_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags,
                      void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token) {
         struct fake *k = ctx;
         (void)pthread_mutex_lock(&k->lock);
-        k->synced += synced;
+        k->synced += (flags & SUBMIT_SYNCED) != 0;
         struct fake_item *i = item_new(k, op);
         i->done = done;
         i->ctx = done_ctx;
@@ -229,7 +229,7 @@ static void b_submit(void *ctx, struct op *op, struct fence *fence, bool synced,
         if (i)
                 hand_over(k, i);
 }
-static void b_barrier(void *ctx, struct position upto, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
+static void b_barrier(void *ctx, struct position upto, bool ordered, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         struct fake *k = ctx;
         struct fake_item *i = NEW(struct fake_item);
         i->barrier = true;
@@ -238,6 +238,7 @@ static void b_barrier(void *ctx, struct position upto, void (*done)(void *done_c
         (void)pthread_mutex_lock(&k->lock);
         k->barriers++;
         k->barrier_upto = upto;
+        (void)ordered;
         (void)pthread_mutex_unlock(&k->lock);
         hand_over(k, i);
 }

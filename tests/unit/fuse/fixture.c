@@ -98,11 +98,11 @@ static void held_done(struct held *h) {
         free(h->payload);
 }
 
-static void submit(void *ctx, struct op *op, struct fence *fence, bool synced,
+static void submit(void *ctx, struct op *op, struct fence *fence, unsigned flags,
                            void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx,
                    uint64_t *ret_token) {
         (void)fence; /* no lock is lost here */
-        (void)synced;
+        (void)flags;
         struct fixture *f = ctx;
         struct held h = held_of(f, op);
         h.done = done;
@@ -128,9 +128,10 @@ static void submit(void *ctx, struct op *op, struct fence *fence, bool synced,
         done(done_ctx, &r);
 }
 
-static void barrier(void *ctx, struct position upto, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
+static void barrier(void *ctx, struct position upto, bool ordered, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         (void)ctx;
         (void)upto;
+        (void)ordered;
         struct op_result r = {0};
         done(done_ctx, &r);
 }

@@ -450,7 +450,7 @@ uint64_t hc_submit(struct hcluster *c, size_t i, struct op *op, struct op_payloa
         struct repl_event ev = {
                 .kind = REPL_REQUEST,
                 .request = {.kind = REQUEST_OPERATION, .token = c->next_token++, .head = e.data, .head_len = e.len, .payload = payload}};
-        ev.request.synced = c->synced;
+        ev.request.flags = SUBMIT_ORDINARY | c->flags | (c->synced ? SUBMIT_SYNCED : 0u);
         hc_step(c, i, &ev);
         return ev.request.token;
 }

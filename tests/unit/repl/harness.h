@@ -85,6 +85,7 @@ struct hcluster {
         struct hview *views;
         uint64_t now, ring, next_token, next_incarnation;
         bool synced;          /* of the next operations */
+        unsigned flags;       /* likewise */
         struct position upto; /* of the next barriers */
         struct hhooks hooks;
         void (*votes)(size_t i, struct repl_event *notice); /* other rules than a plain majority */

@@ -164,6 +164,19 @@ START_TEST(version_3_is_golden) {
 }
 END_TEST
 
+START_TEST(early_answers_are_golden) {
+        CLEANUP(enc_done) struct enc e;
+        enc_init(&e, WIRE_BODY_MAX);
+        wire_traffic_encode(&(struct wire_traffic){.epoch = 13, .flags = TRAFFIC_UNHURRIED}, &e);
+        ck_assert_uint_eq(e.data[TRAFFIC_FLAGS_AT], TRAFFIC_UNHURRIED);
+        golden(3, "TRAFFIC-unhurried", &e);
+        enc_reset(&e);
+        election_info_encode(&(struct election_info){.batches_acks = true}, &e);
+        election_info_encode(&(struct election_info){.answers_early = true}, &e);
+        golden(3, "election-info-early", &e);
+}
+END_TEST
+
 START_TEST(golden_bytes) {
         static const char *const names[WIRE_TYPE_COUNT] = {"?",     "STATE",   "JOINED",  "TRAFFIC", "PART", "ROUND",
                                                            "EXPEL", "READMIT", "FORGIVE", "ASK",     "GIVE", "STATUS",
@@ -324,6 +337,7 @@ Suite *suite_wire(void) {
         Suite *s = suite_create("wire");
         TCase *t = tcase_create("wire");
         tcase_add_test(t, golden_bytes);
+        tcase_add_test(t, early_answers_are_golden);
         tcase_add_test(t, version_3_is_golden);
         tcase_add_test(t, bodies_come_back);
         tcase_add_test(t, damaged_messages_are_none);

@@ -53,6 +53,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(read_only, OPTION_BOOL, "read_only", "no", 0, 1, NULL, "mount read-only; with standalone, the database is not written either")   \
         X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "auto", 0, OPTION_AUTO, NULL, "under load, keep idle processors polling (/dev/cpu_dma_latency) for lower latency at higher power use; auto: only in a virtual machine with at most 4 processors") \
         X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "whether flock(2) and fcntl(2) locks apply to the whole cluster or only to this node; auto: local if standalone") \
+        X(acknowledge, OPTION_CHOICE, "acknowledge", "all", 0, 1, "all local", "whether an ordinary change waits for all nodes, or only until it is ordered and this node has it") \
         X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "expel a member that makes no progress for this long") \
         X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long to wait for offline nodes if the quorum relies on a node that may have lost writes; or never") \
         X(heal, OPTION_BOOL, "heal", "yes", 0, 1, NULL, "in a cluster, replace a damaged database by the tree of the other members") \
@@ -93,6 +94,11 @@ struct options {
 static inline bool options_locks_local(const struct options *o) {
         enum { AUTO, CLUSTER, LOCAL };
         return o->posix_locks.number == LOCAL || (o->posix_locks.number == AUTO && o->standalone.number != 0);
+}
+/* At sync level file, every change waits for all disks. */
+static inline bool options_acknowledge_local(const struct options *o) {
+        enum { ACKNOWLEDGE_LOCAL = 1, SYNC_LEVEL_FILE = 2 };
+        return o->acknowledge.number == ACKNOWLEDGE_LOCAL && o->sync_level.number != SYNC_LEVEL_FILE;
 }
 /* A standalone node has no ring to watch: 0. */
 static inline uint64_t options_stall_timeout_ms(const struct options *o) {

@@ -56,6 +56,7 @@ struct engine_hooks {
         /* A barrier that came through the backend waits for what has been applied up to here. */
         void (*barrier_placed)(void *ctx, void *done_ctx, struct position pos);
         void (*replaced)(void *ctx, struct state *old, uint64_t lost_ino); /* lost_ino: as in EFFECT_REPLACE */
+        void (*lost_changes)(void *ctx, const struct lost_change *lost, size_t n); /* right after it, if there are any */
         /* Likewise, after `applied`: an operation was applied, whoever asked for it; what it changed, and the state after it. */
         void (*operation)(void *ctx, const struct engine_operation *o);
         /* Likewise, before `replaced`; what it points to is valid during the call. */

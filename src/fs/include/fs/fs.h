@@ -20,6 +20,7 @@
 #include "core/close_notice.h"
 #include "core/fence.h"
 #include "core/state.h"
+#include "core/submit.h"
 #include "fs/feed.h"
 #include "fs/extension.h"
 #include <sys/uio.h>
@@ -124,11 +125,12 @@ struct fs_backend {
          * returns). token names it for withdraw, which knows only those that wait and ignores others. Calls in order are applied in
          * order. submit reserves the room in the store that the operation needs by itself; what the request layer reserved for gathered
          * writes is released right before. When the operation has been applied, and before done, fs_applied is called with done_ctx.
-         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent. synced: a barrier will follow, so the members
-         * may flush at once. */
-        void (*submit)(void *ctx, struct op *op, struct fence *fence, bool synced, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
-        /* For the operations up to `upto` if its epoch is still the current one, otherwise for all that have been applied. */
-        void (*barrier)(void *ctx, struct position upto, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
+         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent. flags: enum submit_flag, of which some let
+         * done come before the operation is stable. */
+        void (*submit)(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
+        /* For the operations up to `upto` if its epoch is still the current one, otherwise for all that have been applied.
+         * ordered: one of them was submitted after the caller began, and so follows all that other nodes had answered by then. */
+        void (*barrier)(void *ctx, struct position upto, bool ordered, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
         void (*withdraw)(void *ctx, uint64_t token);
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);
@@ -208,6 +210,11 @@ void fs_barrier_placed(struct fs *fs, void *done_ctx, struct position pos);
  * files keep what they can: their inodes are pinned in the new tree, or live on as orphans with the old content. Must come before `old` is freed.
  * Not so those whose numbers are lost_ino or above: the new history may have given them to other files. They are gone (-ESTALE). */
 void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino);
+/* Right after that, under the same lock: changes that may have been answered early are not in the new history. */
+void fs_lost_changes(struct fs *fs, const struct lost_change *lost, size_t n);
+#define FS_WHOLE_TREE 0u
+bool fs_take_loss(struct fs *fs, uint64_t ino); /* after a barrier for this inode, or FS_WHOLE_TREE: it has to report them, once */
+void fs_forget_losses(struct fs *fs);           /* an administrator is dealing with them */
 /* The kernel has an inode of this number that is not the one it means now: nothing but forgetting it is asked rightly. Any thread, often. */
 bool fs_is_gone(struct fs *fs, uint64_t ino);
 /* Tells inodes apart that had one number, one after the other. The kernel is about to learn of the present one: fs_is_gone is false from now on. */

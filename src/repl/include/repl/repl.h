@@ -31,6 +31,7 @@
 #include "core/discarded.h"
 #include "core/fence.h"
 #include "core/state.h"
+#include "core/submit.h"
 
 struct repl_ring {
         uint32_t node;
@@ -69,7 +70,7 @@ enum repl_event_kind {
 };
 
 enum repl_request_kind {
-        REQUEST_OPERATION, /* op: REPLY when stable */
+        REQUEST_OPERATION, /* op: REPLY when stable, or early (core/submit.h) */
         REQUEST_BARRIER    /* REPLY when everything applied before it is on the medium of every member of S */
 };
 
@@ -85,7 +86,8 @@ struct repl_event {
                                   device_votes /* of a quorum device, counted in total_votes now */; } quorum;
                 struct { enum repl_request_kind kind; uint64_t token; /* the driver's, comes back in the reply */
                          const void *head; size_t head_len; struct op_payload payload;
-                         bool synced;          /* OPERATION: a barrier will follow, so it carries one */
+                         unsigned flags;       /* OPERATION: enum submit_flag */
+                         bool ordered;         /* BARRIER: it covers an operation that was submitted after its caller began */
                          struct position upto; /* BARRIER: if this is of the current epoch, later operations are not waited for */
                          struct fence *fence; /* once it is closed: -ENOLCK, or -EIO if the operation may have happened */ } request; /* head: encoded by op_encode_head; its origin is filled in by repl_origin */
                 struct { uint64_t token; } withdraw;
@@ -147,6 +149,7 @@ struct repl_effect {
                 struct close_notice close_notice;
                 struct { const struct change_set *changes; uint64_t adopted; bool everything; struct state *old;
                          const uint8_t *cluster_id; uint64_t promised; /* of a damaged node, for its new database; else NULL and 0 */
+                         const struct lost_change *lost; size_t n_lost; /* what may have been answered early */
                          uint64_t lost_ino; /* numbers of `old` from here on may be other files' in the new history, or nobody's */ } replace;
                 struct { bool primary; const char *reason; uint64_t epoch;
                          bool stalled;  /* not primary because the ring makes no progress */
@@ -198,6 +201,8 @@ struct repl_config {
         bool grace_follows_ring;    /* time in which the ring stands still does not count towards that */
         uint64_t stall_timeout_ms;  /* no progress of the ring for so long: requests fail (rule 19). 0: not watched, as on a standalone node */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
+        bool acknowledge_local;     /* answer ordinary changes early (rule 23) */
+        bool plain_acks;            /* for tests: know as little of that rule as version 0.3.0 */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
         uint64_t burst_bytes;       /* that writers send before they yield to a newcomer (rule 21); the same on all members */
         uint8_t note[REPL_NOTE_SIZE]; /* the last EFFECT_NOTE; zeros: none */
@@ -212,7 +217,7 @@ void repl_set_node(struct repl *r, uint32_t node);
 /* Other bounds than the configuration's, while it runs: they count from the next event on, for what waits already too; a REPL_TIMER makes one. */
 struct repl_bounds {
         uint64_t ack_timeout_ms, forgetful_wait_ms, read_only_grace_ms, window_bytes, stall_timeout_ms;
-        bool grace_follows_ring;
+        bool grace_follows_ring, acknowledge_local;
 };
 void repl_set_bounds(struct repl *r, const struct repl_bounds *bounds);
 

@@ -1,0 +1,20 @@
+/* submit.h: what the request layer tells replication about an operation, and what it learns about
+ * answered ones that were lost. None of it is stored or sent. Pure. */
+#pragma once
+
+#include "base/base.h"
+
+enum submit_flag {
+        SUBMIT_SYNCED = 1 << 0,   /* a barrier will follow, so the members may flush at once */
+        SUBMIT_FOLLOWED = 1 << 1, /* the next operation comes at once, and shares its message */
+        SUBMIT_ORDINARY = 1 << 2, /* a change to which `acknowledge = local` applies */
+        /* No caller depends on it. It waits a moment for a message to share, and is answered once
+         * it is applied here. */
+        SUBMIT_BACKGROUND = 1 << 3,
+};
+
+/* An inode of the surviving tree, at or above a path whose change was discarded. */
+struct lost_change {
+        uint64_t ino;
+        bool incomplete; /* a file that lacks what was put under its name */
+};

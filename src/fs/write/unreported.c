@@ -1,0 +1,59 @@
+/* unreported.c: see unreported.h. */
+#include "unreported.h"
+
+#include "base/hold.h"
+#include "base/log.h"
+#include "internal.h"
+
+struct unreported {
+        pthread_mutex_t lock; /* guards the rest */
+        bool by_any;
+        GHashTable *inodes; /* a set, with FS_WHOLE_TREE */
+};
+
+struct unreported *unreported_new(void) {
+        struct unreported *u = NEW(struct unreported);
+
+        (void)pthread_mutex_init(&u->lock, NULL);
+        u->inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+        return u;
+}
+
+void unreported_free(struct unreported *u) {
+        g_hash_table_destroy(u->inodes);
+        (void)pthread_mutex_destroy(&u->lock);
+        free(u);
+}
+
+static void add(struct unreported *u, uint64_t ino) {
+        HOLD(&u->lock);
+        u->by_any = true;
+        (void)g_hash_table_add(u->inodes, g_memdup2(&ino, sizeof(ino)));
+}
+
+void fs_lost_changes(struct fs *fs, const struct lost_change *lost, size_t n) {
+        log_warning("changes that were acknowledged locally are lost, so the next fsync fails; "
+                    "see `coterie conflicts`");
+        add(fs->unreported, FS_WHOLE_TREE);
+        for (size_t i = 0; i < n; i++) {
+                add(fs->unreported, lost[i].ino);
+                if (lost[i].incomplete)
+                        incomplete_writer_end(incomplete_writer_begin(fs->incomplete, lost[i].ino),
+                                              true, false);
+        }
+}
+
+bool fs_take_loss(struct fs *fs, uint64_t ino) {
+        struct unreported *u = fs->unreported;
+
+        HOLD(&u->lock);
+        bool lost = g_hash_table_remove(u->inodes, &ino) || u->by_any;
+        u->by_any = false;
+        return lost;
+}
+
+void fs_forget_losses(struct fs *fs) {
+        HOLD(&fs->unreported->lock);
+        fs->unreported->by_any = false;
+        g_hash_table_remove_all(fs->unreported->inodes);
+}

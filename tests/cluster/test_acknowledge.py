@@ -1,0 +1,161 @@
+"""`acknowledge = local`: what does not wait for the other nodes, what does, and what a loss is."""
+import contextlib
+import errno
+import fcntl
+import json
+import os
+import subprocess
+import sys
+import time
+
+from harness import at_most, eq, group_options, test
+from test_conflicts import wait_alarm
+
+group_options(__name__, seconds=40)
+
+ALL = (1, 2, 3)
+OPTIONS = ['--acknowledge=local', '--ack-timeout=300s', '--stall-timeout=3600s']
+TOKEN_MS = 2000
+ACK_BATCH_SECONDS = 0.099  # REPL_ACK_BATCH_MS, less the clock's resolution
+
+
+@contextlib.contextmanager
+def stopped(c, node):
+    c.wait_primary(ALL, 60, synced=3)
+    c.coterie(1, 'sync')
+    c.script('stop', node, 'daemon')
+    try:
+        yield
+    finally:
+        c.script('cont', node, 'daemon')
+
+
+def error_of(call, *args):
+    try:
+        call(*args)
+    except OSError as e:
+        return e.errno
+    return 0
+
+
+def fsync(path):
+    fd = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(fd)
+    finally:
+        os.close(fd)
+
+
+def start(c, script):
+    return subprocess.Popen(['nsenter', '-t', str(c.init_pid(1)), '-m', '-n', '-p', '--', 'sh',
+                             '-ec', f'cd /mnt; PATH=$0:$PATH; {script}', c.bin],
+                            stdin=subprocess.DEVNULL, stdout=sys.stderr)
+
+
+def is_waiting(c):
+    status = c.status(1)
+    return status['sequence'] > status['stable_sequence']
+
+
+def check_waits(c, script):
+    with stopped(c, 3):
+        process = start(c, script)
+        c.wait(lambda: is_waiting(c) or process.poll() is not None, 30, script)
+        time.sleep(0.2)
+        eq(process.poll(), None, script)
+    eq(c.wait_ended(process, script), 0, script)
+
+
+@test(timeout=90)
+def ordinary_changes_do_not_wait_for_a_stopped_member(c):
+    with stopped(c, 3):
+        script = ('mkdir d; echo a >d/f; sed -i s/a/b/ d/f; cp -a d e; ln e/f e/g; ln -s f e/l; '
+                  'chmod 600 e/f; mv e moved; rm -r d')
+        eq(c.wait_ended(start(c, script), script), 0)
+        eq(c.read(1, 'moved/l'), 'b\n')
+    c.coterie(3, 'sync')  # covers what node 1 has answered
+    eq(c.read(3, 'moved/l'), 'b\n')
+
+
+@test(timeout=240)
+def the_rest_waits_for_all(c):
+    c.inside(1, 'mkdir', '/mnt/locks')
+    c.coterie(1, 'rule', 'add', 'locks', 'lock', '/locks/*', 'after=2m')
+    for script in ('echo 1 | dd of=f conv=fsync status=none', 'echo 2 >f; sync .',
+                   'echo 3 >f; coterie sync', 'echo 4 | coterie put f', 'flock f true',
+                   'coterie lock name -- true', 'mkdir locks/a', 'touch locks/a', 'rmdir locks/a'):
+        check_waits(c, script)
+    for setting, back in (('sync_level=file', 'sync_level=filesystem'),
+                          ('acknowledge=all', 'acknowledge=local')):
+        c.coterie(1, 'set', setting)
+        check_waits(c, f'echo {setting} >f')
+        c.coterie(1, 'set', back)
+
+
+@test(timeout=90)
+def the_next_holder_of_a_lock_sees_the_writes(c):
+    c.write(1, 'lock', '')
+    c.write(1, 'counter', '0')
+    c.coterie(1, 'sync')
+    for i in range(60):
+        n = ALL[i % 3]
+        with open(c.mnt(n) / 'lock') as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            eq(c.read(n, 'counter'), str(i))
+            c.write(n, 'counter', str(i + 1))
+
+
+@test(timeout=90)
+def the_others_acknowledge_in_batches(c):
+    began, before = time.monotonic(), c.status(2)['counters']['messages_sent']
+    for i in range(200):
+        c.write(1, 'batch', str(i))
+    sent = c.status(2)['counters']['messages_sent'] - before
+    at_most(sent, (time.monotonic() - began) // ACK_BATCH_SECONDS + 10, 'messages of node 2')
+
+
+def lose(c, change, crash):
+    """Corosync orders the change, but the daemons of the majority die before they get it."""
+    c.wait_primary(ALL, 60, synced=3)
+    c.coterie(1, 'sync')
+    for n in (2, 3):
+        c.script('stop', n, 'daemon')
+    change()
+    c.script('partition', 1, '2,3')
+    c.wait_not_primary(1, 60)
+    eq(c.is_refused(1), True)
+    for n in ALL if crash else (2, 3):
+        c.script('kill', n, 'daemon')
+    for n in ALL if crash else (2, 3):
+        c.script('start', n, 'daemon')
+    c.wait_primary((2, 3), 60, synced=2)
+    c.write(2, 'majority', str(time.monotonic()))
+    c.script('heal')
+    c.wait_primary(ALL, 60, synced=3)
+
+
+@test(timeout=240)
+def a_lost_change_is_recorded_and_not_confirmed(c):
+    for crash in (False, True):
+        top = c.mnt(1) / 'site'
+        top.mkdir(exist_ok=True)
+        c.write(1, 'site/conf', 'old')
+        c.write(1, 'site/conf.tmp', '')
+        lose(c, lambda: c.write(1, 'site/conf.tmp', 'new'), crash)
+
+        records = json.loads(c.coterie(1, 'conflicts', '--json').stdout)
+        eq([r['path'] for r in records], ['/site/conf.tmp'])
+        wait_alarm(c, ALL, 1)
+        eq(error_of(os.rename, top / 'conf.tmp', top / 'conf'), errno.EIO)
+        if not crash:
+            for path in (c.mnt(1) / 'majority', top / 'conf.tmp', top):
+                eq(error_of(fsync, path), errno.EIO, path)
+            done = c.coterie(1, 'sync', check=False)
+            eq((done.returncode, '`coterie conflicts`' in done.stderr), (1, True))
+            fsync(top / 'conf')  # the loss is reported, and hits nobody else
+
+        c.coterie(1, 'conflicts', 'apply', '--all')
+        os.rename(top / 'conf.tmp', top / 'conf')
+        fsync(top)
+        eq(c.read(3, 'site/conf'), 'new')
+        wait_alarm(c, ALL, 0)

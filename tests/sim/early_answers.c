@@ -1,0 +1,84 @@
+/* early_answers.c: see early_answers.h. */
+#include "early_answers.h"
+
+#include "history_private.h"
+#include "wire.h"
+
+#include <inttypes.h>
+
+static bool is_plain(const struct sim *s, unsigned i) {
+        return s->config.local && s->config.seed % 3 == 0 && i == s->n - 1;
+}
+
+void early_configure(const struct node *x, struct repl_config *config) {
+        const struct sim *s = x->sim;
+        bool has_default = x->i == 1 && s->config.seed % 4 != 1;
+
+        config->plain_acks = is_plain(s, x->i) || config->version_max != 0;
+        config->acknowledge_local =
+                s->config.local && !config->plain_acks && !has_default && s->level != LEVEL_FILE;
+}
+
+void early_check_sent(const struct node *x, const struct repl_effect *f) {
+        const uint8_t *body = NULL;
+        struct repl_status status;
+        struct wire_header h;
+        size_t len = 0;
+
+        if (!is_plain(x->sim, x->sim->n - 1) ||
+            wire_decode(f->send.data, f->send.len, &h, &body, &len) < 0 || h.type != WIRE_TRAFFIC ||
+            !(body[TRAFFIC_FLAGS_AT] & TRAFFIC_UNHURRIED))
+                return;
+        repl_status(x->repl, &status);
+        for (size_t i = 0; i < status.n_members; i++)
+                if (is_plain(x->sim, status.members[i].node - 1) && !status.members[i].expelled)
+                        sim_violation(x->sim, VERDICT_SAFETY, "level",
+                                      "node %u sends a flag that node %u does not know", x->i + 1,
+                                      status.members[i].node);
+}
+
+bool early_check_reply(struct node *x, const struct request *q, struct record *r) {
+        bool ordinary = q->from_fs && !(q->flags & SUBMIT_SYNCED) && !op_is_lock(r->kind);
+        struct repl_status status;
+
+        if (!ordinary || !x->repl_config.acknowledge_local)
+                return false;
+        repl_status(x->repl, &status);
+        if (history_ancestor(x->kept_written, r->seq) != r || !status.primary)
+                sim_violation(x->sim, VERDICT_SAFETY, "early",
+                              "node %u answers %" PRIu64 " without its log or a quorum", x->i + 1,
+                              r->seq);
+        r->early = true;
+        x->sim->last_early = r;
+        return true;
+}
+
+/* A node that is cut off learns of nothing, so the strict form needs a run without faults. */
+uint64_t early_barrier_covers(const struct node *x, const struct request *q) {
+        const struct record *r = q->last_early;
+
+        if (!r || x->repl_config.plain_acks)
+                return q->applied;
+        if (history_ancestor(x->record, r->seq) == r)
+                return MAX_OF(q->applied, r->seq);
+        if (x->sim->config.faults == 0 && x->sim->config.script < 0)
+                sim_violation(x->sim, VERDICT_SAFETY, "barrier",
+                              "a barrier of node %u misses %" PRIu64 ", which was answered before",
+                              x->i + 1, r->seq);
+        return q->applied;
+}
+
+void early_confirmed(struct sim *s, struct record *r) {
+        for (; r && r->seq > history_frontier(s); r = r->parent) {
+                r->acked |= r->early;
+                if (r->early && r->ino != 0)
+                        history_shown(s, r);
+        }
+}
+
+void early_check_fsync(struct node *x, int error) {
+        if (error == 0 && x->lost_early_in == x->life)
+                sim_violation(x->sim, VERDICT_SAFETY, "fsync",
+                              "node %u confirms an answered change that it has lost", x->i + 1);
+        x->lost_early_in = 0;
+}
