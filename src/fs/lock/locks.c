@@ -286,7 +286,7 @@ static void request_done(struct flight *f, const struct op_result *r) {
         struct lock_request *q = f->lock;
         struct fs *fs = q->fs;
         struct lock_owner o = self(fs, q->op.lock.owner);
-        bool queued = r->error == 0 && r->offset != 0;
+        bool queued = r->error == 0 && r->offset != 0, granted_unseen = false;
         const struct state *s = shared_state_read(fs->config.state);
         bool held = locks_held(s->locks, q->op.lock.ino, &o, q->op.lock.flags & LOCK_WHOLE);
         (void)pthread_mutex_lock(&fs->locks_lock);
@@ -294,13 +294,16 @@ static void request_done(struct flight *f, const struct op_result *r) {
         if (queued && q->granted_seq == 0) {
                 q->number = r->offset;
                 request_look(q, s, &o); /* it may have been granted in a history that was taken over */
+                granted_unseen = q->granted_seq != 0;
         }
         (void)pthread_mutex_unlock(&fs->locks_lock);
         shared_state_done_read(fs->config.state);
         bool again = r->error == 0
                              ? !held                                                           /* and lost since */
                              : r->error == -EAGAIN && atomic_load(&fs->unlocks) != q->unlocks; /* by this node's own, on its way out */
-        if (queued) {
+        if (granted_unseen) { /* at an unknown position, so nothing would tell when that is stable */
+                request_go(q);
+        } else if (queued) {
                 request_withdraw_if_due(q);
         } else if (again && q->tries < RETRIES) {
                 request_go(q);
