@@ -75,6 +75,7 @@ struct gather {
         uint64_t reserved;      /* room in the store */
         struct redirect redirect;
         bool emptied; /* truncated when it was empty already: that counts only if a write follows */
+        uint64_t emptied_epoch;
         struct fs_guard *guard;
         GSList *sequences;
 };
@@ -222,6 +223,7 @@ struct flight {
         GSList *sequences;   /* CONTENT */
         struct fence *fence; /* CONTENT: its guard's, if it has one */
         uint64_t number;     /* CONTENT: of its request, once that was applied here */
+        uint64_t emptied_epoch; /* CONTENT: a truncation was left out, as the file was empty in this epoch; 0: none was */
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
         struct lock_request *lock;

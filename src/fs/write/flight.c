@@ -333,6 +333,12 @@ void flight_go(struct flight *f) {
 
 /* --- landing */
 
+/* The file was empty only in the state of a node that was cut off. Further writes would mix with its content. */
+static bool missed_truncation(const struct flight *f, const struct state *s) {
+        struct attr a;
+        return f->emptied_epoch != 0 && f->emptied_epoch != s->pos.epoch && tree_getattr(s->tree, f->node->ino, &a) == 0 && a.size > 0;
+}
+
 void flight_applied(struct flight *f, struct state *s, const struct op_result *result) {
         struct op_result r = *result;
         if (r.error == -ENOENT && !f->orphaned && changes_orphan(f, s->tree)) { /* its last name went first */
@@ -350,6 +356,8 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
                 unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);
         if (f->applied_fn)
                 f->applied_fn(f, s, &r);
+        if (missed_truncation(f, s))
+                f->failed = -EIO;
         if (f->w.reply && f->w.reply->ops->placed)
                 f->w.reply->ops->placed(f->w.reply, s->pos);
 }

@@ -395,6 +395,7 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
                 incomplete_clear(n->fs->incomplete, n->ino);
         if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL && !any_pending(n)) {
                 n->g.emptied = size == 0 && w->handle;
+                n->g.emptied_epoch = n->fs->config.state->state.pos.epoch;
                 return 0; /* times alone: it must not cut what somebody else appends meanwhile */
         }
         errint_t r = view_edit(n, t, &w->caller, w->length, NULL, w->length);
@@ -520,6 +521,7 @@ errint_t gather_detach(struct node *n, struct blob *base) {
         f->reserved = g->reserved;
         f->kernel_offset = g->kernel_offset;
         f->kill_sgid = g->kill_sgid;
+        f->emptied_epoch = g->emptied && blob_size(view) == 0 && edit_is_none(&f->edit) ? g->emptied_epoch : 0;
         f->guard = steal_pointer(&g->guard);
         f->fence = f->guard ? fence_ref(fs_guard_fence(f->guard)) : fence_new();
         f->sequences = steal_pointer(&g->sequences);
