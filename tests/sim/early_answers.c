@@ -49,6 +49,8 @@ bool early_check_reply(struct node *x, const struct request *q, struct record *r
                               "node %u answers %" PRIu64 " without its log or a quorum", x->i + 1,
                               r->seq);
         r->early = true;
+        if (r->ino != 0) /* another history may have the same write */
+                g_hash_table_insert(x->sim->history->values, &r->value, r);
         x->sim->last_early = r;
         return true;
 }

@@ -223,6 +223,10 @@ static void check_paths(const struct takeover *t) {
                 const struct path_fate *fate = value;
                 if (!needs_record(&sides, path, fate))
                         continue;
+                sim_trace(s,
+                          "%s: inode %" PRIu64 " at the fork, %" PRIu64 " here, %" PRIu64 " there",
+                          (const char *)path, fate->at_fork.ino, fate->now.ino,
+                          paths_state(sides.winner, path).ino);
                 if (is_saved(t, path, fate->now.signature))
                         note_saved(s, path, fate);
                 else

@@ -179,7 +179,7 @@ void fork_find(const struct state *ours, const struct state *theirs, bool incomp
         *ret = f;
 }
 
-void fork_add_overlays(struct fork *f, uint32_t node, const struct change_id *stable) {
+void fork_add_overlays(struct fork *f, uint32_t node, struct change_id stable) {
         const struct lineage *l = &f->ours.state->lineage;
         const struct lineage_mark *lost = NULL;
 
@@ -189,7 +189,8 @@ void fork_add_overlays(struct fork *f, uint32_t node, const struct change_id *st
         if (!lost)
                 return;
         const struct lineage_mark *kept = lineage_find(&f->theirs.state->lineage, &lost->last);
-        uint64_t shared_seq = fork_lookup(f, stable) == LINEAGE_HAS ? stable->seq : 0;
+        uint64_t shared_seq = fork_lookup(f, &stable) == LINEAGE_HAS ? stable.seq : 0;
+        f->within_epoch = kept != NULL;
         if (kept && kept->last.number < lost->last.number)
                 shared_seq = MAX_OF(shared_seq, kept->last.seq);
         for (const struct lineage_mark *m = l->marks; m < l->marks + l->n; m++) {
@@ -203,6 +204,8 @@ void fork_add_overlays(struct fork *f, uint32_t node, const struct change_id *st
                 fork_add_span(&f->ours, &span);
                 memmove(f->ours.spans + 1, f->ours.spans, (f->ours.n_spans - 1) * sizeof(span));
                 f->ours.spans[0] = span;
+                f->within_epoch = true;
+                f->shared_ino = MIN_OF(f->shared_ino, kept ? kept->next_ino : lost->first_ino);
         }
 }
 

@@ -36,6 +36,7 @@ struct fork {
         struct fork_side ours, theirs;
         uint64_t shared_seq; /* the histories are the same at least up to here */
         uint64_t shared_ino; /* lower inode numbers mean the same file on both sides */
+        bool within_epoch;   /* so the marks do not say which inodes of that epoch are shared */
         bool diverged;       /* their history provably does not continue ours */
 };
 
@@ -50,7 +51,7 @@ void fork_add_span(struct fork_side *side, const struct fork_span *span);
 /* When a ring breaks, the other side may lack a change of `node`, and yet have a later change by
  * somebody else, whose ctime hides it. This adds those later changes, which prove nothing.
  * stable: a change that was acknowledged on our side. */
-void fork_add_overlays(struct fork *f, uint32_t node, const struct change_id *stable);
+void fork_add_overlays(struct fork *f, uint32_t node, struct change_id stable);
 /* The span in which this side last changed the inode, or NULL. */
 const struct fork_span *fork_changed(const struct fork_side *side, const struct attr *attr);
 /* Whether both lineages reach back to the fork. Only then do spans and touches prove anything. */

@@ -298,6 +298,17 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
         return true;
 }
 
+/* We gave out its number, and not to another file as far as the access time tells. */
+static bool may_have_had(const struct walk *w, const struct attr *theirs) {
+        const struct attr ours = attr_of(w->ours, theirs->ino);
+        struct tree_usage usage;
+
+        tree_usage(w->ours, &usage);
+        return fork_may_share(w->fork, theirs->ino) ||
+               (w->fork->within_epoch && theirs->ino < usage.next_ino &&
+                (ours.ino == 0 || timestamp_cmp(ours.atime, theirs->atime) == 0));
+}
+
 /* A path that only they have: did we remove it, or did they add it? */
 static const struct fork_span *removed_by(const struct walk *w, const struct path_pair *p) {
         const struct path_pair *dir = &w->dirs[p->parent];
@@ -314,7 +325,7 @@ static const struct fork_span *removed_by(const struct walk *w, const struct pat
                 return span; /* it moved with the directory */
         if (fork_tracks(w->fork, &p->theirs))
                 return NULL;
-        if (!fork_may_share(w->fork, p->theirs.ino) && is_contested(w, p))
+        if (!may_have_had(w, &p->theirs) && is_contested(w, p))
                 return NULL;
         if (dir->moved)
                 return dir->moved;

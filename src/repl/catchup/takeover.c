@@ -48,6 +48,9 @@ static void narrow_to_recent(const struct repl *r, struct fork *f) {
                 POST(error == 0); /* it was applied */
                 if (f->ours.n_spans == 0 && !is_lost(r, f, x, &op.origin))
                         continue;
+                /* A mark that both sides have may lie behind a change that only we have. */
+                f->shared_ino = MIN_OF(f->shared_ino,
+                                       i > 0 ? recent_nth(r, i - 1)->next_ino : r->base_next_ino);
                 fork_add_span(&f->ours, &(struct fork_span){.from_ns = lineage_time_ns(op.time),
                                                             .to_ns = lineage_time_ns(op.time),
                                                             .unstamped = lineage_unstamped(&op),
@@ -72,11 +75,13 @@ void takeover_begin(struct repl *r) {
         healing_adjust_fork(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f)) {
+                f.shared_ino = MAX_OF(f.shared_ino, c->lost_ino);
                 narrow_to_recent(r, &f);
         } else if (repl_variant(VARIANT_TRUST_STABLE)) {
                 f.ours.n_spans = 0;
         } else {
-                early_widen_fork(r, &f);
+                if (!r->healing)
+                        fork_add_overlays(&f, r->config.node, election_acked(r));
                 c->lost_ino = MIN_OF(c->lost_ino, fork_first_reused_ino(&f));
         }
         c->saved_from_seq = f.ours.n_spans == 0      ? UINT64_MAX

@@ -5,7 +5,6 @@
 #include "catchup/fork.h"
 #include "core/op_traits.h"
 #include "core/rule.h"
-#include "member/election.h"
 
 #include <sys/stat.h>
 
@@ -128,17 +127,6 @@ uint64_t early_bytes(const struct repl *r) {
 
 /* --- losses */
 
-static bool is_exposed(const struct repl *r) {
-        return r->config.acknowledge_local || r->early->used;
-}
-
-void early_widen_fork(const struct repl *r, struct fork *f) {
-        const struct change_id stable = election_acked(r);
-
-        if (is_exposed(r) && !r->healing)
-                fork_add_overlays(f, r->config.node, &stable);
-}
-
 /* When a ring breaks, they may have applied it after an operation that this node never got. */
 bool early_is_lost(const struct repl *r, const struct state *theirs, const struct op_origin *o) {
         struct op_result result;
@@ -175,7 +163,8 @@ static void add_path(struct repl *r, const struct fork *f, const struct discarde
 
 /* The backlog does not outlast a crash, so every discarded change counts as answered. */
 void early_find_losses(struct repl *r, const struct fork *f, const struct discarded *list) {
-        bool exposed = is_exposed(r) && !repl_variant(VARIANT_EARLY_LOSS_UNTOLD);
+        bool exposed = (r->config.acknowledge_local || r->early->used) &&
+                       !repl_variant(VARIANT_EARLY_LOSS_UNTOLD);
 
         r->early->n_losses = 0;
         for (size_t i = 0; exposed && i < list->n; i++)

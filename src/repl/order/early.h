@@ -32,7 +32,6 @@ uint64_t early_bytes(const struct repl *r);
 
 /* A takeover. Whether this change was answered early, and has not succeeded in their history. */
 bool early_is_lost(const struct repl *r, const struct state *theirs, const struct op_origin *o);
-void early_widen_fork(const struct repl *r, struct fork *f); /* if only the lineages tell of it */
 void early_find_losses(struct repl *r, const struct fork *f, const struct discarded *list);
 /* Empties the backlog, and returns those losses. They are valid until the next step. */
 const struct lost_change *early_take_losses(struct repl *r, size_t *ret_n);
