@@ -531,6 +531,7 @@ def as_user(c, script):
 NEW_NODE = """read -r describe
 echo '{"reply": 1, "name": "node4", "host": "node4", "feature_level_max": 99,' \\
      '"addresses": ["10.77.0.4"]}'
+read -r accounts; echo '{"reply": 1}'
 read -r check; echo '{"reply": 1}'
 read -r start; printf %s "$start" >/etc/corosync/received
 echo '{"reply": 1, "problem": "it is only a script"}'

@@ -37,6 +37,9 @@ MANAGER = '''mkdir -p /run/manager/tree
                  --db /run/manager/db /run/manager/tree'''
 STATE = '''systemctl show -p InvocationID,ActiveState,UnitFileState corosync manager
            stat -c '%n %i %z' /etc/corosync/*'''
+# Version 0.3.0 does not say that it is in the ring.
+OLD_PEER = '''read -r describe
+              echo '{"reply": 1, "name": "three", "host": "three", "feature_level_max": 99}' '''
 WARNING = 'other programs use corosync (process groups: manager)'
 
 
@@ -119,6 +122,8 @@ def only_coterie_leaves_a_node(one: Node, two: Node, three: Node) -> None:
         two.wait_writable(2)
         says(one, 'status', 'node 3 (three) is in the ring without a daemon')
         says(one, 'remove three --ssh false', 'still runs corosync', 1)
+        one.write('root/old', OLD_PEER)
+        says(one, 'add three --ssh "sh old"', 'would restart corosync', 1)
         says(one, 'conf apply', 'would keep its old corosync.conf', 1)
         says(one, 'remove two --keep-corosync', 'no quorum', 1)
         says(two, 'retire --keep-corosync', 'read-only', 1)

@@ -69,14 +69,14 @@ static int install(const struct cli *cli, const struct where *w, const struct co
                 return cli_fail(cli, CTL_FAILED,
                                 "%s has version %" PRIu64 ", newer than %" PRIu64 " in the tree: put it there with `coterie cluster conf put`",
                                 COROSYNC_CONF, now->conf.version, file->conf.version);
+        g_autofree char *problem = corosync_check(file->text, NULL, false);
+        if (problem)
+                return cli_fail(cli, CTL_FAILED, "`corosync -t` refuses %s: %s; nothing was changed", w->tree, problem);
         if (now && now->conf.version == file->conf.version && strcmp(now->text, file->text) != 0)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s differs from %s, but has the same config_version, as after a change by pcs; "
                                 "give the right one to `coterie cluster conf put`; nothing was changed",
                                 COROSYNC_CONF, w->tree);
-        g_autofree char *problem = corosync_check(file->text, NULL, false);
-        if (problem)
-                return cli_fail(cli, CTL_FAILED, "`corosync -t` refuses %s: %s; nothing was changed", w->tree, problem);
         if ((problem = replace_keeping_old(COROSYNC_CONF, file->text, strlen(file->text), 0644)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
         (void)snprintf(mark, sizeof(mark), CONF_MARK "%u", w->node);
