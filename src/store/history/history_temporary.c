@@ -13,9 +13,11 @@ static bool same_directory(const char *a, const char *b) {
         return strncmp(a, b, n + 1) == 0 && !strchr(b + n + 1, '/');
 }
 
-/* The index of the version that created the temporary file, if all its versions can be folded. */
-static bool find_creation(const struct batch *b, const char *path, struct history_mark now,
+/* The index of the version that created the temporary file, if all its versions can be folded.
+ * A file that another process has saved over an earlier one is not temporary. */
+static bool find_creation(const struct batch *b, const char *path, const struct history_version *v,
                           guint *ret) {
+        const struct history_mark now = v->at;
         size_t bytes = 0;
 
         for (guint back = 1; back <= MIN_OF(b->versions->len, TEMP_LOOKBACK); back++) {
@@ -30,7 +32,9 @@ static bool find_creation(const struct batch *b, const char *path, struct histor
                 *ret = i;
                 if (p->what & VERSION_CREATED)
                         return p->what == VERSION_CREATED &&
-                               p->at.time.sec >= now.time.sec - TEMP_SECONDS;
+                               p->at.time.sec >= now.time.sec - TEMP_SECONDS &&
+                               (pending_version(p).step_back == 0 ||
+                                pending_version(p).caller.pid == v->caller.pid);
         }
         return false;
 }
@@ -47,8 +51,9 @@ const struct version_item *temporary_fold(struct history *h, const struct versio
         if (!(temp->what & VERSION_MOVED_OUT) ||
             !(target->what & VERSION_REPLACED || v->step_back > 0) || S_ISDIR(temp->was.mode) ||
             !same_directory(temp->path, target->path) ||
+            g_str_has_prefix(target->path, temp->path) || /* FILE becomes FILE~ or FILE.bak */
             history_excludes(h->settings.history_exclude, target->path) ||
-            !find_creation(b, temp->path, v->at, &at))
+            !find_creation(b, temp->path, v, &at))
                 return NULL;
         saves_end_vacant(h->saves, temp->path);
         enc_reset(&h->temp_states);
