@@ -1,6 +1,6 @@
 /* list.c: `coterie history` and `coterie history forget`. */
+#include "list.h"
 #include "commands.h"
-#include "session.h"
 
 #include "base/text.h"
 #include "mounted/mounted.h"
@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define PRUNED_SHOWN 5u
+#define UNDO_SHOWN   5u
 #define LIVE_SHOWN   20u
 
 struct row {
@@ -26,6 +27,21 @@ struct listing {
         GArray *versions, *pruned, *damaged; /* struct row */
         struct timestamp written;            /* of the next version */
 };
+
+static struct listing listing_of(struct session *s) {
+        return (struct listing){.session = s,
+                                .paths = g_string_chunk_new(64 * KIB),
+                                .versions = g_array_new(FALSE, FALSE, sizeof(struct row)),
+                                .pruned = g_array_new(FALSE, FALSE, sizeof(struct row)),
+                                .damaged = g_array_new(FALSE, FALSE, sizeof(struct row))};
+}
+
+static void listing_done(struct listing *l) {
+        g_string_chunk_free(l->paths);
+        g_array_unref(l->versions);
+        g_array_unref(l->pruned);
+        g_array_unref(l->damaged);
+}
 
 static void take_item(void *ctx, enum history_item kind, const char *path, struct dec *d) {
         struct listing *l = ctx;
@@ -52,6 +68,18 @@ static void take_item(void *ctx, enum history_item kind, const char *path, struc
 static gint by_position(gconstpointer a, gconstpointer b) {
         return position_cmp(((const struct row *)a)->version.at.pos,
                             ((const struct row *)b)->version.at.pos);
+}
+
+static int fetch(struct listing *l, const char *since) {
+        const char *const words[] = {"list", l->session->path, since};
+        int exit = session_ask(l->session, words, 3, false, take_item, l);
+
+        g_array_sort(l->versions, by_position); /* stable */
+        return exit;
+}
+
+static struct position position_before(const struct history_version *v) {
+        return (struct position){v->at.pos.epoch, v->at.pos.seq - v->step_back - 1};
 }
 
 static const struct {
@@ -252,8 +280,7 @@ static json_t *version_json(const struct row *row) {
         json_t *o = pruned_json(row), *changed = json_array();
         char user[64], time[WHEN_TEXT];
 
-        set(o, "before",
-            position_json((struct position){v->at.pos.epoch, v->at.pos.seq - v->step_back - 1}));
+        set(o, "before", position_json(position_before(v)));
         set(o, "change", json_string(kind_text(row)));
         for (size_t i = 0; i < ARRAY_LEN(aspects); i++)
                 if (v->what & aspects[i].bit)
@@ -323,6 +350,64 @@ static void print_json(const struct listing *l) {
         (void)puts("}");
 }
 
+/* --- hints */
+
+static void name_target(const struct session *of, const char *link, const char *since) {
+        g_autofree char *followed = g_strconcat(link, "/", NULL), *error = NULL;
+        struct cli quiet = *of->cli;
+        SESSION(s, &quiet);
+        CLEANUP(listing_done) struct listing l = listing_of(&s);
+
+        quiet.error = &error;
+        if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
+                return;
+        (void)session_open_as(&s, followed, false); /* an ambiguous target is named too */
+        if (!s.path || history_path_within(s.path, of->path) || fetch(&l, since) != 0 ||
+            l.versions->len + l.pruned->len == 0)
+                return;
+        cleanup_free char *shown = cli_shown(link), *target = session_shown(&s, s.path);
+        (void)cli_fail(of->cli, 0,
+                       "%s is a symlink, and its target has changes; for those, give %s", shown,
+                       target);
+}
+
+void list_changed_targets(const struct session *s, const char *since, bool entries) {
+        g_autofree char *whole = g_strconcat(s->mountpoint, s->path, NULL);
+        const uint32_t type = s->path[1] ? mounted_type(s->root, s->path) : 0;
+        g_autoptr(GDir) dir = entries && S_ISDIR(type) ? g_dir_open(whole, 0, NULL) : NULL;
+
+        if (S_ISLNK(type))
+                name_target(s, whole, since);
+        for (const char *name; dir && (name = g_dir_read_name(dir));) {
+                g_autofree char *entry = g_build_filename(whole, name, NULL);
+                name_target(s, entry, since);
+        }
+}
+
+void list_undo_commands(const struct cli *cli, const char *argument) {
+        g_autofree char *error = NULL;
+        struct cli quiet = *cli;
+        SESSION(s, &quiet);
+        CLEANUP(listing_done) struct listing l = listing_of(&s);
+
+        quiet.error = &error;
+        if (session_open(&s, argument) != 0 || fetch(&l, "") != 0)
+                return;
+        if (l.versions->len > 0)
+                (void)fputs("The last changes; each command also undoes those above it:\n", stderr);
+        for (guint i = 1; i <= MIN_OF(l.versions->len, UNDO_SHOWN); i++) {
+                const struct row *row = &g_array_index(l.versions, struct row, l.versions->len - i);
+                g_autofree char *change = change_text(&s, row);
+                g_autofree char *undo = session_revert_line(&s, position_before(&row->version));
+                cleanup_free char *path = session_shown(&s, row->path), *what = cli_shown(change);
+                char mark[MARK_TEXT];
+                (void)fprintf(stderr, "  %s %s %s\n    %s\n", mark_text(row->version.at, mark),
+                              path, what, undo);
+        }
+        s.cli = cli;
+        list_changed_targets(&s, "", false);
+}
+
 /* --- the command */
 
 /* Names the files of the listed versions that now exist outside the session's path. */
@@ -380,7 +465,7 @@ static int forget(struct listing *l) {
                                 "nodes, or name a path in it",
                                 shown);
         s->quiet = true;
-        (void)session_ask(s, (const char *const[]){"list", s->path, ""}, 3, false, take_item, l);
+        (void)fetch(l, "");
         int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
         if (exit != 0)
                 return exit;
@@ -398,26 +483,25 @@ static int forget(struct listing *l) {
 
 static int cli_history(struct cli *cli) {
         SESSION(s, cli);
-        g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
-        g_autoptr(GArray) versions = g_array_new(FALSE, FALSE, sizeof(struct row));
-        g_autoptr(GArray) pruned = g_array_new(FALSE, FALSE, sizeof(struct row));
-        g_autoptr(GArray) damaged = g_array_new(FALSE, FALSE, sizeof(struct row));
-        struct listing l = {&s, paths, versions, pruned, damaged, {0}};
+        CLEANUP(listing_done) struct listing l = listing_of(&s);
         char since[WHEN_TEXT];
         const bool forgets = cli->args.command != &command_history;
 
+        /* Forgetting cannot be undone, so a slash does not extend it to a symlink's target. */
+        g_autofree char *path = g_strdup(cli->args.words[0]);
+        while (forgets && g_str_has_suffix(path, "/") && path[1])
+                path[strlen(path) - 1] = '\0';
         s.forgets = forgets;
         int exit = session_when(cli, "--since", since);
         if (exit == 0)
-                exit = session_open(&s, cli->args.words[0]);
+                exit = session_open(&s, path);
         if (exit != 0 || forgets)
                 return exit != 0 ? exit : forget(&l);
-        exit = session_ask(&s, (const char *const[]){"list", s.path, since}, 3, false, take_item,
-                           &l);
+        exit = fetch(&l, since);
         if (exit != 0)
                 return exit;
-        g_array_sort(versions, by_position); /* stable */
         (cli->json ? print_json : print_table)(&l);
+        list_changed_targets(&s, since, l.versions->len == 0);
         session_warn_if_behind(&s);
         return 0;
 }

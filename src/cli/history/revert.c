@@ -10,6 +10,7 @@
  * Each step is atomic, and a revert keeps no record of them: another run compares again and finds
  * what is left. After an interruption or a failure the hold stays, so that the versions do too. */
 #include "commands.h"
+#include "list.h"
 #include "restoration.h"
 
 #include "txn/plan.h"
@@ -53,16 +54,6 @@ static const struct move *move_at(const struct revert *r, guint i) {
 
 static bool has_several_steps(const struct revert *r) {
         return count_moves(r) + (r->restoration.paths->len > 0) > 1;
-}
-
-/* g_free it. */
-static char *command_line(const struct session *s, struct position to) {
-        cleanup_free char *shown = session_shown(s, s->path);
-        g_autofree char *quoted = g_shell_quote(shown);
-        char position[POSITION_TEXT];
-
-        position_text(to, position);
-        return g_strdup_printf("coterie revert %s --to %s", quoted, position);
 }
 
 /* --- preparing */
@@ -240,8 +231,8 @@ static int dry_run(struct revert *r) {
 
 /* A time such as "10m ago" would mean another moment in the next run. */
 static void say_how_to_finish(const struct revert *r) {
-        g_autofree char *again = command_line(r->session, r->session->from.pos);
-        g_autofree char *undo = command_line(r->session, r->before);
+        g_autofree char *again = session_revert_line(r->session, r->session->from.pos);
+        g_autofree char *undo = session_revert_line(r->session, r->before);
 
         (void)cli_fail(r->cli, 0, "this takes several steps; if it stops early, finish it with: %s",
                        again);
@@ -297,7 +288,7 @@ static void print_notes(const struct revert *r) {
 }
 
 static void print_result(const struct revert *r) {
-        g_autofree char *undo = command_line(r->session, r->before);
+        g_autofree char *undo = session_revert_line(r->session, r->before);
         const size_t count = plan_count(r->plan);
 
         plan_print(r->plan);
@@ -332,6 +323,11 @@ static int cli_revert(struct cli *cli) {
                            .dry_run = arg_given(&cli->args, "--dry-run"),
                            .partial = arg_given(&cli->args, "--partial")};
 
+        if (!arg_given(&cli->args, "--to")) {
+                int usage = cli_usage(cli, "--to WHEN is missing");
+                list_undo_commands(cli, cli->args.words[0]);
+                return usage;
+        }
         int exit = session_when(cli, "--to", r.when);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
@@ -348,6 +344,7 @@ static int cli_revert(struct cli *cli) {
                 return exit;
         print_result(&r);
         print_notes(&r);
+        list_changed_targets(&s, r.when, plan_count(r.plan) == 0);
         if (r.dry_run)
                 session_warn_if_behind(&s);
         return r.incomplete ? CTL_FAILED : 0;
@@ -364,7 +361,7 @@ const struct cli_command command_revert = COMMAND(
                     "coterie revert /mnt/coterie --to 3.1042",
         .options = OPTIONS(
                 OPTION("--to WHEN", "the point in time, as for coterie history", .ago = true,
-                       .required = true),
+                       .required = true, .self_checked = true),
                 OPTION("--dry-run", "only list what would change"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),

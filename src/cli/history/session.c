@@ -54,6 +54,16 @@ char *session_shown(const struct session *s, const char *path) {
         return cli_shown(whole);
 }
 
+char *session_revert_line(const struct session *s, struct position to) {
+        cleanup_free char *shown = session_shown(s, s->path);
+        g_autofree char *quoted = g_shell_quote(shown);
+        char position[POSITION_TEXT];
+
+        position_text(to, position);
+        return g_strdup_printf("coterie revert %s --to %s%s", quoted, position,
+                               arg_given(&s->cli->args, "--no-follow") ? " --no-follow" : "");
+}
+
 int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT]) {
         const char *value = arg_text(&cli->args, option);
         struct timestamp now;

@@ -1,6 +1,6 @@
 /* show.c: `coterie show` and `coterie diff`. */
 #include "commands.h"
-#include "session.h"
+#include "list.h"
 
 #include "base/text.h"
 #include "common/unified.h"
@@ -101,7 +101,7 @@ static void print_attributes(const char *age, const struct path_state *state, bo
 struct differ {
         struct session *session;
         int exit;
-        bool incomplete;
+        bool incomplete, differs;
         GPtrArray *empty; /* struct path_change: empty files that were created or deleted */
 };
 
@@ -167,6 +167,7 @@ static int print_change(struct differ *d, struct path_change *c) {
         g_autofree char *b_header = header_label('b', c->path, b);
         bool same_xattrs = a->xattrs_len == b->xattrs_len &&
                            (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
+        d->differs = true;
         (void)printf("diff %s %s\n", a_label, b_label);
         if (a->mode != b->mode || a->uid != b->uid || a->gid != b->gid || !same_xattrs) {
                 print_attributes(b->mode != 0 ? "old" : "deleted", a, !same_xattrs);
@@ -206,6 +207,7 @@ static int cli_diff(struct cli *cli) {
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
         g_tree_foreach(changes, visit, &d);
         g_ptr_array_foreach(empty, print_empty_file, NULL);
+        list_changed_targets(&s, from, !d.differs);
         if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) && fflush(stdout) == 0)
                 (void)cli_fail(cli, 0, "this is only the last change; --from WHEN shows more");
         if (d.exit == 0)

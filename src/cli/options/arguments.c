@@ -274,7 +274,7 @@ static char *check_complete(const struct arguments *a) {
                 return usage_error(a, "\"-- %s\" is missing", c->rest);
         FOR_OPTIONS (o, c) {
                 g_autofree char *name = option_name(o);
-                if (o->required && !arg_given(a, name))
+                if (o->required && !o->self_checked && !arg_given(a, name))
                         return usage_error(a, "%s is missing", o->spec);
         }
         return NULL;

@@ -20,7 +20,9 @@ static void note_unfollowed(void *ctx, const char *link, const char *rest) {
         g_autofree char *plain = g_canonicalize_filename(whole, "/");
         const char *path = resolve_below(u->mountpoint, plain);
 
-        if (u->paths && resolve_below(u->mountpoint, link) && path && txn_path_check(path) == 0)
+        /* A slash after the last name asks for the target, so that is not ambiguous. */
+        if (u->paths && rest[strspn(rest, "/")] && resolve_below(u->mountpoint, link) && path &&
+            txn_path_check(path) == 0)
                 g_ptr_array_add(u->paths, g_strdup(path));
 }
 
@@ -63,6 +65,13 @@ static int locate(const struct cli *cli, const char *argument, struct resolve_op
         errint_t r = resolve_path(shown, options, &whole, why);
         const char *path = whole ? resolve_below(mountpoint, whole) : NULL;
         if (!path) {
+                cleanup_free char *target = whole && options.past ? realpath(whole, NULL) : NULL;
+                if (target && resolve_below(mountpoint, target)) {
+                        cleanup_free char *name = cli_shown(target);
+                        g_autofree char *text = g_strconcat(
+                                "a symlink outside the tree; give its target, ", name, NULL);
+                        return submit_fail_path(cli, CTL_USAGE, shown, text);
+                }
                 const char *hint = unfollowed && unfollowed->len > 0
                                            ? "; --no-follow ignores the symlink in this path"
                                            : "";
@@ -91,7 +100,8 @@ int plan_locate(const struct cli *cli, const char *argument, bool follow, int *r
 
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
                      GPtrArray *unfollowed, int *ret_root, char **ret_path) {
-        const struct resolve_options options = {.past = true, .keep_last = true};
+        const struct resolve_options options = {
+                .past = true, .keep_last = !argument || !g_str_has_suffix(argument, "/")};
 
         return locate(cli, argument, options, literal, unfollowed, ret_root, ret_path);
 }

@@ -1,0 +1,11 @@
+/* list.h: hints from the list of versions, on standard error. They print nothing if the history
+ * cannot be read. */
+#pragma once
+
+#include "session.h"
+
+/* Names the target of the session's path, if that is a symlink and the target has changed after
+ * `since` (a WHEN, or ""). With `entries`, does so for the symlinks in a directory too. */
+void list_changed_targets(const struct session *s, const char *since, bool entries);
+/* The last few changes of a path, each with the command that undoes it. */
+void list_undo_commands(const struct cli *cli, const char *argument);
