@@ -35,7 +35,8 @@ static void written_line(struct table *t, const json_t *s) {
         cli_bytes(cli_number(counters, "home_bytes"), home, sizeof(home));
         line(t, "written", "log %s, content %s, database %s", log, content, home);
         cli_bytes(cli_number(s, "written_bytes_per_day"), daily, sizeof(daily));
-        if (json_object_get(s, "written_bytes_per_day")) /* an older daemon has none */
+        /* An older daemon has no rate. In the first hour, the writes of the start dominate it. */
+        if (json_object_get(s, "written_bytes_per_day") && cli_number(s, "uptime_seconds") >= 3600)
                 line(t, "write rate", "%s per day (mean since the daemon started, without the filesystem's journal)", daily);
         line(t, "operations", "%" PRIu64 " (%" PRIu64 " refused), %s, %s",
              cli_number(counters, "operations"), cli_number(counters, "operations_refused"),
