@@ -2,9 +2,12 @@
 #include "repo/backups.h"
 
 #include "base/log.h"
+#include "base/utc.h"
 #include "repo/ranking.h"
+#include "rivals.h"
 #include "sweep.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -185,6 +188,52 @@ static void explain_latest(struct repo *r, GArray *backups, const struct backup 
         repo_warn(r, text);
 }
 
+static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *best) {
+        g_autoptr(GPtrArray) candidates = rivals_find(r, backups, best);
+        g_autoptr(GString) list = g_string_new("");
+        errint_t error = repo_check_interrupt(r);
+        if (error < 0 || candidates->len == 0)
+                return error;
+        g_ptr_array_insert(candidates, 0, best);
+        for (guint i = 0; i < candidates->len; i++) {
+                const struct backup *b = candidates->pdata[i];
+                g_autofree char *host = g_strescape(b->info.host, NULL);
+                char time[UTC_TEXT];
+                g_string_append_printf(list, "\n  %.8s  %s  %s  %" PRIu64 " file%s", b->name,
+                                       utc_text(b->info.time.sec, time), host, b->info.inodes - 1,
+                                       b->info.inodes == 2 ? "" : "s");
+        }
+        return repo_fail(r, -ENOTUNIQ,
+                         "`latest` is ambiguous, because there are several trees, or a database or "
+                         "clock was set back; give the id of one of these backups:%s",
+                         list->str);
+}
+
+void backup_review(struct chunks *c, struct backup *made) {
+        struct repo *r = chunks_repo(c);
+        g_autoptr(GArray) backups = NULL;
+        cleanup_free size_t *places = backups_list(r, &backups) < 0 ? NULL : backups_rank(backups);
+        struct backup *best = NULL;
+        for (guint i = 0; places && i < backups->len; i++) {
+                struct backup *b = backup_at(backups, places[i]);
+                const bool own = repo_id_equal(&b->id, &made->id);
+                if (own)
+                        made->marks = b->marks;
+                if (!best && (own || backup_is_whole(c, b)))
+                        best = b;
+        }
+        const bool asks = best && check_rivals(r, backups, best) == -ENOTUNIQ;
+        const bool loses = asks || (best && !hash128_equal(best->info.digest, made->info.digest));
+        if (loses || made->info.stale)
+                backup_warn_marks(r, made);
+        if (!loses)
+                return;
+        g_autofree char *text = g_strdup_printf(
+                "backup %.8s will not be restored as `latest`: %s", made->name,
+                asks ? repo_error(r) : "another one ranks higher; see `coterie repo list`");
+        repo_warn(r, text);
+}
+
 static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **ret) {
         struct repo *r = chunks_repo(c);
         cleanup_free size_t *places = backups_rank(backups);
@@ -199,6 +248,8 @@ static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **r
                         backup_warn_skipped(r, b);
         }
         errint_t error = check_unreadable(r, backups, best);
+        if (error == 0 && best)
+                error = check_rivals(r, backups, best);
         if (error < 0)
                 return error;
         if (!best)

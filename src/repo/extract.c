@@ -112,6 +112,12 @@ static errint_t select_paths(struct extraction *x) {
                 r = select_path(x, x->options->paths[i]);
         for (size_t i = 1; i < snapshot_paths(x->snapshot); i++)
                 x->marks[i] |= x->marks[path_at(x, i)->parent] & SELECTED;
+        for (size_t i = 1; x->options->skips && i < snapshot_paths(x->snapshot); i++) {
+                g_autofree char *path = x->marks[i] ? snapshot_path_text(x->snapshot, i) : NULL;
+                if (path &&
+                    x->options->skips(x->options->filter, path, path_at(x, i)->is_directory))
+                        x->marks[i] = 0;
+        }
         return r;
 }
 

@@ -15,6 +15,7 @@
 /* The backups that compete for the same places: one series, with the same marks. */
 struct pool {
         uint64_t kept[KEEP_RULES];
+        const struct backup *candidate; /* the last one that "latest" may mean */
         GHashTable *periods; /* that have a backup: the rule's number and the period, as text */
 };
 
@@ -67,7 +68,10 @@ static unsigned rules_keeping(struct pool *p, const struct backup *b, bool whole
                         p->kept[rule]++;
                 }
         }
-        return reasons;
+        if (!whole || (p->candidate && !backup_contests(b, p->candidate)))
+                return reasons;
+        p->candidate = b;
+        return reasons ?: KEEP_ANYWAY;
 }
 
 void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_RULES],

@@ -99,6 +99,12 @@ static int by_clock(const struct backup *a, const struct backup *b) {
         return a == b ? 0 : a > b ? -1 : 1;
 }
 
+bool backup_contests(const struct backup *b, const struct backup *better) {
+        if (b->info.tree != 0)
+                return b > better;
+        return b->info.pos.seq > better->info.pos.seq && b->info.inodes > 2 * better->info.inodes;
+}
+
 struct ranked {
         const struct backup *backup;
         const struct backup *leader; /* of its tree, by the clock */

@@ -545,6 +545,7 @@ def without_its_daemon_a_dump_fails_and_so_does_its_reader(t):
     d.stop()
     rest, errors = dump.communicate()
     eq((dump.returncode, len(errors.splitlines())), (3, 1), errors)
+    eq(b'the archive is incomplete' in errors, True, errors)
     done = subprocess.run(['tar', '-t'], input=first + rest, capture_output=True)
     eq((done.returncode, b'Unexpected EOF' in done.stderr), (2, True), done.stderr)
 

@@ -13,7 +13,7 @@ import tarfile
 from pathlib import Path
 
 from daemon import BIN, wait_until
-from harness import at_least, at_most, eq, group_options, test, volume
+from harness import at_most, eq, group_options, test, volume
 
 group_options(__name__, tier='quick', labels=['asan-nightly'], long=True)
 
@@ -331,8 +331,7 @@ def path_rules_give_the_same_result_as_through_the_mount(t):
                      directory('locks/one', mode=0o755), member('free'))
     eq(load(batched, others, 1), load(plain, others, 1))
     for d in batched, plain:
-        at_least((d.mnt / 'locks/one').stat().st_mtime, 1, 'the time of a fresh lock')
-        (d.mnt / 'locks/one').rmdir()
+        eq(os.listdir(d.mnt / 'locks'), [], 'a lock directory is skipped')
         (d.mnt / 'locks').rmdir()
     same(snapshot(batched.mnt), snapshot(plain.mnt))
     batched.coterie('rule', 'add', 'e', 'plain', '/files')

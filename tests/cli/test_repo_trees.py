@@ -4,6 +4,7 @@ import os
 import shutil
 import struct
 import tarfile
+from typing import Any, Callable
 
 from daemon import BIN
 from harness import eq, test
@@ -30,6 +31,21 @@ def latest(t, r):
     return json.loads(done.stdout)['id'], done
 
 
+def candidates(t: Any, r: Repository) -> set[str]:
+    done = r.run('restore', 'latest', '--to', t.dir / 'refused', status=1)
+    says(done, 'give the id', os.uname().nodename, ' file')
+    eq((t.dir / 'refused').exists(), False)
+    return {name for name in r.ids() if name[:8] in done.stderr}
+
+
+def replace_database(d: Any, make: Callable[[], object]) -> None:
+    d.stop()
+    shutil.rmtree(d.db.parent)
+    d.db.parent.mkdir()
+    make()
+    d.start()
+
+
 def marks(r):
     return {b['id']: b['marks'] for b in r.json('list') if 'marks' in b}
 
@@ -52,9 +68,53 @@ def a_node_that_lost_its_database_displaces_nothing(t):
 
     other = save(r, 'another tree')
     r.run('prune', '--keep-last', '1')
+    eq((candidates(t, r), r.ids()), ({real, other}, [real, empty, other]))
+
+    replace_database(d, lambda: r.run('restore', real, '--db', d.db))
+    (d.mnt / 'more').touch()
+    recovered = r.backup()
     chosen, done = latest(t, r)
-    eq((chosen, r.ids()), (other, [real, empty, other]))
+    eq(chosen, recovered)
     says(done, 'several trees')
+
+
+@test
+def a_database_that_went_back_makes_latest_ask(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    save(r, 'first')
+    d.stop()
+    shutil.copytree(d.db.parent, t.dir / 'snapshot')
+    d.start()
+    ends = []
+    for writes in 9, 5, 1:
+        if ends:
+            replace_database(d, lambda: shutil.copytree(t.dir / 'snapshot', d.db.parent,
+                                                        dirs_exist_ok=True))
+        for i in range(writes):
+            (d.mnt / f'file{i}').write_text('x')
+        done = r.run('backup', '--json')
+        eq('will not be restored as `latest`' in done.stderr, bool(ends), done.stderr)
+        ends.append(json.loads(done.stdout)['id'])
+    r.run('prune', '--keep-last', '1')
+    eq(candidates(t, r), set(ends))
+    for abandoned in ends[:2]:
+        r.run('forget', abandoned)
+    eq(latest(t, r)[0], ends[2])
+
+
+@test
+def a_tree_restored_from_an_older_backup_becomes_the_latest(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    good = save(r, 'good')
+    (d.mnt / 'conf').unlink()
+    save(r, 'bad')
+    replace_database(d, lambda: r.run('restore', good, '--db', d.db))
+    eq(r.run('backup').stderr, '')
+    (d.mnt / 'conf').unlink()
+    newest = save(r, 'all new')
+    eq(latest(t, r)[0], newest)
 
 
 @test

@@ -182,6 +182,8 @@ int backup_load_file(const struct cli *cli, const char *path, struct state *ret,
 
         if (resolve_open(path, O_RDONLY, 0, &fd, fault) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: it cannot be read: %s", path, fault);
+        if (faccessat(fd, "chunks", F_OK, 0) == 0)
+                return cli_fail(cli, CTL_FAILED, "%s is a repository, not a backup file; use `coterie repo restore`", path);
         errint_t r = backup_read(cli, "reading the backup", fd, ret, ret_adopted, ret_told, fault, sizeof(fault));
         return r < 0 ? cli_fail(cli, CTL_FAILED, "%s: %s", path, r == -EBADMSG || r == -ENOTSUP ? fault : strerror(-r)) : 0;
 }

@@ -53,11 +53,14 @@ static int ask(struct lent_files *f, uint64_t offset) {
                 g_string_append_printf(inodes, "%s%" PRIx64, i > f->next ? "," : "",
                                        g_array_index(f->plan, uint64_t, i));
         ctl_result_done(&f->answer);
-        f->exit = cli_ask(f->cli, 5,
+        g_autofree char *error = NULL;
+        struct cli quiet = *f->cli;
+        quiet.error = &error;
+        f->exit = cli_ask(&quiet, 5,
                           (const char *const[]){"image", "files", f->token, from, inodes->str},
                           &f->answer);
         dec_init(&f->pieces, f->answer.body, f->answer.len);
-        return f->exit;
+        return error ? cli_fail(f->cli, f->exit, "the archive is incomplete: %s", error) : f->exit;
 }
 
 static errint_t receive(struct lent_files *f, uint64_t ino, uint64_t size, struct sparse *content) {

@@ -7,6 +7,7 @@
  * In the daemon's tree, most members are deferred to a transaction (tar_batch.h). If that is
  * refused, they are written one by one after all. */
 #include "common/interrupt.h"
+#include "lock_filter.h"
 #include "tar.h"
 #include "tar_batch.h"
 #include "tar_reader.h"
@@ -18,6 +19,7 @@
 #include <glib.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -34,6 +36,8 @@ struct extraction {
         GHashTable *failed; /* paths that were not extracted */
         GHashTable *ids;    /* path -> struct inode_id */
         bool exact_acls;    /* the archive records default ACLs, so members inherit none */
+        GHashTable *swept;  /* directories that were searched for temporary names */
+        int target;         /* each running load holds a shared flock on it */
         char temporary[32];
 };
 
@@ -450,12 +454,29 @@ static bool commit_directories(struct extraction *x) {
 
 /* --- the archive */
 
+/* Removes the temporary names of killed runs from the path's directory, before its first member. */
+static void remove_leftovers(struct extraction *x, const char *path) {
+        if (!g_hash_table_add(x->swept, g_path_get_dirname(path)))
+                return;
+        cleanup_fd int dir = open_parent(x, path, false);
+        g_autoptr(GDir) entries = dir < 0 ? NULL : g_dir_open(fd_path(dir, (char[32]){0}), 0, NULL);
+        for (const char *name; entries && (name = g_dir_read_name(entries));) {
+                if (name[0] != '.' ||
+                    !g_regex_match_simple("^[.]load-[0-9a-f]{16}$", name, G_REGEX_RAW, 0))
+                        continue;
+                if (flock(x->target, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK)
+                        (void)inode_remove(dir, name);     /* it may be another user's */
+                (void)flock(x->target, LOCK_SH | LOCK_NB); /* as at the start */
+        }
+}
+
 static void take_member(struct extraction *x, const struct tar_member *from, const char *path) {
         CLEANUP(member_done) struct member m = {.x = x, .entry = from->entry, .dir = -1};
         enum tar_admission admission = x->batch && !from->unusable
                                                ? tar_batch_admit(x->batch, path, m.entry)
                                                : TAR_REFUSED;
 
+        remove_leftovers(x, path);
         if (admission == TAR_REFUSED)
                 commit_members(x);
         if (from->problem[0])
@@ -485,18 +506,24 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
         g_autoptr(GHashTable) failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         g_autoptr(GHashTable) ids = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         g_autoptr(GPtrArray) deferred = g_ptr_array_new_with_free_func(deferred_free);
+        g_autoptr(GHashTable) swept = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        CLEANUP(lock_filter_freep) struct lock_filter *locks = lock_filter_new(cli, ".");
+        cleanup_fd int target = open(".", O_RDONLY | O_CLOEXEC);
         struct extraction x = {.reader = reader,
                                .problem = problem,
                                .cli = cli,
                                .deferred = deferred,
                                .directories = directories,
                                .failed = failed,
+                               .swept = swept,
+                               .target = target,
                                .ids = ids};
         CLEANUP(tar_batch_freep) struct tar_batch *batch = tar_batch_new(cli, open_path, &x);
         const struct tar_member *m;
         int more = 0;
 
         x.batch = batch;
+        (void)flock(target, LOCK_SH | LOCK_NB); /* at worst, another load makes a member fail */
         (void)snprintf(x.temporary, sizeof(x.temporary), ".load-%016" PRIx64,
                        env_random64(env_system()));
         while (!x.fatal && (more = tar_reader_next(reader, &m)) > 0) {
@@ -504,7 +531,7 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
 
                 if (!path)
                         report(&x, m->entry, "its path contains '..'", 0);
-                else
+                else if (!locks || !lock_filter_skips(locks, path + 1, is_directory(m->entry)))
                         take_member(&x, m, path);
         }
         commit_members(&x);

@@ -278,18 +278,32 @@ static bool is_harmless(const char *warning) {
                 strstr(warning, "SCHILY.acl.access") || strstr(warning, "SCHILY.acl.default"));
 }
 
-/* A zeroed header looks like the end marker. A pipe may stay open, so it is searched only while
- * data arrives; a device may hold an older archive behind this one. */
+/* A zeroed header looks like the end marker, so what follows is searched: a file to its end, and a
+ * pipe, which may be endless, up to a limit. A pipe may stay open only if its bytes are a complete
+ * archive: zeros fill the last record or, less conclusively, nothing follows the marker. A device
+ * may hold an older archive behind this one. */
 static bool members_follow(struct tar_reader *r, int64_t marker) {
-        enum { BLOCK = 512, MAGIC_AT = 257 };
+        enum { BLOCK = 512, RECORD = 20 * BLOCK, MAGIC_AT = 257 };
+        enum { MARKER = 2 * BLOCK, PADDED_MS = 1000, UNPADDED_MS = 20000 };
+        static const uint8_t zeros[BLOCK];
         size_t at = (size_t)(marker - r->window_at);
         const void *more = NULL;
+        uint64_t searched = 0;
+        bool blank = true;
 
         while (!S_ISBLK(r->input_type) && !S_ISCHR(r->input_type)) {
-                for (; at + BLOCK <= r->window->len; at += BLOCK)
+                for (; at + BLOCK <= r->window->len; at += BLOCK, searched += BLOCK) {
                         if (memcmp(r->window->data + at + MAGIC_AT, "ustar", 5) == 0)
                                 return true;
-                ssize_t len = tar_stream_is_idle(r->stream) ? 0 : tar_stream_read(r->stream, &more);
+                        blank = blank && memcmp(r->window->data + at, zeros, BLOCK) == 0;
+                }
+                if (!S_ISREG(r->input_type) && searched > (blank ? 64 : 1024) * MIB)
+                        break;
+                const bool padded = ((uint64_t)marker + searched) % RECORD == 0;
+                if (blank && at == r->window->len && (padded || searched == MARKER) &&
+                    tar_stream_is_idle(r->stream, padded ? PADDED_MS : UNPADDED_MS))
+                        break;
+                ssize_t len = tar_stream_read(r->stream, &more);
                 if (len <= 0)
                         break;
                 g_byte_array_remove_range(r->window, 0, (guint)at);

@@ -13,7 +13,6 @@
 
 #define BLOCK_BYTES      ((size_t)256 << 10)
 #define GZIP_WINDOW_BITS (MAX_WBITS + 16) /* zlib's way to ask for gzip's header and trailer */
-#define IDLE_MS          1000
 
 static const uint8_t GZIP_MAGIC[] = {0x1f, 0x8b, 0x08};
 
@@ -154,10 +153,10 @@ static bool is_compressed(const struct tar_stream *s) {
         return s->gzip || archive_filter_count(s->archive) > 1;
 }
 
-bool tar_stream_is_idle(const struct tar_stream *s) {
+bool tar_stream_is_idle(const struct tar_stream *s, int wait_ms) {
         struct pollfd input = {.fd = s->fd, .events = POLLIN};
 
-        return !is_compressed(s) && TEMP_FAILURE_RETRY(poll(&input, 1, IDLE_MS)) == 0;
+        return !is_compressed(s) && TEMP_FAILURE_RETRY(poll(&input, 1, wait_ms)) == 0;
 }
 
 errint_t tar_stream_finish(struct tar_stream *s) {

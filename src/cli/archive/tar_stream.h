@@ -14,8 +14,8 @@ DEFINE_FREEP(tar_stream_free, struct tar_stream)
 /* Returns the length of the next block, which is valid until the next call; 0 at the end; or
  * -EBADMSG, after which nothing more can be read. */
 ssize_t tar_stream_read(struct tar_stream *s, const void **ret);
-/* Whether an uncompressed pipe stays open and silent for a second. */
-bool tar_stream_is_idle(const struct tar_stream *s);
+/* Whether an uncompressed pipe stays open and silent for that long. */
+bool tar_stream_is_idle(const struct tar_stream *s, int wait_ms);
 /* Reads a compressed stream to its end, where the checksum is. 0 or -EBADMSG. */
 errint_t tar_stream_finish(struct tar_stream *s);
 const char *tar_stream_fault(const struct tar_stream *s); /* the reason for -EBADMSG */

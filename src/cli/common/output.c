@@ -27,6 +27,11 @@ static bool looks_remote(const char *name, enum output_kind kind) {
 int output_check_local(const struct cli *cli, const char *path, enum output_kind kind) {
         if (!path || !looks_remote(path, kind))
                 return 0;
+        g_autofree char *first = g_strndup(path, strcspn(path, "/"));
+        /* A directory "host:" may be left from a mistake, so it does not make all below it local.
+         */
+        if (g_file_test(g_str_has_suffix(first, ":") ? path : first, G_FILE_TEST_EXISTS))
+                return 0;
         cleanup_free char *shown = cli_shown(path);
         return cli_fail(cli, CTL_FAILED,
                         "%s looks like a remote location, which is not supported; mount it and "

@@ -51,6 +51,8 @@ void check_filesystem(struct doctor *d);
 void check_files(struct doctor *d);
 /* doctor_fencing.c */
 void check_fencing(struct doctor *d);
+/* doctor_backup.c */
+void check_backup(struct doctor *d);
 /* doctor_scrub.c */
 void check_scrub(struct doctor *d);
 /* doctor_services.c */

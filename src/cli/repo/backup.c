@@ -2,6 +2,7 @@
 #include "session.h"
 
 #include "archive/image.h"
+#include "archive/lock_filter.h"
 #include "common/progress.h"
 #include "repo/extract.h"
 #include "repo/inode_writer.h"
@@ -83,7 +84,7 @@ int repo_command_backup(struct repo_session *s) {
         const struct chunk_counts *c = chunks_counts(s->chunks);
         uint64_t added = c->added_bytes + index_len;
         (void)repo_id_text(&b.id, b.name);
-        backup_warn_marks(s->repo, &b);
+        backup_review(s->chunks, &b);
         json_t *result = backup_json(&b);
         (void)json_object_update_new(
                 result, json_pack("{s:I, s:I, s:I, s:I}", "chunks_added", (json_int_t)c->added,
@@ -107,11 +108,15 @@ static void print_problem(void *ctx, const char *path, const char *what, errint_
 
 static int restore_files(struct repo_session *s, const struct backup *b,
                          struct snapshot *snapshot) {
+        CLEANUP(lock_filter_freep)
+        struct lock_filter *locks = lock_filter_new(s->cli, arg_text(s->args, "--to"));
         struct extract_options options = {.directory = arg_text(s->args, "--to"),
                                           .paths = (const char *const *)s->args->words + 2,
                                           .n_paths = s->args->n - 2,
                                           .overwrite = arg_given(s->args, "--overwrite"),
                                           .owner_names = arg_given(s->args, "--owner-names"),
+                                          .skips = locks ? lock_filter_skips : NULL,
+                                          .filter = locks,
                                           .problem = print_problem,
                                           .ctx = s->cli};
         struct extract_counts c = {0};

@@ -22,9 +22,13 @@ static int64_t last_good(const struct repo_session *s) {
 int repo_command_metrics(struct repo_session *s) {
         CLEANUP(output_done) struct io_file f = {0};
         const char *file = arg_text(s->args, "--to");
-        if (session_list(s) < 0)
-                return session_fail(s);
-        int64_t time = last_good(s);
+        int failed = output_check_local(s->cli, s->args->words[0], OUTPUT_REPOSITORY);
+        if (!failed && (repo_open(s->repo, false) < 0 || session_list(s) < 0))
+                failed = session_fail(s);
+        /* An earlier file keeps its time. Without any, the alert could never fire. */
+        if (failed && (!file || access(file, F_OK) == 0))
+                return failed;
+        int64_t time = failed ? 0 : last_good(s);
         if (repo_check_interrupt(s->repo) < 0)
                 return session_fail(s);
         g_autofree char *text = g_strdup_printf(
@@ -38,5 +42,5 @@ int repo_command_metrics(struct repo_session *s) {
         int exit = output_begin(s->cli, &f, file, (struct io_options){.mode = 0644}, "");
         if (exit == 0 && dprintf(f.fd, "%s\n", text) < 0)
                 return cli_fail(s->cli, CTL_FAILED, "%s: %s", file, strerror(errno));
-        return exit != 0 ? exit : output_commit(s->cli, &f, file);
+        return exit ?: output_commit(s->cli, &f, file) ?: failed;
 }

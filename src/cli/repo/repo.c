@@ -39,8 +39,8 @@ static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
         (void)signal(SIGXFSZ, SIG_IGN);
         bool exclusive = command == repo_command_forget ||
                          (command == repo_command_prune && !arg_given(s->args, "--dry-run"));
-        int exit = command != repo_command_init && repo_open(repo, exclusive) < 0 ? session_fail(s)
-                                                                                  : command(s);
+        bool opens = command != repo_command_init && command != repo_command_metrics;
+        int exit = opens && repo_open(repo, exclusive) < 0 ? session_fail(s) : command(s);
         if (s->backups)
                 g_array_unref(steal_pointer(&s->backups));
         s->repo = NULL;
@@ -65,7 +65,7 @@ enum verb {
 };
 
 static int cli_repo(struct cli *cli) {
-        static int (*const commands[])(struct repo_session *s) = {
+        static int (*const commands[])(struct repo_session * s) = {
                 repo_command_init,    repo_command_backup, repo_command_list,  repo_command_diff,
                 repo_command_restore, repo_command_verify, repo_command_prune, repo_command_export,
                 repo_command_import,  repo_command_ls,     repo_command_cat,   repo_command_forget,
@@ -83,7 +83,8 @@ static int cli_repo(struct cli *cli) {
                 return CTL_USAGE;
         const char *const paths[] = {a->words[0], arg_text(a, "--to"), arg_text(a, "--db"),
                                      a->command->id == EXPORT ? a->words[1] : NULL};
-        for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        /* A timer with a remote name for its repository must still get its metric. */
+        for (size_t i = a->command->id == METRICS; i < ARRAY_LEN(paths); i++)
                 if (output_check_local(cli, paths[i], OUTPUT_REPOSITORY) != 0)
                         return CTL_FAILED;
         return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);

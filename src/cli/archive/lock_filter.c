@@ -1,0 +1,61 @@
+/* lock_filter.c: see lock_filter.h. */
+#include "lock_filter.h"
+
+#include "core/rule_shape.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
+
+#include <sys/xattr.h>
+
+struct lock_filter {
+        const struct cli *cli;
+        struct rule_shaper *rules;
+        char *top; /* the directory's path in the tree */
+        bool told;
+};
+
+struct lock_filter *lock_filter_new(const struct cli *cli, const char *directory) {
+        g_autofree char *existing = g_canonicalize_filename(directory, NULL), *error = NULL;
+        CLEANUP(lock_filter_freep) struct lock_filter *f = NEW(struct lock_filter);
+        struct cli quiet = *cli;
+        cleanup_fd int root = -1;
+
+        *f = (struct lock_filter){.cli = cli, .rules = rule_shaper_new()};
+        quiet.error = &error;
+        /* A restore to another filesystem must not wait for the daemon. */
+        while (getxattr(existing, "coterie.version", NULL, 0) < 0) {
+                char *slash = strrchr(existing, '/');
+                if (errno != ENOENT || !slash)
+                        return NULL;
+                *slash = '\0';
+        }
+        g_autofree char *followed = g_strconcat(directory, "/", NULL);
+        if (plan_locate_past(&quiet, followed, false, NULL, &root, &f->top) != 0 ||
+            submit_load_rules(&quiet, f->rules) != 0 || !rule_shaper_has_locks(f->rules))
+                return NULL;
+        return steal_pointer(&f);
+}
+
+void lock_filter_free(struct lock_filter *f) {
+        if (!f)
+                return;
+        rule_shaper_free(f->rules);
+        free(f->top);
+        free(f);
+}
+
+bool lock_filter_skips(void *filter, const char *path, bool is_directory) {
+        struct lock_filter *f = filter;
+        g_autofree char *at = g_build_filename(f->top, path, is_directory ? "/" : NULL, NULL);
+
+        for (char *slash; (slash = strrchr(at, '/')) > at + strlen(f->top);) {
+                *slash = '\0';
+                if (!rule_shaper_is_lock(f->rules, at))
+                        continue;
+                if (!f->told)
+                        (void)cli_fail(f->cli, 0, "lock directories stay as they are");
+                f->told = true;
+                return true;
+        }
+        return false;
+}

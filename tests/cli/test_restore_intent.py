@@ -1,0 +1,133 @@
+"""Restores and reverts act on what the user means, and leave nothing else behind."""
+import fcntl
+import json
+import os
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from daemon import BIN
+from harness import eq, test
+from repositories import Repository, says
+from saving import changed_lines
+from test_history import now
+from test_load import archive, member, wait_until
+from test_saves import shell
+
+
+@test
+def a_backup_that_never_worked_is_reported(t: Any) -> None:
+    r, file = Repository(t.dir / 'my repo', init=False), t.dir / 'backup.prom'
+    r.run('metrics', '--to', file, status=1)
+    eq(file.read_text().splitlines()[-1], 'coterie_backup_last_good_timestamp_seconds 0')
+    file.write_text('earlier')
+    r.run('metrics', '--to', file, status=1)
+    eq(file.read_text(), 'earlier')
+
+    def findings(true: str) -> int:
+        (t.dir / 'systemctl').write_text(
+            f'#!/bin/sh\ncase $1 in show) echo \'A=b "REPOSITORY={r.path}"\';;\n'
+            f'{true}) ;; *) exit 1;; esac\n')
+        (t.dir / 'systemctl').chmod(0o755)
+        done = subprocess.run([BIN / 'coterie', '--run-dir', t.dir, 'doctor', '--json'],
+                              env=dict(os.environ, PATH=str(t.dir)), capture_output=True)
+        return json.dumps(json.loads(done.stdout)).count('"backup"')
+    eq([findings('none'), findings('is-active')], [0, 1])
+    r.run('init')
+    eq([findings('is-active'), findings('is-failed')], [0, 1])
+
+
+@test
+def a_repository_is_recognized(t: Any) -> None:
+    r = Repository(t.dir / 'site:a')
+    Repository('site:a', init=False).run('list', cwd=t.dir)
+    says(subprocess.run([BIN / 'coterie', 'restore', r.path, '--db', t.dir / 'new.db'],
+                        capture_output=True, text=True), 'coterie repo restore')
+
+
+@test
+def symlinks_are_followed_or_named(t: Any) -> None:
+    d = t.daemon()
+    shell(d, 'mkdir v7 on; echo good >v7/conf; ln -s v7 current; ln -s ../current/conf on/site')
+    (t.dir / 'outside').symlink_to(d.mnt / 'current')
+    good, conf = now(d), d.mnt / 'v7/conf'
+    eq('symlink' in d.coterie('revert', d.mnt / 'on/site', '--to', good).stderr, False)
+    for link in d.mnt / 'current', t.dir / 'outside':
+        conf.write_text('bad\n')
+        says(d.coterie('revert', link, '--to', good, check=False), str(conf.parent))
+        for command, option in ('revert', '--to'), ('diff', '--from'), ('history', '--since'):
+            for path in 'on/site', 'on':
+                says(d.coterie(command, d.mnt / path, option, good), str(conf))
+        d.coterie('revert', f'{link}/', '--to', good)
+        eq(conf.read_text(), 'good\n')
+
+
+@test
+def revert_without_a_time_offers_commands(t: Any) -> None:
+    d = t.daemon()
+    shell(d, 'for i in 1 2 3 4 5 6 7; do echo $i >"a b"; done')
+    done = d.coterie('revert', d.mnt / 'a b', check=False)
+    lines = [line for line in done.stderr.splitlines() if line.startswith('    coterie')]
+    eq((done.returncode, len(lines)), (2, 5), done.stderr)
+    for line, text in zip(lines, '65432'):
+        d.coterie(*shlex.split(line)[1:])
+        eq((d.mnt / 'a b').read_text(), text + '\n')
+
+
+@test
+def every_save_that_keeps_a_backup_shows_its_lines(t: Any) -> None:
+    d = t.daemon()
+    for name, command in enumerate(('cp -b', 'install -b', 'cp -b -S .bak', 'mv -b')):
+        shell(d, f'echo stale >{name}~; seq 3 >{name}')
+        for last in 4, 5, 6:
+            shell(d, f'seq {last} >next; {command} next {name}')
+            eq(changed_lines(d, d.mnt / str(name)), [f'+{last}'], command)
+
+
+@test
+def lock_directories_are_skipped(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    d.coterie('rule', 'add', 'locks', 'lock', '/locks/*', 'after=2m')
+    shell(d, 'mkdir -p locks/job locks/held; echo 1 >locks/job/pid; echo x >locks/file')
+    d.coterie('dump', t.dir / 'tree.tar')
+    r.backup('--sync-level', 'none')
+    shutil.rmtree(d.mnt / 'locks/job')
+    held = (d.mnt / 'locks/held').stat().st_ctime_ns
+    for words in (('load', '--merge', t.dir / 'tree.tar'),
+                  ('repo', 'restore', r.path, 'latest', '--to', d.mnt, '--overwrite')):
+        (d.mnt / 'locks/file').unlink()
+        says(d.coterie(*words), 'lock directories')
+        eq(sorted(os.listdir(d.mnt / 'locks')), ['file', 'held'])
+        eq((d.mnt / 'locks/held').stat().st_ctime_ns, held)
+    eq('locks/job/pid' in r.restored('latest', d.mnt / 'copy'), True)
+
+
+@test
+def a_pipe_ends_by_its_bytes(t: Any) -> None:
+    command = [BIN / 'coterie', 'load', '--merge', '--into', t.dir]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as p:
+        assert p.stdin
+        p.stdin.write(archive(member('a')) + b'x' * 512)
+        wait_until(lambda: (t.dir / 'a').exists() and
+                   'pipe_read' in Path(f'/proc/{p.pid}/stack').read_text(), 100, 'a blocking read')
+        eq(b'members follow' in p.communicate(archive(member('b')))[1], True)
+    (t.dir / 'a.tar').write_bytes(archive(member('a')))
+    subprocess.run(['sh', '-c', 'cat a.tar /dev/zero | "$@"', 'sh', *command], cwd=t.dir,
+                   check=True, capture_output=True)
+
+
+@test
+def a_merge_removes_the_temporary_files_of_dead_runs(t: Any) -> None:
+    d = t.daemon()
+    shell(d, 'mkdir d; touch d/a d/.load-0123456789abcdef d/.load-balancer')
+    (t.dir / 'a.tar').write_bytes(archive(member('d/a')))
+    running = os.open(d.mnt, os.O_RDONLY)
+    fcntl.flock(running, fcntl.LOCK_SH)
+    d.coterie('load', '--merge', t.dir / 'a.tar')
+    os.close(running)
+    eq(len(os.listdir(d.mnt / 'd')), 3)
+    d.coterie('load', '--merge', t.dir / 'a.tar')
+    eq(sorted(os.listdir(d.mnt / 'd')), ['.load-balancer', 'a'])
