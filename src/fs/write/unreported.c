@@ -33,7 +33,7 @@ static void add(struct unreported *u, uint64_t ino) {
 
 void fs_lost_changes(struct fs *fs, const struct lost_change *lost, size_t n) {
         log_warning("changes that were acknowledged locally are lost, so the next fsync fails; "
-                    "see `coterie conflicts`");
+                    "run coterie conflicts");
         add(fs->unreported, FS_WHOLE_TREE);
         for (size_t i = 0; i < n; i++) {
                 add(fs->unreported, lost[i].ino);

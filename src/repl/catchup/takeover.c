@@ -34,7 +34,10 @@ static bool is_lost(const struct repl *r, const struct fork *f, const struct rec
 
 /* Replaces our spans by one for each operation, from the first one that is lost. */
 static void narrow_to_recent(const struct repl *r, struct fork *f) {
+        bool shared = true;
+
         f->ours.n_spans = 0;
+        f->shared_ino = r->base_next_ino; /* the marks are too coarse within an epoch */
         for (size_t i = 0; i < r->recent_n; i++) {
                 const struct recent *x = recent_nth(r, i);
                 const struct opbuf *b = x->op;
@@ -46,11 +49,11 @@ static void narrow_to_recent(const struct repl *r, struct fork *f) {
                 errint_t error = op_decode(b->bytes + b->head_at, b->head_len,
                                            b->bytes + b->payload_at, b->payload_len, &op, &scratch);
                 POST(error == 0); /* it was applied */
-                if (f->ours.n_spans == 0 && !is_lost(r, f, x, &op.origin))
+                if (f->ours.n_spans == 0 && !is_lost(r, f, x, &op.origin)) {
+                        shared = shared && fork_lookup(f, &x->change) == LINEAGE_HAS;
+                        f->shared_ino = shared ? x->next_ino : f->shared_ino;
                         continue;
-                /* A mark that both sides have may lie behind a change that only we have. */
-                f->shared_ino = MIN_OF(f->shared_ino,
-                                       i > 0 ? recent_nth(r, i - 1)->next_ino : r->base_next_ino);
+                }
                 fork_add_span(&f->ours, &(struct fork_span){.from_ns = lineage_time_ns(op.time),
                                                             .to_ns = lineage_time_ns(op.time),
                                                             .unstamped = lineage_unstamped(&op),
@@ -75,7 +78,6 @@ void takeover_begin(struct repl *r) {
         healing_adjust_fork(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f)) {
-                f.shared_ino = MAX_OF(f.shared_ino, c->lost_ino);
                 narrow_to_recent(r, &f);
         } else if (repl_variant(VARIANT_TRUST_STABLE)) {
                 f.ours.n_spans = 0;
