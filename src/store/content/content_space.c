@@ -275,10 +275,10 @@ bool content_shrink(struct content *c) {
                                   : c->file->ops->punch(c->file, run.start * CONTENT_UNIT, run.units * CONTENT_UNIT);
                 HOLD(&c->lock);
                 map_give(r < 0 || last ? &c->map : &c->holes, run.start, run.units);
+                if (last) /* after an error too: a full ZFS truncates the file, and then returns ENOSPC */
+                        map_shrink(&c->map, run.start);
                 if (r < 0)
                         break;
-                if (last)
-                        map_shrink(&c->map, run.start);
         }
         return any;
 }

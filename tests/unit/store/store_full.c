@@ -1,4 +1,5 @@
 /* store_full.c: the store on a full disk: ballast, returned extents, deferred starts, retries. */
+#include "content/content_move.h"
 #include "store_helper.h"
 #include "store_private.h"
 #include "unit.h"
@@ -244,6 +245,29 @@ START_TEST(a_takeover_keeps_unchanged_contents) {
 }
 END_TEST
 
+/* 0: the call had no effect. 1: the file is shorter all the same, as on a full ZFS. */
+START_TEST(a_failed_truncation_is_no_damage) {
+        struct bed b;
+        bed_begin(&b, LOG_SIZE);
+        make_files(&b);
+        struct content *content = inside(b.r.store)->content;
+        if (_i == 1) {
+                CLEANUP(disk_closep) struct disk_file *f = NULL;
+                OK(disk_open(simdisk_disk(b.disk), DB "-content", 0, &f));
+                OK(f->ops->truncate(f, CONTENT_UNIT + (FILES * FILE_SIZE)));
+        }
+        simdisk_fail(b.disk, &(struct simdisk_fault){
+                                     .kinds = SIMDISK_TRUNCATE, .nth = 1, .error = -ENOSPC});
+        ck_assert(!content_shrink(content));
+        ck_assert_uint_eq(simdisk_fault_hits(b.disk), 1);
+        ck_assert(!content_was_truncated(content));
+        bed_file(&b, "new", FILE_SIZE);
+        OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
+        survives_a_power_cut(&b);
+        bed_end(&b);
+}
+END_TEST
+
 static Suite *suite_full(void) {
         Suite *s = suite_create("full");
         TCase *t = tcase_create("all");
@@ -255,6 +279,7 @@ static Suite *suite_full(void) {
         tcase_add_loop_test(t, a_start_without_any_write, 0, 2);
         tcase_add_loop_test(t, deleting_small_files_makes_room, 0, 2);
         tcase_add_test(t, a_received_tree_needs_space_once);
+        tcase_add_loop_test(t, a_failed_truncation_is_no_damage, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }
