@@ -6,6 +6,7 @@
 #include "base/env.h"
 #include "base/resolve.h"
 #include "disk_mapped.h"
+#include "disk_zfs.h"
 #include <dirent.h>
 #include <fcntl.h>
 #include <glib.h>
@@ -20,6 +21,7 @@ struct system_file {
         int fd;
         bool read_only, untimed, drop_cache;
         struct disk_mapped *mapped; /* may be NULL */
+        size_t zfs_record_size;     /* of a log on ZFS, else 0 */
 };
 
 /* Most bytes the kernel takes in one call (MAX_RW_COUNT), rounded down so that O_DIRECT stays aligned. */
@@ -194,10 +196,12 @@ static errint_t system_pwritev(struct disk_file *f, const struct iovec *iov, int
         return 0;
 }
 
-static bool system_write_mapped(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end) {
+static bool system_write_log(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end) {
         DISK_WAIT();
-        struct disk_mapped *mapped = CONTAINER_OF(f, struct system_file, base)->mapped;
-        return mapped && disk_mapped_write(mapped, p, n, offset, unused_end, env_now_ms());
+        const struct system_file *sf = CONTAINER_OF(f, struct system_file, base);
+        if (sf->zfs_record_size > 0)
+                return disk_zfs_write(sf->fd, sf->zfs_record_size, p, n, offset, unused_end);
+        return sf->mapped && disk_mapped_write(sf->mapped, p, n, offset, unused_end, env_now_ms());
 }
 
 static errint_t system_sync(struct disk_file *f, enum sync_method method) {
@@ -321,6 +325,7 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
         sf->drop_cache = flags & DISK_DROP_CACHE;
         sf->untimed = untimed;
         sf->mapped = (flags & DISK_LOG) && disk_journals_times(path) ? disk_mapped_new(fd) : NULL;
+        sf->zfs_record_size = (flags & DISK_LOG) ? disk_zfs_record_size(fd) : 0;
         sf->base.ops = &system_ops;
         sf->fd = steal_fd(&fd);
         sf->read_only = flags & DISK_READ_ONLY;
@@ -347,7 +352,7 @@ static const struct disk_ops system_ops = {
         .size = system_size,
         .allocated = system_allocated,
         .lock = system_lock,
-        .write_mapped = system_write_mapped,
+        .write_log = system_write_log,
 };
 
 errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max) {

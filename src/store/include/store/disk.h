@@ -25,7 +25,7 @@ enum {
          * walks all buffers of a folio at each write to it. */
         DISK_NO_READAHEAD = 128,
         DISK_DROP_CACHE = 256, /* at close */
-        DISK_LOG = 1024,       /* disk_write_log may go through a mapping */
+        DISK_LOG = 1024,       /* disk_write_log may write in a way that suits the filesystem */
         DISK_UNCACHED = 512 /* for verifying: opening drops the clean pages of the cache, and reads leave the access time alone */
 };
 struct disk_info {
@@ -58,7 +58,7 @@ struct disk_ops {
         errint_t (*size)(struct disk_file *f, uint64_t *ret);
         errint_t (*allocated)(struct disk_file *f, uint64_t *ret); /* bytes that the file occupies on disk */
         errint_t (*lock)(struct disk_file *f); /* exclusive, whole file, not waiting; -EBUSY: another process has it; held until close */
-        bool (*write_mapped)(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end); /* may be NULL */
+        bool (*write_log)(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end); /* may be NULL */
 };
 /* Implementations embed these as their first member. */
 struct disk {
@@ -91,7 +91,7 @@ static inline errint_t disk_pwrite(struct disk_file *f, const void *p, size_t n,
 }
 /* For a log that grows towards `unused_end`: the pages up to there hold nothing yet. */
 static inline errint_t disk_write_log(struct disk_file *f, const void *p, size_t n, uint64_t off, uint64_t unused_end) {
-        return f->ops->write_mapped && f->ops->write_mapped(f, p, n, off, unused_end) ? 0 : disk_pwrite(f, p, n, off);
+        return f->ops->write_log && f->ops->write_log(f, p, n, off, unused_end) ? 0 : disk_pwrite(f, p, n, off);
 }
 static inline errint_t disk_sync(struct disk_file *f, enum sync_method m) { return f->ops->sync(f, m); }
 /* For data that the caller writes and flushes again before relying on it: a full disk is no error yet. */
