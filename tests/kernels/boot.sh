@@ -1,13 +1,21 @@
 #!/bin/bash
 # Boots one of Debian's kernels under qemu and runs tests in it. The guest has no network. It sees
 # this machine's files read-only, below an overlay in its own memory.
-# usage: tests/kernels/boot.sh SERIES BIN-DIR [SCRIPT]    SERIES: 6.1, 6.12; SCRIPT: guest.sh
+# usage: tests/kernels/boot.sh [--zfs] SERIES BIN-DIR [SCRIPT [ARGUMENT...]]
+# SERIES is 6.1 or 6.12. SCRIPT, by default guest.sh, gets BIN-DIR and the arguments. With --zfs,
+# the guest has OpenZFS, which is built at the first use.
 set -euo pipefail
 
+zfs=false
+if [ "$1" = --zfs ]; then
+        zfs=true
+        shift
+fi
 series=$1
 bin=$(realpath "$2")
 source=$(realpath "$(dirname "$0")/../..")
 script=$(realpath "${3:-$source/tests/kernels/guest.sh}")
+arguments=("$bin" "${@:4}")
 cache=$bin/../kernels
 
 skip() {
@@ -35,6 +43,10 @@ if [ ! -d "$kernel" ]; then
         depmod -b "$work/kernel" "$version"
         mkdir -p "$cache"
         mv "$work/kernel" "$kernel"
+fi
+openzfs=$kernel-openzfs
+if $zfs && [ ! -d "$openzfs" ]; then
+        "$source/tests/kernels/build-openzfs.sh" "$version" "$openzfs"
 fi
 
 mkdir -p "$work"/initrd/{dev,host,changes,root}
@@ -71,7 +83,11 @@ mount -o loop,discard,noinit_itable /run/tmp.img /run/tmp && chmod 1777 /run/tmp
 ln -s /proc/self/fd /dev/fd
 ip link set lo up
 echo "Linux \$(uname -r)"
-cd ${source@Q} && bash ${script@Q} ${bin@Q}
+if $zfs; then
+        export PATH=\$PATH:${openzfs@Q}/bin LD_LIBRARY_PATH=${openzfs@Q}/lib
+        insmod ${openzfs@Q}/spl.ko && insmod ${openzfs@Q}/zfs.ko && zfs version
+fi
+cd ${source@Q} && bash ${script@Q} ${arguments[*]@Q}
 echo "the guest's tests ended with status \$?"
 sleep 1
 echo o >/proc/sysrq-trigger

@@ -13,6 +13,8 @@ from harness import at_least, at_most, eq, fails, test
 from machine import run, syncfs
 from workload import difference, snapshot
 
+NOISE = os.urandom(1 << 20)  # fills a filesystem that compresses, too
+
 
 def fill(path, chunk=1 << 20):
     """Writes a file until the filesystem is full."""
@@ -20,7 +22,7 @@ def fill(path, chunk=1 << 20):
     try:
         while chunk >= 512:
             try:
-                os.write(fd, b'\0' * chunk)
+                os.write(fd, NOISE[:chunk])
                 os.fsync(fd)
             except OSError as e:
                 if e.errno != errno.ENOSPC:
@@ -61,7 +63,7 @@ class Filler(threading.Thread):
                     if self.how == 'fallocate':
                         os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, chunk)
                     else:
-                        f.write(b'\1' * chunk)
+                        f.write(NOISE[:chunk])
                 except OSError:
                     chunk //= 2
 
@@ -151,13 +153,16 @@ def full_by_others(t):
     eq(d.check().returncode, 0)
 
 
+FILLINGS = (('filesystem', 'buffered', 'ext4', 64), ('filesystem', 'fallocate', 'ext4', 64), ('file', 'buffered', 'ext4', 64),
+            ('filesystem', 'buffered', 'btrfs', 128))
+
+
 @test(timeout=560)
-def filled_and_freed_by_others(t):
+def filled_and_freed_by_others(t, cases=FILLINGS):
     """Another program fills the disk and frees it again, in several ways, while operations go on. Where the filesystem copies on write, even
     the log's place is no promise: an operation may wait for room then, but nothing turns read-only."""
     t.on_coterie()
-    for level, how, fs, size in (('filesystem', 'buffered', 'ext4', 64), ('filesystem', 'fallocate', 'ext4', 64), ('file', 'buffered', 'ext4', 64),
-                                 ('filesystem', 'buffered', 'btrfs', 128)):
+    for level, how, fs, size in cases:
         image = t.image('disk-%s-%s-%s' % (level, how, fs), size=size << 20, fs=fs)
         d = t.daemon('%s-%s-%s' % (level, how, fs), db=image.directory + '/tree.db', level=level, options=['--commit-interval', '100ms'])
         filler = Filler(image.directory + '/filler', how)

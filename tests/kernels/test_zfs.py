@@ -1,0 +1,92 @@
+"""The database on OpenZFS: the kill and full-disk tests of tests/mount, power cuts, and bytes."""
+import os
+from functools import partial
+
+import test_crash
+import test_disk
+import test_full
+import zfs_bytes
+from daemon import BIN
+from harness import Context, at_most, eq, test
+from pool import Pool, commit_timer
+from workload import difference, snapshot
+
+KIB, MIB = 1 << 10, 1 << 20
+
+
+def pool(t, name='pool', size=1 << 30, properties=(), **_):
+    """Has about `size` bytes for files: ZFS keeps half of a small pool, up to 128 MiB."""
+    t.images.append(Pool(t.dir / name, size + min(size, 128 * MIB) + 32 * MIB, properties))
+    return t.images[-1]
+
+
+def on_pools(t):
+    t.image = partial(pool, t)
+    return t
+
+
+@test
+def kill_at_any_moment_loses_nothing(t):
+    t.daemon = partial(Context.daemon, t, db=pool(t).directory + '/tree.db')
+    test_crash.kill_at_any_moment_loses_nothing(t)
+
+
+@test
+def full_by_its_own_content(t):
+    test_disk.full_by_its_own_content(on_pools(t))
+
+
+@test
+def full_by_others(t):
+    test_disk.full_by_others(on_pools(t))
+
+
+@test
+def kill_on_a_full_disk(t):
+    test_disk.kill_on_a_full_disk(on_pools(t))
+
+
+@test
+def filled_and_freed_by_others(t):
+    cases = [(level, 'buffered', 'zfs', 48) for level in ('filesystem', 'file')]
+    test_disk.filled_and_freed_by_others(on_pools(t), cases)
+
+
+@test
+def filled_and_emptied_by_the_database(t):
+    test_full.btrfs_filled_by_the_database(on_pools(t))
+
+
+@test
+def a_power_cut_keeps_what_was_synced(t):
+    """Without commits, all of it must come from the intent log. Later rounds reuse our log."""
+    with commit_timer(False):
+        disk = pool(t)
+        d = t.daemon(db=disk.directory + '/tree.db')
+        for count in (60, 50, 40, 3):
+            d.sync(checkpoint=True)
+            for i in range(count):
+                test_disk.write(d.mnt / f'f{i % 9}', os.urandom((100, 3000, 900, 50000)[i % 4]))
+            wanted = snapshot(d.mnt)
+            d.kill()
+            disk.power_cut()
+            d.start()
+            eq(difference(snapshot(d.mnt), wanted), '')
+        d.stop()
+        eq(d.check().returncode, 0)
+
+
+@test
+def small_writes_stay_small(t):
+    with commit_timer(False):
+        coterie = zfs_bytes.Coterie(pool(t), BIN, timers=False)
+        t.daemons.append(coterie.daemon)
+        zfs_bytes.age(coterie)
+        before = coterie.written()
+        for _ in range(100):
+            coterie.update('status', os.urandom(KIB))
+        coterie.flush()
+        cost = (coterie.written() - before) / 100 / KIB
+        coterie.close()
+    t.note(f'{cost:.1f} KiB per replace')
+    at_most(cost, 8, 'KiB per replace')
