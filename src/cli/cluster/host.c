@@ -63,7 +63,8 @@ static char *inspect_daemon(struct host *h) {
         if (!h->status)
                 return NULL;
         g_autofree char *inactive = SYSTEMCTL("is-active", "coterie.service");
-        if (inactive)
+        /* The daemon also answers while its unit is activating or deactivating. */
+        if (inactive && !g_str_has_suffix(inactive, "activating"))
                 return g_strdup("a coteried is running outside coterie.service; stop it with "
                                 "`coterie stop`");
         if (strcmp(cli_text(h->status, "database"), h->options.db.text) != 0)
