@@ -378,7 +378,7 @@ static void run_log(struct ctl_call *c) {
 }
 
 static void run_conflicts(struct ctl_call *c) {
-        if (ctl_call_count(c) == 1) /* recount: records of this node were applied or dropped */
+        if (conflict_alarm_is_clear(targets_of(c)->alarm))
                 fs_forget_losses(targets_of(c)->fs);
         conflict_alarm_command(targets_of(c)->alarm, c);
 }

@@ -136,26 +136,45 @@ def lose(c, change, crash):
 
 @test(timeout=240)
 def a_lost_change_is_recorded_and_not_confirmed(c):
-    for crash in (False, True):
-        top = c.mnt(1) / 'site'
-        top.mkdir(exist_ok=True)
-        c.write(1, 'site/conf', 'old')
-        c.write(1, 'site/conf.tmp', '')
-        lose(c, lambda: c.write(1, 'site/conf.tmp', 'new'), crash)
+    top = c.mnt(1) / 'site'
+    top.mkdir()
+    for name in ('conf', 'conf.tmp', 'moved'):
+        c.write(1, f'site/{name}', 'old')
 
-        records = json.loads(c.coterie(1, 'conflicts', '--json').stdout)
-        eq([r['path'] for r in records], ['/site/conf.tmp'])
-        wait_alarm(c, ALL, 1)
-        eq(error_of(os.rename, top / 'conf.tmp', top / 'conf'), errno.EIO)
-        if not crash:
-            for path in (c.mnt(1) / 'majority', top / 'conf.tmp', top):
-                eq(error_of(fsync, path), errno.EIO, path)
-            done = c.coterie(1, 'sync', check=False)
-            eq((done.returncode, '`coterie conflicts`' in done.stderr), (1, True))
-            fsync(top / 'conf')  # the loss is reported, and hits nobody else
+    def change():
+        c.write(1, 'site/conf.tmp', 'new')
+        c.write(1, 'site/moved', 'new')
+        os.rename(top / 'moved', top / 'elsewhere')
+    lose(c, change, crash=False)
+    records = json.loads(c.coterie(1, 'conflicts', '--json').stdout)
+    eq(sorted(r['path'] for r in records), ['/site/conf.tmp', '/site/elsewhere', '/site/moved'])
+    wait_alarm(c, ALL, 3)
+    c.coterie(1, 'conflicts', 'drop', '/site/elsewhere')
+    for path in (c.mnt(1) / 'majority', top / 'conf.tmp', top / 'conf.tmp', top):
+        eq(error_of(fsync, path), errno.EIO, path)
+    for name in ('conf.tmp', 'moved'):
+        eq(error_of(os.rename, top / name, top / 'conf'), errno.EIO, name)
+    done = c.coterie(1, 'sync', check=False)
+    eq((done.returncode, '`coterie conflicts`' in done.stderr), (1, True))
+    fsync(top / 'conf')  # the loss is reported, and hits nobody else
 
-        c.coterie(1, 'conflicts', 'apply', '--all')
-        os.rename(top / 'conf.tmp', top / 'conf')
-        fsync(top)
-        eq(c.read(3, 'site/conf'), 'new')
-        wait_alarm(c, ALL, 0)
+    c.coterie(1, 'conflicts', 'drop', '--all')
+    fsync(top / 'conf.tmp')
+    os.rename(top / 'moved', top / 'accepted')
+    wait_alarm(c, ALL, 0)
+
+
+@test(timeout=240)
+def a_loss_is_noticed_by_a_daemon_that_lacks_the_option(c):
+    top = c.mnt(1)
+    c.coterie(1, 'restart')  # forgets what `coterie set` has changed
+    c.write(1, 'conf.tmp', '')
+    (c.dir / 'daemon.options').write_text('')
+    lose(c, lambda: c.write(1, 'conf.tmp', 'new'), crash=True)
+    eq(c.coterie(1, 'get', 'acknowledge').stdout, 'all\n')
+    eq(error_of(os.rename, top / 'conf.tmp', top / 'conf'), errno.EIO)
+    c.coterie(1, 'conflicts', 'apply', '--all')
+    os.rename(top / 'conf.tmp', top / 'conf')
+    fsync(top)
+    eq(c.read(3, 'conf'), 'new')
+    c.down()

@@ -60,6 +60,13 @@ bool conflict_alarm_save_failed(const struct conflict_alarm *a) {
         return atomic_load(&a->unsaved) > 0;
 }
 
+bool conflict_alarm_is_clear(const struct conflict_alarm *a) {
+        struct conflicts_count count;
+
+        conflicts_count(a->conflicts, &count);
+        return !count.unknown && count.records == 0;
+}
+
 static struct conflict_holder holder_of(const struct conflict_holders *list, uint32_t node) {
         for (size_t i = 0; i < list->n; i++)
                 if (list->items[i].node == node)

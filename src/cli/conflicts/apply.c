@@ -462,9 +462,9 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
                         cli_fail(target->cli, CTL_FAILED, "interrupted; run it again to continue");
         if (g_hash_table_size(done) == 0)
                 return run.exit;
-        /* Otherwise the sync could report the very loss that has just been repaired. */
+        /* The first sync may report the very loss that has just been repaired. */
         json_decref(cli_ask_quietly(target->cli, target->cli->timeout_ms, 2,
-                                    (const char *const[]){"conflicts", "recount"}));
+                                    (const char *const[]){"sync"}));
         int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, NULL);
         *summary = (struct apply_summary){g_hash_table_size(done), g_hash_table_size(replaced)};
         if (exit == 0 && !keep)

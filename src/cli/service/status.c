@@ -332,7 +332,23 @@ static void note_local_changes(const struct view *v) {
         }
 }
 
-static int conclude(struct wait *w, bool timed_out) {
+static uint64_t conflict_records(const struct cli *cli) {
+        json_auto_t *s = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+
+        return cli_number(json_object_get(s, "conflicts"), "records");
+}
+
+/* The change that the caller means may be one of them. */
+static int judge_conflicts(const struct cli *cli, uint64_t before) {
+        uint64_t now = conflict_records(cli);
+
+        return now == 0 ? 0
+                        : cli_fail(cli, now > before ? CTL_FAILED : 0,
+                                   "%schanges of this node were discarded; see `coterie conflicts`",
+                                   now > before ? "" : "note that ");
+}
+
+static int conclude(struct wait *w, bool timed_out, uint64_t records) {
         const struct view *v = &w->view;
         size_t standby = 0;
 
@@ -343,7 +359,7 @@ static int conclude(struct wait *w, bool timed_out) {
         }
         if (w->failure)
                 print_failure(stderr, "coterie service: the rollout failed", w->failure);
-        int exit = w->failure ? CTL_FAILED : judge_reverts(w);
+        int exit = w->failure ? CTL_FAILED : judge_reverts(w) ?: judge_conflicts(w->cli, records);
         FOR_NODES (n, v) {
                 exit = judge_node(w, n, timed_out) ?: exit;
                 standby += cli_flag(n->report, "standby");
@@ -368,6 +384,7 @@ int service_wait(struct cli *cli) {
 
         if (exit != 0 || !definition_name_is_valid(w.view.service))
                 return exit ?: fail_unknown(cli, w.view.service);
+        const uint64_t records = conflict_records(cli);
         progress_step(cli, "waiting for the rollout", 0, PROGRESS_SHARE);
         for (uint64_t informed = began;; g_usleep(POLL_MS * 1000)) {
                 const char *obstacle = view_refresh(&w.view);
@@ -381,7 +398,7 @@ int service_wait(struct cli *cli) {
                         if (timed_out || now - informed >= START_MS)
                                 return fail_unknown(cli, w.view.service);
                 } else if (!observe(&w) || timed_out) {
-                        return conclude(&w, timed_out);
+                        return conclude(&w, timed_out, records);
                 } else {
                         informed = now;
                 }

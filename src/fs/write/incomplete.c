@@ -116,6 +116,14 @@ void incomplete_count_refusal(struct incomplete_entry *e, int delta) {
 
 /* --- files */
 
+bool incomplete_is(struct incomplete *t, uint64_t ino) {
+        (void)pthread_mutex_lock(&t->lock);
+        const struct incomplete_entry *e = g_hash_table_lookup(t->entries, &ino);
+        bool lost = e && e->lost;
+        (void)pthread_mutex_unlock(&t->lock);
+        return lost;
+}
+
 void incomplete_clear(struct incomplete *t, uint64_t ino) {
         if (atomic_load(&t->n_lost) == 0)
                 return;

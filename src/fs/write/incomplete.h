@@ -29,6 +29,7 @@ void incomplete_writer_end(struct incomplete_entry *e, bool lost, bool refused);
 void incomplete_count_refusal(struct incomplete_entry *e, int delta);
 
 void incomplete_clear(struct incomplete *t, uint64_t ino); /* it was emptied or removed */
+bool incomplete_is(struct incomplete *t, uint64_t ino);
 void incomplete_changed(struct fs *fs, const struct change_set *changes);
 /* With the state's write lock; the arguments are those of fs_replaced. */
 void incomplete_replaced(struct fs *fs, const struct tree *old, uint64_t lost_ino);

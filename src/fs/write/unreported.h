@@ -1,10 +1,12 @@
 /* unreported.h: keeps a barrier from confirming changes that were answered early and then lost.
  *
- * Their writers may have closed the files long ago. So, as with a failed write-back on a local
- * disk, the loss is reported once: by the next barrier of any kind, by the next `coterie sync`, and
- * by the next fsync of each file and directory on a lost path.
+ * Their writers may have closed the files long ago. A file that lacks such a change is incomplete
+ * (incomplete.h), and its fsync fails for as long as it is. Other barriers may be anybody's, so
+ * they report the loss once: the next of any kind, the next `coterie sync`, and the next fsync of
+ * each directory above a lost change.
  *
- * Private to fs, with the rest of its interface in fs/fs.h. Any thread; its lock is a leaf. */
+ * Private to fs, with the rest of its interface in fs/fs.h. Any thread; under its lock, only that
+ * of incomplete.h is taken. */
 #pragma once
 
 #include "base/base.h"

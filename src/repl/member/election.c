@@ -85,6 +85,7 @@ void election_promise(struct repl *r) {
 
         memcpy(note->cluster_id, r->config.cluster_id, sizeof(note->cluster_id));
         note->promised = r->choice.epoch;
+        note->answers_early = r->config.acknowledge_local;
         note->peers = (struct peers){.known = true};
         for (size_t i = 0; i < r->n_members; i++)
                 if (i != r->self && r->members[i].in_round && r->members[i].aside == ASIDE_NO)
@@ -98,6 +99,10 @@ void election_set_settled(struct election *s, struct change_id id) {
 
 struct change_id election_settled(const struct election *s) {
         return s->settled;
+}
+
+bool election_answered_early(const struct election *s) {
+        return s->note.answers_early;
 }
 
 void election_stable(struct repl *r) {

@@ -16,9 +16,10 @@ void election_promise(struct repl *r); /* the epoch of this round is about to be
 /* The newest change that is older than the machine's recent operations. */
 void election_set_settled(struct election *s, struct change_id id);
 struct change_id election_settled(const struct election *s);
-struct change_id election_acked(const struct repl *r); /* the newest one known to be stable */
-void election_stable(struct repl *r);                  /* the stable position moved */
-void election_barrier(struct repl *r, uint64_t seq);   /* a caller on some node asked for a flush */
+struct change_id election_acked(const struct repl *r);  /* the newest one known to be stable */
+bool election_answered_early(const struct election *s); /* it may have, in its last epoch */
+void election_stable(struct repl *r);                   /* the stable position moved */
+void election_barrier(struct repl *r, uint64_t seq); /* a caller on some node asked for a flush */
 
 void election_encode_info(const struct repl *r, struct enc *e);
 /* Keeps a member's info until its next one. NULL if there is none in these bytes. */

@@ -68,6 +68,7 @@ void epoch_note_encode(const struct epoch_note *note, uint8_t ret[REPL_NOTE_SIZE
         peers_encode(&note->peers, &e);
         change_id_encode(&note->acked, &e);
         enc_raw(&e, note->cluster_id, sizeof(note->cluster_id));
+        enc_u8(&e, note->answers_early);
         POST(!e.err);
         memset(ret, 0, REPL_NOTE_SIZE);
         memcpy(ret, e.data, e.len);
@@ -89,6 +90,7 @@ errint_t epoch_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct epoch_note *r
         const uint8_t *id = dec_raw(&d, sizeof(note.cluster_id));
         if (id)
                 memcpy(note.cluster_id, id, sizeof(note.cluster_id));
+        note.answers_early = dec_u8(&d) & 1;
         if (d.err == 0)
                 *ret = note;
         return d.err;

@@ -32,6 +32,7 @@ struct epoch_note {
         struct peers peers;
         struct change_id acked;
         uint8_t cluster_id[16]; /* zeros: not known */
+        bool answers_early;     /* in that epoch */
 };
 void epoch_note_encode(const struct epoch_note *note, uint8_t ret[REPL_NOTE_SIZE]);
 errint_t epoch_note_decode(const uint8_t p[REPL_NOTE_SIZE], struct epoch_note *ret);

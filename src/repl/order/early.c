@@ -5,6 +5,7 @@
 #include "catchup/fork.h"
 #include "core/op_traits.h"
 #include "core/rule.h"
+#include "member/election.h"
 
 #include <sys/stat.h>
 
@@ -19,7 +20,6 @@ struct early {
         struct answered backlog[SESSION_RESULTS]; /* a ring; the window lets no more be sent */
         size_t first, n;
         uint64_t bytes;
-        bool used; /* since the start */
         struct lost_change *losses;
         size_t n_losses, cap_losses;
 };
@@ -107,7 +107,6 @@ void early_answered(struct repl *r, const struct request *q) {
         PRE(e->n < SESSION_RESULTS);
         *nth(e, e->n++) = (struct answered){q->number, q->seq, q->op->len};
         e->bytes += q->op->len;
-        e->used = true;
 }
 
 void early_stable(struct repl *r) {
@@ -139,21 +138,31 @@ bool early_is_lost(const struct repl *r, const struct state *theirs, const struc
         return false;
 }
 
-/* Lists as much of the path as their tree has. */
-static void add_path(struct repl *r, const struct fork *f, const struct discarded_item *item) {
-        const struct tree *t = f->theirs.state->tree;
-        const char *rest = item->path;
+static void add_inode(struct repl *r, const struct fork *f, uint64_t ino, bool differs) {
         struct early *e = r->early;
         struct attr attr;
 
-        for (uint64_t ino = INO_ROOT; tree_getattr(t, ino, &attr) == 0;) {
-                const struct fork_span *since = fork_changed(&f->theirs, &attr);
-                bool superseded = since && since->node != r->config.node;
-                ARRAY_GROW(e->losses, e->n_losses, e->cap_losses, 16);
-                e->losses[e->n_losses++] = (struct lost_change){
-                        .ino = ino,
-                        .incomplete = !*rest && S_ISREG(attr.mode) && !superseded &&
-                                      item->kind == DISCARDED_ENTRY};
+        if (tree_getattr(f->theirs.state->tree, ino, &attr) < 0)
+                return;
+        const struct fork_span *since = fork_changed(&f->theirs, &attr);
+        bool superseded = since && since->node != r->config.node;
+        ARRAY_GROW(e->losses, e->n_losses, e->cap_losses, 16);
+        e->losses[e->n_losses++] =
+                (struct lost_change){ino, differs && S_ISREG(attr.mode) && !superseded};
+}
+
+/* Lists as much of the path as their tree has, and the file itself if its new name was lost too. */
+static void add_path(struct repl *r, const struct fork *f, const struct discarded_item *item) {
+        const struct tree *t = f->theirs.state->tree;
+        const bool is_entry = item->kind == DISCARDED_ENTRY;
+        const char *rest = item->path;
+        struct tree_inode_state same;
+
+        if (is_entry && fork_may_share(f, item->attr.ino) &&
+            tree_inode_state(t, item->attr.ino, &same) == 0)
+                add_inode(r, f, item->attr.ino, !blob_equal(same.content, item->content));
+        for (uint64_t ino = INO_ROOT;;) {
+                add_inode(r, f, ino, is_entry && !*rest);
                 const char *name = rest + strspn(rest, "/");
                 rest = name + strcspn(name, "/");
                 if (rest == name || tree_lookup(t, ino, name, (size_t)(rest - name), &ino) < 0)
@@ -163,7 +172,8 @@ static void add_path(struct repl *r, const struct fork *f, const struct discarde
 
 /* The backlog does not outlast a crash, so every discarded change counts as answered. */
 void early_find_losses(struct repl *r, const struct fork *f, const struct discarded *list) {
-        bool exposed = (r->config.acknowledge_local || r->early->used) &&
+        bool exposed = (r->config.acknowledge_local || r->early->n > 0 ||
+                        election_answered_early(r->election)) &&
                        !repl_variant(VARIANT_EARLY_LOSS_UNTOLD);
 
         r->early->n_losses = 0;

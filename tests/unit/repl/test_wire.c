@@ -174,6 +174,9 @@ START_TEST(early_answers_are_golden) {
         election_info_encode(&(struct election_info){.batches_acks = true}, &e);
         election_info_encode(&(struct election_info){.answers_early = true}, &e);
         golden(3, "election-info-early", &e);
+        enc_reset(&e);
+        epoch_note_encode(&(struct epoch_note){.promised = 13, .answers_early = true}, enc_space(&e, REPL_NOTE_SIZE));
+        golden(3, "note-early", &e);
 }
 END_TEST
 

@@ -31,6 +31,7 @@ void conflict_alarm_free(struct conflict_alarm *a);
 /* Sets the number of records that this node has failed to save; 0 clears the failure. */
 void conflict_alarm_set_unsaved(struct conflict_alarm *a, size_t records);
 bool conflict_alarm_save_failed(const struct conflict_alarm *a);
+bool conflict_alarm_is_clear(const struct conflict_alarm *a); /* this node has no open record */
 /* Brings the cluster log up to date. Returns the milliseconds until the next call, or -1. */
 int conflict_alarm_tick(struct conflict_alarm *a);
 /* Includes this node if it holds records. */

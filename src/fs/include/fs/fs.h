@@ -213,8 +213,8 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino);
 /* Right after that, under the same lock: changes that may have been answered early are not in the new history. */
 void fs_lost_changes(struct fs *fs, const struct lost_change *lost, size_t n);
 #define FS_WHOLE_TREE 0u
-bool fs_take_loss(struct fs *fs, uint64_t ino); /* after a barrier for this inode, or FS_WHOLE_TREE: it has to report them, once */
-void fs_forget_losses(struct fs *fs);           /* an administrator is dealing with them */
+bool fs_take_loss(struct fs *fs, uint64_t ino); /* after a barrier for this inode, or FS_WHOLE_TREE: it has to report them */
+void fs_forget_losses(struct fs *fs);           /* an administrator has applied or dropped their records */
 /* The kernel has an inode of this number that is not the one it means now: nothing but forgetting it is asked rightly. Any thread, often. */
 bool fs_is_gone(struct fs *fs, uint64_t ino);
 /* Tells inodes apart that had one number, one after the other. The kernel is about to learn of the present one: fs_is_gone is false from now on. */
