@@ -463,7 +463,7 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
         if (g_hash_table_size(done) == 0)
                 return run.exit;
         /* The first sync may report the very loss that has just been repaired. */
-        json_decref(cli_ask_quietly(target->cli, target->cli->timeout_ms, 2,
+        json_decref(cli_ask_quietly(target->cli, target->cli->timeout_ms, 1,
                                     (const char *const[]){"sync"}));
         int exit = cli_ask(target->cli, 1, (const char *const[]){"sync"}, NULL);
         *summary = (struct apply_summary){g_hash_table_size(done), g_hash_table_size(replaced)};

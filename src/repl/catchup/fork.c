@@ -190,12 +190,15 @@ void fork_add_overlays(struct fork *f, uint32_t node, struct change_id stable) {
                 return;
         const struct lineage_mark *kept = lineage_find(&f->theirs.state->lineage, &lost->last);
         uint64_t shared_seq = fork_lookup(f, &stable) == LINEAGE_HAS ? stable.seq : 0;
-        f->within_epoch = kept != NULL;
         if (kept && kept->last.number < lost->last.number)
                 shared_seq = MAX_OF(shared_seq, kept->last.seq);
         for (const struct lineage_mark *m = l->marks; m < l->marks + l->n; m++) {
-                if (m == lost || m->last.epoch != lost->last.epoch || m->last.seq <= shared_seq ||
-                    !lineage_find(&f->theirs.state->lineage, &m->last))
+                const struct lineage_mark *theirs =
+                        lineage_find(&f->theirs.state->lineage, &m->last);
+                if (!theirs || m->last.epoch != lost->last.epoch)
+                        continue;
+                f->unsure_ino = MAX_OF(f->unsure_ino, theirs->next_ino);
+                if (m == lost || m->last.seq <= shared_seq)
                         continue;
                 const struct fork_span span = {.from_ns = m->earliest_ns,
                                                .to_ns = m->latest_ns,
@@ -204,7 +207,6 @@ void fork_add_overlays(struct fork *f, uint32_t node, struct change_id stable) {
                 fork_add_span(&f->ours, &span);
                 memmove(f->ours.spans + 1, f->ours.spans, (f->ours.n_spans - 1) * sizeof(span));
                 f->ours.spans[0] = span;
-                f->within_epoch = true;
                 f->shared_ino = MIN_OF(f->shared_ino, kept ? kept->next_ino : lost->first_ino);
         }
 }

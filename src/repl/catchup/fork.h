@@ -36,7 +36,7 @@ struct fork {
         struct fork_side ours, theirs;
         uint64_t shared_seq; /* the histories are the same at least up to here */
         uint64_t shared_ino; /* lower inode numbers mean the same file on both sides */
-        bool within_epoch;   /* so the marks do not say which inodes of that epoch are shared */
+        uint64_t unsure_ino; /* lower ones may, if the fork lies within an epoch; else 0 */
         bool diverged;       /* their history provably does not continue ours */
 };
 

@@ -305,7 +305,7 @@ static bool may_have_had(const struct walk *w, const struct attr *theirs) {
 
         tree_usage(w->ours, &usage);
         return fork_may_share(w->fork, theirs->ino) ||
-               (w->fork->within_epoch && theirs->ino < usage.next_ino &&
+               (theirs->ino < MIN_OF(w->fork->unsure_ino, usage.next_ino) &&
                 (ours.ino == 0 || timestamp_cmp(ours.atime, theirs->atime) == 0));
 }
 
