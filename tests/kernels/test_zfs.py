@@ -26,6 +26,15 @@ def on_pools(t):
 
 
 @test
+def doctor_advises_rarer_commits(t):
+    d = t.daemon(db=pool(t).directory + '/tree.db')
+    for frequent in (True, False):
+        with commit_timer(frequent):
+            said = d.coterie('doctor', check=False).stdout
+        eq(('is on ZFS' in said, 'zfs_txg_timeout=60' in said), (True, frequent), said)
+
+
+@test
 def kill_at_any_moment_loses_nothing(t):
     t.daemon = partial(Context.daemon, t, db=pool(t).directory + '/tree.db')
     test_crash.kill_at_any_moment_loses_nothing(t)
@@ -78,6 +87,7 @@ def a_power_cut_keeps_what_was_synced(t):
 
 @test
 def small_writes_stay_small(t):
+    """A page in the intent log for each of the three operations would be 12 KiB by itself."""
     with commit_timer(False):
         coterie = zfs_bytes.Coterie(pool(t), BIN, timers=False)
         t.daemons.append(coterie.daemon)
@@ -89,4 +99,4 @@ def small_writes_stay_small(t):
         cost = (coterie.written() - before) / 100 / KIB
         coterie.close()
     t.note(f'{cost:.1f} KiB per replace')
-    at_most(cost, 8, 'KiB per replace')
+    at_most(cost, 12, 'KiB per replace')

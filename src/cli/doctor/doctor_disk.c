@@ -1,6 +1,7 @@
 /* doctor_disk.c: where the database lies: room, the filesystem and how it is mounted, who may read it. */
 #include "doctor.h"
 
+#include "base/io.h"
 #include "base/mounts.h"
 #include "core/limits.h"
 #include "store/disk.h"
@@ -61,13 +62,30 @@ static bool mounted(const char *directory, struct mount_entry *ret) {
         return mounts_find_id(st.stx_mnt_id, ret) == 0 || mounts_find_device(makedev(st.stx_dev_major, st.stx_dev_minor), ret) == 0;
 }
 
+#define ZFS_TXG_TIMEOUT    "/sys/module/zfs/parameters/zfs_txg_timeout"
+#define ZFS_RARE_COMMITS_S 30
+
+static void advise_on_zfs(struct doctor *d) {
+        char text[32];
+
+        found(d, LEVEL_ADVICE, "filesystem", "keep it in a dataset that has sync=standard and no snapshots",
+              "the database is on ZFS, where snapshots can hold the space reserved for a full disk, and sync=disabled loses writes");
+        if (io_read_text(AT_FDCWD, ZFS_TXG_TIMEOUT, text, sizeof(text)) < 0)
+                return;
+        unsigned long seconds = strtoul(text, NULL, 10);
+        if (seconds < ZFS_RARE_COMMITS_S)
+                found(d, LEVEL_ADVICE, "disk writes",
+                      "put the database on ext4 or XFS, or set the module option zfs_txg_timeout=60; in all pools, a power cut can "
+                      "then lose a minute of what other programs have not synced",
+                      "ZFS commits every %lu s: on an otherwise idle pool, an isolated small write costs about 300 KiB", seconds);
+}
+
 static bool check_type(struct doctor *d, const struct mount_entry *p) {
         static const struct {
                 const char *type, *finding;
                 enum level level;
         } types[] = {
                 {"btrfs", "btrfs, where a small durable write costs about 100 KB", LEVEL_ADVICE},
-                {"zfs", "ZFS, where snapshots can hold the space reserved for a full disk, and sync=disabled loses writes", LEVEL_ADVICE},
                 {"tmpfs", "tmpfs, which is lost at power-off", LEVEL_ADVICE},
                 {"ramfs", "ramfs, which is lost at power-off", LEVEL_ADVICE},
                 {"overlay", "an overlay, which is lost with the container", LEVEL_ADVICE},
@@ -80,6 +98,10 @@ static bool check_type(struct doctor *d, const struct mount_entry *p) {
                 {"fuse.coterie", "a coterie mount", LEVEL_FAULT},
         };
 
+        if (strcmp(p->type, "zfs") == 0) {
+                advise_on_zfs(d);
+                return true;
+        }
         for (size_t i = 0; i < ARRAY_LEN(types); i++)
                 if (strcmp(types[i].type, p->type) == 0) {
                         found(d, types[i].level, "filesystem", "put the database on ext4 or XFS on a local disk",
