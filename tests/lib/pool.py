@@ -61,4 +61,5 @@ class Pool:
         run('mount', '-i', '-t', 'zfs', self.name, self.directory)
 
     def close(self) -> None:
-        self.undo.close()
+        with commit_timer(True), self.undo:  # an unmount can wait for the next commit
+            self.settle()  # restarts the timer
