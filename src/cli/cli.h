@@ -13,7 +13,7 @@
 struct cli {
         const char *run_dir;
         uint64_t timeout_ms; /* for a sign of life from the daemon */
-        bool json;
+        bool json, run_dir_given;
         const char *command;
         struct arguments args;
         void (*before_message)(void); /* NULL; else leaves a screen on which the line would be lost */

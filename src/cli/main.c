@@ -49,7 +49,9 @@ static int run(struct cli *cli, const char *name, char **argv) {
         g_autofree char *error = arguments_parse(command, argv, &cli->args);
         cli->command = command->name;
         cli->json = cli->json || cli->args.json;
-        if (error)
+        if (error && command == &command_restore && cli->args.n > 0 && g_file_test(cli->args.words[0], G_FILE_TEST_IS_DIR))
+                exit = cli_fail(cli, CTL_USAGE, "%s; for a repository, use `coterie repo restore`", error);
+        else if (error)
                 exit = cli_fail(cli, CTL_USAGE, "%s", error);
         else if (cli->args.help)
                 help_print_command(command);
@@ -91,6 +93,7 @@ int main(int argc, char **argv) {
         if (error)
                 return cli_fail(&cli, CTL_USAGE, "%s", error);
         cli.run_dir = arg_text(&a, "--run-dir") ?: default_run_dir(own_run_dir);
+        cli.run_dir_given = arg_given(&a, "--run-dir");
         cli.timeout_ms = arg_number(&a, "--timeout");
         cli.json = a.json;
         if (arg_given(&a, "--version"))

@@ -209,6 +209,18 @@ static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *bes
                          list->str);
 }
 
+/* A trial restore that is backed up looks like a recovery, so the first backup of either warns. */
+static void warn_of_takeover(struct repo *r, const struct backup *made, const struct backup *next) {
+        if (next->info.tree == 0 || backup_same_tree(made, next) ||
+            next->marks & 1u << MARK_EMPTY || hash128_equal(made->info.digest, next->info.digest))
+                return;
+        g_autofree char *text = g_strdup_printf(
+                "backup %.8s of a restored tree replaces %.8s as `latest`, and differs from it; if "
+                "the restore was a trial, remove the new backup with `coterie repo forget`",
+                made->name, next->name);
+        repo_warn(r, text);
+}
+
 void backup_review(struct chunks *c, struct backup *made) {
         struct repo *r = chunks_repo(c);
         g_autoptr(GArray) backups = NULL;
@@ -222,10 +234,13 @@ void backup_review(struct chunks *c, struct backup *made) {
                 if (!best && (own || backup_is_whole(c, b)))
                         best = b;
         }
-        const bool asks = best && check_rivals(r, backups, best) == -ENOTUNIQ;
+        const bool asks = best && (check_unreadable(r, backups, best) < 0 ||
+                                   check_rivals(r, backups, best) == -ENOTUNIQ);
         const bool loses = asks || (best && !hash128_equal(best->info.digest, made->info.digest));
         if (loses || made->info.stale)
                 backup_warn_marks(r, made);
+        if (!loses && best && backups->len > 1 && repo_id_equal(&best->id, &made->id))
+                warn_of_takeover(r, made, backup_at(backups, places[1]));
         if (!loses)
                 return;
         g_autofree char *text = g_strdup_printf(

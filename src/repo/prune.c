@@ -74,6 +74,25 @@ static unsigned rules_keeping(struct pool *p, const struct backup *b, bool whole
         return reasons ?: KEEP_ANYWAY;
 }
 
+/* Where a series went back, the last backup before that stays. So does the first one after it,
+ * which is the only evidence once the new positions have overtaken the old ones. */
+static void keep_forks(GArray *backups, const bool *whole, unsigned *reasons) {
+        g_autoptr(GHashTable) last = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        for (guint i = 0; i < backups->len; i++) {
+                struct backup *b = backup_at(backups, i);
+                if (!whole[i] || b->info.tree == 0 || b->info.stale)
+                        continue;
+                char *series = backup_series(b);
+                const struct backup *before = g_hash_table_lookup(last, series);
+                (void)g_hash_table_insert(last, series, b);
+                if (!before || backup_may_follow(b, before))
+                        continue;
+                const ptrdiff_t k = before - backup_at(backups, 0);
+                reasons[k] = reasons[k] ?: KEEP_ANYWAY;
+                reasons[i] = reasons[i] ?: KEEP_ANYWAY;
+        }
+}
+
 void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_RULES],
                   unsigned *ret) {
         g_autoptr(GHashTable) pools =
@@ -91,6 +110,7 @@ void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_R
                          : has_rule   ? rules_keeping(pool_of(pools, b), b, whole[i], keep)
                                       : KEEP_ANYWAY;
         }
+        keep_forks(backups, whole, ret);
 }
 
 /* --- removing --- */

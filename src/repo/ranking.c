@@ -30,6 +30,13 @@ static struct position progress(const struct backup *b) {
         return (struct position){MAX_OF(b->info.adopted, b->info.pos.epoch), b->info.pos.seq};
 }
 
+bool backup_may_follow(const struct backup *b, const struct backup *earlier) {
+        return position_cmp(progress(b), progress(earlier)) >= 0 &&
+               b->info.pos.seq >= earlier->info.pos.seq &&
+               (b->info.pos.seq > earlier->info.pos.seq ||
+                hash128_equal(b->info.digest, earlier->info.digest));
+}
+
 /* --- marks --- */
 
 struct marker {
@@ -101,7 +108,7 @@ static int by_clock(const struct backup *a, const struct backup *b) {
 
 bool backup_contests(const struct backup *b, const struct backup *better) {
         if (b->info.tree != 0)
-                return b > better;
+                return b > better || !backup_may_follow(better, b);
         return b->info.pos.seq > better->info.pos.seq && b->info.inodes > 2 * better->info.inodes;
 }
 

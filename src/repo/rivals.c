@@ -24,6 +24,9 @@ static bool is_misdated(struct chunks *c, const struct backup *b, const struct b
         const int64_t date = best->info.time.sec, later = b->info.time.sec;
         const bool two_clocks =
                 !(b->marks & 1u << MARK_BEHIND) && strcmp(b->info.host, best->info.host) != 0;
+        const int64_t now = g_get_real_time() / G_USEC_PER_SEC;
+        if (!backup_may_follow(best, b))
+                return false;
         if (two_clocks && later <= date + FUTURE_TOLERANCE_S)
                 return true;
         const struct timestamp changed = last_change(c, best);
@@ -32,16 +35,17 @@ static bool is_misdated(struct chunks *c, const struct backup *b, const struct b
         const int order = timestamp_cmp(changed, last_change(c, b));
         return two_clocks ? order >= 0
                           : order > 0 && (changed.sec > date + IMAGE_DELAY_S ||
-                                          later > g_get_real_time() / G_USEC_PER_SEC);
+                                          (later > now && date <= now));
 }
 
 static bool same_time(struct timestamp a, struct timestamp b) {
         return a.sec != 0 && timestamp_cmp(a, b) == 0;
 }
 
-/* Only a restored database keeps a ctime. Restored files keep their other times, and count if they
- * are most of the source. */
-static bool descends(struct chunks *c, const struct backup *b, const struct backup *source) {
+/* Only a restored database keeps a ctime. Restored files keep their other times, but so do copies
+ * from elsewhere. They count if they are most of the source, and b has at least `inodes_min`. */
+static bool descends(struct chunks *c, const struct backup *b, const struct backup *source,
+                     uint64_t inodes_min) {
         g_autoptr(GHashTable) inodes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         CLEANUP(snapshot_freep) struct snapshot *old = NULL, *new = NULL;
         size_t kept = 0;
@@ -61,7 +65,7 @@ static bool descends(struct chunks *c, const struct backup *b, const struct back
                         return true;
                 kept += i > 0 && (same_time(x->mtime, y->mtime) || same_time(x->atime, y->atime));
         }
-        return 2 * kept >= snapshot_paths(old);
+        return 2 * kept >= snapshot_paths(old) && b->info.inodes >= inodes_min;
 }
 
 /* The first backup without a mark of the same tree from `from` on; b if there is none before it. */
@@ -80,13 +84,13 @@ static bool succeeds(struct chunks *c, const struct backup *all, const struct ba
         unsigned tried = 0;
         if (b > first && b->marks == 0 && b->info.tree != 0 && best->info.tree != 0)
                 return false;
-        if (descends(c, best, b))
+        if (descends(c, best, b, b->info.inodes))
                 return true;
         for (size_t i = (size_t)(b - all) + 1; i-- > 0 && tried < SOURCES_MAX;) {
                 if (all[i].error < 0 || !backup_same_tree(&all[i], b) ||
                     all[i].info.pos.seq > first->info.pos.seq)
                         continue;
-                if (!backup_same_tree(b, best) && descends(c, first, &all[i]))
+                if (!backup_same_tree(b, best) && descends(c, first, &all[i], b->info.inodes))
                         return true;
                 tried++;
         }

@@ -3,6 +3,7 @@
 
 #include "cutter.h"
 #include "repl/image_parts.h"
+#include "repo/ranking.h"
 
 struct repo_writer {
         struct chunks *chunks;
@@ -127,6 +128,29 @@ errint_t repo_writer_add(struct repo_writer *w, const void *p, size_t n) {
         return explain(w, image_splitter_add(w->splitter, p, n));
 }
 
+/* If the database and the clock both went back, the backup would pass for an old one. Only now is
+ * it known to be newer, so it is dated after the others of its series. */
+static void correct_date(struct repo *r, struct index_info *info) {
+        const struct backup made = {.info = *info};
+        g_autoptr(GArray) backups = NULL;
+        bool forked = false;
+        if (info->tree == 0 || info->stale || backups_list(r, &backups) < 0)
+                return;
+        for (guint i = 0; i < backups->len; i++) {
+                const struct backup *b = backup_at(backups, i);
+                if (!backup_same_tree(b, &made) || strcmp(b->info.host, info->host) != 0 ||
+                    b->info.stale || b->info.time.sec <= g_get_real_time() / G_USEC_PER_SEC)
+                        continue;
+                forked = forked || !backup_may_follow(&made, b);
+                if (forked && b->info.time.sec < INT64_MAX)
+                        info->time.sec = b->info.time.sec + 1;
+        }
+        if (forked)
+                repo_warn(
+                        r,
+                        "the database and the clock went back; dating this backup after the last one");
+}
+
 errint_t repo_writer_finish(struct repo_writer *w, struct index_info *info, struct repo_id *ret,
                             size_t *ret_index_len) {
         CLEANUP(enc_done) struct enc e;
@@ -141,6 +165,7 @@ errint_t repo_writer_finish(struct repo_writer *w, struct index_info *info, stru
         info->tree = w->index->info.tree;
         info->inodes = w->index->info.inodes;
         info->bytes = w->index->info.bytes;
+        correct_date(chunks_repo(w->chunks), info);
         w->index->info = *info;
         r = index_encode(w->index, &e);
         if (r < 0)

@@ -8,7 +8,7 @@ from typing import Any, Callable
 
 from daemon import BIN
 from harness import eq, test
-from repositories import Repository, says
+from repositories import Repository, flip, says
 from test_repo import DATA
 
 YEAR = 365 * 86400
@@ -111,6 +111,7 @@ def a_tree_restored_from_an_older_backup_becomes_the_latest(t: Any) -> None:
     (d.mnt / 'conf').unlink()
     save(r, 'bad')
     replace_database(d, lambda: r.run('restore', good, '--db', d.db))
+    says(r.run('backup'), 'as `latest`', 'trial')
     eq(r.run('backup').stderr, '')
     (d.mnt / 'conf').unlink()
     newest = save(r, 'all new')
@@ -164,3 +165,82 @@ def both_versions_of_the_index_share_a_repository(t):
     for backup, text in (old[-1], 'port = 8080\n'), (new[-1], 'port = 8081\n'):
         r.run('restore', backup['id'], '--to', t.dir / backup['id'])
         eq((t.dir / backup['id'] / 'app/app.conf').read_text(), text)
+
+
+def abandon_a_branch(t: Any) -> tuple[Repository, str]:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    save(r, 'first')
+    d.stop()
+    shutil.copytree(d.db.parent, t.dir / 'snapshot')
+    d.start()
+    for i in range(10):
+        (d.mnt / 'important').write_text(str(i))
+    abandoned = r.backup()
+    replace_database(d, lambda: shutil.copytree(t.dir / 'snapshot', d.db.parent,
+                                                dirs_exist_ok=True))
+    return r, abandoned
+
+
+@test
+def a_later_epoch_hides_no_abandoned_branch(t: Any) -> None:
+    r, abandoned = abandon_a_branch(t)
+    (r.daemon.mnt / 'conf').write_text('new')
+    r.daemon.stop()
+    r.daemon.start()
+    (r.daemon.mnt / 'conf').write_text('newer')
+    says(r.run('backup'), 'will not be restored')
+    r.run('prune', '--keep-last', '1')
+    eq(candidates(t, r), {abandoned, r.ids()[-1]})
+    for _ in range(2):
+        for i in range(30):
+            (r.daemon.mnt / 'conf').write_text(str(i))
+        newest = r.backup()
+        r.run('prune', '--keep-last', '1')
+        eq((r.ids()[0], len(r.ids()), latest(t, r)[0]), (abandoned, 3, newest))
+
+
+@test
+def a_slow_clock_hides_no_new_branch(t: Any) -> None:
+    r, abandoned = abandon_a_branch(t)
+    for text in 'new', 'newer':
+        newest = save(r, text, clock=-3600)
+        eq(candidates(t, r), {abandoned, newest})
+
+
+@test
+def unclosed_data_and_restarts_are_no_fork(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    with open(d.mnt / 'open', 'wb', buffering=0) as file:
+        for _ in range(2):
+            file.write(b'x')
+            eq(r.run('backup').stderr, '')
+    d.stop()
+    d.start()
+    eq(r.run('backup').stderr, '')
+
+
+@test
+def a_tree_that_was_seeded_again_is_no_successor(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    (t.dir / 'seed').mkdir()
+    for name in 'abcde':
+        (t.dir / 'seed' / name).touch()
+    shutil.copytree(t.dir / 'seed', d.mnt / 'app')
+    r.backup()
+    full = save(r, 'more')
+    replace_database(d, lambda: None)
+    shutil.copytree(t.dir / 'seed', d.mnt / 'app')
+    seeded = r.backup()
+    eq(candidates(t, r), {full, seeded})
+
+
+@test
+def a_backup_warns_of_a_damaged_index_that_stops_latest(t: Any) -> None:
+    r = Repository(t.dir / 'repo', t.daemon())
+    index = r.path / f'backups/{save(r, "first")}.index'
+    flip(index)
+    os.utime(index, (0, index.stat().st_mtime + YEAR))
+    says(r.run('backup'), 'will not be restored', 'damaged')

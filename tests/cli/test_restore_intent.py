@@ -43,8 +43,9 @@ def a_backup_that_never_worked_is_reported(t: Any) -> None:
 def a_repository_is_recognized(t: Any) -> None:
     r = Repository(t.dir / 'site:a')
     Repository('site:a', init=False).run('list', cwd=t.dir)
-    says(subprocess.run([BIN / 'coterie', 'restore', r.path, '--db', t.dir / 'new.db'],
-                        capture_output=True, text=True), 'coterie repo restore')
+    for words in [], ['--db', 'new.db'], ['latest', '--db', 'new.db']:
+        says(subprocess.run([BIN / 'coterie', 'restore', r.path, *words], cwd=t.dir,
+                            capture_output=True, text=True), 'coterie repo restore')
 
 
 @test
@@ -72,7 +73,7 @@ def revert_without_a_time_offers_commands(t: Any) -> None:
     lines = [line for line in done.stderr.splitlines() if line.startswith('    coterie')]
     eq((done.returncode, len(lines)), (2, 5), done.stderr)
     for line, text in zip(lines, '65432'):
-        d.coterie(*shlex.split(line)[1:])
+        d.coterie(*shlex.split(line)[3:])
         eq((d.mnt / 'a b').read_text(), text + '\n')
 
 
@@ -131,3 +132,48 @@ def a_merge_removes_the_temporary_files_of_dead_runs(t: Any) -> None:
     eq(len(os.listdir(d.mnt / 'd')), 3)
     d.coterie('load', '--merge', t.dir / 'a.tar')
     eq(sorted(os.listdir(d.mnt / 'd')), ['.load-balancer', 'a'])
+
+
+@test
+def a_link_that_changed_is_not_followed_by_revert(t: Any) -> None:
+    d = t.daemon()
+    shell(d, 'mkdir v1; ln -s v1 cur')
+    before = now(d)
+    d.coterie('history', f'{d.mnt}/cur/.')
+    shell(d, 'mkdir v3; ln -sfn v3 cur')
+    for end in '/', '/.':
+        done = d.coterie('revert', f'{d.mnt}/cur{end}', '--to', before, check=False)
+        says(done, f'{d.mnt}/cur to', f'{d.mnt}/v3 to')
+        eq((done.returncode, (d.mnt / 'v3').exists()), (2, True))
+
+
+@test
+def offered_commands_work_in_a_shell(t: Any) -> None:
+    d = t.daemon()
+
+    def undo(name: str) -> None:
+        said = d.coterie('revert', d.mnt / name, check=False).stderr
+        line = next(line for line in said.splitlines() if line.startswith('    coterie --run-dir'))
+        subprocess.run(['/bin/bash', '-c', line], env=dict(os.environ, PATH=str(BIN)), check=True,
+                       capture_output=True)
+    shell(d, 'mkdir app; echo a >app/f')
+    for change, path in (('sed -i s/a/b/ app/f', 'app'), ('mv app oops', 'oops'),
+                         ('mv app oops', 'oops/f'), ('mv app oops', 'app')):
+        shell(d, change)
+        undo(path)
+        eq((os.listdir(d.mnt / 'app'), (d.mnt / 'app/f').read_text()), (['f'], 'a\n'), path)
+    odd = d.mnt / os.fsdecode(b'a\n\t\'"\\\xff1')
+    odd.write_text('good')
+    odd.unlink()
+    undo(odd.name)
+    eq(odd.read_text(), 'good')
+
+
+@test
+def load_reports_a_pause_and_an_empty_archive(t: Any) -> None:
+    with subprocess.Popen([BIN / 'coterie', 'load', '--merge', '--into', t.dir], bufsize=0,
+                          stdin=subprocess.PIPE, stderr=subprocess.PIPE) as p:
+        assert p.stdin and p.stderr
+        p.stdin.write(bytes(10240))
+        said = p.stderr.read()
+        eq((p.wait(), b'paused' in said, b'no members' in said), (0, True, True), said)

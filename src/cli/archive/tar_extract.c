@@ -519,7 +519,7 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
                                .target = target,
                                .ids = ids};
         CLEANUP(tar_batch_freep) struct tar_batch *batch = tar_batch_new(cli, open_path, &x);
-        const struct tar_member *m;
+        const struct tar_member *m = NULL;
         int more = 0;
 
         x.batch = batch;
@@ -539,6 +539,12 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
                 continue;
         if (!x.fatal)
                 g_tree_foreach(directories, finish_directory, &x);
+        if (tar_reader_paused(reader))
+                (void)cli_fail(
+                        cli, 0,
+                        "the pipe is still open, but paused after an end marker; taking that for the end of the archive");
+        if (more == 0 && !m)
+                (void)cli_fail(cli, 0, "the archive has no members");
         (void)snprintf(fault, fault_size, "%s", tar_reader_fault(reader));
         *ret = x.counts;
         *ret_problems = x.problems;

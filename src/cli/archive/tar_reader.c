@@ -20,7 +20,7 @@ struct tar_reader {
         struct archive *tar;
         GByteArray *window; /* the decompressed bytes from window_at on */
         int64_t window_at;
-        bool in_data, numeric_owner;
+        bool in_data, numeric_owner, paused;
         mode_t input_type;
         GHashTable *globals; /* the global records in force: GString by key */
         size_t globals_len;  /* of their keys and values */
@@ -89,6 +89,10 @@ void tar_reader_free(struct tar_reader *r) {
 
 const char *tar_reader_fault(const struct tar_reader *r) {
         return r->fault;
+}
+
+bool tar_reader_paused(const struct tar_reader *r) {
+        return r->paused;
 }
 
 static void reject(struct tar_member *m, const char *why) {
@@ -300,8 +304,9 @@ static bool members_follow(struct tar_reader *r, int64_t marker) {
                 if (!S_ISREG(r->input_type) && searched > (blank ? 64 : 1024) * MIB)
                         break;
                 const bool padded = ((uint64_t)marker + searched) % RECORD == 0;
-                if (blank && at == r->window->len && (padded || searched == MARKER) &&
-                    tar_stream_is_idle(r->stream, padded ? PADDED_MS : UNPADDED_MS))
+                r->paused = blank && at == r->window->len && (padded || searched == MARKER) &&
+                            tar_stream_is_idle(r->stream, padded ? PADDED_MS : UNPADDED_MS);
+                if (r->paused)
                         break;
                 ssize_t len = tar_stream_read(r->stream, &more);
                 if (len <= 0)

@@ -26,3 +26,4 @@ DEFINE_FREEP(tar_reader_free, struct tar_reader)
 int tar_reader_next(struct tar_reader *r, const struct tar_member **ret);
 int tar_reader_data(struct tar_reader *r, struct tar_block *ret); /* skips holes */
 const char *tar_reader_fault(const struct tar_reader *r);         /* the reason for -EBADMSG */
+bool tar_reader_paused(const struct tar_reader *r); /* an idle pipe was taken for the end */

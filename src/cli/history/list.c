@@ -384,8 +384,43 @@ void list_changed_targets(const struct session *s, const char *since, bool entri
         }
 }
 
+int list_refuse_changed_links(struct session *s, const char *since) {
+        CLEANUP(listing_done) struct listing l = listing_of(s);
+        int exit = 0;
+
+        for (guint i = 0; exit == 0 && i < s->links->len; i++) {
+                const char *const words[] = {"list", s->links->pdata[i], since};
+                cleanup_free char *link = session_shown(s, words[1]),
+                                  *to = session_shown(s, s->path);
+                exit = session_ask(s, words, 3, false, take_item, &l);
+                if (exit == 0 && l.versions->len + l.pruned->len + l.damaged->len > 0)
+                        exit = cli_fail(s->cli, CTL_USAGE,
+                                        "the symlink itself has changed since then; give %s to "
+                                        "revert the link, or %s to revert its present target",
+                                        link, to);
+        }
+        return exit;
+}
+
+/* Just before a save, its temporary file is in the directory: go back to the previous change. */
+static struct position undo_position(const struct listing *l, const struct row *row) {
+        const struct position before = position_before(&row->version);
+        const GArray *const lists[] = {l->versions, l->pruned, l->damaged};
+        struct position last = l->session->span.begin.pos;
+
+        for (size_t k = 0; k < ARRAY_LEN(lists); k++)
+                for (guint i = 0; i < lists[k]->len; i++) {
+                        const struct position at =
+                                g_array_index(lists[k], struct row, i).version.at.pos;
+                        if (position_cmp(at, last) > 0 && position_cmp(at, before) <= 0)
+                                last = at;
+                }
+        return row->temporary && strcmp(row->path, l->session->path) != 0 ? last : before;
+}
+
 void list_undo_commands(const struct cli *cli, const char *argument) {
-        g_autofree char *error = NULL;
+        g_autofree char *error = NULL, *run_dir = shell_word(cli->run_dir);
+        bool widened = false;
         struct cli quiet = *cli;
         SESSION(s, &quiet);
         CLEANUP(listing_done) struct listing l = listing_of(&s);
@@ -395,15 +430,26 @@ void list_undo_commands(const struct cli *cli, const char *argument) {
                 return;
         if (l.versions->len > 0)
                 (void)fputs("The last changes; each command also undoes those above it:\n", stderr);
-        for (guint i = 1; i <= MIN_OF(l.versions->len, UNDO_SHOWN); i++) {
+        for (guint i = 1; !widened && i <= MIN_OF(l.versions->len, UNDO_SHOWN); i++) {
                 const struct row *row = &g_array_index(l.versions, struct row, l.versions->len - i);
                 g_autofree char *change = change_text(&s, row);
-                g_autofree char *undo = session_revert_line(&s, position_before(&row->version));
+                g_autofree char *from =
+                        row->version.what & VERSION_MOVED_IN ? other_path(row) : NULL;
+                /* Reverting only the new name would delete it, so the path must cover both. */
+                for (; from && s.path[1] && !history_path_within(from, s.path); widened = true)
+                        s.path[MAX_OF(strrchr(s.path, '/') - s.path, 1)] = '\0';
+                g_autofree char *undo = session_revert_line(&s, undo_position(&l, row));
                 cleanup_free char *path = session_shown(&s, row->path), *what = cli_shown(change);
                 char mark[MARK_TEXT];
-                (void)fprintf(stderr, "  %s %s %s\n    %s\n", mark_text(row->version.at, mark),
-                              path, what, undo);
+                (void)fprintf(stderr, "  %s %s %s\n    coterie%s%s%s\n",
+                              mark_text(row->version.at, mark), path, what,
+                              cli->run_dir_given ? " --run-dir " : "",
+                              cli->run_dir_given ? run_dir : "", strchr(undo, ' '));
         }
+        if (widened)
+                (void)fputs(
+                        "That also undoes all later changes in that directory; try --dry-run.\n",
+                        stderr);
         s.cli = cli;
         list_changed_targets(&s, "", false);
 }

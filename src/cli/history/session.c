@@ -2,6 +2,7 @@
 #include "session.h"
 
 #include "base/env.h"
+#include "base/text.h"
 #include "base/when.h"
 #include "mounted/mounted.h"
 #include "txn/plan.h"
@@ -18,8 +19,8 @@ void session_done(struct session *s) {
         cleanup_fdp_(&s->socket);
         g_free(s->mountpoint);
         free(s->path);
-        if (s->pages)
-                g_ptr_array_unref(s->pages);
+        g_clear_pointer(&s->pages, g_ptr_array_unref);
+        g_clear_pointer(&s->links, g_ptr_array_unref);
         g_clear_pointer(&s->damaged, g_hash_table_destroy);
 }
 
@@ -54,9 +55,18 @@ char *session_shown(const struct session *s, const char *path) {
         return cli_shown(whole);
 }
 
+char *shell_word(const char *text) {
+        if (text_is_printable(text, strlen(text)))
+                return g_shell_quote(text);
+        g_autofree char *escaped = g_strescape(text, NULL);
+        g_autoptr(GString) word = g_string_new(escaped);
+        (void)g_string_replace(word, "'", "\\'", 0);
+        return g_strdup_printf("$'%s'", word->str);
+}
+
 char *session_revert_line(const struct session *s, struct position to) {
-        cleanup_free char *shown = session_shown(s, s->path);
-        g_autofree char *quoted = g_shell_quote(shown);
+        g_autofree char *whole = g_strconcat(s->mountpoint, s->path[1] ? s->path : "", NULL);
+        g_autofree char *quoted = shell_word(whole);
         char position[POSITION_TEXT];
 
         position_text(to, position);
@@ -98,9 +108,15 @@ static void take_known(void *known, enum history_item kind, const char *path, st
 }
 
 /* `literal` is what the session's path would be if a symlink in it were a directory. */
-static int refuse_ambiguous(struct session *s, const char *literal) {
+static int refuse_ambiguous(struct session *s, char *literal) {
         bool known = false;
 
+        if (literal[1] && g_str_has_suffix(literal, "/")) { /* the target was asked for */
+                literal[strlen(literal) - 1] = '\0';
+                g_ptr_array_add(s->links, g_strdup(literal));
+                if (!s->forgets)
+                        return 0;
+        }
         if (strcmp(literal, s->path) == 0)
                 return 0;
         int exit = session_ask(s, (const char *const[]){"known", literal}, 2, true, take_known,
@@ -131,6 +147,7 @@ int session_open_as(struct session *s, const char *argument, bool literal) {
         s->mountpoint = g_file_read_link(link, NULL);
         if (!s->mountpoint)
                 s->mountpoint = g_strdup("");
+        s->links = g_ptr_array_new_with_free_func(g_free);
         s->pages = g_ptr_array_new_with_free_func(free);
         s->damaged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         for (guint i = 0; exit == 0 && i < unfollowed->len; i++)

@@ -20,6 +20,7 @@ struct session {
         char *path;               /* in the tree */
         bool quiet;               /* failed requests print nothing */
         bool forgets;             /* it acts on the history of other nodes too */
+        GPtrArray *links;         /* symlinks at the end of the argument that led to `path` */
         GPtrArray *pages;         /* decoded items point into them */
         GHashTable *damaged;      /* paths of which a state or content was found damaged */
         struct history_mark lost; /* up to here, versions of unknown paths are; zeros: none */
@@ -87,6 +88,7 @@ bool session_may_be_directory(const struct session *s, GTree *changes);
 char *session_away_text(const struct history_gap *gap); /* g_free it */
 
 char *session_shown(const struct session *s, const char *path); /* with the mountpoint; free it */
+char *shell_word(const char *text); /* quoted and printable; g_free it */
 char *session_revert_line(const struct session *s, struct position to); /* g_free it */
 const char *mark_text(struct history_mark m, char buf[MARK_TEXT]);      /* "3.1042 (local time)" */
 const char *local_time_text(int64_t sec, char buf[32]);

@@ -20,10 +20,9 @@ static void note_unfollowed(void *ctx, const char *link, const char *rest) {
         g_autofree char *plain = g_canonicalize_filename(whole, "/");
         const char *path = resolve_below(u->mountpoint, plain);
 
-        /* A slash after the last name asks for the target, so that is not ambiguous. */
-        if (u->paths && rest[strspn(rest, "/")] && resolve_below(u->mountpoint, link) && path &&
-            txn_path_check(path) == 0)
-                g_ptr_array_add(u->paths, g_strdup(path));
+        if (u->paths && resolve_below(u->mountpoint, link) && path && txn_path_check(path) == 0)
+                g_ptr_array_add(u->paths,
+                                g_strconcat(path, strcmp(plain, link) == 0 ? "/" : "", NULL));
 }
 
 bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root) {

@@ -19,7 +19,8 @@ int plan_locate(const struct cli *cli, const char *argument, bool follow, int *r
                 char **ret_path);
 /* The same for a path of the past, whose parents and working directory may be gone or replaced.
  * With `literal`, no symlink in the tree is followed. Otherwise each one that is adds to
- * `unfollowed` what the path would be if it were a directory; free those with g_free. */
+ * `unfollowed` what the path would be if it were a directory, with a final slash if that is the
+ * link itself; free those with g_free. */
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
                      GPtrArray *unfollowed, int *ret_root, char **ret_path);
 

@@ -12,8 +12,12 @@
 void backups_mark(GArray *backups, int64_t now);
 /* Their places in the list, best first; those of one tree are adjacent. Free it. */
 size_t *backups_rank(GArray *backups);
+/* Whether their positions allow that b continues `earlier`, of the same named tree. The sequence
+ * number goes on across epochs, so neither part of a position falls within one history. */
+bool backup_may_follow(const struct backup *b, const struct backup *earlier);
 /* Whether b may be wanted although `better`, of the same tree and list, outranks it: it has a later
- * date or, if they name no tree, `better` looks like a new start after the loss of a database. */
+ * date, `better` cannot follow it or, if they name no tree, `better` looks like a new start after
+ * the loss of a database. */
 bool backup_contests(const struct backup *b, const struct backup *better);
 const char *backup_mark_name(enum backup_mark mark);
 const char *backup_mark_meaning(enum backup_mark mark);
