@@ -111,10 +111,10 @@ def a_failed_unit_is_not_started_again(net: Network, one: Node, two: Node, _: No
                    grep -E '^(standby|reload)' $example >>nginx.conf
                    systemctl restart coterie-service''')
         one.run(f"echo 'add_header X-Release 5;' >{TREE}/{RELEASE}")
-        check_serves(net, 5)
         assert 'two' in one.run('coterie service wait nginx', 1)  # a failed unit is not standby
         two.run('systemctl reset-failed nginx')
         eventually(one, 'coterie service wait nginx', 'is current')
+        check_serves(net, 5)
     one.run('pcs resource cleanup web')
 
 
