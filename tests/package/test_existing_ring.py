@@ -132,6 +132,8 @@ def only_coterie_leaves_a_node(one: Node, two: Node, three: Node) -> None:
 @test
 def a_script_is_warned_and_goes_on(one: Node, two: Node, _: Node) -> None:
     says(one, 'remove three', WARNING)
+    with undisturbed(one, two):
+        declines(one, 'add three --address 10.79.0.3')
     two.run('systemctl stop corosync')
     one.wait(lambda status: not status['cluster']['quorate'])
     declines(one, 'force-quorum')
@@ -146,6 +148,16 @@ def a_stopped_corosync_stays_stopped(one: Node, two: Node, _: Node) -> None:
     with undisturbed(two):
         says(one, 'add two', 'start corosync there first', 1)
         says(two, 'create --existing-ring', 'corosync is not running', 1)
+        one.run('systemctl stop manager')
+        says(one, 'add two', 'start corosync there first', 1)
+        assert '[y/N]' in two.run('echo n | script -qec "coterie cluster retire" /dev/null', 1)
+
+
+@test
+def coterie_leaves_a_node_whose_corosync_conf_is_gone(_: Node, two: Node, __: Node) -> None:
+    two.run(f'rm {CONF}')
+    says(two, 'retire --keep-corosync', 'retired this node')
+    two.run('systemctl is-active coterie', 3)
 
 
 @test

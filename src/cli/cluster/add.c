@@ -284,8 +284,9 @@ static int check_host_name(const struct adding *a) {
 }
 
 static int send_conf(struct adding *a, const char *request) {
-        json_auto_t *reply = remote_ask(
-                a->remote, json_pack("{ssss}", "request", request, "conf", a->file->text));
+        json_auto_t *reply =
+                remote_ask(a->remote, json_pack("{sssssb}", "request", request, "conf",
+                                                a->file->text, "foreign_ring", ring_is_foreign()));
 
         return reply ? 0 : CTL_FAILED;
 }
@@ -449,6 +450,10 @@ static int join(struct adding *a) {
         int exit = send_conf(a, "check");
         if (exit == 0 && arg_given(a->arguments, "--dry-run"))
                 return rehearse(a);
+        if (exit == 0 && !member && !a->in_ring)
+                exit = ring_users_confirm(
+                        a->cli, a->where.status, NULL,
+                        "This puts the machine into their ring, and starts corosync there. To leave that to them, first add it with their tool, such as pcs");
         if (exit == 0 && !member)
                 exit = start(a);
         if (exit != 0 || (exit = await_sync(a)) != 0 || (exit = give_vote(a)) != 0)
@@ -467,7 +472,9 @@ static int join(struct adding *a) {
                                quorum_is_forced(a->where.status) ? "; the quorum is still forced"
                                                                  : "");
         return cli_done(a->cli, "%s is synced; the cluster has %zu nodes%s", a->name, n,
-                        n == 2 ? ". It needs both to be writable, so add a third" : "");
+                        n == 2 && !json_is_true(where_cluster(&a->where, "two_node"))
+                                ? ". It needs both to be writable, so add a third"
+                                : "");
 }
 
 int cluster_add(struct cli *cli) {

@@ -100,7 +100,7 @@ const struct cli_command command_cluster = COMMAND(
                                            OPTION("--existing-ring", "use the running corosync as it is; NAME is then optional"))),
                 COMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
                            .options =
-                                   OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"))),
+                                   OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"), YES_OPTION)),
                 {.name = "enroll", .run = cluster_enroll},
                 COMMAND("leave", NULL, cluster_leave, "stop this node's daemon, unless the others would lose their quorum",
                            .options = OPTIONS(OPTION("--force", "even if they would"))),

@@ -226,7 +226,8 @@ static char *check_ring(const struct host *h, const json_t *running) {
 int cluster_create_on_ring(struct cli *cli) {
         if (arg_given(&cli->args, "--name") || arg_given(&cli->args, "--address"))
                 return cli_usage(cli, "--existing-ring takes the name and addresses from corosync");
-        const struct host_plan plan = {.role = HOST_FOUNDS, .keeps_corosync = true};
+        const struct host_plan plan = {
+                .role = HOST_FOUNDS, .keeps_corosync = true, .foreign_ring = true};
         json_auto_t *running = running_conf_read();
         const char *cluster = cli_text(running, "totem.cluster_name");
         CLEANUP(host_done) struct host h;

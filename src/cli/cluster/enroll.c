@@ -101,6 +101,7 @@ static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
         struct host_plan plan = {.corosync_conf = cli_text(request, "conf"),
                                  .key = e->key,
                                  .keeps_corosync = e->ring_node != 0,
+                                 .foreign_ring = cli_flag(request, "foreign_ring"),
                                  .role = e->enrolled ? HOST_REJOINS : HOST_JOINS};
 
         if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0 ||

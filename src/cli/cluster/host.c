@@ -217,6 +217,12 @@ char *host_carry_out(const struct host *h, const struct host_plan *plan) {
         problem = problem ?: make_directories(&h->options);
         problem = problem ?: prepare_database(h, plan);
         problem = problem ?: end_standalone();
+        if (!problem && plan->keeps_corosync && plan->foreign_ring &&
+            (g_mkdir_with_parents("/etc/coterie", 0755) < 0 ||
+             !g_file_set_contents(RING_IS_FOREIGN, "", 0, NULL)))
+                return g_strdup("cannot create " RING_IS_FOREIGN);
+        if (!problem && !plan->keeps_corosync)
+                (void)unlink(RING_IS_FOREIGN); /* an earlier cluster may have left it */
         if (plan->keeps_corosync) {
                 free(SYSTEMCTL("reset-failed", "coterie.service"));
                 problem = problem ?: SYSTEMCTL("enable", "coterie.service");

@@ -40,6 +40,7 @@ struct host_plan {
         GBytes *key;
         enum { HOST_FOUNDS, HOST_JOINS, HOST_REJOINS /* with the database that it has */ } role;
         bool keeps_corosync; /* its files and its service; corosync_conf and key are not used */
+        bool foreign_ring;   /* see ring_users.h */
 };
 /* Has corosync check the plan, and changes nothing. */
 char *host_check(const struct host *h, const struct host_plan *plan);

@@ -126,13 +126,14 @@ int cluster_retire(struct cli *cli) {
 
         if (problem)
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
-        if (!h.corosync)
+        /* pcs deletes corosync.conf on a node that it removes. */
+        if (!h.corosync && !(ring_is_foreign() && !h.options.standalone.number))
                 return cli_done(cli,
                                 "this machine is not a node of a cluster; nothing was changed");
-        const bool keep = arg_given(&cli->args, "--keep-corosync");
+        const bool keep = arg_given(&cli->args, "--keep-corosync") || !h.corosync;
         const bool needed = cli_flag(h.status, "primary") && !arg_given(&cli->args, "--force");
         const struct where w = {.status = h.status};
-        if (needed && keep &&
+        if (needed && keep && h.corosync &&
             quorum_spare_votes(&w, &h.corosync->conf) <
                     json_integer_value(where_cluster(&w, "votes_own")))
                 return cli_fail(

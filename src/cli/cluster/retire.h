@@ -9,7 +9,7 @@
 #include "cli.h"
 
 #define RETIRE_HARM                                                                                \
-        "corosync stops on a retired node, and they stop or fail with it: a cluster manager moves the node's resources, and may fence it. --keep-corosync takes only Coterie off the node"
+        "corosync stops on a retired node and loses its files, and they stop or fail with it: a cluster manager moves the node's resources, and may fence it. --keep-corosync takes only Coterie off the node"
 
 /* `coterie cluster retire`. Returns the exit code. */
 int cluster_retire(struct cli *cli);

@@ -6,6 +6,10 @@
 #include <glib.h>
 #include <string.h>
 
+bool ring_is_foreign(void) {
+        return g_file_test(RING_IS_FOREIGN, G_FILE_TEST_EXISTS);
+}
+
 static bool has_member(const json_t *processes, const json_t *status) {
         for (size_t i = 0; i < json_array_size(processes); i++) {
                 const json_t *p = json_array_get(processes, i);
@@ -30,6 +34,8 @@ char *ring_users(const json_t *status, const char *own_group) {
                 if (g_strcmp0(name, own_group) != 0 && !has_member(processes, status))
                         g_string_append_printf(list, "%s%s", list->len > 0 ? ", " : "", shown);
         }
+        if (list->len == 0 && ring_is_foreign())
+                g_string_append(list, "none just now, but " RING_IS_FOREIGN " exists");
         return g_string_free(list, list->len == 0);
 }
 

@@ -1,8 +1,13 @@
 /* ring_users.h: the other programs that use corosync, such as Pacemaker, dlm or a second tree. They
- * are known by their process groups, on all nodes of the ring. Private to the command. */
+ * are known by their process groups, on all nodes of the ring. While they are stopped, only the
+ * file RING_IS_FOREIGN tells of them. Private to the command. */
 #pragma once
 
 #include "conf_files.h"
+
+/* Empty. It exists on the nodes of a tree that was founded with --existing-ring. */
+#define RING_IS_FOREIGN "/etc/coterie/existing-ring"
+bool ring_is_foreign(void);
 
 /* Their groups as a list for a message, or NULL if there are none; g_free it. This tree's groups
  * are those of the members in `status`, and `own_group`. Either may be NULL. */

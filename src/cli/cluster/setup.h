@@ -8,7 +8,7 @@
  *          |                               | ring_node (its id, if it is in the caller's ring)
  * accounts | ids                           | accounts (see ctl/accounts.h)
  * check    | conf                          |
- * start    | conf                          |
+ * start    | conf, foreign_ring            |
  * status   |                               | status (absent if the daemon does not answer)
  *
  * `remove` does the same:
