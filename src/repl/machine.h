@@ -31,7 +31,7 @@
 #define REPL_CONFLICT_BYTES (OP_PAYLOAD_MAX + MIB) /* kept of operations that are not yet stable: the largest one fits */
 #define REPL_TIMER_CHECK    1u         /* what is owed; grace; forgetful wait; back-off */
 #define REPL_ACK_IDLE_MS    10u        /* an acknowledgement that nobody waits for: others learn from it what is stable, and then tell their watchers */
-#define REPL_ACK_BATCH_MS   100u       /* the same for operations that were answered early */
+#define REPL_ACK_BATCH_MS   100u       /* the same for operations that were answered early, in a small cluster */
 #define REPL_FOLLOWED_MS    50u        /* the longest wait of SUBMIT_FOLLOWED, should the next operation fail to come */
 #define REPL_WITHDRAWN_MS   300u       /* for an operation under way whose caller was interrupted */
 

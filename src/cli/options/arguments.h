@@ -28,13 +28,12 @@ struct cli_option {
         bool inherited;    /* the subcommands take it too */
         bool ago;          /* a following "ago", or a time after "today", belongs to the value */
 };
-#define OPTION(spec_, ...)                                                                         \
-        { .spec = (spec_), .help = __VA_ARGS__ }
-#define OPTIONS(...)      ((const struct cli_option[]){__VA_ARGS__, {0}})
-#define SUBCOMMANDS(...)  ((const struct cli_command[]){__VA_ARGS__, {0}})
-#define OPTION_JSON       OPTION("--json", "print JSON", .inherited = true)
-#define OPTION_JSON_LINES OPTION("--json", "print one JSON object per line", .inherited = true)
-#define POSITIVE_COUNT    .parse = parse_count, .min = 1, .valid = "1 or more"
+#define OPTION(spec_, ...) {.spec = (spec_), .help = __VA_ARGS__}
+#define OPTIONS(...)       ((const struct cli_option[]){__VA_ARGS__, {0}})
+#define SUBCOMMANDS(...)   ((const struct cli_command[]){__VA_ARGS__, {0}})
+#define OPTION_JSON        OPTION("--json", "print JSON", .inherited = true)
+#define OPTION_JSON_LINES  OPTION("--json", "print one JSON object per line", .inherited = true)
+#define POSITIVE_COUNT     .parse = parse_count, .min = 1, .valid = "1 or more"
 #define DURATION(from, to, text)                                                                   \
         .parse = parse_duration, .min = (from), .max = (to), .valid = (text)
 
@@ -61,7 +60,7 @@ struct cli_command {
         int (*run)(struct cli *cli); /* returns the exit code; NULL: a subcommand is required */
 };
 #define COMMAND(name_, operands_, run_, ...)                                                       \
-        { .name = (name_), .operands = (operands_), .run = (run_), .summary = __VA_ARGS__ }
+        {.name = (name_), .operands = (operands_), .run = (run_), .summary = __VA_ARGS__}
 
 #define FOR_OPTIONS(o, c) for (const struct cli_option *o = (c)->options; (o) && (o)->spec; (o)++)
 #define FOR_SUBCOMMANDS(s, c)                                                                      \

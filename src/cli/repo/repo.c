@@ -65,7 +65,7 @@ enum verb {
 };
 
 static int cli_repo(struct cli *cli) {
-        static int (*const commands[])(struct repo_session * s) = {
+        static int (*const commands[])(struct repo_session *s) = {
                 repo_command_init,    repo_command_backup, repo_command_list,  repo_command_diff,
                 repo_command_restore, repo_command_verify, repo_command_prune, repo_command_export,
                 repo_command_import,  repo_command_ls,     repo_command_cat,   repo_command_forget,

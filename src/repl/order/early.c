@@ -73,6 +73,14 @@ bool early_is_unhurried(const struct repl *r) {
                r->early->bytes + r->window_used < r->config.window_bytes / HURRY_DIVISOR;
 }
 
+/* Every member gets every acknowledgement, so larger clusters send them less often. */
+uint64_t early_batch_ms(const struct repl *r) {
+        enum { MEMBERS_PER_STEP = 8, STEPS_MAX = 3 /* stays below REPL_LATE_MS */ };
+        uint64_t steps = MIN_OF(1 + r->n_members / MEMBERS_PER_STEP, (size_t)STEPS_MAX);
+
+        return MIN_OF(steps * REPL_ACK_BATCH_MS, repl_ack_timeout(r) / 10 + 1);
+}
+
 bool early_names_lock(const struct tree *t, const struct op *op) {
         struct rule_lock lock;
 

@@ -21,6 +21,7 @@ bool early_elsewhere(const struct repl *r);
 bool early_applies(const struct repl *r, const struct request *q);
 /* Whether a message with nothing but such requests may have TRAFFIC_UNHURRIED. */
 bool early_is_unhurried(const struct repl *r);
+uint64_t early_batch_ms(const struct repl *r); /* how long their acknowledgement may wait */
 /* Lock directories. Ask the first before the operation is applied, and the second after. */
 bool early_names_lock(const struct tree *t, const struct op *op);
 bool early_took_lock(const struct change_set *changes);

@@ -94,7 +94,7 @@ static void own_ack(struct repl *r) {
         uint64_t medium = MIN_OF(r->medium, seq);
         if (seq < me->acked || r->n_members == 0)
                 return;
-        uint64_t idle_ms = MIN_OF((uint64_t)REPL_ACK_BATCH_MS, repl_ack_timeout(r) / 10 + 1);
+        uint64_t idle_ms = early_batch_ms(r);
         for (uint64_t s = MAX_OF(me->acked + 1, r->recent_first); s <= seq && s < r->recent_first + r->recent_n; s++)
                 if (recent_at(r, s)->urgency == URGENCY_NOW)
                         r->ack_wanted = s;
