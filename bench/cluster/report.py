@@ -190,8 +190,8 @@ def headline_table(phase: Phase) -> str:
     """The best figure of each line is bold."""
     def line(label: str, values: Sequence[float | None], less_is_better: bool) -> Cells:
         known = [value for value in values if value is not None]
-        best = sorted(known, reverse=not less_is_better)[:1]
-        cells = ['' if v is None else f'**{number(v)}**' if v in best else number(v)
+        best = [number(value) for value in sorted(known, reverse=not less_is_better)[:1]]
+        cells = ['' if v is None else f'**{number(v)}**' if number(v) in best else number(v)
                  for v in values]
         return {f'{phase.nodes} node' + 's' * (phase.nodes > 1): label,
                 **dict(zip(PEERS.values(), cells))}
