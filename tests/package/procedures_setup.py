@@ -125,11 +125,15 @@ def restart_and_crash(cluster, restart, upgrade, crash, scrub):
 
 
 @test
-@follows(('Sync level', 1), ('Temporary names', 1), ('Quotas', 1))
-def choose_settings(cluster, level, names, quotas):
+@follows(('Sync level', 1), ('Acknowledgement', 1), ('Temporary names', 1), ('Quotas', 1))
+def choose_settings(cluster, level, acknowledgement, names, quotas):
     nodes = one, two, _ = list(cluster.nodes.values())
     level.run(1, one)
     assert one.run('coterie get sync_level') == 'file\n'
+    acknowledgement.run(1, one)
+    assert one.run('coterie get acknowledge') == 'local\n'
+    assert two.run('coterie get acknowledge') == 'all\n'
+    one.run('coterie set acknowledge=all')
     names.run(1, one)
     assert two.run('coterie get temp_names').strip() == ''
     quotas.run(1, one)
