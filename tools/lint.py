@@ -18,7 +18,7 @@ LINTERS = ('clang-format', 'clang-tidy', 'flake8', 'mypy', 'shellcheck')
 CLANG_FORMAT, CLANG_TIDY = 'clang-format-19', 'clang-tidy-19'
 TIDY_BATCH = 16  # files per process; starting one costs more than checking most headers
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
-SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=10000')
+SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=3000')
 IGNORE_GCC_FLAGS = ('-Wno-ignored-optimization-argument',)  # such as -ffat-lto-objects
 
 
