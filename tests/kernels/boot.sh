@@ -17,6 +17,7 @@ source=$(realpath "$(dirname "$0")/../..")
 script=$(realpath "${3:-$source/tests/kernels/guest.sh}")
 arguments=("$bin" "${@:4}")
 cache=$bin/../kernels
+kills=${COTERIE_KILLS:-}
 
 skip() {
         echo "skipped: $1"
@@ -71,6 +72,7 @@ END
 } >"$work/initrd/init"
 cat >"$work/initrd/job" <<END
 export PATH=/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 PYTHONUNBUFFERED=1 TMPDIR=/run/tmp
+export COTERIE_KILLS=${kills@Q}
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
