@@ -1,7 +1,7 @@
 #!/bin/bash
 # Installs the Debian packages that building (and with --tests: testing) Coterie needs; only those that are missing. Root.
 # Their services are neither started nor enabled: the tests run their own, in namespaces.
-# usage: tools/install-packages.sh [--tests [quick|full|nightly]]
+# usage: tools/install-packages.sh [--tutorial | --tests [quick|full|nightly]]
 set -euo pipefail
 
 build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev nettle-dev
@@ -18,11 +18,12 @@ nightly="cppcheck dbus haproxy lintian qemu-system-x86 spin"
 wanted=$build
 case "$*" in
 "") ;;
+--tutorial) wanted="$build corosync e2fsprogs iproute2" ;;
 "--tests quick") wanted="$build $quick" ;;
 --tests | "--tests full") wanted="$build $quick $full" ;;
 "--tests nightly") wanted="$build $quick $full $nightly" ;;
 *)
-        echo "usage: tools/install-packages.sh [--tests [quick|full|nightly]]" >&2
+        echo "usage: tools/install-packages.sh [--tutorial | --tests [quick|full|nightly]]" >&2
         exit 2
         ;;
 esac

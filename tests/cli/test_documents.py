@@ -157,7 +157,7 @@ def what_documents_name_is_there(t):
 OURS = r'(coterie|coteried|mount -t coterie)( |$)|(?:cat|grep -H \.) /mnt/coterie/|echo .*> /mnt/coterie/|(mkdir -p|getfattr .*) /mnt/coterie/|ln -s \.coterie/'
 
 
-OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json'}
+OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json', 'console'}  # cli.tutorial runs the last
 
 
 def code(text):
@@ -215,6 +215,7 @@ OTHERS = (
     (r'tools/test\.sh', 'this very test is run by it'),
     (r'tools/install-packages\.sh', 'tools/test.sh begins with it'),
     (r'tools/quickstart\.sh', 'it installs, and mounts where it lies: whoever has a checkout runs it'),
+    (r'tools/tutorial\.sh', 'cli.tutorial runs it'),
     (r'tools/cluster\.sh down$', 'tests/cluster runs it'),
     (r'tools/package\.sh$', 'package.build runs it'),
     (r'apt install ./build/package/', 'package.install installs the same packages by dpkg'),

@@ -1,0 +1,161 @@
+"""tools/tutorial.sh works, also on bad days, and the documents show what commands really print."""
+import os
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+from daemon import wait_until
+from harness import eq, group_options, test
+from machine import need_loop, run
+from transcripts import ROOT, Page, comparable, pages_with_blocks
+
+group_options(__name__, seconds=60)
+SCRIPT = ROOT / 'tools/tutorial.sh'
+PROGRAMS = ('corosync', 'ip')
+
+
+def tutorial(*words):
+    return run(SCRIPT, *words, timeout=600).stdout
+
+
+def on(node, command):
+    return tutorial('shell', node, 'set -e; ' + command)
+
+
+def use_directory(t):
+    need_loop()
+    os.environ['COTERIE_TUTORIAL_DIR'] = str(t.dir / 'the state')
+    return t.dir / 'the state'
+
+
+# The pages run in this order on one cluster, each after the function that prepares for it.
+SCENARIOS = {
+    'docs/guide/tutorial.md': None,
+    'README.md': None,
+}
+
+
+@test(needs_fuse=False)
+def every_console_block_has_a_scenario(t):
+    eq(pages_with_blocks(), set(SCENARIOS))
+    (t.dir / 'new.md').write_text('1. Look:\n\n   ```console\n   root@node1:~# true\n   ```\n')
+    eq(pages_with_blocks(t.dir), {'new.md'})
+    expect_failure(t.dir / 'new.md', 'is indented')
+
+
+@test(needs_fuse=False)
+def masks_hide_only_what_varies(t):
+    text = (ROOT / 'docs/guide/tutorial.md').read_text()
+    for old, new in (('1 of 3 votes', '2 of 3 votes'), ('  synced', '  joining'),
+                     ('fault  ', 'advice '), ('2     root', '1     root'), ('PID', 'PROCESS'),
+                     ('token 3650', 'token 3000'), (', on disk', ', flushed')):
+        eq(comparable(text.replace(old, new)) == comparable(text), False, old)
+    eq(comparable('advice  clock  wrong\n      remedy: set it\nok  daemon  pid 7\n'),
+       comparable('ok clock right\nok daemon pid 1234\n'))
+
+
+def expect_failure(page, message):
+    try:
+        Page(page, patience=0).run()
+    except AssertionError as error:
+        assert message in str(error), error
+    else:
+        raise AssertionError(f'{page} has passed')
+
+
+@test(timeout=900, programs=PROGRAMS)
+def documents_show_real_output(t):
+    use_directory(t)
+    tutorial()
+    for name, prepare in SCENARIOS.items():
+        if prepare:
+            prepare()
+        Page(ROOT / name, write='COTERIE_WRITE_GOLDEN' in os.environ).run()
+    planted = t.dir / 'planted.md'
+    planted.write_text('```console\nroot@node1:~# coterie version\ncoterie 0.0.1\n```\n')
+    expect_failure(planted, 'is stale')
+    Page(planted, write=True).run()
+    Page(planted).run()
+    tutorial('down')
+
+
+def sandboxed():
+    """The other mount namespaces in which a process runs."""
+    spaces = run('find', *Path('/proc').glob('[0-9]*/ns/mnt'), '-printf', '%l\n', check=False)
+    return set(spaces.stdout.split()) - {os.readlink('/proc/self/ns/mnt')}
+
+
+def interrupt_start(state, number):
+    with subprocess.Popen([SCRIPT], start_new_session=True, stdout=subprocess.DEVNULL) as start:
+        wait_until((state / 'nodes/node1').exists, 200, 'the first node')
+        os.killpg(start.pid, number)
+
+
+@test(timeout=900, programs=PROGRAMS)
+def the_host_stays_as_it_was(t):
+    """Its clone is below /mnt, its /run is small, and it has a Coterie of its own."""
+    state = use_directory(t)
+    interrupt_start(state, signal.SIGINT)
+    eq((state.exists(), sandboxed()), (False, set()))
+    interrupt_start(state, signal.SIGKILL)
+
+    shutil.copytree(ROOT / 'tools', t.dir / 'mnt/a clone/tools')
+    for name in ('coterie', 'coteried'):
+        shutil.copy(Path(os.environ['COTERIE_BIN'], name), t.dir / 'mnt')
+    (t.dir / 'etc/coterie').mkdir(parents=True)
+    (t.dir / 'etc/coterie/coterie.conf').write_text('nonsense\n')
+    run('cp', '-a', '/etc/alternatives', '/etc/passwd', '/etc/group', t.dir / 'etc')
+    tutorial('down')
+    eq((state.exists(), sandboxed()), (False, set()))
+    run('unshare', '--mount', 'sh', '-ec', '''
+        mount -n -t tmpfs -o size=64k tmpfs /run; mount --bind mnt /mnt; mount --bind etc /etc
+        look() { ls -lR --full-time /etc; cat /proc/self/mounts; }
+        before=$(look)
+        COTERIE_BIN=/mnt "/mnt/a clone/tools/tutorial.sh"
+        test "$(look)" = "$before"''', cwd=t.dir, timeout=600)
+    on(1, 'echo kept >/etc/cluster.d/file; touch /etc/own')
+    tutorial('up')
+    eq(on(2, 'test ! -e /etc/own; cat /etc/cluster.d/file'), 'kept\n')
+
+    busy = 'cd /etc/cluster.d; exec 3>>file; echo more >&3; echo open; read'
+    with subprocess.Popen([SCRIPT, 'shell', '3', busy], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as shell:
+        eq(shell.stdout.readline(), b'open\n')
+        tutorial('down')
+        shell.wait(100)
+    tutorial('down')
+    eq((state.exists(), sandboxed()), (False, set()))
+
+
+def refused(message, *argv, **options):
+    done = run(*argv, check=False, **options)
+    assert done.returncode != 0 and message in done.stderr, done
+
+
+@test
+def foreign_processes_and_files_are_spared(t):
+    state = use_directory(t)
+    (state / 'nodes').mkdir(parents=True)
+    refused('holds other files', SCRIPT, 'down')
+    with subprocess.Popen(['sh', '-ec', 'cat; true'], stdin=subprocess.PIPE) as other:
+        boot = Path('/proc/sys/kernel/random/boot_id').read_text()
+        (state / 'tutorial.pid').write_text(f'{other.pid} 1 {boot}')
+        (state / 'nodes/switch.pid').write_text(f'{other.pid}\n')
+        (state / 'ready').touch()
+        refused('is not running', SCRIPT, 'shell', 1)
+        tutorial('down')
+    eq((other.returncode, state.exists()), (0, False))
+
+
+@test
+def what_is_missing_is_named(t):
+    state = use_directory(t)
+    refused('usage:', SCRIPT, 'shell', 4)
+    refused('need root', shutil.copy(SCRIPT, t.dir), user=65534, cwd=t.dir)
+    refused('lacks coteried', 'env', f'COTERIE_BIN={t.dir}', SCRIPT)
+    for message, setup in (('/dev/fuse', 'touch /dev/fuse'),
+                           ('loop device', 'mknod /dev/fuse c 10 229; touch /dev/loop-control')):
+        refused(message, 'unshare', '--mount', 'sh', '-ec',
+                f'mount -n -t tmpfs tmpfs /dev; {setup}; "$0"', SCRIPT)
+    eq(state.exists(), False)
