@@ -49,10 +49,11 @@ sandbox_runs() { # sets $sandbox
 }
 is_ready() { sandbox_runs && [ -e "$dir/ready" ]; }
 need_cluster() { is_ready || die "the cluster is not running; start it with: $self"; }
-cluster() {
-        nsenter "--mount=/proc/$sandbox/ns/mnt" "--pid=/proc/$sandbox/ns/pid_for_children" \
+exec_cluster() {
+        exec nsenter "--mount=/proc/$sandbox/ns/mnt" "--pid=/proc/$sandbox/ns/pid_for_children" \
                 "${clean_env[@]}" $inner/tools/cluster.sh --dir $inner/state/nodes "$@"
 }
+cluster() { (exec_cluster "$@"); }
 
 # Creates the directory and locks it. Whoever held the lock before may have removed the directory.
 lock() {
@@ -157,7 +158,8 @@ shell() { # NODE [COMMAND...]
         local arguments=(--norc)
         [ $# -eq 1 ] || arguments+=(-c "${*:2}")
         need_cluster
-        cluster exec "$1" env -C /root 'PS1=\u@\h:\w\$ ' bash "${arguments[@]}"
+        # If `down` kills this shell, the calling one must see the signal to reset the terminal.
+        exec_cluster exec "$1" env -C /root 'PS1=\u@\h:\w\$ ' bash "${arguments[@]}"
 }
 
 ring_has() { # NODE COUNT
