@@ -154,7 +154,8 @@ def what_documents_name_is_there(t):
 # --- commands in documents
 
 # What is run here: our programs, and what others do in the tree.
-OURS = r'(coterie|coteried|mount -t coterie)( |$)|(?:cat|grep -H \.) /mnt/coterie/|echo .*> /mnt/coterie/|(mkdir -p|getfattr .*) /mnt/coterie/|ln -s \.coterie/'
+TREE = r'(?:/etc/cluster\.d|/mnt/coterie)'
+OURS = rf'(coterie|coteried|mount -t coterie)( |$)|(?:cat|grep -H \.) {TREE}/|echo .*> {TREE}/|(mkdir -p|getfattr .*) {TREE}/|ln -s \.coterie/'
 
 
 OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json', 'console'}  # cli.tutorial runs the last
@@ -202,13 +203,13 @@ def all_shown():
 
 
 # A cluster's; tests/cluster runs them.
-CLUSTER = [r'coterie cluster (?!init --db|join --db)', r'coteried --db /var/lib/coterie/tree.db /mnt/coterie$']
+CLUSTER = [r'coterie cluster (?!init --db|join --db)', rf'coteried --db /var/lib/coterie/tree.db {TREE}$']
 # They want a terminal or never end: the command's own test runs them.
 OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.repo_pipes
             r'coterie (edit|service wait) ',  # cli.service
             r'coterie service adopt ',  # it changes the machine; cluster.adopt, package.guide
             r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
-            r'coterie top$', r'coterie watch', r'cat /mnt/coterie/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
+            r'coterie top$', r'coterie watch', rf'cat {TREE}/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
 
 # Commands of other programs, by the reason why they are not run here.
 OTHERS = (
@@ -231,7 +232,7 @@ OTHERS = (
     (r'bench/', 'a benchmark takes minutes of a quiet machine'),
     (r'tests/kernels/boot\.sh ', 'the entries kernel.* run it'),
     (r'coterie-sim ', 'the entries sim.* run it'),
-    (r'ln -s /mnt/coterie/.coterie/metrics ', 'another program looks there'),
+    (rf'ln -s {TREE}/.coterie/metrics ', 'another program looks there'),
     (r'(age|ssh|restic) .*\| coterie ', 'cli.repo_pipes runs it'),
     (r'bpftrace ', 'it wants a kernel with uprobes'),
 )
@@ -330,7 +331,7 @@ def run_online(stage, command, origin):
     command = re.sub(r'(coterie bench write .*--max-time) \d+', r'\1 1', command)
     if ' bench ' in command:
         (stage.d.mnt / 'tmp').mkdir(exist_ok=True)
-    if '/mnt/coterie/etc' in command:
+    if re.search(TREE + '/etc', command):
         (stage.d.mnt / 'etc').mkdir(exist_ok=True)
     if 'node get' in command or '.coterie/nodes/' in command:  # gone when the daemon ended meanwhile
         stage.d.coterie('node', 'set', 'role', 'standby')
