@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 """map.py SOURCE_DIR: the code map of docs/ARCHITECTURE.md names every folder of src, tests and bench, and no file or folder that is not there;
-and this check can fail."""
+its tables of threads agree with the source; and these checks can fail."""
 import glob
 import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 NAME = re.compile(r'`([\w./*-]+)`')
 FILE = re.compile(r'\.(c|h|md|py|cmake)$')
+THREAD_START = re.compile(
+    r'\b(?:thread_start\(|work_queue_new\(|thread_loop_start\([^,]+,)\s*([^,]+),')
+THREAD_ROW = re.compile(r'^\| `?([\w-]+)[^|]*\| `(src/[\w/]+\.c)` \|', re.M)
 
 
 def missing(source, text):
@@ -38,6 +42,23 @@ def unnamed(source, text):
     return sorted(f for f in folders if not re.search(r'`%s[`/]' % re.escape(f), text))
 
 
+def started_threads(source):
+    """(name, file) of each thread. src/base only starts threads on behalf of its callers."""
+    files = {name: Path(source, name).read_text(encoding='utf-8')
+             for name in glob.glob('src/**/*.[ch]', root_dir=source, recursive=True)
+             if not name.startswith('src/base/')}
+    macros = dict(re.findall(r'#define (\w+) +"(.*)"', ''.join(files.values())), NULL='unnamed')
+    return {(macros.get(name, name.strip('"')), file)
+            for file, code in files.items() for name in THREAD_START.findall(code)}
+
+
+def wrong_threads(started, text):
+    section = text.partition('\n## Threads\n')[2].partition('\n## ')[0]
+    listed = set(THREAD_ROW.findall(section))
+    return (['thread not listed: %s of %s' % thread for thread in sorted(started - listed)]
+            + ['no such thread: %s of %s' % thread for thread in sorted(listed - started)])
+
+
 def main():
     source = sys.argv[1]
     with open(os.path.join(source, 'docs/ARCHITECTURE.md'), encoding='utf-8') as f:
@@ -45,6 +66,10 @@ def main():
     bad = ['not there: ' + name for name in missing(source, text)] + ['not named: ' + name for name in unnamed(source, text)]
     if missing(source, '`src/core/*.c`, `nowhere.c`') != ['src/core/nowhere.c'] or not {'src/core', 'src/fs/virtual'} <= set(unnamed(source, '')):
         bad.append('this check cannot fail')
+    started = started_threads(source)
+    bad += wrong_threads(started, text)
+    if len(wrong_threads(started, text.replace('| `store` |', '| `other` |'))) < 2:
+        bad.append('the check of threads cannot fail')
     print('\n'.join(bad), end='\n' if bad else '')
     return 1 if bad else 0
 
