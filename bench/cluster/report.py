@@ -28,7 +28,7 @@ def ratio(ours: Result | None, theirs: Result | None) -> str:
     if not ours or not theirs:
         return ''
     value = round(ours.rate / theirs.rate, 2)
-    return f'**{value:.2f}**' if value < 1 else f'{value:.2f}'
+    return f'*{value:.2f}*' if value < 1 else f'{value:.2f}'
 
 
 def rate(result: Result | None) -> str:
