@@ -13,7 +13,6 @@ from units import Machine, wait
 
 FACTOR = float(os.environ.get('COTERIE_TIMEOUT_FACTOR', '1'))
 NAMES = ('one', 'two', 'three', 'four', 'five')
-TREE = '/mnt/coterie'  # as in the manual's examples
 CLONE_NEWNET = 0x40000000
 LINK = '''[Unit]
 DefaultDependencies=no
@@ -53,9 +52,7 @@ class Node(Host):
         self.place = network.work / name
         super().__init__(roots.make_root(self.place), network.build)
         self.systemctl('disable', 'coterie')
-        self.mkdir(TREE)
-        self.write(SETTINGS[1:], (SOURCE / 'cmake/package/coterie.conf').read_text()
-                   .replace('/etc/cluster.d', TREE))
+        self.write(SETTINGS[1:], (SOURCE / 'cmake/package/coterie.conf').read_text())
         self.write('etc/hostname', name + '\n')
         self.write(UNITS + 'link.service', LINK % address)
         self.write(CONF[1:], DEBIAN)

@@ -16,7 +16,8 @@ import procedures_recover
 import procedures_setup
 import registry
 import roots
-from network import CONF, NAMES, TREE, Network, Node, on_all
+from hosts import TREE
+from network import CONF, NAMES, Network, Node, on_all
 from roots import group_options
 
 group_options(__name__, tier='nightly', includes=[procedures_setup, procedures_change,

@@ -1,8 +1,9 @@
 """The guide: changing the cluster. See operations.py."""
 import json
 
+from hosts import TREE
 from manual import follows
-from network import CONF, TREE
+from network import CONF
 from procedures_setup import read, spoils
 from roots import test
 

@@ -1,8 +1,9 @@
 """The guide: lost nodes, lost files and damaged databases. See operations.py."""
 import os
 
+from hosts import TREE
 from manual import follows
-from network import CONF, SETTINGS, TREE
+from network import CONF, SETTINGS
 from procedures_change import add, wait_alone
 from procedures_setup import DB, read, single_node, spoils
 from roots import test

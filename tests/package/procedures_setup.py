@@ -2,8 +2,9 @@
 import re
 import textwrap
 
+from hosts import TREE
 from manual import CLAIMS, follows
-from network import CONF, SETTINGS, TREE
+from network import CONF, SETTINGS
 from roots import test
 
 KEY = '/etc/corosync/authkey'

@@ -5,7 +5,8 @@ import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from network import FACTOR, NAMES, TREE, Network, Node, on_all
+from hosts import TREE
+from network import FACTOR, NAMES, Network, Node, on_all
 from roots import Tests, group_options, need_programs, run, test
 from setup_cluster import CONF, SETTINGS
 from units import wait

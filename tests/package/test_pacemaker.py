@@ -7,13 +7,14 @@ from pathlib import Path
 import manual
 import pacemaker
 import servers
-from network import TREE, Network, Node
+from hosts import TREE
+from network import Network, Node
 from roots import Tests, group_options, need_programs, test
 from test_services import eventually
 
 group_options(__name__, tier='nightly', steps=True, seconds=600)
 
-PAGE = manual.sections((manual.GUIDE / 'pacemaker.md').read_text().replace('/etc/cluster.d', TREE))
+PAGE = manual.sections((manual.GUIDE / 'pacemaker.md').read_text())
 WITNESS = '''[Service]
 ExecStartPre=sh -c 'echo start >>/root/nginx-events'
 ExecStopPost=sh -c 'echo stop >>/root/nginx-events'

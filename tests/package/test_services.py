@@ -3,7 +3,8 @@ import tempfile
 from pathlib import Path
 
 import servers
-from network import FACTOR, TREE, Network, on_all
+from hosts import TREE
+from network import FACTOR, Network, on_all
 from roots import group_options, need_programs, test
 from units import wait
 
