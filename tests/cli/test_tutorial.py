@@ -29,10 +29,46 @@ def use_directory(t):
     return t.dir / 'the state'
 
 
+def change_a_file():
+    on(1, 'cd /etc/cluster.d; mkdir app; printf "workers = 4\\nport = 80\\n" >app/app.conf')
+    on(3, 'chmod 640 /etc/cluster.d/app/app.conf')
+    on(2, 'echo "debug = yes" >>/etc/cluster.d/app/app.conf')
+
+
+def make_backups():
+    on(1, 'cd /var/backups; coterie repo init coterie; coterie repo backup coterie; '
+          'seq 1000 >/etc/cluster.d/app/ids; coterie repo backup coterie')
+
+
+def run_a_service():
+    """The runners are real. There is no nginx for them to reload."""
+    on(1, 'mkdir /etc/cluster.d/nginx; echo "events {}" >/etc/cluster.d/nginx/nginx.conf')
+    for node in 1, 2, 3:
+        on(node, 'printf "path = /etc/cluster.d/nginx\\nreload = true\\n" '
+                 '>/etc/coterie/services.d/nginx.conf; '
+                 'setsid --fork coterie service run &>/run/runner.log')
+
+
+def write_on_both_sides():
+    """Node 3 loses, because the other side makes more changes."""
+    tutorial('disconnect', 3)
+    wait_until(lambda: 'read-only: no quorum' in on(3, 'coterie status'), 180, 'node 3 is alone')
+    on(3, 'coterie cluster force-quorum; echo "port = 8080" >/etc/cluster.d/app/config')
+    wait_until(lambda: on(1, 'coterie status').split()[1] == 'writable', 180, 'node 1 goes on')
+    on(1, 'for port in {40..80}; do echo "port = $port" >/etc/cluster.d/app/config; done')
+    tutorial('reconnect')
+
+
 # The pages run in this order on one cluster, each after the function that prepares for it.
 SCENARIOS = {
     'docs/guide/tutorial.md': None,
     'README.md': None,
+    'docs/guide/cluster.md': None,
+    'docs/guide/monitoring.md': None,
+    'docs/guide/undo.md': change_a_file,
+    'docs/guide/backup.md': make_backups,
+    'docs/guide/recover.md': write_on_both_sides,
+    'docs/guide/services.md': run_a_service,
 }
 
 
@@ -123,7 +159,7 @@ def the_host_stays_as_it_was(t):
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as shell:
         eq(shell.stdout.readline(), b'open\n')
         tutorial('down')
-        shell.wait(100)
+        eq(shell.wait(100), -signal.SIGKILL)
     tutorial('down')
     eq((state.exists(), sandboxed()), (False, set()))
 
