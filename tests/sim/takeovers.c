@@ -119,7 +119,7 @@ static bool was_answered(const struct takeover *t, const struct record *r) {
 
 /* An acknowledged request must also have succeeded there. */
 static bool winner_has(const struct takeover *t, const struct record *change) {
-        for (const struct record *r = t->winner; r != t->fork; r = r->parent)
+        for (const struct record *r = t->winner; r && r != t->fork; r = r->parent)
                 if (same_request(r, change))
                         return r->changed || !was_answered(t, change);
         return false;
