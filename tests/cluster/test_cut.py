@@ -1,6 +1,8 @@
 """What a node had applied before it was cut off, and nobody else: kept when it comes back, and done again."""
 import json
 import os
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import eq, test
@@ -19,6 +21,21 @@ def set_port_mtu(c, mtu):
         run('nsenter', '-t', (c.dir / 'switch.pid').read_text().strip(), '-n', 'ip', 'link', 'set', 'v%d' % node, 'mtu', mtu)
 
 
+def rewrite(path):
+    """In a process of its own. This one starts commands meanwhile, and a child that closes its copy
+    of the descriptor would send the truncation ahead of the write."""
+    program = """import sys
+try:
+    with open(sys.argv[1], 'wb') as file:
+        file.write(sys.stdin.buffer.read())
+except OSError as error:
+    print(error.errno)"""
+    error = subprocess.run([sys.executable, '-c', program, path], input=CONTENT, check=True,
+                           stdout=subprocess.PIPE).stdout
+    if error:
+        raise OSError(int(error), os.strerror(int(error)))
+
+
 @test(timeout=120)
 def cut_while_writing(c):
     """Nobody hears node 1 any more while it writes. What it applied alone is gone when it comes back, is kept there, and can be done again."""
@@ -29,7 +46,7 @@ def cut_while_writing(c):
     # The ring stays whole, so node 1 delivers its own operations, but the switch drops them.
     set_port_mtu(c, SMALL_MTU)
     with ThreadPoolExecutor() as pool:
-        calls = [pool.submit(os.mknod, c.mnt(1) / 'd' / NAME), pool.submit((c.mnt(1) / 'file').write_bytes, CONTENT)]
+        calls = [pool.submit(os.mknod, c.mnt(1) / 'd' / NAME), pool.submit(rewrite, c.mnt(1) / 'file')]
         try:
             c.wait(lambda: c.status(1)['sequence'] >= sequence + len(calls), 20, 'node 1 has applied both operations')
         finally:
