@@ -109,12 +109,19 @@ def lock_directories_are_skipped(t: Any) -> None:
 @test
 def a_pipe_ends_by_its_bytes(t: Any) -> None:
     command = [BIN / 'coterie', 'load', '--merge', '--into', t.dir]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as p:
-        assert p.stdin
-        p.stdin.write(archive(member('a')) + b'x' * 512)
-        wait_until(lambda: (t.dir / 'a').exists() and
-                   'pipe_read' in Path(f'/proc/{p.pid}/stack').read_text(), 100, 'a blocking read')
-        eq(b'members follow' in p.communicate(archive(member('b')))[1], True)
+    record = 10240
+    start = archive(member('a'))
+    for sent in (start + b'x' * 512, start + bytes(4096), start.ljust(2 * record, b'\0'),
+                 start.ljust(100 * record, b'\0')):
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as p:
+            assert p.stdin
+            p.stdin.write(sent)
+            p.stdin.flush()
+            wait_until(lambda: p.poll() is not None or (t.dir / 'a').exists() and
+                       'pipe_read' in Path(f'/proc/{p.pid}/stack').read_text(), 100, 'a read')
+            eq(p.returncode, None, f'the exit status during a pause after {len(sent)} bytes')
+            eq(b'members follow' in p.communicate(archive(member('b')))[1], True)
+        (t.dir / 'a').unlink()
     (t.dir / 'a.tar').write_bytes(archive(member('a')))
     subprocess.run(['sh', '-c', 'cat a.tar /dev/zero | "$@"', 'sh', *command], cwd=t.dir,
                    check=True, capture_output=True)

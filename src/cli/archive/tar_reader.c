@@ -284,8 +284,8 @@ static bool is_harmless(const char *warning) {
 
 /* A zeroed header looks like the end marker, so what follows is searched: a file to its end, and a
  * pipe, which may be endless, up to a limit. A pipe may stay open only if its bytes are a complete
- * archive: zeros fill the last record or, less conclusively, nothing follows the marker. A device
- * may hold an older archive behind this one. */
+ * archive: zeros fill the marker's record and no more or, less conclusively, nothing follows the
+ * marker. A device may hold an older archive behind this one. */
 static bool members_follow(struct tar_reader *r, int64_t marker) {
         enum { BLOCK = 512, RECORD = 20 * BLOCK, MAGIC_AT = 257 };
         enum { MARKER = 2 * BLOCK, PADDED_MS = 1000, UNPADDED_MS = 20000 };
@@ -303,7 +303,8 @@ static bool members_follow(struct tar_reader *r, int64_t marker) {
                 }
                 if (!S_ISREG(r->input_type) && searched > (blank ? 64 : 1024) * MIB)
                         break;
-                const bool padded = ((uint64_t)marker + searched) % RECORD == 0;
+                const bool padded =
+                        searched < MARKER + RECORD && ((uint64_t)marker + searched) % RECORD == 0;
                 r->paused = blank && at == r->window->len && (padded || searched == MARKER) &&
                             tar_stream_is_idle(r->stream, padded ? PADDED_MS : UNPADDED_MS);
                 if (r->paused)
