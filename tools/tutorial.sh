@@ -61,7 +61,7 @@ lock() {
         until [ "$dir" -ef /proc/self/fd/9 ]; do
                 (umask 077 && mkdir -p "$dir")
                 exec 9<"$dir"
-                flock 9
+                flock --nonblock 9 || { echo "Waiting for another $0 to finish."; flock 9; }
         done
         [ -e "$record" ] || [ -z "$(ls -A "$dir")" ] ||
                 die "$dir holds other files; set COTERIE_TUTORIAL_DIR to a new directory"
@@ -87,8 +87,7 @@ clear_away() {
         rm -rf "$dir/nodes" "$dir/stage" "$dir/log"
         rm -f "$record"
 }
-down() {
-        lock
+remove() {
         clear_away
         rmdir --ignore-fail-on-non-empty "$dir"
 }
@@ -107,6 +106,7 @@ build() {
         local log=$root/build/tutorial.log
         "$root/tools/install-packages.sh" --tutorial
         echo "Building Coterie. The first time, this takes a few minutes."
+        echo "  Its progress is in $log."
         mkdir -p "$root/build"
         if ! { cmake -S "$root" -B "$root/build" -G Ninja &&
                 ninja -C "$root/build" coteried coterie; } >"$log" 2>&1; then
@@ -125,7 +125,7 @@ start_is_over() { [ -e "$dir/ready" ] || ! identity "$1" >/dev/null; }
 start() {
         [ ! -e "$record" ] || echo "The earlier cluster has stopped, at least in part. Removing it."
         clear_away
-        trap down EXIT
+        trap remove EXIT # not lock(): this shell holds the lock, and could wait for itself
         trap 'exit 130' INT TERM HUP
         check_machine
         [ -n "${COTERIE_BIN:-}" ] || build 9<&-
@@ -195,5 +195,5 @@ up) up ;;
 shell) shell "${@:2}" ;;
 disconnect) disconnect "$2" ;;
 reconnect) reconnect ;;
-down) down; echo "The nodes and their files are gone." ;;
+down) lock; remove; echo "The nodes and their files are gone." ;;
 esac

@@ -185,6 +185,31 @@ def foreign_processes_and_files_are_spared(t):
 
 
 @test
+def an_unfinished_build_leaves_nothing(t):
+    """The clone's installer does nothing, and its cmake first hangs and then fails."""
+    state = use_directory(t)
+    tools = shutil.copytree(ROOT / 'tools', t.dir / 'clone/tools')
+    (tools / 'install-packages.sh').write_text('#!/bin/sh\n')
+    cmake, building = tools / 'cmake', t.dir / 'building'
+    cmake.write_text(f'#!/bin/sh\ntouch "{building}"; exec sleep 600\n')
+    cmake.chmod(0o755)
+    argv = ['env', '--default-signal=INT', 'COTERIE_BIN=', f'PATH={tools}:{os.environ["PATH"]}',
+            tools / 'tutorial.sh']
+    for number in signal.SIGINT, signal.SIGTERM:
+        start = subprocess.Popen(argv, start_new_session=True, stdout=subprocess.DEVNULL)
+        wait_until(building.exists, 30, 'the build')
+        building.unlink()
+        with subprocess.Popen([SCRIPT, 'down'], stdout=subprocess.PIPE, text=True) as waiting:
+            said = waiting.stdout.readline()
+            os.killpg(start.pid, number)
+            eq((start.wait(30), waiting.wait(30), state.exists()), (130, 0, False))
+        assert said.startswith('Waiting for another'), said
+    cmake.write_text('#!/bin/sh\necho no compiler; exit 1\n')
+    refused('no compiler\ntutorial: the build failed', *argv, timeout=30)
+    eq(state.exists(), False)
+
+
+@test
 def what_is_missing_is_named(t):
     state = use_directory(t)
     refused('usage:', SCRIPT, 'shell', 4)
