@@ -155,6 +155,23 @@ def a_link_that_changed_is_not_followed_by_revert(t: Any) -> None:
 
 
 @test
+def a_changed_link_inside_a_path_is_noticed(t: Any) -> None:
+    d = t.daemon()
+    shell(d, 'mkdir v1; echo good >v1/conf; ln -s v1 cur')
+    before, conf = now(d), d.mnt / 'cur/conf'
+    shell(d, 'mkdir v2; echo new >v2/conf; ln -sfn v2 cur')
+    done = d.coterie('revert', conf, '--to', before, check=False)
+    eq((done.returncode, conf.exists()), (2, True), done.stdout)
+    says(done, f'{d.mnt}/cur to', f'{d.mnt}/v2/conf to')
+    for command, option in ('diff', '--from'), ('history', '--since'), ('show', '--at'):
+        says(d.coterie(command, conf, option, before, check=False), f'{d.mnt}/cur has changed')
+    for path in 'cur/conf', 'cur/':
+        shell(d, 'ln -sfn v1 cur; echo bad >cur/conf')  # a new link with the old target
+        eq(d.coterie('revert', f'{d.mnt}/{path}', '--to', before).stderr, '')
+        eq(conf.read_text(), 'good\n')
+
+
+@test
 def offered_commands_work_in_a_shell(t: Any) -> None:
     d = t.daemon()
 

@@ -384,22 +384,44 @@ void list_changed_targets(const struct session *s, const char *since, bool entri
         }
 }
 
-int list_refuse_changed_links(struct session *s, const char *since) {
-        CLEANUP(listing_done) struct listing l = listing_of(s);
-        int exit = 0;
+/* Whether the link has other text than it had at that time, or that cannot be ruled out. */
+static bool is_retargeted(const struct session *of, const char *link, const char *since) {
+        g_autofree char *whole = g_strconcat(of->mountpoint, link, NULL), *error = NULL;
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+        CLEANUP(blob_unrefp) struct blob *then = NULL;
+        struct cli quiet = *of->cli;
+        SESSION(s, &quiet);
+        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        struct path_change change;
+        bool kept = false;
 
-        for (guint i = 0; exit == 0 && i < s->links->len; i++) {
-                const char *const words[] = {"list", s->links->pdata[i], since};
-                cleanup_free char *link = session_shown(s, words[1]),
+        quiet.error = &error;
+        if (session_open_as(&s, whole, true) != 0 || fetch(&l, since) != 0 ||
+            l.versions->len + l.pruned->len + l.damaged->len == 0)
+                return false;
+        return session_state(&s, link, since, &change) != 0 || !change.from.known ||
+               !S_ISLNK(change.from.state.mode) ||
+               session_content(&s, link, &change.from, &then, &kept) != 0 || !kept ||
+               mounted_read(s.root, link, &now) < 0 || !blob_equal(then, now.node.content);
+}
+
+int list_check_links(const struct session *s, const char *since, int exit) {
+        for (guint i = 0; since[0] && i < s->links->len; i++) {
+                if (!is_retargeted(s, s->links->pdata[i], since))
+                        continue;
+                cleanup_free char *link = session_shown(s, s->links->pdata[i]),
                                   *to = session_shown(s, s->path);
-                exit = session_ask(s, words, 3, false, take_item, &l);
-                if (exit == 0 && l.versions->len + l.pruned->len + l.damaged->len > 0)
-                        exit = cli_fail(s->cli, CTL_USAGE,
-                                        "the symlink itself has changed since then; give %s to "
-                                        "revert the link, or %s to revert its present target",
-                                        link, to);
+                if (exit == 0)
+                        return cli_fail(
+                                s->cli, 0,
+                                "the symlink %s has changed since then; this is about %s, where the path leads now",
+                                link, to);
+                return cli_fail(s->cli, exit,
+                                "a symlink in the path has changed since then; give %s to revert "
+                                "the link, or %s to revert what the path leads to now",
+                                link, to);
         }
-        return exit;
+        return 0;
 }
 
 /* Just before a save, its temporary file is in the directory: go back to the previous change. */
@@ -547,6 +569,7 @@ static int cli_history(struct cli *cli) {
         if (exit != 0)
                 return exit;
         (cli->json ? print_json : print_table)(&l);
+        (void)list_check_links(&s, since, 0);
         list_changed_targets(&s, since, l.versions->len == 0);
         session_warn_if_behind(&s);
         return 0;

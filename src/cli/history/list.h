@@ -9,5 +9,5 @@
 void list_changed_targets(const struct session *s, const char *since, bool entries);
 /* The last few changes of a path, each with the command that undoes it. */
 void list_undo_commands(const struct cli *cli, const char *argument);
-/* Returns an exit status: not 0 if one of s->links has itself changed since then. */
-int list_refuse_changed_links(struct session *s, const char *since);
+/* Names the first of s->links that led elsewhere at `since`, and then returns `exit`; else 0. */
+int list_check_links(const struct session *s, const char *since, int exit);

@@ -331,7 +331,7 @@ static int cli_revert(struct cli *cli) {
         int exit = session_when(cli, "--to", r.when);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0])
-                               ?: list_refuse_changed_links(&s, r.when);
+                               ?: list_check_links(&s, r.when, CTL_USAGE);
         if (exit != 0 || (exit = submit_load_rules(cli, rules)) != 0)
                 return exit;
         exit = run(&r);

@@ -108,16 +108,12 @@ static void take_known(void *known, enum history_item kind, const char *path, st
 }
 
 /* `literal` is what the session's path would be if a symlink in it were a directory. */
-static int refuse_ambiguous(struct session *s, char *literal) {
+static int refuse_ambiguous(struct session *s, const char *literal) {
+        const bool wants_target = !s->forgets && g_ptr_array_find_with_equal_func(
+                                                         s->links, literal, g_str_equal, NULL);
         bool known = false;
 
-        if (literal[1] && g_str_has_suffix(literal, "/")) { /* the target was asked for */
-                literal[strlen(literal) - 1] = '\0';
-                g_ptr_array_add(s->links, g_strdup(literal));
-                if (!s->forgets)
-                        return 0;
-        }
-        if (strcmp(literal, s->path) == 0)
+        if (wants_target || strcmp(literal, s->path) == 0)
                 return 0;
         int exit = session_ask(s, (const char *const[]){"known", literal}, 2, true, take_known,
                                &known);
@@ -139,15 +135,17 @@ int session_open(struct session *s, const char *argument) {
 
 int session_open_as(struct session *s, const char *argument, bool literal) {
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
-        int exit = plan_locate_past(s->cli, argument, literal, unfollowed, &s->root, &s->path);
 
+        s->links = g_ptr_array_new_with_free_func(g_free);
+        int exit =
+                plan_locate_past(s->cli, argument, literal,
+                                 &(struct plan_followed){s->links, unfollowed}, &s->root, &s->path);
         if (exit != 0)
                 return exit;
         g_autofree char *link = g_strdup_printf("/proc/self/fd/%d", s->root);
         s->mountpoint = g_file_read_link(link, NULL);
         if (!s->mountpoint)
                 s->mountpoint = g_strdup("");
-        s->links = g_ptr_array_new_with_free_func(g_free);
         s->pages = g_ptr_array_new_with_free_func(free);
         s->damaged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         for (guint i = 0; exit == 0 && i < unfollowed->len; i++)

@@ -20,7 +20,7 @@ struct session {
         char *path;               /* in the tree */
         bool quiet;               /* failed requests print nothing */
         bool forgets;             /* it acts on the history of other nodes too */
-        GPtrArray *links;         /* symlinks at the end of the argument that led to `path` */
+        GPtrArray *links;         /* the symlinks in the tree that led to `path` */
         GPtrArray *pages;         /* decoded items point into them */
         GHashTable *damaged;      /* paths of which a state or content was found damaged */
         struct history_mark lost; /* up to here, versions of unknown paths are; zeros: none */

@@ -45,6 +45,7 @@ static int cli_show(struct cli *cli) {
             (exit = refuse_away(&s, s.from)) != 0 ||
             (exit = session_content(&s, s.path, &change.from, &content, &kept)) != 0)
                 return exit;
+        (void)list_check_links(&s, at, 0);
         if (!change.from.known || !kept)
                 return say_unknown(&s, s.path);
 
@@ -207,6 +208,7 @@ static int cli_diff(struct cli *cli) {
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
         g_tree_foreach(changes, visit, &d);
         g_ptr_array_foreach(empty, print_empty_file, NULL);
+        (void)list_check_links(&s, from[0] ? from : to, 0);
         list_changed_targets(&s, from, !d.differs);
         if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) && fflush(stdout) == 0)
                 (void)cli_fail(cli, 0, "this is only the last change; --from WHEN shows more");

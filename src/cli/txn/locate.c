@@ -9,20 +9,23 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct unfollowed {
+struct notes {
         const char *mountpoint;
-        GPtrArray *paths; /* see plan_locate_past */
+        const struct plan_followed *followed;
 };
 
-static void note_unfollowed(void *ctx, const char *link, const char *rest) {
-        const struct unfollowed *u = ctx;
+static void note_link(void *ctx, const char *link, const char *rest) {
+        const struct notes *n = ctx;
         g_autofree char *whole = g_strconcat(link, rest, NULL);
         g_autofree char *plain = g_canonicalize_filename(whole, "/");
-        const char *path = resolve_below(u->mountpoint, plain);
+        const char *own = resolve_below(n->mountpoint, link);
+        const char *path = resolve_below(n->mountpoint, plain);
 
-        if (u->paths && resolve_below(u->mountpoint, link) && path && txn_path_check(path) == 0)
-                g_ptr_array_add(u->paths,
-                                g_strconcat(path, strcmp(plain, link) == 0 ? "/" : "", NULL));
+        if (!n->followed || !own)
+                return;
+        g_ptr_array_add(n->followed->links, g_strdup(own));
+        if (path && txn_path_check(path) == 0)
+                g_ptr_array_add(n->followed->unfollowed, g_strdup(path));
 }
 
 bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root) {
@@ -49,7 +52,8 @@ static int open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_roo
 }
 
 static int locate(const struct cli *cli, const char *argument, struct resolve_options options,
-                  bool literal, GPtrArray *unfollowed, int *ret_root, char **ret_path) {
+                  bool literal, const struct plan_followed *followed, int *ret_root,
+                  char **ret_path) {
         cleanup_free char *mountpoint = NULL, *whole = NULL;
         cleanup_fd int root = -1;
         char why[RESOLVE_WHY];
@@ -59,8 +63,8 @@ static int locate(const struct cli *cli, const char *argument, struct resolve_op
                 return exit;
         const char *shown = argument ? argument : mountpoint;
         options.literal = literal ? mountpoint : NULL;
-        options.on_symlink = note_unfollowed;
-        options.ctx = &(struct unfollowed){mountpoint, unfollowed};
+        options.on_symlink = note_link;
+        options.ctx = &(struct notes){mountpoint, followed};
         errint_t r = resolve_path(shown, options, &whole, why);
         const char *path = whole ? resolve_below(mountpoint, whole) : NULL;
         if (!path) {
@@ -71,7 +75,7 @@ static int locate(const struct cli *cli, const char *argument, struct resolve_op
                                 "a symlink outside the tree; give its target, ", name, NULL);
                         return submit_fail_path(cli, CTL_USAGE, shown, text);
                 }
-                const char *hint = unfollowed && unfollowed->len > 0
+                const char *hint = followed && followed->unfollowed->len > 0
                                            ? "; --no-follow ignores the symlink in this path"
                                            : "";
                 g_autofree char *text =
@@ -98,11 +102,11 @@ int plan_locate(const struct cli *cli, const char *argument, bool follow, int *r
 }
 
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
-                     GPtrArray *unfollowed, int *ret_root, char **ret_path) {
+                     const struct plan_followed *followed, int *ret_root, char **ret_path) {
         const struct resolve_options options = {
                 .past = true, .keep_last = !argument || !g_str_has_suffix(argument, "/")};
 
-        return locate(cli, argument, options, literal, unfollowed, ret_root, ret_path);
+        return locate(cli, argument, options, literal, followed, ret_root, ret_path);
 }
 
 struct txn_entry plan_put_entry(void) {

@@ -17,12 +17,15 @@ bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root)
  * not exist. The caller closes *ret_root and frees *ret_path. */
 int plan_locate(const struct cli *cli, const char *argument, bool follow, int *ret_root,
                 char **ret_path);
-/* The same for a path of the past, whose parents and working directory may be gone or replaced.
- * With `literal`, no symlink in the tree is followed. Otherwise each one that is adds to
- * `unfollowed` what the path would be if it were a directory, with a final slash if that is the
- * link itself; free those with g_free. */
+/* The symlinks in the tree that a path led through. Free the items with g_free. */
+struct plan_followed {
+        GPtrArray *links;
+        GPtrArray *unfollowed; /* what the path would be if one of them were a directory */
+};
+/* As plan_locate, for a path of the past, whose parents and working directory may be gone or
+ * replaced. With `literal`, no symlink in the tree is followed. `followed` may be NULL. */
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
-                     GPtrArray *unfollowed, int *ret_root, char **ret_path);
+                     const struct plan_followed *followed, int *ret_root, char **ret_path);
 
 /* Replaces a file's content. A new file gets the caller's ids and umask. Add path and content. */
 struct txn_entry plan_put_entry(void);
