@@ -376,6 +376,15 @@ static errint_t open_target(struct extraction *x) {
         return created ? 0 : check_target(x);
 }
 
+/* In the tree, fsync of a directory is a barrier for all files. */
+static errint_t flush(struct extraction *x) {
+        const errint_t r = fsync(x->root) < 0 && errno != EINVAL ? -errno : 0;
+        g_autofree char *after =
+                g_strconcat(": ", strerror(-r),
+                            "; the restore may be incomplete, so repeat it with --overwrite", NULL);
+        return r < 0 ? fail(x, r, "cannot sync ", x->options->directory, after) : 0;
+}
+
 errint_t extract(struct repo *r, struct snapshot *s, const struct extract_options *options,
                  struct extract_counts *ret) {
         cleanup_free uint8_t *marks = xcalloc(snapshot_paths(s), 1);
@@ -397,6 +406,8 @@ errint_t extract(struct repo *r, struct snapshot *s, const struct extract_option
                 error = restore_files(&x);
         if (error == 0)
                 error = finish_directories(&x);
+        if (error == 0)
+                error = flush(&x);
         if (error == -EINTR)
                 (void)repo_fail(r, error, "interrupted; the restore is incomplete");
         cleanup_fdp_(&x.dir);

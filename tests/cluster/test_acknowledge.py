@@ -81,6 +81,9 @@ def ordinary_changes_do_not_wait_for_a_stopped_member(c):
 def the_rest_waits_for_all(c):
     c.inside(1, 'mkdir', '/mnt/locks')
     c.coterie(1, 'rule', 'add', 'locks', 'lock', '/locks/*', 'after=2m')
+    for command in 'init', 'backup':
+        c.coterie(1, 'repo', command, '/run/repo')
+    check_waits(c, 'coterie repo restore /run/repo latest --to restored')
     for script in ('echo 1 | dd of=f conv=fsync status=none', 'echo 2 >f; sync .',
                    'echo 3 >f; coterie sync', 'echo 4 | coterie put f', 'flock f true',
                    'coterie lock name -- true', 'mkdir locks/a', 'touch locks/a', 'rmdir locks/a'):
