@@ -127,6 +127,10 @@ def fsync_returns_while_a_disk_takes_writes_but_never_flushes(c):
     wait_named(c, ALL, 'flapping', True)
     c.wait(lambda: '[[3,4,true,0]]' in c.coterie(2, 'node', 'get').stdout, 30, 'the published form')
     wait_logged(c, 'node 3 (node3) is expelled again and again: its disk is slow')
+    c.coterie(3, 'stop')  # as the remedy says
+    for node in 1, 2:
+        c.wait(lambda n=node: slow(c, n) == [], 30, 'no finding about a stopped node')
+    c.script('start', 3, 'daemon')
 
 
 @test(timeout=180)

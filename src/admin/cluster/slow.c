@@ -103,6 +103,20 @@ static void publish(struct slow *s, const struct findings *own) {
                 (void)nodekeys_set(s->nodekeys, KEY, text, text ? strlen(text) : 0);
 }
 
+/* A node without a daemon holds up nobody, except by dropping out of the ring again. */
+static void drop_absent(struct findings *list, const struct repl_status *r) {
+        size_t n = 0;
+
+        for (const struct repl_slow *f = list->items; f < list->items + list->n; f++) {
+                bool stays = f->symptom == SLOW_DROPOUTS;
+                for (size_t i = 0; i < r->n_members; i++)
+                        stays = stays || r->members[i].node == f->node;
+                if (stays)
+                        list->items[n++] = *f;
+        }
+        list->n = n;
+}
+
 static void collect(struct slow *s, const struct repl_status *r, struct findings *own,
                     struct findings *all) {
         struct repl_slow me = {.node = nodekeys_self(s->nodekeys), .disk = true};
@@ -113,6 +127,7 @@ static void collect(struct slow *s, const struct repl_status *r, struct findings
         for (size_t i = 0; i < r->n_members; i++)
                 if (r->members[i].node != me.node)
                         merge_published(s, r->members[i].node, all);
+        drop_absent(all, r);
         const struct repl_slow *seen = find(all, me.node);
         if (disk_wait_oldest_ms() >= HUNG_MS)
                 me.symptom = SLOW_HUNG;
