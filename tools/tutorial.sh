@@ -103,13 +103,16 @@ check_machine() {
                 die "namespaces are not permitted here; use a virtual machine"
 }
 build() {
-        local log=$root/build/tutorial.log
+        local log=$root/build/tutorial.log failed=''
         "$root/tools/install-packages.sh" --tutorial
         echo "Building Coterie. The first time, this takes a few minutes."
         echo "  Its progress is in $log."
         mkdir -p "$root/build"
-        if ! { cmake -S "$root" -B "$root/build" -G Ninja &&
-                ninja -C "$root/build" coteried coterie; } >"$log" 2>&1; then
+        { cmake -S "$root" -B "$root/build" -G Ninja &&
+                ninja -C "$root/build" coteried coterie; } >"$log" 2>&1 || failed=yes
+        # The clone's owner builds there next, without sudo. Some filesystems have no owners.
+        chown -R -h --from=0 --reference="$root" "$root/build" 2>/dev/null || true
+        if [ -n "$failed" ]; then
                 tail -n 30 "$log" >&2
                 die "the build failed; see $log"
         fi

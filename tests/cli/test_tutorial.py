@@ -153,6 +153,13 @@ def the_host_stays_as_it_was(t):
     on(1, 'echo kept >/etc/cluster.d/file; touch /etc/own')
     tutorial('up')
     eq(on(2, 'test ! -e /etc/own; cat /etc/cluster.d/file'), 'kept\n')
+    revive = 'coteried --config /etc/coterie/coterie.conf'
+    assert f'`{revive}`' in (ROOT / 'docs/guide/tutorial.md').read_text()
+    on(2, 'pid=$(cat /run/coterie/coteried.pid); kill -9 $pid; '
+          f'while kill -0 $pid; do sleep 0.1; done; {revive}')
+    wait_until(lambda: on(2, 'coterie members').count('synced') == 3, 180, 'node 2 is back')
+    tutorial('up')
+    eq(on(2, 'cat /etc/cluster.d/file'), 'kept\n')
 
     busy = 'cd /etc/cluster.d; exec 3>>file; echo more >&3; echo open; read'
     with subprocess.Popen([SCRIPT, 'shell', '3', busy], stdin=subprocess.PIPE,
@@ -205,8 +212,11 @@ def an_unfinished_build_leaves_nothing(t):
             eq((start.wait(30), waiting.wait(30), state.exists()), (130, 0, False))
         assert said.startswith('Waiting for another'), said
     cmake.write_text('#!/bin/sh\necho no compiler; exit 1\n')
+    os.chown(tools.parent, 65534, 65534)
     refused('no compiler\ntutorial: the build failed', *argv, timeout=30)
     eq(state.exists(), False)
+    eq({path.stat().st_uid for path in (t.dir / 'clone/build', t.dir / 'clone/build/tutorial.log')},
+       {65534})
 
 
 @test
