@@ -151,6 +151,20 @@ def it_refuses_before_it_changes_anything(c):
 
 
 @test
+def it_shows_nobody_what_a_directory_above_hides(c):
+    with Machines(c) as m:
+        adopt, key = 'coterie service adopt app /run/private/app', '/run/private/app/key'
+        m.on(1, f'mkdir -p /run/private/app; echo secret >{key}; chgrp 4321 /run/private/app')
+        for above, own in (('700', '755'), ('700', '750'), ('750', '750')):
+            m.on(1, f'chmod {above} /run/private; chmod {own} /run/private/app')
+            says(m.on(1, adopt, 1), '/run/private keeps users out', 'chmod')
+        says(m.on(1, adopt + '/key', 1), f'chmod o= {key}')
+        eq(m.shared.exists(), False)
+        m.on(1, 'chgrp 4321 /run/private; ' + adopt)
+        eq(m.shared.stat().st_mode & 0o777, 0o750)
+
+
+@test
 def an_example_gets_a_target_also_without_systemd(c):
     with Machines(c) as m, m.failing('show', 2):
         says(m.on(2, f'coterie service adopt nginx {LOCAL}/conf'), '`coterie service run`')

@@ -113,6 +113,28 @@ static int begin(struct adoption *a) {
         return 0;
 }
 
+/* The copies lack the directories above the original, in the tree and perhaps on other nodes. */
+static char *refuse_exposure(const struct adopt_node *n) {
+        cleanup_free char *at = realpath(n->draft.local, NULL);
+        struct stat own, above;
+
+        if (!at || stat(at, &own) < 0)
+                return NULL;
+        const mode_t open = own.st_mode & (S_ISDIR(own.st_mode) ? 0055 : 0044);
+        for (*strrchr(at, '/') = '\0'; at[0] && !resolve_below(at, n->mountpoint);
+             *strrchr(at, '/') = '\0') {
+                if (stat(at, &above) < 0 || above.st_mode & S_IXOTH)
+                        continue;
+                const bool group = open & S_IRWXG && own.st_gid != getegid() &&
+                                   !(above.st_mode & S_IXGRP && above.st_gid == own.st_gid);
+                if (group || open & S_IRWXO)
+                        return g_strdup_printf(
+                                "only %s keeps users out, and the copy in the tree would not; first run `chmod %s= %s`, and see that the service can still read it",
+                                at, group ? "go" : "o", n->draft.local);
+        }
+        return NULL;
+}
+
 /* Planned before the question, so that it fails if somebody else fills the path meanwhile. */
 static int plan_copy(struct adoption *a) {
         const struct adopt_node *n = &a->here;
@@ -133,6 +155,7 @@ static int plan_copy(struct adoption *a) {
                         g_strdup_printf(
                                 "%s is missing or empty, and so is %s; install the service, or name its DIRECTORY",
                                 n->draft.local, n->draft.path));
+        exit = exit ?: report(a, refuse_exposure(n));
         return exit ?: report(a, adopt_node_check(n)) ?: plan_dry_run(a->plan);
 }
 
@@ -296,7 +319,7 @@ int service_adopt(struct cli *cli) {
                 return exit;
         const json_t *offline = json_object_get(a.here.status, "offline");
         for (size_t i = 0; all && i < json_array_size(offline); i++)
-                (void)cli_fail(cli, 0, "%s is offline; run this again when it is back",
+                (void)cli_fail(cli, 0, "%s is left out; run this again when coteried runs there",
                                cli_text(json_array_get(offline, i), "name"));
         if ((exit = propose(&a, dry_run)) != 0 || dry_run)
                 return exit;
