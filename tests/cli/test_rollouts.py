@@ -1,4 +1,5 @@
 """The rules of a rollout on one node: targets, standby, health, and reverts that come to rest."""
+import fcntl
 import json
 import os
 import shutil
@@ -118,6 +119,37 @@ def a_node_on_standby_only_checks_and_installs(t):
         answer.write_text('1')
         s.down.unlink()
         eq(('standby' in s.wait(), s.reloads()), (False, ['two']))
+
+
+@test
+def a_service_that_is_stopped_during_the_installation_stays_stopped(t):
+    stopped = t.dir / 'stopped'
+    s = App(t, f'standby = test -e {stopped}', target=True, health=False)
+    with s.runner():
+        s.wait()
+        with open(next(s.services.glob('.state/*/.lock'))) as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            s.put('two')
+            wait_until(lambda: not s.status()['app']['nodes'][0]['loaded'], 100, 'the installation')
+            stopped.touch()
+        eq(('1 on standby' in s.wait(), s.conf.read_text(), s.reloads()), (True, 'two\n', ['one']))
+
+
+@test
+def an_obstacle_in_the_target_condemns_no_change(t):
+    s = App(t, 'on_failure = revert', target=True, health=False)
+    with s.runner():
+        s.wait()
+        (s.conf.parent / 'new/local').mkdir(parents=True)
+        s.run('put', s.app / 'new', '--no-check', input='x')
+        said = s.wait(1)
+        eq(('fails on this node: install failed' in said, 'in the way' in said,
+            (s.app / 'new').exists()), (True, True, True), said)
+        s.wait(1)  # uses up the second turn
+        shutil.rmtree(s.conf.parent / 'new')
+        eq('restart coterie-service' in s.run('doctor', '--json', status=1), True)
+    with s.runner():
+        s.wait()
 
 
 @test

@@ -186,6 +186,23 @@ def a_full_disk_changes_nothing(t):
 
 
 @test
+def a_slow_disk_does_not_silence_the_runner(t):
+    """The others would take the turn from a silent one, again and again."""
+    def beat():
+        return int(re.search(r'beat\D+(\d+)', s.run('node', 'get', '--json'))[1])
+    s, many = Site(t), {str(i): 'new' for i in range(40)}
+    with traced(s, '-e', 'trace=fsync', '-e', 'inject=fsync:delay_enter=500000') as (_, strace):
+        s.change(many)
+        wait_until(lambda: len(os.listdir(s.etc)) > 1, 100, 'the installation')
+        began = beat()
+        wait_until(lambda: beat() > began + 1, 100, 'two beats')
+        eq(contents(s.target), OLD)
+        strace.terminate()
+        s.wait()
+        eq(contents(s.target), many)
+
+
+@test
 def a_damaged_record_is_reported_and_never_installed(t):
     s = Site(t)
     with s.runner():

@@ -245,6 +245,23 @@ def an_unhealthy_node_holds_nobody_back(c):
         eq(app.take_log('reload'), [(2, 'good')])
 
 
+@test
+def nodes_on_standby_go_after_the_one_that_runs_the_service(c):
+    app, active = App(c, settle='50ms'), c.dir / 'rollout/active'
+    for n in ALL:
+        with open(app.dir / f'{n}/app.conf', 'a') as definition:
+            definition.write(f'standby = ! grep -q {n} {active}\n')
+    active.write_text('1')
+    with app:
+        good = app.coterie(1, 'service', 'status').stdout.split()[-2]
+        for n in (3, 2):  # no runner has seen the service move
+            active.write_text(str(n))
+            app.change('reload-fails')
+            app.wait('app', 1)
+            eq((app.phases(1)[n][0], app.coterie(1, 'service', 'status').stdout.count(good)),
+               ('failed', n - 1))
+
+
 @test(timeout=180)
 def wait_names_a_replaced_node_and_no_old_failure(c):
     with App(c, 'on_failure = revert', settle='1s') as app:

@@ -21,8 +21,8 @@ static void check_report(struct doctor *d, struct view *v, const struct view_nod
                       "see `coterie service status`; the next change starts a new rollout",
                       "%s: %s", v->service, text);
         else if (report_is(self->report, PHASE_FAILED))
-                found(d, LEVEL_FAULT, "service", "repair the service on this node", "%s: %s",
-                      v->service, cli_text(self->report, "problem"));
+                found(d, LEVEL_FAULT, "service", "repair that on this node, then " RESTART,
+                      "%s: %s", v->service, cli_text(self->report, "problem"));
         else if (self->behind)
                 found(d, LEVEL_ADVICE, "service", "run `coterie service wait` for it",
                       "%s does not run the current state yet", v->service);

@@ -9,6 +9,7 @@
 #include <glib.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -16,14 +17,18 @@
 
 struct running {
         const struct command *command;
-        int output;
+        int output, unprepared; /* the second is an eventfd */
         unsigned ticks;
 };
 
 static int prepare(void *running) {
-        const struct command *c = ((struct running *)running)->command;
+        const struct running *r = running;
+        const struct command *c = r->command;
 
-        return chdir("/") < 0 || (c->prepare && !c->prepare(c->ctx)) ? 126 : 0;
+        if (chdir("/") == 0 && (!c->prepare || c->prepare(c->ctx)))
+                return 0;
+        (void)eventfd_write(r->unprepared, 1); /* or the status alone tells of it */
+        return 126;
 }
 
 /* Frees all but the tail of the output, and returns where that begins. */
@@ -69,6 +74,7 @@ static bool tick(void *running) {
 
 void command_run(const struct command *c, struct command_result *ret) {
         cleanup_fd int output = memfd_create("output", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+        cleanup_fd int unprepared = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         const struct child child = {.argv = CHILD_ARGV("sh", "-c", c->text),
                                     .program = "/bin/sh",
                                     .fds = {CHILD_NULL, output, output},
@@ -77,7 +83,7 @@ void command_run(const struct command *c, struct command_result *ret) {
                                     .death_signal = SIGKILL,
                                     .timeout_ms = c->timeout_ms,
                                     .tick = tick,
-                                    .ctx = &(struct running){.command = c, .output = output}};
+                                    .ctx = &(struct running){c, output, unprepared, 0}};
         const size_t size = sizeof(ret->reason);
         int status = -1;
 
@@ -93,6 +99,8 @@ void command_run(const struct command *c, struct command_result *ret) {
                 (void)snprintf(ret->reason, size, "could not be started: %s", strerror(-r));
         else if (status == 0)
                 ret->end = COMMAND_SUCCEEDED;
+        else if ((ret->unprepared = eventfd_read(unprepared, &(eventfd_t){0}) == 0))
+                (void)snprintf(ret->reason, size, "could not be started");
         else if (WIFEXITED(status))
                 (void)snprintf(ret->reason, size, "exited with status %d", WEXITSTATUS(status));
         else

@@ -21,6 +21,7 @@ enum command_end { COMMAND_SUCCEEDED, COMMAND_FAILED, COMMAND_CANCELED };
 struct command_result {
         enum command_end end;
         bool answered;   /* it exited, and not with one of the shell's statuses from 126 on */
+        bool unprepared; /* `prepare` has failed, so the command has not run */
         char reason[64]; /* "exited with status 1" */
         char output[COMMAND_OUTPUT_MAX + 1]; /* its last lines, with all but newlines escaped */
 };

@@ -4,14 +4,16 @@
 #define FOR_PEERS(p, f) for (const struct peer *p = (f)->peers; p < (f)->peers + (f)->n_peers; p++)
 
 /* A node that a change has broken goes first, so that a second bad change breaks no second node.
- * One that is unhealthy anyway goes last, because it cannot judge the change. */
-static int rank(enum health health, bool first) {
-        return health != HEALTH_SOUND ? 2 : !first;
+ * One on standby cannot judge the change, and could be started with it, so it follows those that
+ * run the service. One that is unhealthy anyway goes last. */
+static int rank(enum health health, bool defers, bool first) {
+        return health != HEALTH_SOUND ? 3 : defers ? 2 : !first;
 }
 
 bool decision_yields(struct standing s, const struct facts *f) {
         FOR_PEERS (p, f) {
-                if (p->awaited && rank(p->health, p->first) < rank(s.health, s.first))
+                if (p->awaited &&
+                    rank(p->health, p->defers, p->first) < rank(s.health, s.defers, s.first))
                         return true;
                 if (p->awaited && p->running && !f->has_turn)
                         return true; /* each request for the lease would be an operation */
@@ -68,6 +70,10 @@ struct standing decision_after(struct standing s, const struct facts *f, enum ev
         case EVENT_PROBE_FAILED:
                 s.verified = true;
                 s.health = MAX_OF(s.health, HEALTH_DOWN);
+                break;
+        case EVENT_ON_STANDBY:
+                s.defers = true;
+                s.first = false; /* a runner of 0.3.0 would wait for it */
                 break;
         case EVENT_HEALTHY_BEFORE:
                 s.health = s.health == HEALTH_FAILS_RELOAD ? s.health : HEALTH_SOUND;

@@ -18,6 +18,7 @@ enum health {
 struct standing {
         enum health health;
         bool first;    /* a change may have broken the service, so the next one is tried here */
+        bool defers;   /* its turn with this change found the service on standby */
         bool verified; /* the last health test is recent enough */
         bool tried;    /* no further reload is due for this change */
         bool retried;  /* the one reload after a recovery is used up */
@@ -25,7 +26,7 @@ struct standing {
 
 struct peer {
         enum health health;
-        bool first, standby;
+        bool first, defers, standby;
         bool awaited;                /* it has yet to finish with the change, and is alive */
         bool running, current, held; /* the last two only if it has finished */
         bool informed;               /* its report has the failure that blocks the change */
@@ -60,6 +61,7 @@ enum event {
         EVENT_CHANGED,
         EVENT_PROBE_PASSED,
         EVENT_PROBE_FAILED,
+        EVENT_ON_STANDBY,     /* in its turn */
         EVENT_HEALTHY_BEFORE, /* the reload */
         EVENT_UNHEALTHY_BEFORE,
         EVENT_RELOADING,

@@ -101,6 +101,7 @@ bool report_publish(struct report *r) {
         report_put(r, "beat", json_integer(beat));
         report_put(r, "echo", json_integer(beat));
         report_put(r, "first", json_boolean(r->standing.first));
+        report_put(r, "defers", json_boolean(r->standing.defers));
         report_put(r, "health", json_integer(r->standing.health));
         json_auto_t *sent = view_export(r->view, r->json);
         (void)json_object_del(sent, "seen"); /* only the record needs these */

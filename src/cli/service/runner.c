@@ -191,6 +191,7 @@ static bool has_settled(struct runner *r, json_t *paths) {
 static struct peer peer_of(struct view *v, const struct view_node *n) {
         return (struct peer){.health = (enum health)cli_number(n->report, "health"),
                              .first = cli_flag(n->report, "first"),
+                             .defers = cli_flag(n->report, "defers"),
                              .standby = cli_flag(n->report, "standby"),
                              .awaited = n->behind && n->quiet_ms < SILENT_MS,
                              .running = report_is(n->report, PHASE_RUNNING),

@@ -23,6 +23,7 @@ struct steps {
         struct runner *runner;
         bool in_turn; /* the steps end with the turn */
         GTree *files;
+        uint64_t pulsed_ms;
         const char *step; /* the last one */
         struct command_result result;
 };
@@ -46,10 +47,21 @@ static bool tick(void *steps) {
         return !interrupted() && (turn_keep(&r->turn) || !s->in_turn);
 }
 
+/* A slow disk keeps the turn in this way, and one that hangs loses it. */
+static void pulse(void *steps) {
+        struct steps *s = steps;
+
+        if (env_now_ms() - s->pulsed_ms < BUSY_MS)
+                return;
+        (void)tick(s); /* the next command notices an end */
+        s->pulsed_ms = env_now_ms();
+}
+
 static bool enter_preview(void *steps) {
         const struct steps *s = steps;
-        g_autofree char *problem = target_preview(s->runner->definition->name, s->files);
 
+        target_on_progress(NULL, NULL);
+        g_autofree char *problem = target_preview(s->runner->definition->name, s->files);
         if (problem)
                 (void)dprintf(STDERR_FILENO, "%s\n", problem);
         return !problem;
@@ -60,17 +72,6 @@ static bool is_at(const struct steps *s, const char *step) {
 }
 
 /* --- Each of these returns whether to go on. If not, s->result says why. */
-
-static bool run(struct steps *s, const char *step, const char *text) {
-        if (!text)
-                return true;
-        s->step = step;
-        command_run(&(struct command){text, s->runner->definition->timeout_ms,
-                                      is_at(s, "check") && s->files ? enter_preview : NULL, tick,
-                                      s},
-                    &s->result);
-        return s->result.end == COMMAND_SUCCEEDED;
-}
 
 static bool go_on_if(struct steps *s, bool condition) {
         s->result.end = COMMAND_CANCELED;
@@ -88,6 +89,19 @@ static bool went_well(struct steps *s, const char *step, char *problem) {
                              COMMAND_OUTPUT_MAX / (g_str_is_ascii(valid) ? 1 : 4));
         g_free(problem);
         return false;
+}
+
+static bool run(struct steps *s, const char *step, const char *text) {
+        if (!text)
+                return true;
+        s->step = step;
+        command_run(&(struct command){text, s->runner->definition->timeout_ms,
+                                      is_at(s, "check") && s->files ? enter_preview : NULL, tick,
+                                      s},
+                    &s->result);
+        if (s->result.unprepared) /* the preview has met what would stop the installation */
+                return went_well(s, "install", g_strdup(s->result.output));
+        return s->result.end == COMMAND_SUCCEEDED;
 }
 
 static bool pause_before_health(struct steps *s) {
@@ -130,7 +144,11 @@ static bool reload(struct steps *s) {
 static bool test_before_reload(struct steps *s) {
         struct runner *r = s->runner;
 
-        if (!r->definition->health || r->facts.standby || r->report.standing.first ||
+        if (r->facts.standby) {
+                runner_learn(r, EVENT_ON_STANDBY);
+                return go_on_if(s, !decision_yields(r->report.standing, &r->facts));
+        }
+        if (!r->definition->health || r->report.standing.first ||
             !view_latest(&r->view, r->report.json, "good", NULL))
                 return true;
         const bool healthy = is_healthy(s, PROBE_MS);
@@ -161,8 +179,8 @@ static bool run_turn(struct steps *s) {
         const bool installed = report_publish(&r->report) &&
                                went_well(s, "install", target_install(d->name, s->files, &note));
         report_announce(&r->report, "warning", note);
-        /* A service that was started meanwhile may have read the old files. */
-        if (!installed || (r->facts.standby && !ask_standby(s)) || !reload(s))
+        /* The service may have been stopped meanwhile, or started with the old files. */
+        if (!installed || !ask_standby(s) || !reload(s))
                 return false;
         /* If the runner dies now, nobody knows which of the two copies is the good one. */
         (void)json_object_clear(json_object_get(r->report.json, "trial"));
@@ -260,7 +278,9 @@ void runner_restore(struct runner *r) {
         if (!trial)
                 return;
         report_set(&r->report, "phase", PHASE_RUNNING);
+        target_on_progress(pulse, &s);
         const bool restored = went_well(&s, "restore", target_restore(r->definition->name, &note));
+        target_on_progress(NULL, NULL);
         report_announce(&r->report, "warning", note);
         if (restored && !interrupted() && ask_standby(&s) && reload(&s)) {
                 runner_learn(r, EVENT_RESTORED);
@@ -287,7 +307,9 @@ void runner_load(struct runner *r) {
         report_set(&r->report, "phase", PHASE_RUNNING);
         if (!report_publish(&r->report))
                 return;
+        target_on_progress(pulse, &s);
         const bool passed = run_turn(&s);
+        target_on_progress(NULL, NULL);
         g_clear_pointer(&s.files, g_tree_unref);
         if (passed)
                 (void)json_object_del(r->report.json, "trial");

@@ -16,6 +16,9 @@
 /* Where this node keeps the service's records; with "", the directory above. g_free it. */
 char *target_state_directory(const char *service);
 
+/* Until it is replaced by NULL, all functions here call `progress` before each file operation. */
+void target_on_progress(void (*progress)(void *ctx), void *ctx);
+
 /* The paths of the tree that links lead to and whose changes count too, such as per-node files.
  * They need not exist. Reads no contents. */
 GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint);

@@ -2,11 +2,20 @@
 #include "target_disk.h"
 
 #include "cli.h"
+#include "target.h"
 
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+static void (*on_progress)(void *ctx);
+static void *progress_ctx;
+
+void target_on_progress(void (*progress)(void *ctx), void *ctx) {
+        on_progress = progress;
+        progress_ctx = ctx;
+}
 
 char *disk_refusal(const char *path, const char *text) {
         cleanup_free char *shown = cli_shown(path);
@@ -25,8 +34,10 @@ char *disk_problem(const char *path, errint_t r) {
 static int open_directory(const char *path, int flags) {
         struct open_how how = {.flags = (uint64_t)(flags | O_DIRECTORY | O_CLOEXEC),
                                .resolve = RESOLVE_NO_SYMLINKS};
-        const int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof(how));
 
+        if (on_progress)
+                on_progress(progress_ctx);
+        const int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof(how));
         return fd >= 0 ? fd : errno == ELOOP || errno == ENOTDIR ? -ENOENT : -errno;
 }
 

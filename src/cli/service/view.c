@@ -94,7 +94,7 @@ json_t *view_export(struct view *v, const json_t *report) {
 static json_t *import(struct view *v, const char *text) {
         static const char *const newer[] = {"filtered_change", "answered",   "stopped", "health",
                                             "standby",         "good_state", "revert",  "missing",
-                                            "local",           "targets"};
+                                            "local",           "targets",    "defers"};
         json_t *report = json_loads(text, 0, NULL);
 
         if (cli_number(report, "echo") != cli_number(report, "beat"))
@@ -332,15 +332,16 @@ GPtrArray *report_names(const json_t *members) {
 
 char *failure_text(const json_t *failure) {
         const json_t *author = json_object_get(failure, "author");
-        const char *outcome = cli_text(failure, "outcome");
+        const char *outcome = cli_text(failure, "outcome"), *program = cli_text(author, "program");
         GString *text = g_string_new(NULL);
 
         g_string_printf(text, "%s on %s %s", cli_text(failure, "step"), cli_text(failure, "name"),
                         cli_text(failure, "reason"));
         if (author)
-                g_string_append_printf(text, " (changed by %s on %s with %s at %s)",
+                g_string_append_printf(text, " (changed by %s on %s%s%s at %s)",
                                        cli_text(author, "user"), cli_text(author, "name"),
-                                       cli_text(author, "program"), cli_text(author, "position"));
+                                       program[0] ? " with " : "", program,
+                                       cli_text(author, "position"));
         if (outcome[0])
                 g_string_append_printf(text, "; %s", outcome);
         return g_string_free(text, false);
