@@ -145,8 +145,9 @@ def a_script_is_warned_and_goes_on(one: Node, two: Node, _: Node) -> None:
 
 @test
 def a_stopped_corosync_stays_stopped(one: Node, two: Node, _: Node) -> None:
-    one.run(f'rm {TREE}/corosync.conf')
     with undisturbed(two):
+        says(one, 'add two', 'start corosync there first', 1)
+        one.run(f'rm {TREE}/corosync.conf; sed -i "/nodeid: 2/a quorum_votes: 0" {CONF}')
         says(one, 'add two', 'start corosync there first', 1)
         says(two, 'create --existing-ring', 'corosync is not running', 1)
         one.run('systemctl stop manager')

@@ -205,9 +205,10 @@ static int plan_in_ring(struct adding *a) {
         return 0;
 }
 
-/* The machine would restart its corosync, which may be running, or stopped on purpose. */
+/* The machine would restart its corosync, which may be running, or stopped on purpose. A node
+ * without a vote in a file of ours is from an interrupted run. */
 static int check_listed(const struct adding *a, const struct conf_node *node) {
-        if (!node || node->votes == 0 || where_member(&a->where, node->id))
+        if (!node || (node->votes == 0 && !a->foreign) || where_member(&a->where, node->id))
                 return 0;
         if (where_in_ring(&a->where, node->id))
                 return cli_fail(
@@ -215,7 +216,7 @@ static int check_listed(const struct adding *a, const struct conf_node *node) {
                         "node %u is in the ring, but this is another machine, or its coterie would restart corosync; upgrade it, or run `systemctl enable --now coterie` on that node",
                         node->id);
         g_autofree char *users = ring_users(a->where.status, NULL);
-        if (!users || !a->foreign)
+        if (!users || (!a->foreign && !ring_is_foreign()))
                 return 0;
         return cli_fail(
                 a->cli, CTL_FAILED,
