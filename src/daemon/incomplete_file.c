@@ -62,15 +62,20 @@ void incomplete_file_inherit(struct incomplete_file *f, struct fs *fs, bool rest
         (void)unlink(f->path); /* it would fall behind */
 }
 
-void incomplete_file_close(struct incomplete_file *f) {
-        CLEANUP(crash_view_done) struct crash_view v = {0};
+static bool has_records(const struct crash_view *v, enum crash_kind kind) {
         struct crash_item item;
         size_t at = 0;
+
+        return crash_next(v, kind, &at, &item);
+}
+
+void incomplete_file_close(struct incomplete_file *f) {
+        CLEANUP(crash_view_done) struct crash_view v = {0};
 
         if (!f)
                 return;
         if (f->table && crash_view_open(crash_table_fd(f->table), &v) == 0 &&
-            !crash_next(&v, CRASH_INCOMPLETE, &at, &item))
+            !has_records(&v, CRASH_INCOMPLETE) && !has_records(&v, CRASH_UNREPORTED))
                 (void)unlink(f->path); /* else it stays, and lists nothing */
         crash_table_free(f->table);
         g_free(f->path);

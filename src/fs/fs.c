@@ -29,8 +29,9 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->grants = grants_new();
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
-        fs->incomplete = incomplete_new(config->incomplete_table ? config->incomplete_table : config->crash_table);
-        fs->unreported = unreported_new();
+        struct crash_table *losses = config->incomplete_table ? config->incomplete_table : config->crash_table;
+        fs->incomplete = incomplete_new(losses);
+        fs->unreported = unreported_new(losses);
         fs->rule_locks = rule_locks_new();
         fs->idle_claims = idle_claims_new();
         past_init(fs);

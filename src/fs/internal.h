@@ -4,7 +4,7 @@
  * is a request that waits for flights (close, fsync, truncation). A handle is an open file or directory.
  *
  * Lock order: shared_state -> node->lock -> dirty_lock -> shard->lock. Leaves, of which one is held at a time: waiting_lock, handles_lock,
- * handle->lock, past_lock, gone.lock, events.lock, locks_lock, owed_lock. Nothing of the backend is called, and no reply, while any of them is held.
+ * handle->lock, past_lock, gone.lock, events.lock, locks_lock (but handles_lock is taken under it), owed_lock. Nothing of the backend is called, and no reply, while any of them is held.
  * The lock of lock_budget.h comes after shared_state; that of budget.h after all others.
  *
  * Order: flights of one inode are handed to the backend in the order in which they were queued: one thread at a time launches them
@@ -364,7 +364,7 @@ struct fs {
         struct grants *grants;       /* protected by handles_lock, as is: */
         GQueue guards;
         _Atomic bool review_due;     /* locks or acknowledged writes may have been lost: see locks_review */
-        pthread_mutex_t locks_lock;  /* a leaf */
+        pthread_mutex_t locks_lock;  /* before handles_lock */
         struct lock_request *lock_requests; /* that are not answered; protected by locks_lock */
         GHashTable *resumed_waits;   /* unique -> a wait that the previous daemon had queued; protected by locks_lock. NULL: none */
         _Atomic uint64_t unlocks;    /* handed over */

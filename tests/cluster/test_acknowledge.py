@@ -153,8 +153,15 @@ def a_lost_change_is_recorded_and_not_confirmed(c):
     eq(sorted(r['path'] for r in records), ['/site/conf.tmp', '/site/elsewhere', '/site/moved'])
     wait_alarm(c, ALL, 3)
     c.coterie(1, 'conflicts', 'drop', '/site/elsewhere')
+    c.coterie(1, 'restart')
+    c.wait_primary(ALL, 60, synced=3)
     for path in (c.mnt(1) / 'majority', top / 'conf.tmp', top / 'conf.tmp', top):
         eq(error_of(fsync, path), errno.EIO, path)
+    c.script('kill', 1, 'daemon')
+    c.script('start', 1, 'daemon')
+    c.wait_primary(ALL, 60, synced=3)
+    fsync(top)  # what was reported stays so
+    eq(error_of(fsync, top / 'conf.tmp'), errno.EIO)
     for name in ('conf.tmp', 'moved'):
         eq(error_of(os.rename, top / name, top / 'conf'), errno.EIO, name)
     done = c.coterie(1, 'sync', check=False)

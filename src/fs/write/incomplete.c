@@ -204,6 +204,7 @@ void fs_inherit_incomplete(struct fs *fs, const struct crash_view *v, bool resta
         char name[FS_LOG_NAME];
         struct crash_item item;
 
+        unreported_inherit(fs->unreported, v);
         for (size_t at = 0; crash_next(v, CRASH_INCOMPLETE, &at, &item);) {
                 const uint64_t ino = item.words[WORD_INO];
                 const bool was_lost = item.words[WORD_LOST] != 0;

@@ -3,14 +3,15 @@
  * Their writers may have closed the files long ago. A file that lacks such a change is incomplete
  * (incomplete.h), and its fsync fails for as long as it is. Other barriers may be anybody's, so
  * they report the loss once: the next of any kind, the next `coterie sync`, and the next fsync of
- * each directory above a lost change.
+ * each directory above a lost change. Each pending report has a record that outlives the daemon.
  *
- * Private to fs, with the rest of its interface in fs/fs.h. Any thread; under its lock, only that
- * of incomplete.h is taken. */
+ * Private to fs, with the rest of its interface in fs/fs.h. Any thread; under its lock, only those
+ * of incomplete.h and the crash table are taken. */
 #pragma once
 
-#include "base/base.h"
+#include "base/crash_table.h"
 
 struct unreported;
-struct unreported *unreported_new(void);
-void unreported_free(struct unreported *u);
+struct unreported *unreported_new(struct crash_table *records); /* which may be NULL */
+void unreported_free(struct unreported *u);                     /* the records stay */
+void unreported_inherit(struct unreported *u, const struct crash_view *v);

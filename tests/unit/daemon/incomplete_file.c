@@ -48,8 +48,33 @@ START_TEST(a_damaged_file_lists_no_missing_inode) {
 }
 END_TEST
 
+/* The golden file has an unreported loss for any barrier, for inode 1, and for the incomplete
+ * inode 3. */
+START_TEST(unreported_losses_outlast_daemons) {
+        g_autofree char *dir = g_dir_make_tmp("coterie-test.XXXXXX", NULL);
+        g_autofree char *path = g_build_filename(dir, "incomplete-files", NULL);
+        g_autofree char *bytes = NULL, *crashed = NULL;
+        gsize len = 0;
+
+        ck_assert(g_file_get_contents(TEST_DATA_DIR "/unreported-v1", &bytes, &len, NULL));
+        ck_assert(g_file_set_contents_full(path, bytes, (gssize)len, 0, 0600, NULL));
+        ck_assert(g_file_get_contents(TEST_DATA_DIR "/handover/crash-v1", &crashed, &len, NULL));
+        struct handover_rig *r = handover_rig_recover(crashed, len);
+        struct incomplete_file *f = incomplete_file_open(dir, "boot");
+        incomplete_file_inherit(f, r->fs, false, false);
+        ck_assert(fs_take_loss(r->fs, 2) && !fs_take_loss(r->fs, 2));
+        ck_assert(fs_take_loss(r->fs, 1) && !fs_take_loss(r->fs, 1));
+        ck_assert(fs_take_loss(r->fs, 3) && fs_take_loss(r->fs, 3));
+        fs_forget_losses(r->fs);
+        ck_assert(!fs_take_loss(r->fs, 3));
+        handover_rig_free(r);
+        incomplete_file_close(f);
+        ck_assert_int_eq(rmdir(dir), 0);
+}
+END_TEST
+
 static Suite *incomplete_file_suite(void) {
-        const TTest *tests[] = {version_1_counts_for_its_boot,
+        const TTest *tests[] = {version_1_counts_for_its_boot, unreported_losses_outlast_daemons,
                                 a_damaged_file_lists_no_missing_inode};
 
         return suite_of("incomplete_file", tests, ARRAY_LEN(tests));

@@ -39,6 +39,7 @@ enum crash_kind {
         CRASH_INCOMPLETE = 15,  /* a file that is written from its start, or has lost a write */
         CRASH_BOOT = 16,        /* in a table in the run directory: the boot that it is of */
         CRASH_OPTION = 17,      /* changed with `coterie set` */
+        CRASH_UNREPORTED = 18,  /* a barrier has to report a change that was answered and lost */
 };
 
 struct crash_item {
