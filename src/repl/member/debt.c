@@ -25,6 +25,7 @@ struct record {
         uint64_t sum_ms[DEBT_KINDS];
         uint64_t late_at_ms, out_at_ms;
         enum debt_kind expelled_for;
+        bool stays_out; /* it has not joined since it was expelled; each new view expels it anew */
 };
 
 struct debts {
@@ -67,9 +68,18 @@ void debt_expelled(struct repl *r, size_t member) {
         const struct debt *d = r->debts->of[member];
         struct record *c = record_of(r, member);
 
+        if (c->stays_out)
+                return;
+        c->stays_out = true;
         c->expulsions++;
         c->out_at_ms = r->now;
         c->expelled_for = d[DEBT_FLUSH].seen_ms > d[DEBT_ANSWER].seen_ms ? DEBT_FLUSH : DEBT_ANSWER;
+}
+
+void debt_joined(struct repl *r, size_t member) {
+        for (struct record *c = r->debts->records; c < r->debts->records + REPL_MEMBERS_MAX; c++)
+                c->stays_out = c->stays_out && c->node != r->members[member].id.node;
+        debt_progress(r, member, DEBT_ANSWER);
 }
 
 /* A daemon that is stopped leaves within its ring. And a minority cannot tell who was cut off. */

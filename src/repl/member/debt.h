@@ -32,3 +32,4 @@ void debt_piece(struct repl *r, size_t member, bool first);
 /* For how long this node has waited for the member without progress. */
 uint64_t debt_age_ms(const struct repl *r, size_t member, enum debt_kind kind);
 void debt_expelled(struct repl *r, size_t member);
+void debt_joined(struct repl *r, size_t member); /* also progress */

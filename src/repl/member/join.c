@@ -262,7 +262,7 @@ void join_joined(struct repl *r, size_t from, const void *body, size_t len) {
                 return;
         }
         m->synced = true;
-        debt_progress(r, from, DEBT_ANSWER);
+        debt_joined(r, from);
         if (follows_best(r) && from == r->choice.best && repl_phase(r) == PHASE_PROMISE)
                 promise(r);
         if (!r->epoch_active && join_quorum(r, is_synced) && !continuation_is_awaited(r)) {

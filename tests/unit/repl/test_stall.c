@@ -375,6 +375,29 @@ START_TEST(a_node_that_keeps_dropping_out_is_named) {
 }
 END_TEST
 
+static bool is_from_the_third(struct hcluster *c, size_t from, size_t to,
+                              const struct wire_header *h) {
+        (void)c, (void)h;
+        return from == 2 && to != 2;
+}
+
+START_TEST(a_member_that_never_came_back_is_not_flapping) {
+        struct hcluster c;
+        begin(&c, 1000);
+        (void)make_file(&c);
+        c.drop = is_from_the_third;
+        (void)hc_barrier(&c, 0);
+        for (unsigned k = 0; k < 3; k++) {
+                run_for(&c, 8000);
+                struct repl_slow s = slow_seen_by(&c, 0);
+                ck_assert_uint_eq(s.node, c.nodes[2].node);
+                ck_assert_int_eq(s.symptom, SLOW_EXPELLED);
+                (void)hc_view(&c, ALL3);
+        }
+        hc_done(&c);
+}
+END_TEST
+
 static void persist_slowly(struct hcluster *c, size_t i) {
         run_for(c, 3000);
         c->nodes[i].hold_persisted = false;
@@ -437,6 +460,7 @@ Suite *suite_stall(void) {
         tcase_add_test(t, a_slow_disk_is_named_and_then_forgotten);
         tcase_add_test(t, a_starved_node_blames_nobody);
         tcase_add_test(t, a_node_that_keeps_dropping_out_is_named);
+        tcase_add_test(t, a_member_that_never_came_back_is_not_flapping);
         tcase_add_test(t, the_grace_waits_for_the_ring);
         tcase_add_test(t, a_slow_disk_that_the_quorum_needs_is_taken_in);
         suite_add_tcase(s, t);
