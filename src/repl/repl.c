@@ -1,4 +1,5 @@
 /* repl.c: events in, effects out; the table of states. See machine.h for what each part does. */
+#include "core/cluster_id.h"
 #include "member/debt.h"
 #include "catchup/share.h"
 #include "member/stall.h"
@@ -561,5 +562,6 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 ret->members[i].acked_seq = m->acked;
                 ret->members[i].acked_medium = m->medium;
                 ret->members[i].feature_level_max = m->state.highest;
+                ret->any_founded = ret->any_founded || (m->has_state && !cluster_id_is_none(m->state.cluster_id));
         }
 }

@@ -33,8 +33,11 @@ def cluster_from_a_backup(c):
     made = json.loads(c.coterie(2, 'restore', '/var/lib/coterie/all.backup', '--db', DB, '--json').stdout)
     eq(made['digest'], told['digest'])
     c.coterie(2, 'cluster', 'init', '--db', DB)
-    for n in ALL:
+    for n in (2, 1):
         c.script('start', n, 'daemon')
+    c.wait(lambda: 'waiting for the other nodes' in c.reason(1), 30, 'node 1 has met the founder')
+    eq('cluster init' in c.reason(1), False, c.reason(1))
+    c.script('start', 3, 'daemon')
     c.wait_primary(ALL, 60, synced=3)
     c.wait_equal()
     for n in ALL:

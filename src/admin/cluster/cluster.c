@@ -53,9 +53,8 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         if (own && s->repl.progress.save_failed && !s->repl.stalled) /* replication knows no paths */
                 (void)snprintf(buf, size, "%s (%s" CONFLICTS_SUFFIX ")", own, cluster->db);
         else if (own)
-                (void)snprintf(buf, size, "%s%s", own,
-                               empty ? "; this node is empty and waits for the cluster's tree; to create a cluster, run "
-                                       "`coterie cluster init` on one node" : "");
+                (void)snprintf(buf, size, "%s%s%s", own, empty ? "; this node is empty and waits for the cluster's tree" : "",
+                               empty && !s->repl.any_founded ? "; to create a cluster, run `coterie cluster init` on one node" : "");
         return own != NULL;
 }
 

@@ -271,6 +271,7 @@ struct repl_status {
         size_t waiting; /* requests */
         struct repl_progress progress;
         bool founded;   /* belongs to a cluster */
+        bool any_founded; /* some member does */
         uint8_t cluster_id[16]; /* zeros: none */
         bool damaged;   /* and waits to heal */
         bool withholds; /* its vote, from members that lack what it has acknowledged; REPL_FORGIVE ends that */
