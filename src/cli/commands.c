@@ -19,7 +19,8 @@ const struct command_group command_groups[] = {
 const struct cli_command command_coterie = {
         .operands = "[COMMAND…]",
         .help = "In every command, -- ends the options.\n\n"
-                "exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum, 5 condition failed",
+                "exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum, 5 condition failed,\n"
+                "6 dump of a damaged database",
         .options = OPTIONS(OPTION("--run-dir DIRECTORY", "the daemon's run directory ($COTERIE_RUN_DIR, your own, or /run/coterie)"),
                            OPTION("--timeout DURATION", "how long to wait for the daemon to respond", .fallback = "10s",
                                   DURATION(1000, 86400000, "1s to 24h")),

@@ -154,7 +154,7 @@ def what_documents_name_is_there(t):
 # --- commands in documents
 
 # What is run here: our programs, and what others do in the tree.
-TREE = r'(?:/etc/cluster\.d|/mnt/coterie)'
+TREE = r'/etc/cluster\.d'
 OURS = rf'(coterie|coteried|mount -t coterie)( |$)|(?:cat|grep -H \.) {TREE}/|echo .*> {TREE}/|(mkdir -p|getfattr .*) {TREE}/|ln -s \.coterie/'
 
 
@@ -270,7 +270,7 @@ class Stage:
             self.d.db, self.d.mnt, self.d.run_dir))
 
     def place(self, command):
-        places = {'/var/lib/coterie': self.lib, '/mnt/coterie': self.d.mnt, '/etc/cluster.d': self.d.mnt, '/etc/coterie': self.t.dir / 'etc',
+        places = {'/var/lib/coterie': self.lib, '/etc/cluster.d': self.d.mnt, '/etc/coterie': self.t.dir / 'etc',
                   '/var/backups': self.t.dir / 'backups', 'FILE': self.t.dir / 'in.backup'}
         return re.sub('|'.join(sorted(map(re.escape, places), key=len, reverse=True)), lambda m: str(places[m.group()]), command)
 

@@ -118,7 +118,7 @@ const struct cli_command command_load = COMMAND(
                 "or another directory. The target must be empty unless --merge is given. Loading "
                 "is not atomic: other processes see the files appear in batches.",
         .examples = "coterie load /var/backups/tree.tar\n"
-                    "coterie load tree.tar.zst --into /mnt/coterie/old",
+                    "coterie load tree.tar.zst --into /etc/cluster.d/old",
         .options = OPTIONS(
                 OPTION("--into DIRECTORY",
                        "extract into this existing directory, not the tree's root"),

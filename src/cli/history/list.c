@@ -581,8 +581,8 @@ const struct cli_command command_history = COMMAND(
                 "of the whole tree, oldest first. PATH need not exist any more. WHEN is a "
                 "position (3.1042), a time (2026-11-30 18:05, today 09:00), or a duration (10m ago). Only "
                 "root and the daemon's user can read the history.",
-        .examples = "coterie history /mnt/coterie/app --since '2h ago'\n"
-                    "coterie history forget /mnt/coterie/app/password",
+        .examples = "coterie history /etc/cluster.d/app --since '2h ago'\n"
+                    "coterie history forget /etc/cluster.d/app/password",
         .options = OPTIONS(OPTION("--since WHEN", "only later changes", .ago = true),
                            OPTION_NO_FOLLOW, OPTION_JSON),
         .subcommands = SUBCOMMANDS(COMMAND(

@@ -358,8 +358,8 @@ const struct cli_command command_revert = COMMAND(
                 "WHEN, and deletes what was created, in one transaction, or in several if it is "
                 "too large. If it is interrupted, run it again. If a version is missing, nothing "
                 "is changed. A revert can itself be reverted, or says beforehand that it cannot.",
-        .examples = "coterie revert /mnt/coterie/app --to '10m ago' --dry-run\n"
-                    "coterie revert /mnt/coterie --to 3.1042",
+        .examples = "coterie revert /etc/cluster.d/app --to '10m ago' --dry-run\n"
+                    "coterie revert /etc/cluster.d --to 3.1042",
         .options = OPTIONS(
                 OPTION("--to WHEN", "the point in time, as for coterie history", .ago = true,
                        .required = true, .self_checked = true),

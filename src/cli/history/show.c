@@ -228,7 +228,7 @@ const struct cli_command command_show = COMMAND(
         "show", "PATH", cli_show, "print a file as it was",
         .help = "Prints the content that a file had, or the target of a symlink. WHEN is as "
                 "for coterie history.",
-        .examples = "coterie show /mnt/coterie/app/app.conf --at '10m ago'",
+        .examples = "coterie show /etc/cluster.d/app/app.conf --at '10m ago'",
         .options =
                 OPTIONS(OPTION("--at WHEN", "the point in time; a position includes its own change",
                                .ago = true, .required = true),
@@ -238,8 +238,8 @@ const struct cli_command command_diff = COMMAND(
         "diff", "PATH", cli_diff, "show how a file or directory changed",
         .help = "Prints a unified diff, and changes of type, mode, owner and xattrs. WHEN is "
                 "as for coterie history.",
-        .examples = "coterie diff /mnt/coterie/app/app.conf\n"
-                    "coterie diff /mnt/coterie/app --from '1d ago'",
+        .examples = "coterie diff /etc/cluster.d/app/app.conf\n"
+                    "coterie diff /etc/cluster.d/app --from '1d ago'",
         .options = OPTIONS(
                 OPTION("--from WHEN", "the old state (just before the last change)", .ago = true),
                 OPTION("--to WHEN", "the new state (now)", .ago = true), OPTION_NO_FOLLOW));

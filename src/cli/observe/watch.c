@@ -294,7 +294,7 @@ const struct cli_command command_watch = COMMAND(
         .help = "Prints a line for each change on any node until interrupted: in the given files and directories, or in the whole "
                 "tree. A PATH is either below the mount point or relative to the root of the tree, as printed. A gap line means that "
                 "changes are missing up to the position that it shows.",
-        .examples = "coterie watch /mnt/coterie/app\n"
+        .examples = "coterie watch /etc/cluster.d/app\n"
                     "coterie watch --since 3.1042 --json | jq -r .path\n"
                     "coterie watch /haproxy --exec 'systemctl reload haproxy'",
         .options = OPTIONS(

@@ -138,7 +138,7 @@ const struct cli_command command_apply = COMMAND(
                 "transaction of at most 16384 paths and 64 MiB. Entries named .git are "
                 "ignored. If a path that it would change has changed meanwhile, nothing "
                 "changes and the exit status is 5.",
-        .examples = "coterie apply ./config --to /mnt/coterie/app --delete --dry-run",
+        .examples = "coterie apply ./config --to /etc/cluster.d/app --delete --dry-run",
         .options = OPTIONS(
                 OPTION("--to PATH",
                        "the subtree; by default the whole tree, whose root keeps its owner and mode"),

@@ -220,7 +220,7 @@ const struct cli_command command_edit = COMMAND(
                 "the file fails, it offers to edit again. If somebody else has changed the file "
                 "meanwhile, their version stays, yours is kept in the copy, and the exit status "
                 "is 5.",
-        .examples = "coterie edit /mnt/coterie/nginx/nginx.conf",
+        .examples = "coterie edit /etc/cluster.d/nginx/nginx.conf",
         .options = OPTIONS(OPTION_MODE("permissions of a new file, in octal"),
                            OPTION("--owner USER[:GROUP]", "the owner of a new file"),
                            OPTION_NO_CHECK));

@@ -79,8 +79,8 @@ const struct cli_command command_put = COMMAND(
         .help = "Readers on all nodes see the old file or the new one. An existing file keeps "
                 "its mode, owner and xattrs. If the condition fails, nothing changes and the "
                 "exit status is 5.",
-        .examples = "coterie put /mnt/coterie/motd <motd\n"
-                    "echo node1 | coterie put /mnt/coterie/leader --if-absent --mode 0644",
+        .examples = "coterie put /etc/cluster.d/motd <motd\n"
+                    "echo node1 | coterie put /etc/cluster.d/leader --if-absent --mode 0644",
         .options = OPTIONS(
                 OPTION("--if-sha256 HEX", "only if the file's content has this SHA-256"),
                 OPTION("--if-absent", "only if PATH does not exist"),
