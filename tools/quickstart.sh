@@ -88,6 +88,7 @@ if ! { cmake -S . -B build -G Ninja -DCMAKE_BUILD_TYPE=Release && ninja -C build
         tail -n 30 build/quickstart.log >&2
         die "the build failed; its last lines are above, all of them in $here/build/quickstart.log"
 fi
+chown -R -h --from=0 --reference="$here" build 2>/dev/null || true # for the clone's owner, who builds without sudo
 
 stop # an earlier run's, perhaps of an older build
 mkdir -p "$var"
