@@ -1,5 +1,6 @@
 """The rules of a rollout on one node: targets, standby, health, and reverts that come to rest."""
 import fcntl
+import hashlib
 import json
 import os
 import shutil
@@ -194,6 +195,11 @@ def the_last_good_state_survives_a_boot(t):
         wait_until(lambda: s.reloads() == ['one', 'SICK', 'SICK', 'one'], 100, 'the revert')
 
 
+def sealed(report):
+    text = json.dumps(report, separators=(',', ':'))
+    return {'format': 1, 'report': report, 'sha256': hashlib.sha256(text.encode()).hexdigest()}
+
+
 @test
 def a_record_is_read_or_replaced(t):
     s = App(t, 'on_failure = revert', health=False)
@@ -201,17 +207,22 @@ def a_record_is_read_or_replaced(t):
     record = Path(status['database'] + '-rollouts/app.json')
     record.parent.mkdir()
     golden = (ROOT / 'tests/data/rollout-v1.json').read_text()
-    record.write_text(golden.replace('7.42', '%(epoch)d.%(sequence)d' % status))
+    report = json.loads(golden)['report']
+    eq(sealed(report), json.loads(golden))
+    position = '%(epoch)d.%(sequence)d' % status
+    record.write_text(json.dumps(sealed({**report, 'good': position, 'still_good': position})))
     s.put('BAD')
     with s.runner():
         wait_until(lambda: s.reloads() == ['one'], 100, 'the revert')
-    keys = [*json.loads(golden)['report'], 'revert', 'trial']
-    for damaged in (golden[:50], json.dumps({'format': 1, 'report': dict.fromkeys(keys, [None])})):
+    nonsense = sealed(dict.fromkeys([*report, 'revert', 'trial'], [None]))
+    for damaged in (golden[:50], json.dumps(nonsense), golden.replace('7.42', '7.43')):
         s.boot()
         record.write_text(damaged)
         with s.runner():
             s.wait()
-        eq(json.loads(record.read_text())['report']['paths'], ['/app'])
+        saved = json.loads(record.read_text())
+        eq((saved['report']['paths'], '"7.43"' in record.read_text()), (['/app'], False))
+        eq(saved, sealed(saved['report']))
 
 
 @test

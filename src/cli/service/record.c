@@ -13,13 +13,22 @@ static char *path_of(const json_t *status, const char *service) {
         return g_strconcat(cli_text(status, "database"), DIRECTORY "/", service, SUFFIX, NULL);
 }
 
+static char *checksum_of(const json_t *report) {
+        cleanup_free char *text = json_dumps(report, JSON_COMPACT);
+
+        return g_compute_checksum_for_string(G_CHECKSUM_SHA256, text ?: "", -1);
+}
+
 json_t *record_load(const json_t *status, const char *service) {
         g_autofree char *path = path_of(status, service);
         json_auto_t *file = json_load_file(path, 0, NULL);
         json_t *report = json_object_get(file, "report");
+        g_autofree char *checksum = checksum_of(report);
 
-        return cli_number(file, "format") == FORMAT && json_is_object(report) ? json_incref(report)
-                                                                              : json_object();
+        if (cli_number(file, "format") != FORMAT || !json_is_object(report) ||
+            strcmp(cli_text(file, "sha256"), checksum) != 0)
+                return json_object();
+        return json_incref(report);
 }
 
 errint_t record_save(const json_t *status, const char *service, json_t *report, bool renew) {
@@ -35,7 +44,9 @@ errint_t record_save(const json_t *status, const char *service, json_t *report, 
                 (void)json_object_set(old, "still_good", json_object_get(kept, "still_good"));
         if (report && json_equal(old, kept))
                 return 0;
-        json_auto_t *file = json_pack("{sisO}", "format", FORMAT, "report", kept);
+        g_autofree char *checksum = checksum_of(kept);
+        json_auto_t *file =
+                json_pack("{sisOss}", "format", FORMAT, "report", kept, "sha256", checksum);
         cleanup_free char *text = json_dumps(file, JSON_COMPACT);
         const errint_t r = mkdir(directory, 0700) == 0 ? io_flush_parent(AT_FDCWD, directory) : 0;
         return r ?: io_replace(AT_FDCWD, path, text, strlen(text), (struct io_options){0});
