@@ -76,5 +76,7 @@ endif()" COMPONENT daemon)
 
 set(CPACK_SOURCE_GENERATOR TGZ)
 set(CPACK_SOURCE_PACKAGE_FILE_NAME coterie-${PROJECT_VERSION})
-set(CPACK_SOURCE_IGNORE_FILES /\\.git/ /build /__pycache__/ /mnt/ /var/ \\.swp$)
+# CPack matches absolute paths, and the source may itself lie below /var, /mnt or /build.
+string(REGEX REPLACE "[][+.*?()^$|\\\\]" "\\\\\\0" top "${CMAKE_SOURCE_DIR}")
+set(CPACK_SOURCE_IGNORE_FILES "^${top}/(\\.git$|\\.git/|build|mnt/|var/)" /__pycache__/ \\.swp$)
 include(CPack)

@@ -32,6 +32,9 @@ def the_source_and_its_tarball_give_packages(source, work):
     with tempfile.TemporaryDirectory(dir=work) as place:
         run('tar', '-xf', next((work / 'now').glob('coterie-*.tar.gz')), '-C', place)
         copy = next(Path(place).iterdir())
+        for name in ('CMakeLists.txt', '.gitignore', 'tests/package/build.py'):
+            assert (copy / name).is_file(), name
+        assert not any((copy / name).exists() for name in ('.git', 'build'))
         text = (copy / 'CMakeLists.txt').read_text()
         (copy / 'CMakeLists.txt').write_text(re.sub(r'(project\(coterie VERSION \d+\.\d+)\.\d+', r'\1.99', text))
         make(copy, work / 'next')
