@@ -42,10 +42,18 @@ void request_free_all(struct repl *r) {
         free(steal_pointer(&r->given_up.items));
 }
 
-/* Its caller is told that nobody knows; it is never sent again. */
+static void log_kept(struct repl *r, size_t kept) {
+        if (kept > 0)
+                repl_log(r, 4, "requests with an unknown outcome that are not in the cluster's history, kept as conflicts: %zu", kept);
+}
+
+/* Its caller is told that nobody knows; it is never sent again. If a takeover has undone it, and saved nothing because it was going to be
+ * sent again, its record does not wait for an epoch, which this daemon may never see. */
 static void give_up(struct repl *r, struct request *q) {
         reply_error(r, q->token, -EIO);
-        if (r->given_up.bytes + q->op->len <= REPL_CONFLICT_BYTES)
+        if (q->fate == FATE_APPLIED && conflict_one(r, r->state, q->op, r->state->pos))
+                log_kept(r, 1);
+        else if (r->given_up.bytes + q->op->len <= REPL_CONFLICT_BYTES)
                 order_queue(&r->given_up, q->number, 0, opbuf_ref(q->op));
         else
                 repl_log(r, 4,
@@ -74,8 +82,7 @@ static void judge_given_up(struct repl *r) {
                 kept += conflict_one(r, r->state, lost.items[i].op, r->state->pos);
         order_queue_drop(&lost);
         free(lost.items);
-        if (kept > 0)
-                repl_log(r, 4, "requests with an unknown outcome that are not in the cluster's history, kept as conflicts: %zu", kept);
+        log_kept(r, kept);
 }
 
 uint64_t request_lowest(const struct repl *r) {
