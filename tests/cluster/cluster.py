@@ -7,7 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from daemon import pause
+from daemon import Control, pause
 from machine import need_program
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -124,8 +124,12 @@ class Cluster:
         return self.inside(node, self.bin / 'coterie', *argv, **kw)
 
     def status(self, node):
-        done = self.coterie(node, '--timeout', 60, 'status', '--json', check=False)
-        return json.loads(done.stdout) if done.returncode == 0 else None
+        """None if no daemon answers. Waits call this many times a second, so it starts no process."""
+        control = Control(self.mnt(node).parent / 'run/coterie')
+        try:
+            return json.loads(control.ask('status', timeout=60))
+        except (OSError, AssertionError):
+            return None
 
     def stacks(self, node):
         """Where the threads of the node's daemon wait in the kernel."""
