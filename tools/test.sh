@@ -35,6 +35,8 @@ build() {
         shift 2
         local log=$dir.log
         mkdir -p "$(dirname "$dir")"
+        # The packaged Python starts several times as fast as a version manager's, which may come first in PATH.
+        [ ! -x /usr/bin/python3 ] || set -- -DPython3_EXECUTABLE=/usr/bin/python3 "$@"
         if ! { cmake -S . -B "$dir" -G Ninja "$@" && ninja -C "$dir" "${targets[@]}"; } >"$log" 2>&1; then
                 grep -E -A5 'error|FAILED|undefined' "$log" | head -n 60
                 tail -n 10 "$log"
