@@ -12,6 +12,7 @@ from harness import at_least, eq, group_options, test, volume
 group_options(__name__, labels=['asan', 'tsan'], long=True)
 
 ROUNDS = volume(150, 10000)
+LOG_ROUNDS = 500  # in one log, which must stay below the default file_size_max
 Process = multiprocessing.get_context('fork').Process
 
 
@@ -29,9 +30,9 @@ def line_of(writer, i):
     return b'writer %d line %d %s end\n' % (writer, i, b'.' * ((writer * 371 + i * 13) % 6000))
 
 
-def append_lines(path, writer):
+def append_lines(path, writer, rounds):
     held = os.open(path, os.O_WRONLY | os.O_APPEND)
-    for i in range(ROUNDS):
+    for i in rounds:
         line = line_of(writer, i)
         if i % 3 == 0:  # opened and closed for each, as a shell's >> does
             fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
@@ -44,17 +45,23 @@ def append_lines(path, writer):
     os.close(held)
 
 
+def check_log(path, rounds):
+    path.touch()
+    together(*[(append_lines, path, w, rounds) for w in range(4)])
+    lines = path.read_bytes().splitlines(keepends=True)
+    eq(len(lines), 4 * len(rounds))
+    eq(sorted(lines) == sorted(line_of(w, i) for w in range(4) for i in rounds), True, 'each line whole, each once')
+    for w in range(4):
+        own = [x for x in lines if x.startswith(b'writer %d ' % w)]
+        eq(own == [line_of(w, i) for i in rounds], True, 'in the order of writer %d' % w)
+
+
 @test(timeout=120)
 def appends_are_whole(t):
     path = t.tree / 'log'
-    path.touch()
-    together(*[(append_lines, path, w) for w in range(4)])
-    lines = path.read_bytes().splitlines(keepends=True)
-    eq(len(lines), 4 * ROUNDS)
-    eq(sorted(lines) == sorted(line_of(w, i) for w in range(4) for i in range(ROUNDS)), True, 'each line whole, each once')
-    for w in range(4):
-        own = [x for x in lines if x.startswith(b'writer %d ' % w)]
-        eq(own == [line_of(w, i) for i in range(ROUNDS)], True, 'in the order of writer %d' % w)
+    for first in range(0, ROUNDS, LOG_ROUNDS):
+        path.unlink(missing_ok=True)
+        check_log(path, range(first, min(first + LOG_ROUNDS, ROUNDS)))
 
 
 def create_all(directory, me):
