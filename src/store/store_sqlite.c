@@ -506,7 +506,9 @@ static errint_t start_deferred(struct opening *o) {
 static errint_t find_files(struct opening *o) {
         struct sqlite_store *s = o->s;
         if (s->read_only) {
-                cleanup_free char *path = s->path, *log_path = s->log_path, *content_path = s->content_path;
+                cleanup_free char *path = s->path;
+                free(s->log_path);
+                free(s->content_path);
                 s->path = exchange_locate(s->disk, path, "");
                 s->log_path = exchange_locate(s->disk, path, OPLOG_SUFFIX);
                 s->content_path = exchange_locate(s->disk, path, CONTENT_SUFFIX);
