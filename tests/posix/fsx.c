@@ -245,6 +245,8 @@ static void one_call(void) {
         while (chosen >= calls[i].weight)
                 chosen -= calls[i++].weight;
         size_t len = 1 + draw(draw(3) ? 5000 : LEN_MAX), at = draw(3) && size ? draw((uint32_t)size) : draw(SIZE_MAX_ - LEN_MAX);
+        if (at > SIZE_MAX_ - 4096) /* the call must end within the model, even if len is rounded up */
+                at = SIZE_MAX_ - 4096;
         if (draw(4) == 0)
                 at &= ~(size_t)4095;
         if (draw(4) == 0)
