@@ -2,6 +2,7 @@
 #include "internal.h"
 #include "lock/idle_claims.h"
 #include "lock/rule_locks.h"
+#include "lock/strays.h"
 #include "lock/survivors.h"
 
 #include "base/log.h"
@@ -72,7 +73,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         budget_log_limits(fs->budget, now_ms);
         if (atomic_load(&fs->paused))
                 return;
-        locks_tick(fs);
+        strays_release(fs);
         survivors_tick(fs, now_ms);
         temp_tick(fs, now_ms);
         budget_log(fs->budget, now_ms);

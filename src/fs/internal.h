@@ -406,7 +406,6 @@ void locks_interrupted(struct waiting *w); /* eats a reference that locks_waitin
 void locks_waiting_ref(struct waiting *w);
 void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq);
 void locks_replaced(struct fs *fs); /* state's write lock held */
-void locks_tick(struct fs *fs);
 void locks_shutdown(struct fs *fs); /* whoever waits is interrupted */
 uint64_t locks_take_resumed(struct fs *fs, uint64_t unique); /* the number under which the request is queued; 0: it is new */
 void history_save(struct fs *fs, struct enc *e);

@@ -315,6 +315,27 @@ def waiting_survives(c):
     c.wait_equal()
 
 
+@test(timeout=90)
+def unlocking_without_a_quorum(c):
+    """Nobody has a quorum, so nobody excludes the holder. It keeps the file open, as a database does."""
+    a, b = lockers(c, 'outage', (1, 2))
+    eq((a.do('flock', 'ex'), a.do('lock', 'wr', 0, 20)), ('ok', 'ok'))
+    c.script('partition', '1,2', '3')
+    c.wait_primary((1, 2), 30, synced=2)
+    c.script('partition', '1', '2', '3')
+    c.wait_not_primary(1, 30)
+    eq((a.do('flock', 'un'), a.do('lock', 'un', 0, 10)), ('ok', 'ok'))
+    c.script('partition', '1,2', '3')
+    c.wait_primary((1, 2), 30, synced=2)
+    c.wait(lambda: b.do('flock', 'ex', 'nb') == 'ok', 10, 'the file is unlocked')
+    c.wait(lambda: b.do('lock', 'wr', 0, 10, 'nb') == 'ok', 10, 'the range is unlocked')
+    eq(b.do('lock', 'wr', 10, 10, 'nb'), 'EAGAIN')
+    end(a, b)
+    c.script('heal')
+    c.wait_primary(ALL, 30, synced=3)
+    c.wait_equal()
+
+
 @test(timeout=120)
 def cold_start(c):
     """All daemons are killed: no lock survives them."""

@@ -1,14 +1,10 @@
 /* grants.c: see grants.h. */
 #include "grants.h"
 
+#include "base/hold.h"
 #include "base/log.h"
 #include "guard.h"
 #include "lock_request.h"
-
-struct range {
-        uint64_t start, end; /* inclusive */
-        bool exclusive;
-};
 
 struct grant {
         struct lock_id id;
@@ -23,6 +19,7 @@ struct grants {
         GHashTable *all; /* struct grant, a set by id */
         _Atomic unsigned count;
         _Atomic unsigned inherited; /* of them */
+        _Atomic unsigned announced; /* and not yet added */
         _Atomic bool may_have_lost; /* false: none is lost */
 };
 
@@ -299,9 +296,14 @@ static void add(struct fs *fs, struct lock_id id, struct range r, struct grantee
         shared_state_done_read(fs->config.state);
 }
 
+void grants_announce(struct fs *fs) {
+        (void)atomic_fetch_add(&fs->grants->announced, 1);
+}
+
 void grants_locked(struct fs *fs, const struct op *op, struct grantees who) {
         add(fs, (struct lock_id){op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE},
             (struct range){op->lock.start, op->lock.end, op->lock.flags & LOCK_EXCLUSIVE}, who);
+        (void)atomic_fetch_sub(&fs->grants->announced, 1);
 }
 
 void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
@@ -322,6 +324,29 @@ enum grant_state grants_state(struct fs *fs, struct lock_id id) {
         enum grant_state state = !g ? GRANT_NONE : is_lost(g) ? GRANT_LOST : GRANT_HELD;
         (void)pthread_mutex_unlock(&fs->handles_lock);
         return state;
+}
+
+GArray *grants_missing(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
+        GArray *missing = g_array_new(FALSE, FALSE, sizeof(struct range));
+
+        HOLD(&fs->handles_lock);
+        const struct grant *g = find(fs, id);
+        if (!id.flock)
+                append(missing, (struct range){.start = start, .end = end});
+        else if (!g)
+                append(missing, (struct range){.end = UINT64_MAX});
+        for (guint i = 0; g && i < g->ranges->len; i++)
+                subtract(missing, range_at(g->ranges, i));
+        return missing;
+}
+
+bool grants_may_overlap(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
+        HOLD(&fs->handles_lock);
+        const struct grant *g = find(fs, id);
+        for (guint i = 0; g && i < g->ranges->len; i++)
+                if (overlap(range_at(g->ranges, i), (struct range){.start = start, .end = end}))
+                        return true;
+        return atomic_load(&fs->grants->announced) > 0;
 }
 
 void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connection) {

@@ -32,6 +32,11 @@ static inline bool lock_id_equal(struct lock_id a, struct lock_id b) {
         return a.ino == b.ino && a.owner == b.owner && a.flock == b.flock;
 }
 
+struct range {
+        uint64_t start, end; /* inclusive */
+        bool exclusive;
+};
+
 /* Process ids; 0: unknown. */
 struct grantees {
         int32_t locker, opener;
@@ -59,11 +64,18 @@ struct fs_process process_with(struct fs *fs, int32_t thread);
 void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret);
 struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener);
 
+/* Precedes each grants_locked, so that a lock is known from the moment its request is no longer
+ * listed. Takes no lock. */
+void grants_announce(struct fs *fs);
 /* The process is about to be told that this OP_LOCK succeeded. No lock may be held. */
 void grants_locked(struct fs *fs, const struct op *op, struct grantees who);
 /* The owner gives up a range, or with 0 and UINT64_MAX, everything. */
 void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
 enum grant_state grants_state(struct fs *fs, struct lock_id id);
+/* The parts of a range that the owner was not granted: struct range; the caller's. */
+GArray *grants_missing(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
+/* Whether it was granted a part of the range, or any grant is announced. */
+bool grants_may_overlap(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
 
 struct lost_grant {
         struct lock_id id;

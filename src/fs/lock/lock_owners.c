@@ -30,12 +30,3 @@ bool owner_remove(struct handle *h, uint64_t owner, bool flock) {
         (void)pthread_mutex_unlock(&fs->handles_lock);
         return o != NULL;
 }
-
-bool owner_known(struct fs *fs, uint64_t ino, uint64_t owner, bool flock) {
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        struct handle *h = fs->handles;
-        while (h && (h->node->ino != ino || !owner_find(h, owner, flock)))
-                h = h->next;
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-        return h != NULL;
-}

@@ -1,4 +1,4 @@
-/* lock_request.h: unanswered lock requests and their owners. For locks.c and handover.c. */
+/* lock_request.h: unanswered lock requests and their owners. Private to fs. */
 #pragma once
 
 #include "internal.h"
@@ -13,13 +13,11 @@ struct lock_request {
         unsigned tries;
         struct lock_reservation reservation;
         struct grantees grantees;
-        bool held_before; /* its owner had a lock on the file already, or has lost one */
         /* Protected by fs->locks_lock: */
         struct lock_request *next, **link;
         bool in_flight, interrupted, withdrawing, lost;
         uint64_t number;      /* of the request that is queued; 0: none */
         uint64_t granted_seq; /* 0: not yet */
-        bool has_sibling;     /* its owner has made another request for the file meanwhile */
 };
 
 static inline struct lock_owner self(struct fs *fs, uint64_t owner) {
@@ -36,9 +34,15 @@ static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool f
         return held;
 }
 
+/* locks.c. check is the flight's `prepare`. q, which may be NULL, becomes its `lock`. */
+void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t end,
+                     errint_t (*check)(struct flight *f));
+void locks_withdraw(struct fs *fs, uint64_t number,
+                    void (*finish)(struct flight *f, const struct op_result *r),
+                    struct lock_request *q);
+
 /* lock_owners.c: which owners have locked through each handle. All but the last take
  * fs->handles_lock. */
 void owner_add(struct handle *h, uint64_t owner, bool flock);
 bool owner_remove(struct handle *h, uint64_t owner, bool flock); /* false: it was not there */
-bool owner_known(struct fs *fs, uint64_t ino, uint64_t owner, bool flock);
 struct handle_owner *owner_find(const struct handle *h, uint64_t owner, bool flock);

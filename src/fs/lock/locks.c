@@ -10,10 +10,10 @@
 #include "internal.h"
 
 #include "lock_request.h"
+#include "strays.h"
 #include <fcntl.h>
 
-#define RETRIES   16u
-#define SETTLE_MS 1000u
+#define RETRIES 16u
 
 static errint_t admit(struct fs *fs, const struct op *op, struct lock_reservation *ret) {
         struct lock_owner o = self(fs, op->lock.owner);
@@ -29,18 +29,12 @@ static void release_reservation(struct fs *fs, const struct op *op, const struct
         shared_state_done_read(fs->config.state);
 }
 
-/* --- what could not be settled: an unlock that was refused, a request whose fate is not known --- */
-
-static void doubt(struct fs *fs) {
-        const struct fs_backend *b = backend_of(fs);
-        atomic_store(&fs->locks_doubt, true);
-        b->arm(b->ctx, b->monotonic_ms(b->ctx) + SETTLE_MS);
-}
+/* --- operations that release --- */
 
 static void unlock_done(struct flight *f, const struct op_result *r) {
         release_reservation(f->fs, &f->op, &f->reservation);
         if (r->error < 0 && r->error != -ENOLCK)
-                doubt(f->fs);
+                strays_suspect(f->fs);
         if (f->gate)
                 gate_pass(f->gate);
 }
@@ -72,110 +66,51 @@ static struct gate *flush_other_files(struct flight *f) {
         return g;
 }
 
-/* Behind everything that was written to the file before, or to others under the lock. g: waits for it; NULL: nobody does. reservation: may be NULL. */
-static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g,
-                      const struct lock_reservation *reservation) {
+static struct flight *unlock_new(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end) {
         static const struct fs_caller nobody;
-        struct fs *fs = n->fs;
-        struct flight *f = flight_new(fs, n, &nobody, OP_UNLOCK, NULL);
+        struct flight *f = flight_new(n->fs, n, &nobody, OP_UNLOCK, NULL);
         f->op.unlock.ino = n->ino;
         f->op.unlock.owner = owner;
         f->op.unlock.flags = flags;
         f->op.unlock.start = start;
         f->op.unlock.end = end;
         f->finish = unlock_done;
-        f->gate = g;
-        if (reservation)
-                f->reservation = *reservation;
-        if (g)
-                (void)atomic_fetch_add(&g->count, 1);
+        return f;
+}
+
+/* Behind everything that was written to the file before, or to others under the lock. */
+static void unlock_send(struct flight *f) {
         struct gate *others = flush_other_files(f);
-        (void)atomic_fetch_add(&fs->unlocks, 1);
+        (void)atomic_fetch_add(&f->fs->unlocks, 1);
         flight_go(f);
         if (others)
                 gate_pass(others);
 }
 
-static void withdraw_only_done(struct flight *f, const struct op_result *r) {
-        if (r->error < 0) /* -ENOENT: it was granted meanwhile */
-                doubt(f->fs);
+/* g: waits for it; NULL: nobody does. reservation: may be NULL. */
+static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g,
+                      const struct lock_reservation *reservation) {
+        struct flight *f = unlock_new(n, owner, flags, start, end);
+        f->gate = g;
+        if (reservation)
+                f->reservation = *reservation;
+        if (g)
+                (void)atomic_fetch_add(&g->count, 1);
+        unlock_send(f);
 }
 
-static void withdraw_go(struct fs *fs, uint64_t number, void (*finish)(struct flight *f, const struct op_result *r),
-                        struct lock_request *q) {
+void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t end, errint_t (*check)(struct flight *f)) {
+        struct flight *f = unlock_new(n, id.owner, id.flock ? LOCK_WHOLE : 0, start, end);
+        f->prepare = check;
+        unlock_send(f);
+}
+
+void locks_withdraw(struct fs *fs, uint64_t number, void (*finish)(struct flight *f, const struct op_result *r), struct lock_request *q) {
         static const struct fs_caller nobody;
         struct flight *f = flight_new(fs, NULL, &nobody, OP_WITHDRAW, NULL);
         f->op.withdraw.number = number;
         f->finish = finish;
         f->lock = q;
-        flight_go(f);
-}
-
-struct stray {
-        uint64_t ino, owner, number;
-        bool flock;
-};
-struct strays {
-        uint64_t incarnation;
-        struct stray *items;
-        size_t n;
-};
-static bool find_own(void *ctx, const struct lock_info *info) {
-        struct strays *s = ctx;
-        if (info->owner.incarnation != s->incarnation || info->what == LOCK_LEASE)
-                return true;
-        if ((s->n & (s->n - 1)) == 0)
-                s->items = xrealloc(s->items, (s->n ? 2 * s->n : 1) * sizeof(*s->items));
-        s->items[s->n++] =
-                (struct stray){.ino = info->ino, .owner = info->owner.owner, .number = info->number, .flock = info->what == LOCK_FLOCK};
-        return true;
-}
-
-static bool is_waited_for(struct fs *fs, uint64_t number) {
-        (void)pthread_mutex_lock(&fs->locks_lock);
-        struct lock_request *q = fs->lock_requests;
-        while (q && q->number != number)
-                q = q->next;
-        (void)pthread_mutex_unlock(&fs->locks_lock);
-        return q != NULL;
-}
-
-/* Everything that was handed over before has been applied by now, or never will be: what the cluster has for this node and nobody here
- * knows of goes. */
-static void settle_done(struct flight *f, const struct op_result *r) {
-        struct fs *fs = f->fs;
-        if (r->error < 0) {
-                doubt(fs);
-                return;
-        }
-        struct strays all = {.incarnation = self(fs, 0).incarnation};
-        const struct state *s = shared_state_read(fs->config.state);
-        locks_each(s->locks, find_own, &all);
-        lock_budget_recount_all(fs->lock_budget, s); /* unlocks may have outlived their callers */
-        shared_state_done_read(fs->config.state);
-        for (size_t i = 0; i < all.n; i++) {
-                const struct stray *x = &all.items[i];
-                if (x->number != 0) {
-                        if (!is_waited_for(fs, x->number))
-                                withdraw_go(fs, x->number, withdraw_only_done, NULL);
-                } else if (!owner_known(fs, x->ino, x->owner, x->flock) && !mapping_needs(fs, x->ino, x->owner)) {
-                        CLEANUP(node_unrefp) struct node *n = node_get(fs, x->ino);
-                        unlock_go(n, x->owner, x->flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL, NULL);
-                }
-        }
-        free(all.items);
-}
-
-static void settle(struct fs *fs) {
-        static const struct fs_caller nobody;
-        if (!atomic_exchange(&fs->locks_doubt, false))
-                return;
-        if (fs_writable(fs) < 0) { /* later */
-                doubt(fs);
-                return;
-        }
-        struct flight *f = flight_new(fs, NULL, &nobody, OP_NOTHING, NULL);
-        f->finish = settle_done;
         flight_go(f);
 }
 
@@ -201,8 +136,8 @@ static bool request_take(struct lock_request *q, errint_t error) {
                 if (q->next)
                         q->next->link = q->link;
                 q->link = NULL;
-                if (error == -ENOLCK && !q->held_before && !q->has_sibling) /* if it is granted after all, settle() releases it */
-                        (void)owner_remove(q->handle, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE);
+                if (error == 0)
+                        grants_announce(q->fs);
         }
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         return mine;
@@ -229,7 +164,7 @@ static void request_withdrawn(struct flight *f, const struct op_result *r) {
         bool granted = q->granted_seq != 0 && !q->lost;
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         if (r->error < 0 && r->error != -ENOENT) /* it may still be granted: that is undone */
-                doubt(q->fs);
+                strays_suspect(q->fs);
         request_answer(q, r->error == -ENOENT && granted ? 0 : -EINTR);
         request_unref(q);
 }
@@ -244,7 +179,7 @@ static void request_withdraw_if_due(struct lock_request *q) {
         if (!due)
                 return;
         request_ref(q);
-        withdraw_go(q->fs, number, request_withdrawn, q);
+        locks_withdraw(q->fs, number, request_withdrawn, q);
 }
 
 void locks_interrupted(struct waiting *w) {
@@ -309,7 +244,7 @@ static void request_done(struct flight *f, const struct op_result *r) {
                 request_go(q);
         } else {
                 if (r->error == -EIO)
-                        doubt(fs);
+                        strays_suspect(fs);
                 request_answer(q, r->error == -EROFS || r->error == -EIO || r->error == -ENOSPC ? -ENOLCK : r->error);
         }
         request_unref(q);
@@ -339,11 +274,15 @@ static void request_resume(struct lock_request *q, uint64_t number) {
         struct lock_owner o = self(q->fs, q->op.lock.owner);
         const struct state *s = shared_state_read(q->fs->config.state);
         (void)pthread_mutex_lock(&q->fs->locks_lock);
-        q->in_flight = false;
         q->number = number;
         request_look(q, s, &o);
+        /* Until now its grant has looked like a stray, so a release may be under way. */
+        bool again = q->granted_seq != 0 && atomic_load(&q->fs->unlocks) > 0;
+        q->in_flight = again;
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         shared_state_done_read(q->fs->config.state);
+        if (again)
+                request_go(q);
 }
 
 static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, uint64_t owner, uint32_t flags, uint64_t start,
@@ -363,7 +302,7 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         errint_t error = admit(fs, &q->op, &q->reservation);
         if (error < 0) {
                 if (queued != 0)
-                        doubt(fs);
+                        strays_suspect(fs);
                 request_unref(q);
                 r->ops->err(r, error);
                 return;
@@ -375,9 +314,6 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         q->w.unique = r->unique;
         q->w.is_lock = true;
         (void)pthread_mutex_lock(&fs->locks_lock);
-        for (struct lock_request *o = fs->lock_requests; o; o = o->next)
-                if (o->op.lock.ino == q->op.lock.ino && o->op.lock.owner == owner)
-                        o->has_sibling = q->has_sibling = true;
         q->in_flight = true;
         q->next = fs->lock_requests;
         q->link = &fs->lock_requests;
@@ -386,8 +322,6 @@ static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, 
         fs->lock_requests = q;
         (void)pthread_mutex_unlock(&fs->locks_lock);
         owner_add(h, owner, flags & LOCK_WHOLE);
-        q->held_before = held_here(fs, h->node->ino, owner, flags & LOCK_WHOLE) ||
-                         grants_state(fs, (struct lock_id){h->node->ino, owner, flags & LOCK_WHOLE}) != GRANT_NONE;
         request_ref(q);
         waiting_add(fs, &q->w);
         if (queued != 0)
@@ -593,7 +527,7 @@ void fs_locks_stable(struct fs *fs, uint64_t seq) {
                         request_go(q); /* the place in the line is gone, the wish is not */
                 request_unref(q);
         }
-        settle(fs);
+        strays_release(fs);
 }
 
 void locks_replaced(struct fs *fs) {
@@ -613,10 +547,7 @@ void locks_replaced(struct fs *fs) {
         }
         (void)pthread_mutex_unlock(&fs->locks_lock);
         grants_replaced(fs, s);
-}
-
-void locks_tick(struct fs *fs) {
-        settle(fs);
+        strays_replaced(fs, s);
 }
 
 static void fail_requests(struct fs *fs, bool in_flight_too, errint_t error) {
@@ -642,5 +573,5 @@ void locks_shutdown(struct fs *fs) {
 void fs_locks_stalled(struct fs *fs) {
         fail_requests(fs, false, -ENOLCK);
         if (!fs->config.posix_locks_local)
-                doubt(fs);
+                strays_suspect(fs);
 }

@@ -119,7 +119,7 @@ static struct mapping mapping_of(struct node *n) {
 static void released(struct flight *f, const struct op_result *r) {
         const struct fs_backend *b = backend_of(f->fs);
         recount(f);
-        if (r->error < 0) { /* locks.c will remove it: see mapping_needs */
+        if (r->error < 0) { /* strays.c will remove it: see mapping_needs */
                 atomic_store(&f->fs->locks_doubt, true);
                 b->arm(b->ctx, b->monotonic_ms(b->ctx));
         }

@@ -365,6 +365,70 @@ START_TEST(strays_go) {
 }
 END_TEST
 
+START_TEST(a_refused_unlock_takes_effect_while_the_file_is_open) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 29), 0);
+        ck_assert_int_eq(flocked(k, f, fh, 2, F_WRLCK), 0);
+        k->refuse = k->not_writable = -EROFS;
+        ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 10, 19), 0);
+        ck_assert_int_eq(flocked(k, f, fh, 2, F_UNLCK), 0);
+        k->refuse = k->not_writable = 0;
+        fake_advance(k, 5000);
+        ck_assert(is_free(k, f, 10, 19));
+        ck_assert(!is_free(k, f, 9, 9));
+        ck_assert(!is_free(k, f, 20, 20));
+        ck_assert_int_eq(flocked(k, f, fh, 3, F_WRLCK), 0);
+        fake_advance(k, 5000);
+        ck_assert_uint_eq(k->kinds[OP_NOTHING], 1);
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_stray_that_is_locked_again_stays) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        struct answer a;
+        uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 19), 0);
+        k->refuse = -EROFS;
+        ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, 19), 0);
+        k->refuse = 0;
+        k->mode = FAKE_BY_HAND;
+        fake_advance(k, 5000);
+        lock_go(k, &a, f, fh, 1, F_WRLCK, 0, 9, false); /* unanswered when strays are looked for */
+        fake_all(k);
+        ck_assert_int_eq(a.kind, ANSWER_ERR);
+        ck_assert_int_eq(a.error, 0);
+        k->mode = FAKE_AT_ONCE;
+        fake_advance(k, 5000);
+        ck_assert(!is_free(k, f, 9, 9));
+        ck_assert(is_free(k, f, 10, 19));
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(an_unlock_in_a_lost_history_is_repeated) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
+        ck_assert_int_eq(flocked(k, f, fh, 2, F_WRLCK), 0);
+        CLEANUP(enc_done) struct enc rest = {0};
+        enc_init(&rest, STATE_REST_MAX);
+        ck_assert_int_eq(state_rest_encode(shared_state_read(k->state), &rest), 0);
+        shared_state_done_read(k->state);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, 9), 0);
+        fake_other_history(k, 1, UINT64_MAX, &rest);
+        ck_assert(!is_free(k, f, 0, 9));
+        fs_locks_stable(k->fs, 1000);
+        ck_assert(is_free(k, f, 0, 9));
+        ck_assert_int_eq(flocked(k, f, fh, 3, F_WRLCK), -EAGAIN);
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
 static void member_gone(struct fake *k) {
         struct op op = {.kind = OP_MEMBER_GONE};
         op.member_gone.node = 1;
@@ -514,6 +578,9 @@ static Suite *suite_locks(void) {
                                       behind_its_own_unlock,
                                       without_a_cluster,
                                       strays_go,
+                                      a_refused_unlock_takes_effect_while_the_file_is_open,
+                                      a_stray_that_is_locked_again_stays,
+                                      an_unlock_in_a_lost_history_is_repeated,
                                       lost_locks,
                                       lost_waits,
                                       granted_on_its_way_in_a_lost_history,
