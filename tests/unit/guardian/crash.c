@@ -106,6 +106,7 @@ static _Noreturn void child(void *(*die)(void *), unsigned threads, int fd) {
         pthread_t t[8];
 
         (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+        (void)signal(SIGQUIT, SIG_DFL); /* a shell ignores it for its background jobs */
         ring = trace_ring_new();
         for (unsigned i = 0; i < TRACE_SLOTS + 10; i++)
                 trace_at(ring, UINT64_C(1000000000) * i, "event number %u of the ring", i);
