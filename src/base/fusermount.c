@@ -33,7 +33,7 @@ bool fusermount_is_installed(void) {
 static errint_t run_helper(const char *const *argv, int socket_fd,
                            char message[FUSERMOUNT_MESSAGE_SIZE]) {
         g_auto(GStrv) env = g_environ_setenv(g_get_environ(), "_FUSE_COMMFD", "3", TRUE);
-        char said[FUSERMOUNT_MESSAGE_SIZE];
+        char said[FUSERMOUNT_MESSAGE_SIZE] = "";
         const struct child c = {.argv = argv,
                                 .env = env,
                                 .fds = {CHILD_NULL, 0, 0, socket_fd},

@@ -146,9 +146,11 @@ static errint_t list_numbers(int fd, int **ret, size_t *ret_n) {
                 return -ESRCH;
         }
         GArray *all = g_array_new(FALSE, FALSE, sizeof(int));
-        for (const struct dirent *e; (e = readdir(dir));)
+        for (const struct dirent *e; (e = readdir(dir));) {
+                const int number = (int)strtol(e->d_name, NULL, 10);
                 if (g_ascii_isdigit(e->d_name[0]))
-                        (void)g_array_append_vals(all, &(int){(int)strtol(e->d_name, NULL, 10)}, 1);
+                        (void)g_array_append_vals(all, &number, 1);
+        }
         (void)closedir(dir); /* only read */
         *ret = g_array_steal(all, ret_n);
         g_array_unref(all);

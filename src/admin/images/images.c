@@ -186,7 +186,8 @@ void images_stop(struct images *i) {
         if (!i)
                 return;
         (void)pthread_mutex_lock(&i->lock);
-        struct ctl_call *calls[] = {steal_pointer(&i->beginning), steal_pointer(&i->successor)};
+        struct ctl_call *calls[] = {i->beginning, i->successor};
+        i->beginning = i->successor = NULL;
         (void)pthread_mutex_unlock(&i->lock);
         for (size_t k = 0; k < ARRAY_LEN(calls); k++)
                 if (calls[k])

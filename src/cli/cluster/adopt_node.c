@@ -219,9 +219,8 @@ static char *survey(const struct adopt_node *n, const json_t *request, json_t *r
 
 static char *start(const struct draft *d, json_t *reply) {
         struct stat old;
-        const struct io_options options = stat(d->file, &old) == 0
-                                                  ? (struct io_options){.like = &old}
-                                                  : (struct io_options){.mode = 0644};
+        const bool exists = stat(d->file, &old) == 0;
+        const struct io_options options = {.like = exists ? &old : NULL, .mode = exists ? 0 : 0644};
         errint_t r = g_mkdir_with_parents(definitions_directory(), 0755) < 0 ? -errno : 0;
 
         if (r == 0 && !d->is_written)

@@ -361,7 +361,9 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 print_failure(stderr, "coterie service: the rollout failed", w->failure);
         int exit = w->failure ? CTL_FAILED : judge_reverts(w) ?: judge_conflicts(w->cli, records);
         FOR_NODES (n, v) {
-                exit = judge_node(w, n, timed_out) ?: exit;
+                const int verdict = judge_node(w, n, timed_out);
+                if (verdict != 0)
+                        exit = verdict;
                 standby += cli_flag(n->report, "standby");
         }
         if (exit != 0)

@@ -305,8 +305,9 @@ int service_recover(struct cli *cli) {
         for (guint i = 0; i < names->len; i++) {
                 const char *name = names->pdata[i];
                 g_autofree char *note = NULL;
-                if (name[0] != '.')
-                        exit = fail(cli, target_recover(name, &note)) ?: exit;
+                const int result = name[0] != '.' ? fail(cli, target_recover(name, &note)) : 0;
+                if (result != 0)
+                        exit = result;
                 if (note)
                         (void)cli_fail(cli, 0, "%s", note);
         }

@@ -81,6 +81,8 @@ static enum verdict publish_first(struct attempt *a, struct temp *e) {
 }
 
 static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how) {
+        struct fs_guard *guard = steal_pointer(&a->guard);
+
         temp_adopt(a->fs, a->state, e,
                    &(struct temp_target){.how = how,
                                          .dir = a->request.new_parent,
@@ -88,7 +90,7 @@ static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how)
                                          .caller = a->caller,
                                          .time = a->now,
                                          .reply = a->reply,
-                                         .guard = steal_pointer(&a->guard)});
+                                         .guard = guard});
         return VERDICT_SENT;
 }
 
