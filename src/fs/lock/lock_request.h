@@ -18,6 +18,7 @@ struct lock_request {
         bool in_flight, interrupted, withdrawing, lost;
         uint64_t number;      /* of the request that is queued; 0: none */
         uint64_t granted_seq; /* 0: not yet */
+        bool overlaps_stray;  /* whose release waits for the answer (strays.h) */
 };
 
 static inline struct lock_owner self(struct fs *fs, uint64_t owner) {
@@ -34,7 +35,8 @@ static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool f
         return held;
 }
 
-/* locks.c. check is the flight's `prepare`. q, which may be NULL, becomes its `lock`. */
+/* locks.c. check is the flight's `prepare`; its errors, except -ECANCELED, make strays
+ * suspected. q, which may be NULL, becomes its `lock`. */
 void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t end,
                      errint_t (*check)(struct flight *f));
 void locks_withdraw(struct fs *fs, uint64_t number,

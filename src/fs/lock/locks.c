@@ -33,7 +33,7 @@ static void release_reservation(struct fs *fs, const struct op *op, const struct
 
 static void unlock_done(struct flight *f, const struct op_result *r) {
         release_reservation(f->fs, &f->op, &f->reservation);
-        if (r->error < 0 && r->error != -ENOLCK)
+        if (r->error < 0 && r->error != -ENOLCK && r->error != -ECANCELED)
                 strays_suspect(f->fs);
         if (f->gate)
                 gate_pass(f->gate);
@@ -154,6 +154,8 @@ static void request_answer(struct lock_request *q, errint_t error) {
                 grants_locked(q->fs, &q->op, q->grantees);
                 handle_record_locked(q->handle);
         }
+        if (q->overlaps_stray)
+                strays_suspect(q->fs);
         reply_err(q->w.reply, error);
         request_unref(q);
 }

@@ -56,14 +56,17 @@ static void withdrawn(struct flight *f, const struct op_result *r) {
                 strays_suspect(f->fs);
 }
 
-static bool is_requested(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
+/* A request for a part of the range may wait for long, so its answer begins the next attempt. */
+static bool leave_to_request(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
         HOLD(&fs->locks_lock);
-        for (const struct lock_request *q = fs->lock_requests; q; q = q->next) {
+        for (struct lock_request *q = fs->lock_requests; q; q = q->next) {
                 const struct op *op = &q->op;
                 const struct lock_id its = {op->lock.ino, op->lock.owner,
                                             op->lock.flags & LOCK_WHOLE};
-                if (lock_id_equal(its, id) && op->lock.start <= end && start <= op->lock.end)
+                if (lock_id_equal(its, id) && op->lock.start <= end && start <= op->lock.end) {
+                        q->overlaps_stray = true;
                         return true;
+                }
         }
         return false;
 }
@@ -74,10 +77,10 @@ static bool is_requested(struct fs *fs, struct lock_id id, uint64_t start, uint6
 static errint_t check_unwanted(struct flight *f) {
         const struct op *op = &f->op;
         const struct lock_id id = {op->unlock.ino, op->unlock.owner, op->unlock.flags & LOCK_WHOLE};
-        const bool wanted = is_requested(f->fs, id, op->unlock.start, op->unlock.end) ||
-                            grants_may_overlap(f->fs, id, op->unlock.start, op->unlock.end);
 
-        return wanted ? -EBUSY : 0;
+        if (leave_to_request(f->fs, id, op->unlock.start, op->unlock.end))
+                return -ECANCELED;
+        return grants_may_overlap(f->fs, id, op->unlock.start, op->unlock.end) ? -EBUSY : 0;
 }
 
 static void release_ungranted(struct fs *fs, const struct lock_info *info) {

@@ -409,6 +409,30 @@ START_TEST(a_stray_that_is_locked_again_stays) {
 }
 END_TEST
 
+START_TEST(a_stray_under_a_waiting_request_costs_no_operations) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        struct answer a;
+        uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_RDLCK, 0, 19), 0);
+        ck_assert_int_eq(remote(k, OP_LOCK, f, 50, 0, 0, 9).error, 0);
+        k->refuse = -EROFS;
+        ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, 19), 0);
+        k->refuse = 0;
+        lock_go(k, &a, f, fh, 1, F_WRLCK, 0, 9, true);
+        for (unsigned i = 0; i < 5; i++)
+                fs_locks_stable(k->fs, fake_seq(k));
+        ck_assert_uint_eq(k->kinds[OP_NOTHING], 1);
+        remote_unlock(k, f);
+        fs_locks_stable(k->fs, fake_seq(k));
+        ck_assert_int_eq(a.kind, ANSWER_ERR);
+        ck_assert_int_eq(a.error, 0);
+        ck_assert(!is_free(k, f, 9, 9));
+        ck_assert(is_free(k, f, 10, 19));
+        do_release(k, f, fh);
+        fake_free(k);
+}
+END_TEST
+
 START_TEST(an_unlock_in_a_lost_history_is_repeated) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
         uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
@@ -580,6 +604,7 @@ static Suite *suite_locks(void) {
                                       strays_go,
                                       a_refused_unlock_takes_effect_while_the_file_is_open,
                                       a_stray_that_is_locked_again_stays,
+                                      a_stray_under_a_waiting_request_costs_no_operations,
                                       an_unlock_in_a_lost_history_is_repeated,
                                       lost_locks,
                                       lost_waits,
