@@ -226,7 +226,7 @@ static errint_t make_directory(struct extraction *x, size_t i) {
         int dir = open_directory(x, path_at(x, i)->parent);
         errint_t r = dir < 0 ? dir : inode_create(dir, name_of(x, i, name), &spec, &x->ids[i]);
         x->marks[i] |= r == 0 ? CREATED : 0;
-        if (r == -EEXIST)
+        if (dir >= 0 && r == -EEXIST)
                 note_unfinished(x, i, dir, name);
         if (r == -EEXIST && (r = inode_reuse_directory(dir, name, &spec, gets_attributes(x, i),
                                                        &x->ids[i])) == -EPERM) {

@@ -240,6 +240,7 @@ static void move_node(struct model *m, struct goal *g, struct node *blocker, boo
         struct node *n = g->node, *dir = n->parent;
         const char *name = n->name;
 
+        PRE(blocker || !exchange);
         make_directory(m, g->parent);
         if (!blocker && needs_link(m, n)) {
                 add_step(m, MOVE_LINK, g, NULL);
