@@ -206,7 +206,7 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
         for (uint64_t ino = lost_ino; ino < had.next_ino && backend_of(fs)->kernel_knows; ino++)
                 if (backend_of(fs)->kernel_knows(backend_of(fs)->ctx, ino))
                         inode_is_gone(fs, ino);
-        locks_replaced(fs);
+        locks_replaced(fs, old);
         incomplete_replaced(fs, old->tree, lost_ino);
         sequences_replaced(fs, &fs->config.state->state, old->tree);
         rule_locks_restart(fs, fs->base.seq);

@@ -405,7 +405,7 @@ void locks_released(struct handle *h);
 void locks_interrupted(struct waiting *w); /* eats a reference that locks_waiting_ref took, under waiting_lock */
 void locks_waiting_ref(struct waiting *w);
 void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq);
-void locks_replaced(struct fs *fs); /* state's write lock held */
+void locks_replaced(struct fs *fs, const struct state *old); /* state's write lock held */
 void locks_shutdown(struct fs *fs); /* whoever waits is interrupted */
 uint64_t locks_take_resumed(struct fs *fs, uint64_t unique); /* the number under which the request is queued; 0: it is new */
 void history_save(struct fs *fs, struct enc *e);

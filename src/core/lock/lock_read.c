@@ -94,6 +94,21 @@ bool locks_held(const struct locks *l, uint64_t ino, const struct lock_owner *ow
         return false;
 }
 
+bool locks_cover(const struct locks *l, uint64_t ino, const struct lock_owner *owner, uint32_t flags, uint64_t start, uint64_t end) {
+        const struct place *p = place_find(l, ino);
+        const bool flock = flags & LOCK_WHOLE, write = flags & LOCK_EXCLUSIVE;
+        uint64_t found = 0; /* bytes; one owner's ranges do not overlap */
+        for (size_t i = 0; p && i < p->held.n; i++) {
+                const struct claim *c = &p->held.items[i];
+                if (c->flock != flock || (write && !c->write) || c->end < start || c->start > end || !owner_equal(&c->owner, owner))
+                        continue;
+                found += MIN_OF(c->end, end) - MAX_OF(c->start, start) + 1;
+                if (found == end - start + 1) /* both wrap to 0 for the widest range */
+                        return true;
+        }
+        return false;
+}
+
 size_t locks_count(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock) {
         const struct place *p = place_find(l, ino);
         size_t n = 0;

@@ -385,7 +385,24 @@ void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id) {
                 log_loss(t, id);
 }
 
-void grants_replaced(struct fs *fs, const struct state *s) {
+/* A range counts only if the old table had it: a restored grant may claim more than it ever had. */
+static bool has_shrunk(struct fs *fs, const struct grant *g, const struct state *now,
+                       const struct state *old, bool downgrading) {
+        const struct lock_owner o = self(fs, g->id.owner);
+
+        for (guint i = 0; i < g->ranges->len && g->id.ino != 0; i++) {
+                const struct range r = range_at(g->ranges, i);
+                const uint32_t flags = (g->id.flock ? LOCK_WHOLE : 0u) |
+                                       (r.exclusive && !downgrading ? LOCK_EXCLUSIVE : 0u);
+                if (!locks_cover(now->locks, g->id.ino, &o, flags, r.start, r.end) &&
+                    locks_cover(old->locks, g->id.ino, &o, flags, r.start, r.end))
+                        return true;
+        }
+        return false;
+}
+
+void grants_replaced(struct fs *fs, const struct state *s, const struct state *old,
+                     const GArray *downgrading) {
         GArray *news = g_array_new(FALSE, FALSE, sizeof(struct lock_id));
         GHashTableIter iter;
         gpointer key = NULL;
@@ -394,11 +411,13 @@ void grants_replaced(struct fs *fs, const struct state *s) {
         g_hash_table_iter_init(&iter, fs->grants->all);
         while (g_hash_table_iter_next(&iter, &key, NULL)) {
                 struct grant *g = key;
-                if (lock_is_held(fs, s, g->id))
+                if (lock_is_held(fs, s, g->id) &&
+                    !has_shrunk(fs, g, s, old, lock_ids_have(downgrading, g->id)))
                         continue;
                 if (!is_lost(g))
                         (void)g_array_append_vals(news, &g->id, 1);
                 lose(fs, g);
+                guards_lost(fs, g->id);
         }
         guards_replaced(fs, s);
         (void)pthread_mutex_unlock(&fs->handles_lock);

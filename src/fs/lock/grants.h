@@ -32,6 +32,13 @@ static inline bool lock_id_equal(struct lock_id a, struct lock_id b) {
         return a.ino == b.ino && a.owner == b.owner && a.flock == b.flock;
 }
 
+static inline bool lock_ids_have(const GArray *ids, struct lock_id id) {
+        for (guint i = 0; i < ids->len; i++)
+                if (lock_id_equal(g_array_index(ids, struct lock_id, i), id))
+                        return true;
+        return false;
+}
+
 struct range {
         uint64_t start, end; /* inclusive */
         bool exclusive;
@@ -89,8 +96,10 @@ GArray *grants_list_lost(struct fs *fs); /* struct lost_grant; the caller's */
 
 /* The cluster has taken the lock away. With the state's lock. */
 void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id);
-/* Another history was taken over. With the state's lock. */
-void grants_replaced(struct fs *fs, const struct state *s);
+/* Another history was taken over. `downgrading` has the struct lock_id of unanswered requests for
+ * shared locks, which that history may have applied. With the state's lock. */
+void grants_replaced(struct fs *fs, const struct state *s, const struct state *old,
+                     const GArray *downgrading);
 /* Whether the table has the lock. With the state's lock; takes none. */
 bool lock_is_held(struct fs *fs, const struct state *s, struct lock_id id);
 

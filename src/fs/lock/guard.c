@@ -87,10 +87,7 @@ bool guard_locks_file(const struct fs_guard *g) {
 }
 
 static bool guard_has(const struct fs_guard *g, struct lock_id id) {
-        for (guint i = 0; i < g->locks->len; i++)
-                if (lock_id_equal(g_array_index(g->locks, struct lock_id, i), id))
-                        return true;
-        return false;
+        return lock_ids_have(g->locks, id);
 }
 
 void guard_merge(struct fs_guard **into, const struct fs_guard *from) {

@@ -18,8 +18,19 @@ struct lock_request {
         bool in_flight, interrupted, withdrawing, lost;
         uint64_t number;      /* of the request that is queued; 0: none */
         uint64_t granted_seq; /* 0: not yet */
-        bool overlaps_stray;  /* whose release waits for the answer (strays.h) */
+        bool must_repeat;     /* its grant does not count: it is sent again then */
+        bool may_leave_stray; /* if it fails */
 };
+
+static inline struct lock_id request_id(const struct lock_request *q) {
+        return (struct lock_id){q->op.lock.ino, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE};
+}
+
+/* The release of a stray (strays.h) may be applied after the grant, and take a part of it. The
+ * repeated request follows that release. The caller holds locks_lock. */
+static inline void request_repeat_when_granted(struct lock_request *q) {
+        q->must_repeat = q->may_leave_stray = true;
+}
 
 static inline struct lock_owner self(struct fs *fs, uint64_t owner) {
         struct lock_owner o = {.owner = owner};
@@ -35,8 +46,8 @@ static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool f
         return held;
 }
 
-/* locks.c. check is the flight's `prepare`; its errors, except -ECANCELED, make strays
- * suspected. q, which may be NULL, becomes its `lock`. */
+/* locks.c. check is the flight's `prepare`; its errors make strays suspected. q, which may be NULL,
+ * becomes its `lock`. */
 void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t end,
                      errint_t (*check)(struct flight *f));
 void locks_withdraw(struct fs *fs, uint64_t number,

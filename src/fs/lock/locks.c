@@ -33,7 +33,7 @@ static void release_reservation(struct fs *fs, const struct op *op, const struct
 
 static void unlock_done(struct flight *f, const struct op_result *r) {
         release_reservation(f->fs, &f->op, &f->reservation);
-        if (r->error < 0 && r->error != -ENOLCK && r->error != -ECANCELED)
+        if (r->error < 0 && r->error != -ENOLCK)
                 strays_suspect(f->fs);
         if (f->gate)
                 gate_pass(f->gate);
@@ -154,7 +154,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
                 grants_locked(q->fs, &q->op, q->grantees);
                 handle_record_locked(q->handle);
         }
-        if (q->overlaps_stray)
+        if (error < 0 && q->may_leave_stray)
                 strays_suspect(q->fs);
         reply_err(q->w.reply, error);
         request_unref(q);
@@ -163,7 +163,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
 static void request_withdrawn(struct flight *f, const struct op_result *r) {
         struct lock_request *q = f->lock;
         (void)pthread_mutex_lock(&q->fs->locks_lock);
-        bool granted = q->granted_seq != 0 && !q->lost;
+        bool granted = q->granted_seq != 0 && !q->lost && !q->must_repeat;
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         if (r->error < 0 && r->error != -ENOENT) /* it may still be granted: that is undone */
                 strays_suspect(q->fs);
@@ -200,7 +200,7 @@ void locks_waiting_ref(struct waiting *w) {
 /* Where it was applied: before any operation that could grant it. */
 static void request_applied(struct flight *f, struct state *s, const struct op_result *r) {
         struct lock_request *q = f->lock;
-        struct lock_id id = {q->op.lock.ino, q->op.lock.owner, q->op.lock.flags & LOCK_WHOLE};
+        struct lock_id id = request_id(q);
         if (id.flock && grants_state(q->fs, id) == GRANT_HELD && !lock_is_held(q->fs, s, id)) /* a conversion gives the old lock up first */
                 grants_unlocked(q->fs, id, 0, UINT64_MAX);
         (void)pthread_mutex_lock(&q->fs->locks_lock);
@@ -209,10 +209,14 @@ static void request_applied(struct flight *f, struct state *s, const struct op_r
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
 }
 
+static bool request_is_covered(const struct lock_request *q, const struct state *s, const struct lock_owner *o) {
+        return locks_cover(s->locks, q->op.lock.ino, o, q->op.lock.flags, q->op.lock.start, q->op.lock.end);
+}
+
 /* What became of a request that is queued, in this state, whatever another had made of it; locks_lock held. */
 static void request_look(struct lock_request *q, const struct state *s, const struct lock_owner *o) {
         bool waits = q->number == 0 || locks_waits(s->locks, o->node, o->incarnation, q->number);
-        bool held = !waits && locks_held(s->locks, q->op.lock.ino, o, q->op.lock.flags & LOCK_WHOLE);
+        bool held = !waits && request_is_covered(q, s, o);
         q->granted_seq = held ? s->pos.seq : 0;
         q->lost = !waits && !held;
 }
@@ -263,7 +267,7 @@ static void request_go(struct lock_request *q) {
         request_ref(q);
         (void)pthread_mutex_lock(&fs->locks_lock);
         q->in_flight = true;
-        q->lost = false;
+        q->lost = q->must_repeat = false;
         q->number = q->granted_seq = 0;
         (void)pthread_mutex_unlock(&fs->locks_lock);
         q->unlocks = atomic_load(&fs->unlocks);
@@ -279,12 +283,11 @@ static void request_resume(struct lock_request *q, uint64_t number) {
         q->number = number;
         request_look(q, s, &o);
         /* Until now its grant has looked like a stray, so a release may be under way. */
-        bool again = q->granted_seq != 0 && atomic_load(&q->fs->unlocks) > 0;
-        q->in_flight = again;
+        if (atomic_load(&q->fs->unlocks) > 0)
+                request_repeat_when_granted(q);
+        q->in_flight = false;
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
         shared_state_done_read(q->fs->config.state);
-        if (again)
-                request_go(q);
 }
 
 static void lock_go(struct fs *fs, const struct fs_caller *c, struct handle *h, uint64_t owner, uint32_t flags, uint64_t start,
@@ -521,7 +524,7 @@ void fs_locks_stable(struct fs *fs, uint64_t seq) {
         if (atomic_exchange(&fs->review_due, false))
                 locks_review(fs, true);
         while ((q = next_settled(fs, seq))) {
-                if (!q->lost)
+                if (!q->lost && !q->must_repeat)
                         request_answer(q, 0);
                 else if (q->interrupted)
                         request_answer(q, -EINTR);
@@ -532,23 +535,27 @@ void fs_locks_stable(struct fs *fs, uint64_t seq) {
         strays_release(fs);
 }
 
-void locks_replaced(struct fs *fs) {
+void locks_replaced(struct fs *fs, const struct state *old) {
         const struct state *s = &fs->config.state->state;
         atomic_store(&fs->review_due, true);
         if (!backend_of(fs)->self)
                 return;
         lock_budget_recount_all(fs->lock_budget, s);
         struct lock_owner o = self(fs, 0);
+        g_autoptr(GArray) downgrading = g_array_new(FALSE, FALSE, sizeof(struct lock_id));
         (void)pthread_mutex_lock(&fs->locks_lock);
         for (struct lock_request *q = fs->lock_requests; q; q = q->next) {
-                o.owner = q->op.lock.owner;
+                const struct lock_id id = request_id(q);
+                o.owner = id.owner;
+                if (!(q->op.lock.flags & LOCK_EXCLUSIVE) && request_is_covered(q, s, &o))
+                        (void)g_array_append_vals(downgrading, &id, 1);
                 if (q->in_flight)
                         q->granted_seq = 0; /* of another history: request_done looks at this one */
                 else if (q->number != 0)
                         request_look(q, s, &o);
         }
         (void)pthread_mutex_unlock(&fs->locks_lock);
-        grants_replaced(fs, s);
+        grants_replaced(fs, s, old, downgrading);
         strays_replaced(fs, s);
 }
 

@@ -4,6 +4,7 @@
 #include "core/mapping_claim.h"
 #include "idle_claims.h"
 #include "internal.h"
+#include "strays.h"
 
 #include <fcntl.h>
 
@@ -117,12 +118,9 @@ static struct mapping mapping_of(struct node *n) {
 }
 
 static void released(struct flight *f, const struct op_result *r) {
-        const struct fs_backend *b = backend_of(f->fs);
         recount(f);
-        if (r->error < 0) { /* strays.c will remove it: see mapping_needs */
-                atomic_store(&f->fs->locks_doubt, true);
-                b->arm(b->ctx, b->monotonic_ms(b->ctx));
-        }
+        if (r->error < 0) /* see mapping_needs */
+                strays_suspect(f->fs);
 }
 
 /* Queue it under the node's lock, so that the next claim comes behind it. */

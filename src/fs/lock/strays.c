@@ -56,19 +56,19 @@ static void withdrawn(struct flight *f, const struct op_result *r) {
                 strays_suspect(f->fs);
 }
 
-/* A request for a part of the range may wait for long, so its answer begins the next attempt. */
-static bool leave_to_request(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
+/* False if an overlapping request is about to be answered. One that is queued may wait for long,
+ * even for a process that the stray blocks, so the release goes ahead. */
+static bool pass_requests(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
         HOLD(&fs->locks_lock);
         for (struct lock_request *q = fs->lock_requests; q; q = q->next) {
-                const struct op *op = &q->op;
-                const struct lock_id its = {op->lock.ino, op->lock.owner,
-                                            op->lock.flags & LOCK_WHOLE};
-                if (lock_id_equal(its, id) && op->lock.start <= end && start <= op->lock.end) {
-                        q->overlaps_stray = true;
-                        return true;
-                }
+                if (!lock_id_equal(request_id(q), id) || q->op.lock.start > end ||
+                    q->op.lock.end < start)
+                        continue;
+                if (q->in_flight || q->withdrawing || q->lost || q->granted_seq != 0)
+                        return false;
+                request_repeat_when_granted(q);
         }
-        return false;
+        return true;
 }
 
 /* The owner may lock the range again at any time. This runs when the unlock leaves its inode's
@@ -78,8 +78,9 @@ static errint_t check_unwanted(struct flight *f) {
         const struct op *op = &f->op;
         const struct lock_id id = {op->unlock.ino, op->unlock.owner, op->unlock.flags & LOCK_WHOLE};
 
-        if (leave_to_request(f->fs, id, op->unlock.start, op->unlock.end))
-                return -ECANCELED;
+        if (mapping_needs(f->fs, id.ino, id.owner) ||
+            !pass_requests(f->fs, id, op->unlock.start, op->unlock.end))
+                return -EBUSY;
         return grants_may_overlap(f->fs, id, op->unlock.start, op->unlock.end) ? -EBUSY : 0;
 }
 

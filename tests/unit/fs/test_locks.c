@@ -409,7 +409,7 @@ START_TEST(a_stray_that_is_locked_again_stays) {
 }
 END_TEST
 
-START_TEST(a_stray_under_a_waiting_request_costs_no_operations) {
+START_TEST(a_stray_under_a_waiting_request_is_released_once) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
         struct answer a;
         uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
@@ -422,6 +422,7 @@ START_TEST(a_stray_under_a_waiting_request_costs_no_operations) {
         for (unsigned i = 0; i < 5; i++)
                 fs_locks_stable(k->fs, fake_seq(k));
         ck_assert_uint_eq(k->kinds[OP_NOTHING], 1);
+        ck_assert_int_eq(remote(k, OP_LOCK, f, 50, LOCK_EXCLUSIVE, 0, 19).error, 0);
         remote_unlock(k, f);
         fs_locks_stable(k->fs, fake_seq(k));
         ck_assert_int_eq(a.kind, ANSWER_ERR);
@@ -433,15 +434,119 @@ START_TEST(a_stray_under_a_waiting_request_costs_no_operations) {
 }
 END_TEST
 
+START_TEST(a_grant_ahead_of_a_strays_release_is_repeated) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        struct answer a;
+        uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
+        ck_assert_int_eq(remote(k, OP_LOCK, f, 50, 0, 10, 19).error, 0);
+        k->refuse = -EROFS;
+        ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, 9), 0);
+        k->refuse = 0;
+        lock_go(k, &a, f, fh, 1, F_WRLCK, 0, 19, true);
+        k->mode = FAKE_BY_HAND;
+        fake_advance(k, 5000);
+        fake_apply(k);
+        fake_answer(k); /* sends the release */
+        remote_unlock(k, f);
+        fs_locks_stable(k->fs, fake_seq(k));
+        ck_assert_int_eq(a.kind, ANSWER_NONE);
+        fake_all(k);
+        ck_assert_int_eq(a.kind, ANSWER_ERR);
+        ck_assert_int_eq(a.error, 0);
+        ck_assert_uint_eq(conflict(k, f, 2, F_RDLCK, 0, 0).end, 19);
+        fake_free(k);
+}
+END_TEST
+
+/* For fake_other_history. */
+static struct enc saved_locks(struct fake *k) {
+        struct enc rest = {0};
+        enc_init(&rest, STATE_REST_MAX);
+        ck_assert_int_eq(state_rest_encode(shared_state_read(k->state), &rest), 0);
+        shared_state_done_read(k->state);
+        return rest;
+}
+
+START_TEST(a_lock_that_grew_in_a_lost_history_is_lost) {
+        static const struct {
+                struct fs_lock_range added;
+                int error;
+        } cases[] = {{{.type = F_RDLCK, .start = 0, .end = 19}, 0},      {{.type = F_WRLCK, .start = 10, .end = 19}, 0},
+                     {{.type = F_WRLCK, .start = 9, .end = 9}, -EIO},    {{.type = F_WRLCK, .start = 20, .end = 20}, -EIO},
+                     {{.type = F_RDLCK, .start = 0, .end = TO_EOF}, -EIO}};
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+                struct fake *k = fake_new(FAKE_AT_ONCE);
+                uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
+                ck_assert_int_eq(lock(k, f, fh, 1, F_RDLCK, 0, 9), 0);
+                ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 10, 19), 0);
+                ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 30, TO_EOF), 0);
+                CLEANUP(enc_done) struct enc rest = saved_locks(k);
+                ck_assert_int_eq(lock(k, f, fh, 1, cases[i].added.type, cases[i].added.start, cases[i].added.end), 0);
+                fake_other_history(k, 1, UINT64_MAX, &rest);
+                ck_assert_int_eq(do_text(k, f, fh, 0, "x"), cases[i].error);
+                ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, TO_EOF), 0);
+                ck_assert_int_eq(do_text(k, f, do_open(k, f, O_WRONLY), 0, "x"), 0);
+                fake_free(k);
+        }
+}
+END_TEST
+
+START_TEST(a_write_under_a_lost_upgrade_is_not_sent) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
+        ck_assert_int_eq(flocked(k, f, fh, 1, F_RDLCK), 0);
+        CLEANUP(enc_done) struct enc rest = saved_locks(k);
+        ck_assert_int_eq(flocked(k, f, fh, 1, F_WRLCK), 0);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "x"), 0);
+        fake_other_history(k, 1, UINT64_MAX, &rest);
+        ck_assert_int_eq(close_by(k, f, fh, 2), -EIO);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(a_downgrade_in_the_new_history_is_no_loss) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        struct answer a;
+        uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_RDLCK, 0, 9), 0);
+        CLEANUP(enc_done) struct enc rest = saved_locks(k);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
+        k->mode = FAKE_BY_HAND;
+        lock_go(k, &a, f, fh, 1, F_RDLCK, 0, 9, false);
+        fake_other_history(k, 1, UINT64_MAX, &rest);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "x"), 0);
+        fake_all(k);
+        fake_free(k);
+}
+END_TEST
+
+START_TEST(another_range_does_not_grant_a_lost_wait) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        struct answer a;
+        uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
+        ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
+        ck_assert_int_eq(remote(k, OP_LOCK, f, 50, LOCK_EXCLUSIVE, 10, 19).error, 0);
+        CLEANUP(enc_done) struct enc rest = saved_locks(k);
+        lock_go(k, &a, f, fh, 1, F_WRLCK, 10, 19, true);
+        fake_other_history(k, 1, UINT64_MAX, &rest);
+        fs_locks_stable(k->fs, 1000);
+        ck_assert_int_eq(a.kind, ANSWER_NONE);
+        ck_assert_uint_eq(usage(k).waits, 1);
+        remote_unlock(k, f);
+        fs_locks_stable(k->fs, 1000);
+        ck_assert_int_eq(a.kind, ANSWER_ERR);
+        ck_assert_int_eq(a.error, 0);
+        fake_free(k);
+}
+END_TEST
+
 START_TEST(an_unlock_in_a_lost_history_is_repeated) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
         uint64_t fh, f = do_create(k, INO_ROOT, "0", 0600, &fh);
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
         ck_assert_int_eq(flocked(k, f, fh, 2, F_WRLCK), 0);
-        CLEANUP(enc_done) struct enc rest = {0};
-        enc_init(&rest, STATE_REST_MAX);
-        ck_assert_int_eq(state_rest_encode(shared_state_read(k->state), &rest), 0);
-        shared_state_done_read(k->state);
+        CLEANUP(enc_done) struct enc rest = saved_locks(k);
         ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 0, 9), 0);
         fake_other_history(k, 1, UINT64_MAX, &rest);
         ck_assert(!is_free(k, f, 0, 9));
@@ -604,7 +709,12 @@ static Suite *suite_locks(void) {
                                       strays_go,
                                       a_refused_unlock_takes_effect_while_the_file_is_open,
                                       a_stray_that_is_locked_again_stays,
-                                      a_stray_under_a_waiting_request_costs_no_operations,
+                                      a_stray_under_a_waiting_request_is_released_once,
+                                      a_grant_ahead_of_a_strays_release_is_repeated,
+                                      a_lock_that_grew_in_a_lost_history_is_lost,
+                                      a_write_under_a_lost_upgrade_is_not_sent,
+                                      a_downgrade_in_the_new_history_is_no_loss,
+                                      another_range_does_not_grant_a_lost_wait,
                                       an_unlock_in_a_lost_history_is_repeated,
                                       lost_locks,
                                       lost_waits,
