@@ -10,15 +10,16 @@ from machine import run
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s', '--gather-time=60s']  # or a truncation can go ahead of its write
-SMALL_MTU = 300  # corosync's token fits; an operation with NAME or CONTENT does not
+SMALL_FRAME = 500  # a token or an acknowledgement fits; an operation with NAME or CONTENT does not
 NAME = 'n' * 255
 CONTENT = os.urandom(800)
 
 
-def set_port_mtu(c, mtu):
-    """Of the receivers' ports: a drop at the sender's port would be reported to it."""
+def port_queues(c, verb, *discipline):
+    """Of the switch, towards nodes 2 and 3. A port's MTU would also refuse what those nodes send,
+    and their corosync would repeat that packet instead of passing the token on."""
     for node in (2, 3):
-        run('nsenter', '-t', (c.dir / 'switch.pid').read_text().strip(), '-n', 'ip', 'link', 'set', 'v%d' % node, 'mtu', mtu)
+        run('nsenter', '-t', (c.dir / 'switch.pid').read_text().strip(), '-n', 'tc', 'qdisc', verb, 'dev', 'v%d' % node, 'root', *discipline)
 
 
 def rewrite(path):
@@ -44,14 +45,16 @@ def cut_while_writing(c):
     c.write(1, 'file', 'before')
     _, sequence, _ = c.wait_equal()
     # The ring stays whole, so node 1 delivers its own operations, but the switch drops them.
-    set_port_mtu(c, SMALL_MTU)
+    port_queues(c, 'add', 'tbf', 'rate', '10mbit', 'burst', SMALL_FRAME, 'limit', '1mb')
+    sent = c.status(2)['counters']['messages_sent']
+    c.wait(lambda: c.status(2)['counters']['messages_sent'] > sent, 20, 'node 2 has probed the ring, which must not stop it')
     with ThreadPoolExecutor() as pool:
         calls = [pool.submit(os.mknod, c.mnt(1) / 'd' / NAME), pool.submit(rewrite, c.mnt(1) / 'file')]
         try:
             c.wait(lambda: c.status(1)['sequence'] >= sequence + len(calls), 20, 'node 1 has applied both operations')
         finally:
             c.script('partition', '1', '2,3')
-            set_port_mtu(c, 1500)
+            port_queues(c, 'del')
         c.wait_not_primary(1, 30)
     eq([isinstance(call.exception(), OSError) for call in calls], [True, True], 'neither call was acknowledged')
     c.wait_primary((2, 3), 30, synced=2)
