@@ -1,5 +1,6 @@
 """Random calls: on one file against a model in memory, with restarts of the daemon between; and by several processes on one tree, which must be
 what it was after a restart, and whole."""
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from workload import difference, snapshot
 group_options(__name__, labels=['asan-nightly'], long=True)
 
 CALLS = volume(2500, 200000)
+ROUND = 2500  # calls per process between two cleanups of the tree
 
 
 def program(*argv, timeout=3000):
@@ -55,10 +57,20 @@ def a_wrong_byte_is_noticed(t):
     eq((done.returncode, 'whole file: byte 0 is' in done.stdout), (1, True), done.stdout)
 
 
+def remove_unreachable(tree):
+    """Renames push directories below the paths that posix_stress uses. In a long run, they would
+    fill the disk and nest beyond PATH_MAX."""
+    for directory in list(Path(tree).glob('d?/e?/e?')):
+        shutil.rmtree(directory)
+
+
 @test(timeout=300)
 def one_tree(t):
     for seed, how in enumerate(('stop', 'checkpoint', 'kill'), 1):
-        program('posix_stress', t.tree, 4, CALLS, seed)
+        program('posix_stress', t.tree, 4, ROUND, seed)
+        for done in range(ROUND, CALLS, ROUND):
+            remove_unreachable(t.tree)
+            program('posix_stress', t.tree, 4, ROUND, seed + done)
         before = snapshot(t.tree)
         restart(t, how)
         eq(difference(snapshot(t.tree), before), '', 'after a restart (%s)' % how)
