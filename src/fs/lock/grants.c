@@ -77,17 +77,22 @@ static bool overlap(struct range a, struct range b) {
         return a.start <= b.end && b.start <= a.end;
 }
 
+/* The ranges below i keep their places. */
+static void subtract_at(GArray *ranges, guint i, struct range cut) {
+        struct range r = range_at(ranges, i);
+
+        if (!overlap(r, cut))
+                return;
+        (void)g_array_remove_index_fast(ranges, i);
+        if (r.start < cut.start)
+                append(ranges, (struct range){r.start, cut.start - 1, r.exclusive});
+        if (r.end > cut.end)
+                append(ranges, (struct range){cut.end + 1, r.end, r.exclusive});
+}
+
 static void subtract(GArray *ranges, struct range cut) {
-        for (guint i = ranges->len; i-- > 0;) {
-                struct range r = range_at(ranges, i);
-                if (!overlap(r, cut))
-                        continue;
-                (void)g_array_remove_index_fast(ranges, i);
-                if (r.start < cut.start)
-                        append(ranges, (struct range){r.start, cut.start - 1, r.exclusive});
-                if (r.end > cut.end)
-                        append(ranges, (struct range){cut.end + 1, r.end, r.exclusive});
-        }
+        for (guint i = ranges->len; i-- > 0;)
+                subtract_at(ranges, i, cut);
 }
 
 /* Joins neighbours as the lock table does, so that its limits bound the array. */
@@ -229,16 +234,14 @@ bool lock_is_held(struct fs *fs, const struct state *s, struct lock_id id) {
         return search.found;
 }
 
-/* Locking a lost range again ends its loss. Turning a shared record lock into an exclusive one does
+/* Locking lost bytes again ends their loss. Turning a shared record lock into an exclusive one does
  * not: that is atomic, so the program relies on what it has read. */
 static void lock_again(struct grant *g, struct range r) {
         for (guint i = g->lost_ranges->len; i-- > 0;) {
                 struct range lost = range_at(g->lost_ranges, i);
                 bool upgrades = r.exclusive && !lost.exclusive && !g->id.flock;
-                if (!overlap(lost, r) || upgrades)
-                        continue;
-                (void)g_array_remove_index_fast(g->lost_ranges, i);
-                subtract(g->ranges, lost);
+                if (!upgrades)
+                        subtract_at(g->lost_ranges, i, r);
         }
 }
 
@@ -246,15 +249,19 @@ static int32_t unless_among(int32_t pid, struct grantees who) {
         return pid == who.locker || pid == who.opener ? 0 : pid;
 }
 
-static bool makes_up_for(struct range r, const struct grant *g) {
-        for (guint i = 0; i < g->lost_ranges->len; i++)
-                if (!overlap(r, range_at(g->lost_ranges, i)))
-                        return false;
-        return true;
+static bool makes_up_for(const struct grant *taken, const struct grant *g) {
+        if (is_inherited(g->id)) /* its kind and its ranges are not known */
+                return true;
+        if (is_lost(taken) || taken->id.flock != g->id.flock)
+                return false;
+        g_autoptr(GArray) missing = g_array_copy(g->lost_ranges);
+        for (guint i = 0; i < taken->ranges->len; i++)
+                subtract(missing, range_at(taken->ranges, i));
+        return missing->len == 0;
 }
 
 /* The grantees of `taken` have the file again. Their old descriptors stay fenced. */
-static void supersede(struct fs *fs, const struct grant *taken, struct range r) {
+static void supersede(struct fs *fs, const struct grant *taken) {
         GHashTableIter iter;
         gpointer key = NULL;
 
@@ -265,7 +272,7 @@ static void supersede(struct fs *fs, const struct grant *taken, struct range r) 
         while (g_hash_table_iter_next(&iter, &key, NULL)) {
                 struct grant *g = key;
                 any_lost |= is_lost(g);
-                if (g != taken && g->id.ino == taken->id.ino && is_lost(g) && makes_up_for(r, g))
+                if (g->id.ino == taken->id.ino && is_lost(g) && makes_up_for(taken, g))
                         set_grantees(fs, g,
                                      (struct grantees){
                                              .locker = unless_among(g->who.locker, taken->who),
@@ -286,10 +293,10 @@ static void add(struct fs *fs, struct lock_id id, struct range r, struct grantee
 
         (void)pthread_mutex_lock(&fs->handles_lock);
         struct grant *g = find_or_add(fs, id, who);
-        if (supersedes)
-                supersede(fs, g, r);
         lock_again(g, r);
         insert(g->ranges, r);
+        if (supersedes)
+                supersede(fs, g);
         if (!lock_is_held(fs, s, id)) /* lost again before the answer went out */
                 lose(fs, g);
         (void)pthread_mutex_unlock(&fs->handles_lock);

@@ -38,13 +38,19 @@ static int flock_as(const struct scene *s, uint64_t fh, uint32_t type) {
         return finish(s->k, &a);
 }
 
-static int lock_range(const struct scene *s, uint32_t type, uint64_t start, uint64_t end) {
+/* The open file is the owner, as with F_OFD_SETLK. */
+static int lock_range_as(const struct scene *s, uint64_t ino, uint64_t fh, uint32_t type,
+                         uint64_t start, uint64_t end) {
         struct fs_lock_range range = {.start = start, .end = end, .type = type};
         struct answer a;
 
         answer_init(s->k, &a);
-        fs_setlk(s->k->fs, &root_caller, s->data, s->data_fh, 7, &range, false, &a.reply);
+        fs_setlk(s->k->fs, &root_caller, ino, fh, fh, &range, false, &a.reply);
         return finish(s->k, &a);
+}
+
+static int lock_range(const struct scene *s, uint32_t type, uint64_t start, uint64_t end) {
+        return lock_range_as(s, s->data, s->data_fh, type, start, end);
 }
 
 static int write_as(const struct scene *s, const struct fs_caller *c, uint64_t fh,
@@ -208,6 +214,38 @@ START_TEST(more_locks_do_not_make_up_for_a_lost_range) {
 }
 END_TEST
 
+START_TEST(every_lost_byte_must_be_locked_again) {
+        for (int reopens = 0; reopens < 2; reopens++) {
+                struct scene s = scene_new();
+                uint64_t fh = reopens ? do_open(s.k, s.data, O_RDWR) : s.data_fh;
+
+                do_release(s.k, s.lock, s.lock_fh);
+                ck_assert_int_eq(lock_range(&s, F_WRLCK, 0, 5), 0);
+                lose_locks(&s);
+                ck_assert_int_eq(lock_range_as(&s, s.data, fh, F_WRLCK, 2, 3), 0);
+                ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
+                ck_assert_int_eq(lock_range_as(&s, s.data, fh, F_WRLCK, 4, TO_EOF), 0);
+                ck_assert_int_eq(write_as(&s, &root_caller, fh, "new"), -EIO);
+                ck_assert_int_eq(lock_range_as(&s, s.data, fh, F_WRLCK, 0, 1), 0);
+                ck_assert_int_eq(write_as(&s, &root_caller, fh, "new"), 0);
+                fake_free(s.k);
+        }
+}
+END_TEST
+
+START_TEST(a_record_lock_does_not_make_up_for_a_lost_flock) {
+        struct scene s = scene_new();
+        uint64_t fh = do_open(s.k, s.lock, O_RDWR);
+
+        lose_locks(&s);
+        ck_assert_int_eq(lock_range_as(&s, s.lock, fh, F_WRLCK, 0, TO_EOF), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
+        ck_assert_int_eq(flock_as(&s, fh, F_WRLCK), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(a_log_goes_on_after_the_fence_unless_it_was_locked_itself) {
         struct scene s = scene_new();
         uint64_t log = do_open(s.k, s.data, O_WRONLY | O_APPEND);
@@ -252,6 +290,8 @@ static Suite *suite_fencing(void) {
                                       a_takeover_without_the_lock_fences,
                                       an_unlock_comes_after_writes_to_other_files,
                                       more_locks_do_not_make_up_for_a_lost_range,
+                                      every_lost_byte_must_be_locked_again,
+                                      a_record_lock_does_not_make_up_for_a_lost_flock,
                                       a_log_goes_on_after_the_fence_unless_it_was_locked_itself,
                                       a_lease_fences_its_command};
         return suite_of("fencing", tests, ARRAY_LEN(tests));

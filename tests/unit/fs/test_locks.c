@@ -587,6 +587,8 @@ START_TEST(lost_locks) {
         ck_assert_int_eq(do_text(k, f, other, 0, "x"), -EIO);
         ck_assert_int_eq(lock(k, f, fh, 1, F_RDLCK, 0, 0), 0);
         ck_assert_int_eq(flocked(k, f, other, 3, F_RDLCK), 0);
+        ck_assert_int_eq(do_text(k, f, fh, 0, "x"), -EIO); /* bytes 1 to 9 are still lost */
+        ck_assert_int_eq(lock(k, f, fh, 1, F_RDLCK, 1, 9), 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), 0);
         ck_assert_int_eq(do_text(k, f, other, 0, "x"), 0);
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
