@@ -91,6 +91,37 @@ static void try_era(const struct timeline *t, guint i, int64_t time, struct rang
         widen(r, (struct point){i, INT64_MAX});
 }
 
+/* For how long the node had watched its clock in this boot when a measured era began. */
+static int64_t watched_before(const struct timeline *t, guint i) {
+        const struct era *e = era_at(t, i);
+
+        while (i > 0 && era_at(t, i - 1)->boot == e->boot)
+                i--;
+        return time_plus(e->running - (i > 0 ? era_at(t, i - 1)->running : 0), e->begin - e->end);
+}
+
+/* A borrowed era ends with its last operation, but the clock went on until the next era began. It
+ * may have been stepped meanwhile, so the settings of both eras count. */
+static void try_gap_before(const struct timeline *t, guint i, int64_t time, bool counted,
+                           struct range *r) {
+        const struct era *e = era_at(t, i), *before = era_at(t, i - 1);
+
+        if (before->kind != ERA_BORROWED || e->kind != ERA_MEASURED || before->boot != e->boot)
+                return;
+        const int64_t end = time_plus(e->begin, e->correction);
+        const int64_t begin =
+                MAX_OF(time_plus(before->end, before->correction), end - watched_before(t, i));
+        const int64_t corrections[] = {0, before->correction, e->correction};
+
+        for (size_t k = 0; k < (counted ? 1 : ARRAY_LEN(corrections)); k++) {
+                const int64_t corrected = add_clamped(time, corrections[k]);
+                if (begin < corrected && corrected < end) {
+                        widen(r, (struct point){i - 1, INT64_MAX});
+                        widen(r, (struct point){i, -1});
+                }
+        }
+}
+
 /* The node was not running then. The eras that are nearest in time should be neighbors. */
 static enum timeline_answer try_between(const struct timeline *t, int64_t time, bool corrected,
                                         struct range *r) {
@@ -149,6 +180,8 @@ enum timeline_answer timeline_find(const struct timeline *t, struct timestamp ti
                 if (!counted)
                         try_era(t, i, ns, &r);
                 try_era(t, i, add_clamped(ns, -e->correction), &r);
+                if (i > 0)
+                        try_gap_before(t, i, ns, counted, &r);
                 /* Within this boot, the count is exact. */
                 if (counted && e->boot != t->boots && i + 1 < t->eras->len &&
                     e[1].boot == t->boots && ns >= time_plus(e[1].begin, e[1].correction))

@@ -169,6 +169,77 @@ START_TEST(times_stay_unknown_until_an_operation_has_one) {
 }
 END_TEST
 
+/* The daemon dies just after a change, which the next one replays. */
+static void crash(struct node *n, int64_t downtime) {
+        const int64_t written = reading(n).wall + MINUTE;
+
+        n->time += MINUTE + downtime;
+        record(n, timeline_stamp_replayed(n->timeline, (struct position){1, n->n}, 1, written,
+                                          reading(n)));
+        pass(n, 0);
+}
+
+START_TEST(a_time_before_a_crash_is_found_when_the_clock_repeats_it) {
+        struct node n;
+
+        start(&n);
+        change(&n, 0);
+        crash(&n, 10 * MINUTE);
+        const int64_t crashed = n.stamps[1];
+        change(&n, 0);
+        n.error = crashed + MINUTE - n.time;
+        pass(&n, 0);
+        change(&n, n.error);
+        n.error = -YEAR;
+        pass(&n, 0);
+        means(&n, crashed + 5 * MINUTE, false, 2, 2);
+        means(&n, crashed + 2 * MINUTE, false, 2, 4);
+        timeline_free(n.timeline);
+}
+END_TEST
+
+START_TEST(a_time_before_a_crash_is_never_taken_for_another) {
+        const int64_t errors[] = {0, -YEAR, YEAR, -15 * MINUTE, 5 * MINUTE};
+
+        for (uint64_t seed = 1; seed <= 20; seed++) {
+                uint64_t state = seed;
+                struct node n;
+                start(&n);
+                while (n.n < OPS) {
+                        n.error = errors[next_random(&state) % ARRAY_LEN(errors)];
+                        pass(&n, 0);
+                        change(&n, n.error);
+                        crash(&n, (int64_t)(1 + next_random(&state) % 20) * MINUTE);
+                }
+                for (uint64_t i = 0; i < OPS; i++) {
+                        const struct timestamp read = timeline_timestamp(n.stamps[i] + SECOND);
+                        struct history_moment first, last;
+                        ck_assert_int_eq(timeline_find(n.timeline, read, false, &first, &last),
+                                         TIMELINE_FOUND);
+                        ck_assert_uint_le(included(&n, &first), i + 1);
+                        ck_assert_uint_ge(included(&n, &last), i + 1);
+                }
+                timeline_free(n.timeline);
+        }
+}
+END_TEST
+
+START_TEST(catching_up_with_a_wrong_clock_leaves_later_times_exact) {
+        struct node n;
+
+        start(&n);
+        change(&n, 0);
+        reboot(&n, DAY, YEAR);
+        fetch(&n, n.time - MINUTE);
+        pass(&n, MINUTE);
+        n.error = 0;
+        change(&n, 0);
+        change(&n, 0);
+        means(&n, n.made[2] + SECOND, false, 3, 3);
+        timeline_free(n.timeline);
+}
+END_TEST
+
 START_TEST(endless_steps_cost_times_but_no_versions) {
         struct node n;
 
@@ -222,6 +293,9 @@ static Suite *timeline_suite(void) {
                                       the_time_between_boots_counts_for_when_but_not_for_age,
                                       a_skew_that_began_during_an_absence_voids_its_times,
                                       times_stay_unknown_until_an_operation_has_one,
+                                      a_time_before_a_crash_is_found_when_the_clock_repeats_it,
+                                      a_time_before_a_crash_is_never_taken_for_another,
+                                      catching_up_with_a_wrong_clock_leaves_later_times_exact,
                                       endless_steps_cost_times_but_no_versions,
                                       the_bytes_are_those_of_the_golden_file};
 
