@@ -57,7 +57,9 @@ def make_root(place):
     for name in ('upper', 'work', 'root'):
         (place / name).mkdir()
     root = place / 'root'
-    done = run('mount', '-t', 'overlay', 'overlay', '-o', 'lowerdir=/,upperdir=%s,workdir=%s' % (place / 'upper', place / 'work'), root, check=False)
+    # Without xino, a directory gets a new inode number whenever the kernel drops it from its cache.
+    options = 'xino=on,lowerdir=/,upperdir=%s,workdir=%s' % (place / 'upper', place / 'work')
+    done = run('mount', '-t', 'overlay', 'overlay', '-o', options, root, check=False)
     if done.returncode != 0:
         raise Skip('no overlay of the root here: ' + done.stderr.strip())
     # Of an installation on this machine; here it is a copy.
