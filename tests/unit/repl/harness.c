@@ -1,6 +1,8 @@
 /* harness.c: see harness.h. */
 #include "harness.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -79,19 +81,19 @@ static void send_to_view(struct hcluster *c, size_t i, const struct repl_effect 
         if (f->send.len2)
                 memcpy(m.data + f->send.len, f->send.data2, f->send.len2);
         if (x->draining) {
-                x->later = realloc(x->later, (x->n_later + 1) * sizeof(*x->later));
+                ARRAY_GROW(x->later, x->n_later, x->cap_later, 16);
                 x->later[x->n_later++] = m;
                 return;
         }
         struct hview *v = x->view;
-        v->queue = realloc(v->queue, (v->n_queue + 1) * sizeof(*v->queue));
+        ARRAY_GROW(v->queue, v->n_queue, v->cap_queue, 16);
         v->queue[v->n_queue++] = m;
 }
 
 static void commit(struct hnode *x, const struct repl_effect *f) {
         x->n_commits++;
         ck_assert_uint_eq(f->commit.pos.seq, x->state.pos.seq);
-        x->log = realloc(x->log, (x->n_log + 1) * sizeof(*x->log));
+        ARRAY_GROW(x->log, x->n_log, x->cap_log, 16);
         x->log[x->n_log++] = (struct hlog){
                 .pos = f->commit.pos,
                 .op = opbuf_new(f->commit.head, f->commit.head_len, f->commit.op->payload.data, f->commit.op->payload.len),
@@ -185,7 +187,7 @@ static void run_effect(struct hcluster *c, size_t i, const struct repl_effect *f
                 }
                 break;
         case EFFECT_REPLY:
-                x->replies = realloc(x->replies, (x->n_replies + 1) * sizeof(*x->replies));
+                ARRAY_GROW(x->replies, x->n_replies, x->cap_replies, 16);
                 x->replies[x->n_replies++] = (struct hreply){f->reply.token, f->reply.result, f->reply.pos};
                 break;
         case EFFECT_ARM:
@@ -405,9 +407,10 @@ struct hview *hc_view_bare(struct hcluster *c, const size_t *members, size_t n) 
                 x->view = v;
                 x->at = 0;
                 x->draining = false;
-                v->queue = realloc(v->queue, (v->n_queue + x->n_later + 1) * sizeof(*v->queue));
-                for (size_t j = 0; j < x->n_later; j++)
+                for (size_t j = 0; j < x->n_later; j++) {
+                        ARRAY_GROW(v->queue, v->n_queue, v->cap_queue, 16);
                         v->queue[v->n_queue++] = x->later[j];
+                }
                 x->n_later = 0;
         }
         for (size_t k = 0; k < n; k++) {

@@ -34,9 +34,9 @@ struct hnode {
         struct hevent *events, **events_tail;
         bool hold_written, hold_invalidated, hold_persisted, hold_flushed, busy;
         struct hreply *replies;
-        size_t n_replies;
+        size_t n_replies, cap_replies;
         struct hlog *log;
-        size_t n_log, log_from; /* log_from: older ones cannot be read any more */
+        size_t n_log, cap_log, log_from; /* log_from: older ones cannot be read any more */
         uint64_t timer_at;
         bool primary, settling;
         uint64_t epoch;
@@ -56,7 +56,7 @@ struct hnode {
         size_t at; /* next message of the view */
         bool draining; /* what it sends now travels in its next view */
         struct hmessage *later;
-        size_t n_later;
+        size_t n_later, cap_later;
 };
 struct hmessage;
 struct hview {
@@ -66,7 +66,7 @@ struct hview {
         size_t members[HNODES];
         struct repl_member ids[HNODES];
         struct hmessage *queue;
-        size_t n_queue;
+        size_t n_queue, cap_queue;
 };
 struct hmessage {
         size_t from;
