@@ -310,8 +310,8 @@ static void load_owners(struct handle *h, struct dec *d) {
                 owner_add(h, owner, flock);
                 if (state != GRANT_NONE)
                         handle_record_locked(h);
-                grants_restore(h->node->fs, (struct lock_id){h->node->ino, owner, flock},
-                               (enum grant_state)state, h->opener.pid);
+                grants_restore(h, (struct lock_id){h->node->ino, owner, flock},
+                               (enum grant_state)state);
         }
 }
 

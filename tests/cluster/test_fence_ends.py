@@ -16,6 +16,7 @@ TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.
 # Runs each line of its input, and prints "ok" or the error.
 ACTOR = '''
 import errno, fcntl, os, subprocess, sys, threading
+from fcntl import LOCK_EX, LOCK_SH, flock, lockf
 def lock(name, how=fcntl.flock):
     f = open('/mnt/' + name, 'w')
     how(f, fcntl.LOCK_EX)
@@ -23,6 +24,10 @@ def lock(name, how=fcntl.flock):
 def write(name, text='stale'):
     with open('/mnt/' + name, 'w') as f:
         f.write(text)
+files = []
+def take(name, how, *args):
+    files.append(open('/mnt/' + name, 'r+'))
+    how(files[-1], *args)
 def lock_in_thread(name):
     f = open('/mnt/' + name)
     thread = threading.Thread(target=fcntl.flock, args=(f, fcntl.LOCK_EX))
@@ -122,6 +127,41 @@ def after_a_crash(c):
 @test(timeout=120)
 def after_a_stop(c):
     holders_close_one_by_one(c, stop_and_start)
+
+
+@test(timeout=120)
+def only_the_same_lock_ends_a_fence_after_a_crash(c):
+    cases = {  # the locks that are lost, and others that do not make up for them
+        'far': (['lockf, LOCK_EX, 100'], ['lockf, LOCK_EX, 1, 500']),
+        'part': (['lockf, LOCK_EX, 100'], ['lockf, LOCK_EX, 99']),
+        'weaker': (['lockf, LOCK_EX, 100'], ['lockf, LOCK_SH', 'flock, LOCK_EX']),
+        'gaps': (['lockf, LOCK_SH, 10', 'lockf, LOCK_EX, 10, 50'], ['lockf, LOCK_SH, 10']),
+        'flock': (['flock, LOCK_EX'], ['lockf, LOCK_EX']),
+        'shared': (['flock, LOCK_SH'], ['lockf, LOCK_SH'])}
+    c.wait_primary(ALL, 30, synced=3)
+    with ExitStack() as stack:
+        do = {name: actor(c, stack) for name in cases}
+
+        def write_under(name, locks):
+            for lock in locks:
+                eq(do[name](f'take("{name}", {lock})'), 'ok', name)
+            return do[name](f'write("{name}.data")')
+
+        for name, (lost, _) in cases.items():
+            c.write(3, name, '')
+            eq(write_under(name, lost), 'ok', name)
+        do['many'] = actor(c, stack)
+        c.write(3, 'many', '')
+        scattered = [f'lockf, LOCK_EX, 1, {2 * i}' for i in range(65)]
+        eq(write_under('many', scattered), 'ok')
+        cases['many'] = (['lockf, LOCK_EX'], scattered[:64])  # recorded as the whole file
+        c.coterie(3, 'restart')
+        crash(c)
+        c.coterie(3, 'restart')
+        stop_and_start(c)
+        for name, (lost, others) in cases.items():
+            eq((write_under(name, others), write_under(name, lost)), ('EIO', 'ok'), name)
+        eq(fenced(c), [])
 
 
 @test(timeout=120)

@@ -24,8 +24,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                       G_FILE_SET_CONTENTS_NONE, 0600, NULL));
         g_autoptr(GArray) alive = start(dir);
         POST(alive->len <= (size < SLOT_BYTES ? 0 : 2 * (size / SLOT_BYTES - 1)));
-        for (guint i = 0; i < alive->len; i++)
-                POST(g_array_index(alive, struct fs_holder, i).locker > 0);
+        for (guint i = 0; i < alive->len; i++) {
+                const struct fs_holder *h = &g_array_index(alive, struct fs_holder, i);
+                POST(h->locker > 0 && h->start <= h->end);
+        }
         POST(rmdir(dir) == 0);
         return 0;
 }

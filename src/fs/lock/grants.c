@@ -6,12 +6,24 @@
 #include "guard.h"
 #include "lock_request.h"
 
+#define RECORDED_RANGES_MAX 64u /* of a grant; more are recorded as the whole file */
+
+static const struct range whole_file = {0, INT64_MAX, true};
+static const struct range unknown_range = {0, UINT64_MAX, true}; /* no record lock ends there */
+
+struct recorded {
+        unsigned slot; /* see fs_backend.record_holder */
+        struct grantees who;
+        struct range range;
+};
+
 struct grant {
         struct lock_id id;
         struct grantees who;
         uint32_t connection; /* of a lease */
-        unsigned slot;       /* see fs_backend.record_holder */
-        GArray *ranges;      /* struct range: what the owner believes to hold */
+        GArray *recorded;    /* struct recorded: what the next daemon would find */
+        GArray *handles; /* uint64_t: the open files that it was taken through, while not lost */
+        GArray *ranges;  /* struct range: what the owner believes to hold */
         GArray *lost_ranges; /* those among them that it has lost */
 };
 
@@ -124,6 +136,8 @@ static gboolean equal_ids(gconstpointer a, gconstpointer b) {
 static void grant_free(gpointer p) {
         struct grant *g = p;
 
+        g_array_unref(g->recorded);
+        g_array_unref(g->handles);
         g_array_unref(g->ranges);
         g_array_unref(g->lost_ranges);
         free(g);
@@ -154,33 +168,56 @@ static struct grant *find(struct fs *fs, struct lock_id id) {
 }
 
 /* Such a grant has no owner in the kernel. The kernel's numbers for owners are random. */
-static struct lock_id inherited_id(uint64_t ino, int32_t pid) {
-        return (struct lock_id){.ino = ino, .owner = UINT64_MAX - 1 - (uint32_t)pid};
+static struct lock_id inherited_id(uint64_t ino, int32_t pid, bool flock) {
+        return (struct lock_id){ino, UINT64_MAX - 1 - (uint32_t)pid, flock};
 }
 
 static bool is_inherited(struct lock_id id) {
-        return id.owner >= inherited_id(0, INT32_MAX).owner;
+        return id.owner >= inherited_id(0, INT32_MAX, false).owner;
 }
 
-static void set_grantees(struct fs *fs, struct grant *g, struct grantees who) {
+static bool is_recorded(const struct recorded *old, struct grantees who, struct range r) {
+        return old->slot != 0 && old->who.locker == who.locker && old->who.opener == who.opener &&
+               old->range.start == r.start && old->range.end == r.end &&
+               old->range.exclusive == r.exclusive;
+}
+
+/* Follows each change of the grantees or ranges. */
+static void record(struct fs *fs, struct grant *g) {
         const struct fs_backend *b = backend_of(fs);
         const uint64_t ino = g->id.ino != 0 ? g->id.ino : FS_LEASE | g->connection;
+        const bool too_many = g->ranges->len > RECORDED_RANGES_MAX;
+        const guint n = too_many ? 1 : g->ranges->len;
 
-        if (g->who.locker == who.locker && g->who.opener == who.opener)
+        if (!b->record_holder)
                 return;
-        g->who = who;
-        if (b->record_holder)
-                g->slot = b->record_holder(b->ctx, g->slot,
-                                           &(struct fs_holder){ino, who.locker, who.opener});
+        (void)g_array_set_size(g->recorded, MAX_OF(n, g->recorded->len));
+        for (guint i = 0; i < n; i++) {
+                struct recorded *old = &g_array_index(g->recorded, struct recorded, i);
+                const struct range r = too_many ? whole_file : range_at(g->ranges, i);
+                const struct fs_holder holder = {.ino = ino,
+                                                 .locker = g->who.locker,
+                                                 .opener = g->who.opener,
+                                                 .has_range = true,
+                                                 .flock = g->id.flock,
+                                                 .exclusive = r.exclusive,
+                                                 .start = r.start,
+                                                 .end = r.end};
+                if (!is_recorded(old, g->who, r))
+                        *old = (struct recorded){b->record_holder(b->ctx, old->slot, &holder),
+                                                 g->who, r};
+        }
+        for (guint i = n; i < g->recorded->len; i++)
+                (void)b->record_holder(b->ctx, g_array_index(g->recorded, struct recorded, i).slot,
+                                       NULL);
+        (void)g_array_set_size(g->recorded, n);
 }
 
-static void forget(struct fs *fs, struct lock_id id) {
-        const struct grant *g = find(fs, id);
+static void forget(struct fs *fs, struct grant *g) {
+        const struct lock_id id = g->id;
 
-        if (!g)
-                return;
-        if (g->slot != 0)
-                (void)backend_of(fs)->record_holder(backend_of(fs)->ctx, g->slot, NULL);
+        (void)g_array_set_size(g->ranges, 0);
+        record(fs, g);
         (void)g_hash_table_remove(fs->grants->all, &id);
         (void)atomic_fetch_sub(&fs->grants->count, 1);
         (void)atomic_fetch_sub(&fs->grants->inherited, is_inherited(id));
@@ -192,13 +229,15 @@ static struct grant *find_or_add(struct fs *fs, struct lock_id id, struct grante
         if (!g) {
                 g = NEW(struct grant);
                 g->id = id;
+                g->recorded = g_array_new(FALSE, TRUE, sizeof(struct recorded));
+                g->handles = g_array_new(FALSE, FALSE, sizeof(uint64_t));
                 g->ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
                 g->lost_ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
                 (void)g_hash_table_add(fs->grants->all, g);
                 (void)atomic_fetch_add(&fs->grants->count, 1);
                 (void)atomic_fetch_add(&fs->grants->inherited, is_inherited(id));
         }
-        set_grantees(fs, g, who);
+        g->who = who;
         return g;
 }
 
@@ -250,35 +289,46 @@ static int32_t unless_among(int32_t pid, struct grantees who) {
 }
 
 static bool makes_up_for(const struct grant *taken, const struct grant *g) {
-        if (is_inherited(g->id)) /* its kind and its ranges are not known */
+        if (is_inherited(g->id) && !g->id.flock &&
+            range_at(g->lost_ranges, 0).end == unknown_range.end)
                 return true;
         if (is_lost(taken) || taken->id.flock != g->id.flock)
                 return false;
         g_autoptr(GArray) missing = g_array_copy(g->lost_ranges);
-        for (guint i = 0; i < taken->ranges->len; i++)
-                subtract(missing, range_at(taken->ranges, i));
+        for (guint i = 0; i < taken->ranges->len; i++) {
+                const struct range r = range_at(taken->ranges, i);
+                for (guint k = missing->len; k-- > 0;)
+                        if (r.exclusive || !range_at(missing, k).exclusive)
+                                subtract_at(missing, k, r);
+        }
         return missing->len == 0;
 }
 
 /* The grantees of `taken` have the file again. Their old descriptors stay fenced. */
 static void supersede(struct fs *fs, const struct grant *taken) {
-        GHashTableIter iter;
-        gpointer key = NULL;
-
-        forget(fs, inherited_id(taken->id.ino, taken->who.locker));
-        forget(fs, inherited_id(taken->id.ino, taken->who.opener));
+        g_autofree gpointer *all = g_hash_table_get_keys_as_array(fs->grants->all, NULL);
         bool any_lost = false;
-        g_hash_table_iter_init(&iter, fs->grants->all);
-        while (g_hash_table_iter_next(&iter, &key, NULL)) {
-                struct grant *g = key;
+
+        for (size_t i = 0; all[i]; i++) {
+                struct grant *g = all[i];
                 any_lost |= is_lost(g);
-                if (g->id.ino == taken->id.ino && is_lost(g) && makes_up_for(taken, g))
-                        set_grantees(fs, g,
-                                     (struct grantees){
-                                             .locker = unless_among(g->who.locker, taken->who),
-                                             .opener = unless_among(g->who.opener, taken->who)});
+                if (g->id.ino != taken->id.ino || !is_lost(g) || !makes_up_for(taken, g))
+                        continue;
+                g->who.locker = unless_among(g->who.locker, taken->who);
+                g->who.opener = unless_among(g->who.opener, taken->who);
+                if (is_inherited(g->id) && g->who.locker == 0)
+                        forget(fs, g);
+                else
+                        record(fs, g);
         }
         atomic_store(&fs->grants->may_have_lost, any_lost);
+}
+
+static bool has_handle(const struct grant *g, uint64_t fh) {
+        for (guint i = 0; i < g->handles->len; i++)
+                if (g_array_index(g->handles, uint64_t, i) == fh)
+                        return true;
+        return false;
 }
 
 static bool has_threads(struct fs *fs, int32_t pid) {
@@ -286,15 +336,20 @@ static bool has_threads(struct fs *fs, int32_t pid) {
                backend_of(fs)->has_threads(pid);
 }
 
-static void add(struct fs *fs, struct lock_id id, struct range r, struct grantees who) {
+static void add(struct fs *fs, struct lock_id id, uint64_t fh, struct range r,
+                struct grantees who) {
         const bool supersedes = id.ino != 0 && atomic_load(&fs->grants->may_have_lost) &&
                                 !has_threads(fs, who.locker) && !has_threads(fs, who.opener);
         const struct state *s = shared_state_read(fs->config.state);
 
         (void)pthread_mutex_lock(&fs->handles_lock);
         struct grant *g = find_or_add(fs, id, who);
-        lock_again(g, r);
+        if (supersedes || has_handle(g, fh))
+                lock_again(g, r);
+        if (!is_lost(g) && !has_handle(g, fh))
+                (void)g_array_append_vals(g->handles, &fh, 1);
         insert(g->ranges, r);
+        record(fs, g);
         if (supersedes)
                 supersede(fs, g);
         if (!lock_is_held(fs, s, id)) /* lost again before the answer went out */
@@ -307,8 +362,8 @@ void grants_announce(struct fs *fs) {
         (void)atomic_fetch_add(&fs->grants->announced, 1);
 }
 
-void grants_locked(struct fs *fs, const struct op *op, struct grantees who) {
-        add(fs, (struct lock_id){op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE},
+void grants_locked(struct fs *fs, const struct op *op, uint64_t fh, struct grantees who) {
+        add(fs, (struct lock_id){op->lock.ino, op->lock.owner, op->lock.flags & LOCK_WHOLE}, fh,
             (struct range){op->lock.start, op->lock.end, op->lock.flags & LOCK_EXCLUSIVE}, who);
         (void)atomic_fetch_sub(&fs->grants->announced, 1);
 }
@@ -319,9 +374,10 @@ void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t 
         if (g) {
                 subtract(g->ranges, (struct range){.start = start, .end = end});
                 subtract(g->lost_ranges, (struct range){.start = start, .end = end});
+                record(fs, g);
         }
         if (g && g->ranges->len == 0)
-                forget(fs, id);
+                forget(fs, g);
         (void)pthread_mutex_unlock(&fs->handles_lock);
 }
 
@@ -361,7 +417,7 @@ void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connect
         find_or_add(fs, (struct lock_id){.owner = owner}, (struct grantees){0})->connection =
                 connection;
         (void)pthread_mutex_unlock(&fs->handles_lock);
-        add(fs, (struct lock_id){.owner = owner}, (struct range){0, UINT64_MAX, true},
+        add(fs, (struct lock_id){.owner = owner}, 0, (struct range){0, UINT64_MAX, true},
             (struct grantees){.locker = pid});
 }
 
@@ -433,18 +489,18 @@ void grants_replaced(struct fs *fs, const struct state *s, const struct state *o
         g_array_unref(news);
 }
 
-/* An earlier daemon's grant, whose ranges are not known. */
-static void restore(struct fs *fs, struct lock_id id, struct grantees who, bool lost) {
-        (void)pthread_mutex_lock(&fs->handles_lock);
-        struct grant *g = find_or_add(fs, id, who);
-        insert(g->ranges, (struct range){0, INT64_MAX, true});
-        if (lost)
-                lose(fs, g);
-        (void)pthread_mutex_unlock(&fs->handles_lock);
-}
+/* The ranges of a process's several owners may overlap. */
+bool grants_inherit(struct fs *fs, uint64_t ino, const struct fs_holder *h) {
+        const struct range r =
+                h->has_range ? (struct range){h->start, h->end, h->exclusive} : unknown_range;
 
-void grants_inherit(struct fs *fs, uint64_t ino, struct grantees who) {
-        restore(fs, inherited_id(ino, who.locker), who, true);
+        HOLD(&fs->handles_lock);
+        struct grant *g = find_or_add(fs, inherited_id(ino, h->locker, h->flock),
+                                      (struct grantees){h->locker, h->opener});
+        append(g->ranges, r);
+        lose(fs, g);
+        record(fs, g);
+        return g->ranges->len == 1;
 }
 
 GArray *grants_list_lost(struct fs *fs) {
@@ -466,13 +522,13 @@ GArray *grants_list_lost(struct fs *fs) {
 
 /* --- calls */
 
-/* A descendant of the holder that has locked the same file itself works under its own lock. */
+/* A descendant of the holder that has taken the same lock itself works under its own lock. */
 static bool has_nearer_lock(struct fs *fs, const GArray *ids, const struct grant *lost,
                             const struct ancestry *caller) {
         for (guint i = 0; i < ids->len && lost->id.ino != 0; i++) {
                 const struct grant *g = find(fs, g_array_index(ids, struct lock_id, i));
                 if (g->id.ino == lost->id.ino &&
-                    distance(g->who, caller) < distance(lost->who, caller))
+                    distance(g->who, caller) < distance(lost->who, caller) && makes_up_for(g, lost))
                         return true;
         }
         return false;
@@ -515,9 +571,19 @@ bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct 
 
 /* --- restarts */
 
-void grants_restore(struct fs *fs, struct lock_id id, enum grant_state state, int32_t opener) {
-        if (state != GRANT_NONE)
-                restore(fs, id, grantees_of(fs, 0, opener), state == GRANT_LOST);
+void grants_restore(const struct handle *h, struct lock_id id, enum grant_state state) {
+        struct fs *fs = h->node->fs;
+
+        if (state == GRANT_NONE)
+                return;
+        const struct grantees who = grantees_of(fs, 0, h->opener.pid);
+        HOLD(&fs->handles_lock);
+        struct grant *g = find_or_add(fs, id, who);
+        (void)g_array_append_vals(g->handles, &h->fh, 1);
+        insert(g->ranges, whole_file);
+        record(fs, g);
+        if (state == GRANT_LOST)
+                lose(fs, g);
 }
 
 static void save_ranges(const GArray *ranges, struct enc *e) {
@@ -571,6 +637,7 @@ void grants_load(struct fs *fs, struct dec *d) {
                 struct grant *g = find_or_add(fs, id, who);
                 load_ranges(g->ranges, d);
                 load_ranges(g->lost_ranges, d);
+                record(fs, g);
                 if (is_lost(g))
                         atomic_store(&fs->grants->may_have_lost, true);
         }

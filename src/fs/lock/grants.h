@@ -8,7 +8,7 @@
  * or if it comes from the process that took the lock or opened that file, or from a descendant of
  * one of them. That covers flock(1) with a command, and locks on a separate lock file.
  *
- * A process may lock the file again through a new descriptor while the old one is still open. That
+ * A process may take the same lock through a new descriptor while the old one is still open. That
  * ends its fence only if it has one thread: another thread may still rely on the lost lock.
  *
  * Private to fs. Any thread. Protected by fs->handles_lock, which the functions take unless they
@@ -75,7 +75,7 @@ struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener);
  * listed. Takes no lock. */
 void grants_announce(struct fs *fs);
 /* The process is about to be told that this OP_LOCK succeeded. No lock may be held. */
-void grants_locked(struct fs *fs, const struct op *op, struct grantees who);
+void grants_locked(struct fs *fs, const struct op *op, uint64_t fh, struct grantees who);
 /* The owner gives up a range, or with 0 and UINT64_MAX, everything. */
 void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end);
 enum grant_state grants_state(struct fs *fs, struct lock_id id);
@@ -90,8 +90,9 @@ struct lost_grant {
         bool inherited;
 };
 
-/* Adds a lost grant for a holder that has outlived its daemon (survivors.h). */
-void grants_inherit(struct fs *fs, uint64_t ino, struct grantees who);
+/* Adds a lost grant for a holder that has outlived its daemon (survivors.h). False: the grant
+ * was there, and has got another range. */
+bool grants_inherit(struct fs *fs, uint64_t ino, const struct fs_holder *h);
 GArray *grants_list_lost(struct fs *fs); /* struct lost_grant; the caller's */
 
 /* The cluster has taken the lock away. With the state's lock. */
@@ -110,6 +111,6 @@ bool grants_covering(struct fs *fs, const struct ancestry *caller, const struct 
                      bool any_handle, GArray *ids);
 
 /* For a successor daemon. It restores each grant with its open file, then loads the details. */
-void grants_restore(struct fs *fs, struct lock_id id, enum grant_state state, int32_t opener);
+void grants_restore(const struct handle *h, struct lock_id id, enum grant_state state);
 void grants_save(struct fs *fs, struct enc *e);
 void grants_load(struct fs *fs, struct dec *d);

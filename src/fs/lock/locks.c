@@ -151,7 +151,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
         if (error == -EAGAIN && q->reservation.must_not_wait)
                 error = fs_refuse(q->fs, q->reservation.exhausted, q->op.caller.uid);
         if (error == 0) {
-                grants_locked(q->fs, &q->op, q->grantees);
+                grants_locked(q->fs, &q->op, handle_fh(q->handle), q->grantees);
                 handle_record_locked(q->handle);
         }
         if (error < 0 && q->may_leave_stray)

@@ -10,8 +10,8 @@ void fs_inherit_holder(struct fs *fs, const struct fs_holder *holder) {
         const uint64_t ino = holder->ino != 0 ? holder->ino : FS_LEASE | FS_NO_CONNECTION;
         char name[FS_LOG_NAME] = "a lease";
 
-        grants_inherit(fs, ino,
-                       (struct grantees){.locker = holder->locker, .opener = holder->opener});
+        if (!grants_inherit(fs, ino, holder))
+                return;
         const struct tree *t = shared_state_read(fs->config.state)->tree;
         const char *what = ino < FS_LEASE ? fs_log_name(t, ino, name) : name;
         shared_state_done_read(fs->config.state);

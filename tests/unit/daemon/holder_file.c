@@ -75,9 +75,37 @@ START_TEST(version_1_is_read_whole_or_damaged) {
 }
 END_TEST
 
+/* The golden file lists process 1 twice, and between the two a process that does not exist. */
+START_TEST(ranges_are_read_whole_or_damaged) {
+        struct scene s = scene_new();
+        g_autofree char *bytes = NULL;
+        gsize len = 0;
+        uint64_t seed = 1;
+
+        ck_assert(g_file_get_contents(TEST_DATA_DIR "/lock-holders-v1-ranges", &bytes, &len, NULL));
+        for (unsigned round = 0; round < 50; round++) {
+                ck_assert(g_file_set_contents_full(s.path, bytes, (gssize)len, 0, 0600, NULL));
+                g_autoptr(GArray) alive = reopen(&s, "boot");
+                const struct fs_holder *h = (const void *)alive->data;
+                for (guint i = 0; i < alive->len; i++)
+                        ck_assert_uint_le(h[i].start, h[i].end);
+                if (round == 0) {
+                        ck_assert_uint_eq(alive->len, 2);
+                        ck_assert(h[0].has_range && !h[0].flock && h[0].exclusive);
+                        ck_assert(h[0].ino == 7 && h[0].start == 10 && h[0].end == 99);
+                        ck_assert(h[1].ino == 9 && h[1].flock && !h[1].exclusive);
+                }
+                const size_t at = SLOT + (next_random(&seed) % (len - SLOT));
+                bytes[at] = (char)next_random(&seed);
+        }
+        ck_assert_int_eq(rmdir(s.dir), 0);
+}
+END_TEST
+
 static Suite *holder_file_suite(void) {
         const TTest *tests[] = {only_living_holders_of_this_boot_come_back,
-                                version_1_is_read_whole_or_damaged};
+                                version_1_is_read_whole_or_damaged,
+                                ranges_are_read_whole_or_damaged};
 
         return suite_of("holder_file", tests, ARRAY_LEN(tests));
 }

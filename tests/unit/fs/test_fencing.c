@@ -14,7 +14,16 @@ static struct fs_process process(int32_t pid) {
         return (struct fs_process){.id = pid, .parent = 1};
 }
 
+static bool is_threaded;
+
+static bool has_threads(int32_t pid) {
+        (void)pid;
+        return is_threaded;
+}
+
 static void with_processes(struct fs_config *c) {
+        is_threaded = false;
+        c->backend.has_threads = has_threads;
         c->backend.process = process;
 }
 
@@ -246,6 +255,80 @@ START_TEST(a_record_lock_does_not_make_up_for_a_lost_flock) {
 }
 END_TEST
 
+START_TEST(a_shared_lock_does_not_make_up_for_an_exclusive_one) {
+        struct scene s = scene_new();
+        uint64_t fh = do_open(s.k, s.lock, O_RDWR);
+
+        lose_locks(&s);
+        ck_assert_int_eq(flock_as(&s, fh, F_RDLCK), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
+        ck_assert_int_eq(flock_as(&s, fh, F_WRLCK), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
+/* As in `flock DB sqlite3 DB`. */
+START_TEST(a_child_needs_the_lock_that_its_parent_lost) {
+        struct scene s = scene_new();
+        struct fs_lock_range range = {.end = TO_EOF, .type = F_WRLCK};
+        struct answer a;
+
+        lose_locks(&s);
+        answer_init(s.k, &a);
+        fs_open(s.k->fs, &child, s.lock, O_RDWR, false, &a.reply);
+        ck_assert_int_eq(finish(s.k, &a), 0);
+        const uint64_t fh = a.open.fh;
+        answer_init(s.k, &a);
+        fs_setlk(s.k->fs, &child, s.lock, fh, fh, &range, false, &a.reply);
+        ck_assert_int_eq(finish(s.k, &a), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
+        answer_init(s.k, &a);
+        fs_flock(s.k->fs, &child, s.lock, fh, fh, F_WRLCK, false, &a.reply);
+        ck_assert_int_eq(finish(s.k, &a), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
+        ck_assert_int_eq(mkdir_as(&s, &root_caller, "b"), -EIO);
+        fake_free(s.k);
+}
+END_TEST
+
+/* With F_SETLK, the owner is the same for all descriptors. */
+START_TEST(threads_must_lock_again_through_the_same_open_file) {
+        for (int threads = 0; threads < 2; threads++) {
+                struct scene s = scene_new();
+                struct fs_lock_range range = {.end = 99, .type = F_WRLCK};
+                uint64_t fh = do_open(s.k, s.data, O_RDWR);
+                struct answer a;
+
+                is_threaded = threads;
+                do_release(s.k, s.lock, s.lock_fh);
+                ck_assert_int_eq(lock_range(&s, F_WRLCK, 0, 99), 0);
+                lose_locks(&s);
+                for (int i = 0; i < 2; i++) {
+                        answer_init(s.k, &a);
+                        fs_setlk(s.k->fs, &root_caller, s.data, fh, s.data_fh, &range, false,
+                                 &a.reply);
+                        ck_assert_int_eq(finish(s.k, &a), 0);
+                }
+                ck_assert_int_eq(mkdir_as(&s, &child, "a"), threads ? -EIO : 0);
+                ck_assert_int_eq(lock_range(&s, F_WRLCK, 0, 99), 0);
+                ck_assert_int_eq(mkdir_as(&s, &child, "b"), 0);
+                fake_free(s.k);
+        }
+}
+END_TEST
+
+START_TEST(any_lock_makes_up_for_one_that_version_0_3_0_recorded) {
+        struct scene s = scene_new();
+
+        fs_inherit_holder(s.k->fs, &(struct fs_holder){.ino = s.data, .locker = root_caller.pid});
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
+        ck_assert_int_eq(lock_range(&s, F_RDLCK, 5, 5), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(a_log_goes_on_after_the_fence_unless_it_was_locked_itself) {
         struct scene s = scene_new();
         uint64_t log = do_open(s.k, s.data, O_WRONLY | O_APPEND);
@@ -292,6 +375,10 @@ static Suite *suite_fencing(void) {
                                       more_locks_do_not_make_up_for_a_lost_range,
                                       every_lost_byte_must_be_locked_again,
                                       a_record_lock_does_not_make_up_for_a_lost_flock,
+                                      a_shared_lock_does_not_make_up_for_an_exclusive_one,
+                                      a_child_needs_the_lock_that_its_parent_lost,
+                                      threads_must_lock_again_through_the_same_open_file,
+                                      any_lock_makes_up_for_one_that_version_0_3_0_recorded,
                                       a_log_goes_on_after_the_fence_unless_it_was_locked_itself,
                                       a_lease_fences_its_command};
         return suite_of("fencing", tests, ARRAY_LEN(tests));

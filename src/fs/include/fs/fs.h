@@ -116,6 +116,9 @@ struct fs_process {
 struct fs_holder { /* who was granted a lock */
         uint64_t ino;  /* 0, or from FS_LEASE on: a lease */
         int32_t locker, opener; /* processes; 0: none */
+        bool has_range;         /* false: version 0.3.0 has recorded it, and the rest is unknown */
+        bool flock, exclusive;
+        uint64_t start, end;
 };
 
 /* What the request layer needs of the rest. */
