@@ -240,6 +240,22 @@ def the_command_to_undo_says_how_far_it_goes(t):
 
 
 @test
+def a_relative_time_does_not_pass_for_finishing_a_revert(t):
+    d = t.daemon()
+    sh(d, 'mkdir app; echo 1 >g')
+    at, wanted = now(d), state(d.mnt)
+    sh(d, 'mv app oops; rm g')
+    eq(interrupted(d, at, 1), True)
+    warning = 'an earlier revert of this path is unfinished'
+    for _ in range(2):  # the hold stays
+        said = d.coterie('revert', d.mnt, '--to', '0s ago').stderr
+        eq(warning in said, True, said)
+    for when in (at, '0s ago'):
+        said = d.coterie('revert', d.mnt, '--to', when).stderr
+        eq((warning in said, difference(state(d.mnt), wanted)), (False, ''), said)
+
+
+@test
 def a_partial_revert_keeps_what_was_renamed(t):
     d = t.daemon()
     d.coterie('set', 'history_versions_max=2')

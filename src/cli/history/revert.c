@@ -28,6 +28,7 @@ struct revert {
         struct restoration restoration;
         struct plan *plan;
         char when[WHEN_TEXT];
+        bool is_relative;
         bool dry_run, partial;
         struct position before; /* of the first step */
         bool holds;             /* this run has suspended pruning, and no earlier one had */
@@ -147,6 +148,22 @@ static int check_undoable(struct revert *r) {
         else
                 r->undoable = true;
         return r->undoable || r->dry_run || cli_confirm("Revert anyway?")
+                       ? 0
+                       : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
+}
+
+/* A time such as "10m ago" has moved on since the interrupted run, perhaps past the mistake. */
+static bool may_leave_unfinished(const struct revert *r) {
+        return r->resumes && r->is_relative;
+}
+
+static int check_resumable(const struct revert *r) {
+        if (!may_leave_unfinished(r))
+                return 0;
+        (void)cli_fail(
+                r->cli, 0,
+                "an earlier revert of this path is unfinished, and a relative time now means a later moment; to finish that revert, use the command that it printed, or a position from coterie history");
+        return cli_confirm("Revert anyway?")
                        ? 0
                        : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
 }
@@ -306,7 +323,7 @@ static void print_result(const struct revert *r) {
 static int run(struct revert *r) {
         int exit = prepare(r);
 
-        if (exit != 0 || (exit = check_undoable(r)) != 0)
+        if (exit != 0 || (exit = check_resumable(r)) != 0 || (exit = check_undoable(r)) != 0)
                 return exit;
         r->before = r->session->span.end.pos;
         r->plan = new_plan(r);
@@ -334,13 +351,17 @@ static int cli_revert(struct cli *cli) {
                                ?: list_check_links(&s, r.when, CTL_USAGE);
         if (exit != 0 || (exit = submit_load_rules(cli, rules)) != 0)
                 return exit;
+        r.is_relative = g_str_has_suffix(r.when, " ago"); /* as session_when writes it */
         exit = run(&r);
-        if (!r.dry_run && (exit == 0 || (r.holds && !r.started)))
+        if (!r.dry_run && !may_leave_unfinished(&r) && (exit == 0 || (r.holds && !r.started)))
                 json_decref(ask_hold(&r, "release")); /* else it lapses */
-        if (exit != 0 && r.started && count_moves(&r) > 0)
+        if (exit != 0 && r.started && count_moves(&r) > 0) {
+                g_autofree char *again = session_revert_line(&s, s.from.pos);
                 return cli_fail(
                         cli, exit,
-                        "incomplete: some paths may have been renamed back; run the command again");
+                        "incomplete: some paths may have been renamed back; finish it with: %s",
+                        again);
+        }
         if (exit != 0)
                 return exit;
         print_result(&r);
@@ -356,8 +377,9 @@ const struct cli_command command_revert = COMMAND(
         "bring a file, a directory or the tree back to an earlier state",
         .help = "Undoes renames by renaming. Then restores what was changed or deleted since "
                 "WHEN, and deletes what was created, in one transaction, or in several if it is "
-                "too large. If it is interrupted, run it again. If a version is missing, nothing "
-                "is changed. A revert can itself be reverted, or says beforehand that it cannot.",
+                "too large. If it is interrupted, finish it with the command that it printed. If a "
+                "version is missing, nothing is changed. A revert can itself be reverted, or says "
+                "beforehand that it cannot.",
         .examples = "coterie revert /etc/cluster.d/app --to '10m ago' --dry-run\n"
                     "coterie revert /etc/cluster.d --to 3.1042",
         .options = OPTIONS(
