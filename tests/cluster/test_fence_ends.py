@@ -7,6 +7,7 @@ from pathlib import Path
 
 from harness import eq, group_options, test
 from test_fencing import ALL, log_of, start
+from test_upgrade import build_release, released
 
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500
@@ -162,6 +163,24 @@ def only_the_same_lock_ends_a_fence_after_a_crash(c):
         for name, (lost, others) in cases.items():
             eq((write_under(name, others), write_under(name, lost)), ('EIO', 'ok'), name)
         eq(fenced(c), [])
+
+
+@test(timeout=600)
+def version_0_3_0_shares_the_list_of_holders(c):
+    old = build_release(c, '0.3.0')
+    c.wait_primary(ALL, 30, synced=3)
+    with ExitStack() as stack:
+        do = actor(c, stack)
+        eq(do('f = lock("both")'), 'ok')
+        c.coterie(3, 'stop')
+        with released(c, old):
+            c.script('start', 3, 'daemon')
+        c.wait_primary(ALL, 60, synced=3)
+        c.wait(lambda: '0.3.0' in c.coterie(1, 'node', 'get').stdout, 20, 'its version')
+        eq(do('write("both.data")'), 'EIO')
+        stop_and_start(c)
+        eq((fenced(c), do('write("both.data")')), (['/both'], 'EIO'))
+        eq(do('take("both", flock, LOCK_EX); write("both.data")'), 'ok')
 
 
 @test(timeout=120)
