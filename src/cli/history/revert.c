@@ -160,9 +160,10 @@ static bool may_leave_unfinished(const struct revert *r) {
 static int check_resumable(const struct revert *r) {
         if (!may_leave_unfinished(r))
                 return 0;
-        (void)cli_fail(
-                r->cli, 0,
-                "an earlier revert of this path is unfinished, and a relative time now means a later moment; to finish that revert, use the command that it printed, or a position from coterie history");
+        (void)cli_fail(r->cli, 0,
+                       "an earlier revert of this path is unfinished, and a relative time now "
+                       "means a later moment; to finish that revert, use the command that it "
+                       "printed, or a position from coterie history");
         return cli_confirm("Revert anyway?")
                        ? 0
                        : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
