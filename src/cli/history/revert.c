@@ -28,7 +28,6 @@ struct revert {
         struct restoration restoration;
         struct plan *plan;
         char when[WHEN_TEXT];
-        bool is_relative;
         bool dry_run, partial;
         struct position before; /* of the first step */
         bool holds;             /* this run has suspended pruning, and no earlier one had */
@@ -125,6 +124,12 @@ static bool fits_history(const struct revert *r, uint64_t limit) {
         return cli_number(size, "bytes") + needed <= limit + r->restoration.restored_bytes;
 }
 
+static int confirm(const struct revert *r) {
+        return cli_confirm("Revert anyway?")
+                       ? 0
+                       : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
+}
+
 static int check_undoable(struct revert *r) {
         uint64_t bytes_max = 0, versions_max = 0;
         char bytes[32], limit[32];
@@ -147,14 +152,12 @@ static int check_undoable(struct revert *r) {
                                VERSIONS_PER_PATH);
         else
                 r->undoable = true;
-        return r->undoable || r->dry_run || cli_confirm("Revert anyway?")
-                       ? 0
-                       : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
+        return r->undoable || r->dry_run ? 0 : confirm(r);
 }
 
 /* A time such as "10m ago" has moved on since the interrupted run, perhaps past the mistake. */
 static bool may_leave_unfinished(const struct revert *r) {
-        return r->resumes && r->is_relative;
+        return r->resumes && g_str_has_suffix(r->when, " ago"); /* as session_when writes it */
 }
 
 static int check_resumable(const struct revert *r) {
@@ -164,9 +167,7 @@ static int check_resumable(const struct revert *r) {
                        "an earlier revert of this path is unfinished, and a relative time now "
                        "means a later moment; to finish that revert, use the command that it "
                        "printed, or a position from coterie history");
-        return cli_confirm("Revert anyway?")
-                       ? 0
-                       : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
+        return confirm(r);
 }
 
 /* --- changing the tree */
@@ -352,7 +353,6 @@ static int cli_revert(struct cli *cli) {
                                ?: list_check_links(&s, r.when, CTL_USAGE);
         if (exit != 0 || (exit = submit_load_rules(cli, rules)) != 0)
                 return exit;
-        r.is_relative = g_str_has_suffix(r.when, " ago"); /* as session_when writes it */
         exit = run(&r);
         if (!r.dry_run && !may_leave_unfinished(&r) && (exit == 0 || (r.holds && !r.started)))
                 json_decref(ask_hold(&r, "release")); /* else it lapses */
