@@ -14,13 +14,14 @@
 #   partition 1 2,3 [...]              nodes of a group reach only each other
 #   cut FROM TO                        FROM's packets no longer reach TO (one way only); TO may be `device`
 #   heal                               all links work again
-#   kill|stop|cont NODE daemon|corosync   SIGKILL, SIGSTOP, SIGCONT
+#   kill|stop|cont NODE daemon|corosync   SIGKILL, SIGSTOP, SIGCONT; stop returns when the program has stopped
 #   pid NODE daemon|corosync           its process id, seen from outside
 #   start NODE daemon|corosync         start again what was killed
 #                                      kill, stop, cont, pid and start also take `qdevice`
 #   shutdown NODE...                   stop all of a node's programs cleanly; the next start is another boot
 #   boot NODE...                       start those that are not running, without waiting for a quorum
 #   powercut NODE...                   all at once: what was not flushed to the disk is lost, and the next start is another boot
+# DIR is /run/coterie-cluster by default. Node N's daemon logs to DIR/nodeN/run/coterie/coteried.log.
 # COTERIE_PRELOAD: a library that the daemons load first (LD_PRELOAD); COTERIE_CLOCK_FILE is then a file of the node's.
 set -euo pipefail
 unset COTERIE_RUN_DIR # each node has its own
@@ -51,6 +52,13 @@ is_left() { # NAMESPACE INIT: nobody runs there any more but the init, which wai
         done
 }
 has_ended() { ! runs "$1"; }
+# SIGSTOP goes to one thread, and the others work on until that one has taken it. After that, a thread that is blocked in the kernel (D)
+# stops before it runs any more of the program.
+has_stopped() {
+        local states
+        states=$(grep -hs '^State:' "/proc/$1"/task/*/status | awk '{ printf "%s", $2 }')
+        [[ $states = *[Tt]* && $states != *[RS]* ]] || has_ended "$1"
+}
 inside() { local n=$1 pid; shift; pid=$(init_pid "$n"); nsenter -t "$pid" -m -n -u -p -- "$@"; }
 in_switch() { nsenter -t "$(cat "$dir/switch.pid")" -n -- "$@"; }
 address() { echo "10.77.0.${1/device/254}"; }
@@ -400,6 +408,7 @@ signal() { # SIGNAL NODE daemon|corosync
         local pid
         pid=$(process_of "$2" "$3")
         kill "-$1" "$pid"
+        [ "$1" != STOP ] || until_true 60 has_stopped "$pid" || die "$3 of node $2 has not stopped; see where it is blocked in /proc/$pid/stack"
         # Until it is gone a corosync has what the next one wants. A daemon may have a thread in the kernel that does not end yet.
         [ "$1 $3" != "KILL corosync" ] || until_true 60 has_ended "$pid" || die "corosync of node $2 does not end"
 }

@@ -163,7 +163,7 @@ def a_frozen_daemon_does_not_freeze_doctor(t):
     d = t.daemon()
     (t.dir / 'coterie.conf').write_text('mountpoint = %s\n' % d.mnt)
     pid = d.status()['pid']
-    os.kill(pid, signal.SIGSTOP)
+    d.freeze()
     try:
         done = subprocess.run([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), '--timeout', '1s', 'doctor', '--json', '--config',
                                str(t.dir / 'coterie.conf')], capture_output=True, text=True, timeout=30)

@@ -483,12 +483,11 @@ def a_removal_that_cannot_finish_retires_nobody(c):
     path(c, 1).write_text(text.replace('aes256', 'aes265'))
     remove('corosync -t')
     path(c, 1).write_text(text)
-    pid = c.status(2)['pid']
-    c.inside(2, 'kill', '-STOP', pid)
+    c.script('stop', 2, 'daemon')
     c.write(1, 'expels', 'node 2')
     c.wait_primary((1, 3), 60, synced=2)
     remove('node 2 would remain')
-    c.inside(2, 'kill', '-CONT', pid)
+    c.script('cont', 2, 'daemon')
 
 
 @test(timeout=600)

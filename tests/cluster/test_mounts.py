@@ -15,6 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from daemon import process_state
 from harness import at_least, at_most, eq, group_options, test, volume
 from service import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
@@ -506,6 +507,7 @@ def mounts_survive_moves_at_two_levels(c):
                 os.rename(inside / 'c', inside / 'd')
                 os.kill(daemon, signal.SIGSTOP)
                 stopped.callback(os.kill, daemon, signal.SIGCONT)
+                c.wait(lambda: process_state(daemon) == 'T', HANGS, 'the daemon has stopped')
                 outer = pool.submit(os.rename, outside / 'old', outside / 'new')
                 c.wait(lambda: (c.mnt(1) / 'levels/new').exists(), HANGS, 'the rename is applied')
             time.sleep(1)  # long enough for replays that cannot succeed to give up

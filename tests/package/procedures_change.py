@@ -125,7 +125,9 @@ def remove_nodes_without_ssh(cluster, page, unreached):
 def remove_nodes_on_a_bad_day(cluster, page):
     """A daemon is paused; the command is killed; another machine has the node's address."""
     nodes = one, two, three = list(cluster.nodes.values())
-    three.run('kill -STOP %d' % three.status()['pid'])
+    pid = three.status()['pid']
+    three.run(f'kill -STOP {pid}; '
+              f'until grep -q "^State:.T" /proc/{pid}/status; do sleep 0.05; done')
     assert 'retired node' in page.run(1, one, NODE='three')
     check_retired(three)
     add(one, three)

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -178,6 +179,34 @@ class Cluster(Project):
         self.expect(1, 'ip mkfs.ext4; install with: apt-get install iproute2 e2fsprogs\n',
                     'tools/cluster.sh', '--dir', 'cluster', 'up', PATH=path)
         self.assertFalse((self.root / 'cluster').exists())
+
+    def start(self, *command):
+        process = self.enterContext(
+            subprocess.Popen(command, cwd=self.root, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def wait_for(self, pattern, path):
+        deadline = time.monotonic() + 100
+        while not re.search(pattern, path.read_text()):
+            self.assertLess(time.monotonic(), deadline, f'{pattern} in {path}')
+            time.sleep(0.01)
+
+    def test_stop_returns_only_when_no_thread_runs(self):
+        os.mkfifo(self.root / 'fifo')
+        as_root = ['--map-root-user'] if os.geteuid() else []
+        daemon = self.start('unshare', *as_root, '--pid', '--kill-child', sys.executable,
+                            ROOT / 'tests/tools/slow_to_stop.py', 'fifo')
+        pid = int(daemon.stdout.readline())
+        self.write('cluster/node1/init.pid', str(pid))
+        self.wait_for(r'\d', Path(f'/proc/{pid}/task/{pid}/children'))
+        stop = self.start('tools/cluster.sh', '--dir', 'cluster', 'stop', '1', 'daemon')
+        self.wait_for(r'ShdPnd:\s0*[1-9a-f]', Path(f'/proc/{pid}/status'))
+        self.assertRaises(subprocess.TimeoutExpired, stop.wait, 1)
+        (self.root / 'fifo').write_text('')
+        self.assertEqual(stop.wait(), 0)
+        self.assertEqual([stat.read_text().split()[2]
+                          for stat in Path(f'/proc/{pid}/task').glob('*/stat')], ['T', 'T'])
 
 
 if __name__ == '__main__':
