@@ -38,7 +38,7 @@ struct history_holds *history_holds_load(const char *db) {
         if (atomic_load(&h->any))
                 log_warning(
                         "store: a revert is unfinished, so the history is not pruned for a day; "
-                        "run the revert again");
+                        "finish it with the command that it printed");
         return h;
 }
 
