@@ -25,6 +25,7 @@ struct holder_file {
         unsigned slots; /* that the file has; they are taken in pairs */
         GArray *unused; /* unsigned: slots to use again */
         bool has_warned;
+        bool lacked_ranges;
 };
 
 /* In the unit of a process's start time. */
@@ -61,6 +62,13 @@ static void read_range(const uint8_t slot[SLOT_BYTES], GArray *alive, guint firs
                 h->start = start;
                 h->end = end;
         }
+}
+
+static bool lack_ranges(const GArray *alive) {
+        for (guint i = 0; i < alive->len; i++)
+                if (g_array_index(alive, struct fs_holder, i).has_range)
+                        return false;
+        return alive->len > 0;
 }
 
 static void read_holders(int fd, const uint8_t header[SLOT_BYTES], GArray *alive) {
@@ -109,6 +117,7 @@ struct holder_file *holder_file_open(const char *run_dir, const char *boot_id, G
         le_put(header, FILE_VERSION, 4);
         le_put(header + 4, crc32c(0, boot_id, strlen(boot_id)), 4);
         read_holders(f->fd, header, alive);
+        f->lacked_ranges = alive && lack_ranges(alive);
         (void)!ftruncate(f->fd, SLOT_BYTES); /* else the next line fails too */
         write_slots(f, 0, header, sizeof(header));
         return f;
@@ -123,6 +132,10 @@ void holder_file_close(struct holder_file *f) {
         g_array_unref(f->unused);
         g_free(f->path);
         free(f);
+}
+
+bool holder_file_lacked_ranges(const struct holder_file *f) {
+        return f && f->lacked_ranges;
 }
 
 static unsigned take_slot(struct holder_file *f) {

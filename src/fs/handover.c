@@ -412,9 +412,9 @@ errint_t fs_load(struct fs *fs, struct dec *d) {
         return r;
 }
 
-void fs_load_writers(struct fs *fs, struct dec *d) {
+void fs_load_writers(struct fs *fs, struct dec *d, bool lacks_ranges) {
         sequences_load(fs, d);
-        grants_load(fs, d);
+        grants_load(fs, d, lacks_ranges);
 }
 
 static void truncate_again(const struct saved_truncation *t) {

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness import eq, group_options, test
 from test_fencing import ALL, log_of, start
-from test_upgrade import build_release, released
+from test_upgrade import build_release, install, released
 
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500
@@ -16,7 +16,7 @@ UNIT = Path(__file__).resolve().parents[2] / 'systemd/coterie.service'
 TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.h
 # Runs each line of its input, and prints "ok" or the error.
 ACTOR = '''
-import errno, fcntl, os, subprocess, sys, threading
+import errno, fcntl, os, struct, subprocess, sys, threading
 from fcntl import LOCK_EX, LOCK_SH, flock, lockf
 def lock(name, how=fcntl.flock):
     f = open('/mnt/' + name, 'w')
@@ -29,6 +29,8 @@ files = []
 def take(name, how, *args):
     files.append(open('/mnt/' + name, 'r+'))
     how(files[-1], *args)
+def ofd(f, start):
+    fcntl.fcntl(f, fcntl.F_OFD_SETLKW, struct.pack('hhqqi4x', fcntl.F_WRLCK, 0, start, 10, 0))
 def lock_in_thread(name):
     f = open('/mnt/' + name)
     thread = threading.Thread(target=fcntl.flock, args=(f, fcntl.LOCK_EX))
@@ -137,6 +139,7 @@ def only_the_same_lock_ends_a_fence_after_a_crash(c):
         'part': (['lockf, LOCK_EX, 100'], ['lockf, LOCK_EX, 99']),
         'weaker': (['lockf, LOCK_EX, 100'], ['lockf, LOCK_SH', 'flock, LOCK_EX']),
         'gaps': (['lockf, LOCK_SH, 10', 'lockf, LOCK_EX, 10, 50'], ['lockf, LOCK_SH, 10']),
+        'ofd': (['ofd, 0', 'ofd, 50'], ['ofd, 20']),
         'flock': (['flock, LOCK_EX'], ['lockf, LOCK_EX']),
         'shared': (['flock, LOCK_SH'], ['lockf, LOCK_SH'])}
     c.wait_primary(ALL, 30, synced=3)
@@ -181,6 +184,31 @@ def version_0_3_0_shares_the_list_of_holders(c):
         stop_and_start(c)
         eq((fenced(c), do('write("both.data")')), (['/both'], 'EIO'))
         eq(do('take("both", flock, LOCK_EX); write("both.data")'), 'ok')
+
+
+@test(timeout=600)
+def version_0_3_0_hands_over_a_fence(c):
+    """It describes each lock that a previous daemon lost as a record lock on the whole file."""
+    installed = c.dir.parent / 'installed'
+    install(build_release(c, '0.3.0'), installed)
+    c.wait_primary(ALL, 30, synced=3)
+    with ExitStack() as stack:
+        do = {lock: actor(c, stack) for lock in ('flock, LOCK_EX', 'lockf, LOCK_SH, 10')}
+        c.write(3, 'handed', '')
+        for lock in do:
+            eq(do[lock](f'take("handed", {lock})'), 'ok')
+        c.coterie(3, 'stop')
+        with released(c, installed):
+            c.script('start', 3, 'daemon')
+        c.wait_primary(ALL, 60, synced=3)
+        eq(c.status(3)['version'], '0.3.0')
+        install(c.bin, installed)
+        for _ in range(2):
+            c.coterie(3, 'restart')
+        eq(fenced(c), ['/handed'] * 2)
+        for lock in do:
+            eq(do[lock]('write("handed.data")'), 'EIO', lock)
+            eq(do[lock](f'take("handed", {lock}); write("handed.data")'), 'ok', lock)
 
 
 @test(timeout=120)

@@ -128,7 +128,8 @@ static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) 
                                  strerror(-error));
         error = handover_check(&r->state, SECTION_MOUNT, f);
         if (error == 0 && handover_has(&r->state, SECTION_WRITERS)) {
-                fs_load_writers(d->fs, &sections[SECTION_WRITERS]);
+                fs_load_writers(d->fs, &sections[SECTION_WRITERS],
+                                holder_file_lacked_ranges(d->holders));
                 error = handover_check(&r->state, SECTION_WRITERS, f);
         }
         if (error == 0 && handover_has(&r->state, SECTION_CRASH)) {

@@ -60,6 +60,10 @@ static size_t distance(struct grantees who, const struct ancestry *caller) {
         return i;
 }
 
+static bool grantees_equal(struct grantees a, struct grantees b) {
+        return a.locker == b.locker && a.opener == b.opener;
+}
+
 bool grantees_cover(struct grantees who, const struct ancestry *caller) {
         return distance(who, caller) < caller->n;
 }
@@ -177,9 +181,8 @@ static bool is_inherited(struct lock_id id) {
 }
 
 static bool is_recorded(const struct recorded *old, struct grantees who, struct range r) {
-        return old->slot != 0 && old->who.locker == who.locker && old->who.opener == who.opener &&
-               old->range.start == r.start && old->range.end == r.end &&
-               old->range.exclusive == r.exclusive;
+        return old->slot != 0 && grantees_equal(old->who, who) && old->range.start == r.start &&
+               old->range.end == r.end && old->range.exclusive == r.exclusive;
 }
 
 /* Follows each change of the grantees or ranges. */
@@ -288,19 +291,40 @@ static int32_t unless_among(int32_t pid, struct grantees who) {
         return pid == who.locker || pid == who.opener ? 0 : pid;
 }
 
-static bool makes_up_for(const struct grant *taken, const struct grant *g) {
+static void subtract_held(GArray *missing, const struct grant *held) {
+        for (guint i = 0; i < held->ranges->len; i++) {
+                const struct range r = range_at(held->ranges, i);
+                for (guint k = missing->len; k-- > 0;)
+                        if (r.exclusive || !range_at(missing, k).exclusive)
+                                subtract_at(missing, k, r);
+        }
+}
+
+/* Subtracts all that the grantees of `taken` hold on its file with locks of its kind. */
+static void subtract_all_held(struct fs *fs, GArray *missing, const struct grant *taken) {
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                const struct grant *g = key;
+                if (g->id.ino == taken->id.ino && g->id.flock == taken->id.flock &&
+                    grantees_equal(g->who, taken->who) && !is_lost(g))
+                        subtract_held(missing, g);
+        }
+}
+
+static bool makes_up_for(struct fs *fs, const struct grant *taken, const struct grant *g) {
         if (is_inherited(g->id) && !g->id.flock &&
             range_at(g->lost_ranges, 0).end == unknown_range.end)
                 return true;
         if (is_lost(taken) || taken->id.flock != g->id.flock)
                 return false;
         g_autoptr(GArray) missing = g_array_copy(g->lost_ranges);
-        for (guint i = 0; i < taken->ranges->len; i++) {
-                const struct range r = range_at(taken->ranges, i);
-                for (guint k = missing->len; k-- > 0;)
-                        if (r.exclusive || !range_at(missing, k).exclusive)
-                                subtract_at(missing, k, r);
-        }
+        if (is_inherited(g->id)) /* it stands for all of a process's owners */
+                subtract_all_held(fs, missing, taken);
+        else
+                subtract_held(missing, taken);
         return missing->len == 0;
 }
 
@@ -312,7 +336,7 @@ static void supersede(struct fs *fs, const struct grant *taken) {
         for (size_t i = 0; all[i]; i++) {
                 struct grant *g = all[i];
                 any_lost |= is_lost(g);
-                if (g->id.ino != taken->id.ino || !is_lost(g) || !makes_up_for(taken, g))
+                if (g->id.ino != taken->id.ino || !is_lost(g) || !makes_up_for(fs, taken, g))
                         continue;
                 g->who.locker = unless_among(g->who.locker, taken->who);
                 g->who.opener = unless_among(g->who.opener, taken->who);
@@ -528,7 +552,8 @@ static bool has_nearer_lock(struct fs *fs, const GArray *ids, const struct grant
         for (guint i = 0; i < ids->len && lost->id.ino != 0; i++) {
                 const struct grant *g = find(fs, g_array_index(ids, struct lock_id, i));
                 if (g->id.ino == lost->id.ino &&
-                    distance(g->who, caller) < distance(lost->who, caller) && makes_up_for(g, lost))
+                    distance(g->who, caller) < distance(lost->who, caller) &&
+                    makes_up_for(fs, g, lost))
                         return true;
         }
         return false;
@@ -628,7 +653,7 @@ static void load_ranges(GArray *ranges, struct dec *d) {
         }
 }
 
-void grants_load(struct fs *fs, struct dec *d) {
+void grants_load(struct fs *fs, struct dec *d, bool lacks_ranges) {
         for (uint64_t ino = dec_varint(d); ino != 0; ino = dec_varint(d)) {
                 struct lock_id id = {.ino = ino, .owner = dec_u64(d)};
                 id.flock = dec_u8(d) != 0;
@@ -637,6 +662,11 @@ void grants_load(struct fs *fs, struct dec *d) {
                 struct grant *g = find_or_add(fs, id, who);
                 load_ranges(g->ranges, d);
                 load_ranges(g->lost_ranges, d);
+                if (lacks_ranges && is_inherited(id)) {
+                        (void)g_array_set_size(g->ranges, 0);
+                        append(g->ranges, unknown_range);
+                        lose(fs, g);
+                }
                 record(fs, g);
                 if (is_lost(g))
                         atomic_store(&fs->grants->may_have_lost, true);

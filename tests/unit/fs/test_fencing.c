@@ -329,6 +329,44 @@ START_TEST(any_lock_makes_up_for_one_that_version_0_3_0_recorded) {
 }
 END_TEST
 
+/* As F_OFD_SETLK does, through a new open file. */
+static uint64_t lock_byte_as(struct scene *s, const struct fs_caller *c, uint64_t byte) {
+        struct fs_lock_range range = {.start = byte, .end = byte, .type = F_WRLCK};
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_open(s->k->fs, c, s->data, O_RDWR, false, &a.reply);
+        ck_assert_int_eq(finish(s->k, &a), 0);
+        const uint64_t fh = a.open.fh;
+        answer_init(s->k, &a);
+        fs_setlk(s->k->fs, c, s->data, fh, fh, &range, false, &a.reply);
+        ck_assert_int_eq(finish(s->k, &a), 0);
+        return fh;
+}
+
+START_TEST(after_a_crash_the_locks_of_one_process_count_together) {
+        struct scene s = scene_new();
+
+        for (uint64_t byte = 0; byte < 2; byte++)
+                fs_inherit_holder(s.k->fs, &(struct fs_holder){.ino = s.data,
+                                                               .locker = root_caller.pid,
+                                                               .has_range = true,
+                                                               .exclusive = true,
+                                                               .start = byte,
+                                                               .end = byte});
+        const uint64_t foreign = lock_byte_as(&s, &stranger, 1);
+        const uint64_t first = lock_byte_as(&s, &root_caller, 0);
+        ck_assert_int_eq(mkdir_as(&s, &root_caller, "a"), -EIO);
+        do_release(s.k, s.data, foreign);
+        do_release(s.k, s.data, first);
+        (void)lock_byte_as(&s, &root_caller, 1);
+        ck_assert_int_eq(mkdir_as(&s, &root_caller, "a"), -EIO);
+        (void)lock_byte_as(&s, &root_caller, 0);
+        ck_assert_int_eq(mkdir_as(&s, &root_caller, "a"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(a_log_goes_on_after_the_fence_unless_it_was_locked_itself) {
         struct scene s = scene_new();
         uint64_t log = do_open(s.k, s.data, O_WRONLY | O_APPEND);
@@ -379,6 +417,7 @@ static Suite *suite_fencing(void) {
                                       a_child_needs_the_lock_that_its_parent_lost,
                                       threads_must_lock_again_through_the_same_open_file,
                                       any_lock_makes_up_for_one_that_version_0_3_0_recorded,
+                                      after_a_crash_the_locks_of_one_process_count_together,
                                       a_log_goes_on_after_the_fence_unless_it_was_locked_itself,
                                       a_lease_fences_its_command};
         return suite_of("fencing", tests, ARRAY_LEN(tests));
