@@ -662,7 +662,7 @@ void grants_load(struct fs *fs, struct dec *d, bool lacks_ranges) {
                 struct grant *g = find_or_add(fs, id, who);
                 load_ranges(g->ranges, d);
                 load_ranges(g->lost_ranges, d);
-                if (lacks_ranges && is_inherited(id)) {
+                if (lacks_ranges && is_inherited(id) && !id.flock) { /* 0.3.0 never sets flock */
                         (void)g_array_set_size(g->ranges, 0);
                         append(g->ranges, unknown_range);
                         lose(fs, g);
