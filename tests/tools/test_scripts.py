@@ -6,11 +6,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / 'tests/lib'))
+from daemon import wait_until  # noqa: E402
+
 COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
           'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
           'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py')
@@ -187,10 +189,7 @@ class Cluster(Project):
         return process
 
     def wait_for(self, pattern, path):
-        deadline = time.monotonic() + 100
-        while not re.search(pattern, path.read_text()):
-            self.assertLess(time.monotonic(), deadline, f'{pattern} in {path}')
-            time.sleep(0.01)
+        wait_until(lambda: re.search(pattern, path.read_text()), 100, f'{pattern} in {path}')
 
     def test_stop_returns_only_when_no_thread_runs(self):
         os.mkfifo(self.root / 'fifo')

@@ -39,6 +39,15 @@ static int finish(struct fake *k, struct answer *a) {
         return a->kind == ANSWER_ERR ? a->error : 0;
 }
 
+static uint64_t open_as(const struct scene *s, const struct fs_caller *c, uint64_t ino) {
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_open(s->k->fs, c, ino, O_RDWR, false, &a.reply);
+        ck_assert_int_eq(finish(s->k, &a), 0);
+        return a.open.fh;
+}
+
 static int flock_as(const struct scene *s, uint64_t fh, uint32_t type) {
         struct answer a;
 
@@ -48,18 +57,18 @@ static int flock_as(const struct scene *s, uint64_t fh, uint32_t type) {
 }
 
 /* The open file is the owner, as with F_OFD_SETLK. */
-static int lock_range_as(const struct scene *s, uint64_t ino, uint64_t fh, uint32_t type,
-                         uint64_t start, uint64_t end) {
+static int lock_range_as(const struct scene *s, const struct fs_caller *c, uint64_t ino,
+                         uint64_t fh, uint32_t type, uint64_t start, uint64_t end) {
         struct fs_lock_range range = {.start = start, .end = end, .type = type};
         struct answer a;
 
         answer_init(s->k, &a);
-        fs_setlk(s->k->fs, &root_caller, ino, fh, fh, &range, false, &a.reply);
+        fs_setlk(s->k->fs, c, ino, fh, fh, &range, false, &a.reply);
         return finish(s->k, &a);
 }
 
 static int lock_range(const struct scene *s, uint32_t type, uint64_t start, uint64_t end) {
-        return lock_range_as(s, s->data, s->data_fh, type, start, end);
+        return lock_range_as(s, &root_caller, s->data, s->data_fh, type, start, end);
 }
 
 static int write_as(const struct scene *s, const struct fs_caller *c, uint64_t fh,
@@ -231,11 +240,12 @@ START_TEST(every_lost_byte_must_be_locked_again) {
                 do_release(s.k, s.lock, s.lock_fh);
                 ck_assert_int_eq(lock_range(&s, F_WRLCK, 0, 5), 0);
                 lose_locks(&s);
-                ck_assert_int_eq(lock_range_as(&s, s.data, fh, F_WRLCK, 2, 3), 0);
+                ck_assert_int_eq(lock_range_as(&s, &root_caller, s.data, fh, F_WRLCK, 2, 3), 0);
                 ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
-                ck_assert_int_eq(lock_range_as(&s, s.data, fh, F_WRLCK, 4, TO_EOF), 0);
+                ck_assert_int_eq(lock_range_as(&s, &root_caller, s.data, fh, F_WRLCK, 4, TO_EOF),
+                                 0);
                 ck_assert_int_eq(write_as(&s, &root_caller, fh, "new"), -EIO);
-                ck_assert_int_eq(lock_range_as(&s, s.data, fh, F_WRLCK, 0, 1), 0);
+                ck_assert_int_eq(lock_range_as(&s, &root_caller, s.data, fh, F_WRLCK, 0, 1), 0);
                 ck_assert_int_eq(write_as(&s, &root_caller, fh, "new"), 0);
                 fake_free(s.k);
         }
@@ -247,7 +257,7 @@ START_TEST(a_record_lock_does_not_make_up_for_a_lost_flock) {
         uint64_t fh = do_open(s.k, s.lock, O_RDWR);
 
         lose_locks(&s);
-        ck_assert_int_eq(lock_range_as(&s, s.lock, fh, F_WRLCK, 0, TO_EOF), 0);
+        ck_assert_int_eq(lock_range_as(&s, &root_caller, s.lock, fh, F_WRLCK, 0, TO_EOF), 0);
         ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
         ck_assert_int_eq(flock_as(&s, fh, F_WRLCK), 0);
         ck_assert_int_eq(mkdir_as(&s, &child, "a"), 0);
@@ -271,17 +281,11 @@ END_TEST
 /* As in `flock DB sqlite3 DB`. */
 START_TEST(a_child_needs_the_lock_that_its_parent_lost) {
         struct scene s = scene_new();
-        struct fs_lock_range range = {.end = TO_EOF, .type = F_WRLCK};
         struct answer a;
 
         lose_locks(&s);
-        answer_init(s.k, &a);
-        fs_open(s.k->fs, &child, s.lock, O_RDWR, false, &a.reply);
-        ck_assert_int_eq(finish(s.k, &a), 0);
-        const uint64_t fh = a.open.fh;
-        answer_init(s.k, &a);
-        fs_setlk(s.k->fs, &child, s.lock, fh, fh, &range, false, &a.reply);
-        ck_assert_int_eq(finish(s.k, &a), 0);
+        const uint64_t fh = open_as(&s, &child, s.lock);
+        ck_assert_int_eq(lock_range_as(&s, &child, s.lock, fh, F_WRLCK, 0, TO_EOF), 0);
         ck_assert_int_eq(mkdir_as(&s, &child, "a"), -EIO);
         answer_init(s.k, &a);
         fs_flock(s.k->fs, &child, s.lock, fh, fh, F_WRLCK, false, &a.reply);
@@ -331,16 +335,9 @@ END_TEST
 
 /* As F_OFD_SETLK does, through a new open file. */
 static uint64_t lock_byte_as(struct scene *s, const struct fs_caller *c, uint64_t byte) {
-        struct fs_lock_range range = {.start = byte, .end = byte, .type = F_WRLCK};
-        struct answer a;
+        const uint64_t fh = open_as(s, c, s->data);
 
-        answer_init(s->k, &a);
-        fs_open(s->k->fs, c, s->data, O_RDWR, false, &a.reply);
-        ck_assert_int_eq(finish(s->k, &a), 0);
-        const uint64_t fh = a.open.fh;
-        answer_init(s->k, &a);
-        fs_setlk(s->k->fs, c, s->data, fh, fh, &range, false, &a.reply);
-        ck_assert_int_eq(finish(s->k, &a), 0);
+        ck_assert_int_eq(lock_range_as(s, c, s->data, fh, F_WRLCK, byte, byte), 0);
         return fh;
 }
 
