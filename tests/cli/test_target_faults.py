@@ -40,6 +40,7 @@ def traced(s, *options):
                 yield worker, strace
             finally:
                 strace.terminate()
+                strace.wait(100)  # it discards a signal that arrives while it detaches
                 runner.terminate()
                 runner.send_signal(signal.SIGCONT)
 
