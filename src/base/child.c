@@ -114,6 +114,11 @@ bool child_has_ended(pid_t pid, int *ret_status) {
         return waitpid(pid, ret_status, WNOHANG) != 0;
 }
 
+void child_signal(pid_t pid, int number) {
+        if (kill(pid, number) == 0 && number == SIGTERM)
+                (void)kill(pid, SIGCONT);
+}
+
 static errint_t supervise(const struct child *c, pid_t pid, int *ret_status) {
         const uint64_t deadline_ms = c->timeout_ms ? env_now_ms() + c->timeout_ms : UINT64_MAX;
         cleanup_fd int pidfd = pidfd_open(pid, 0); /* without it, each poll takes its full time */

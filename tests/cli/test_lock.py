@@ -74,6 +74,16 @@ def refused_at_once(t):
 
 
 @test
+def sigterm_ends_a_paused_command(t):
+    d = t.daemon()
+    b = Lock(d, 'a', '--', 'sh', '-c', 'trap "exit 7" TERM; echo $$; kill -STOP $$; echo resumed')
+    command = int(b.line())
+    wait_until(lambda: process_state(command) == 'T', 100, 'the pause')
+    b.p.terminate()
+    eq((b.end(), b.out, leases(d)), (7, '', []))
+
+
+@test
 def in_turn(t):
     d = t.daemon()
     out = d.base / 'out'

@@ -103,7 +103,7 @@ static int take(struct lock *k) {
 }
 
 static void signal_command(const struct lock *k, int number) {
-        (void)kill(k->own_group ? -k->child : k->child, number); /* it may have ended by itself */
+        child_signal(k->own_group ? -k->child : k->child, number); /* it may have ended by itself */
 }
 
 static void lose(struct lock *k, const char *why) {
@@ -115,10 +115,8 @@ static void lose(struct lock *k, const char *why) {
         if (!k->why[0])
                 (void)snprintf(k->why, sizeof(k->why), "%s", why);
         k->kill_ms = MAX_OF(MIN_OF(now + k->grace_ms, k->until_ms), now + 1);
-        if (!k->ended) {
+        if (!k->ended)
                 signal_command(k, SIGTERM);
-                signal_command(k, SIGCONT); /* one that is stopped would not see it */
-        }
 }
 
 /* An answer, or the end of the connection. False: there will be none any more. */
@@ -282,8 +280,9 @@ const struct cli_command command_lock = COMMAND(
                 "SIGTERM before the lease expires and SIGKILL when it does, and the exit status is 1. COMMAND's environment has "
                 "COTERIE_LOCK_NAME and COTERIE_LOCK_TOKEN, a fencing token that increases with each grant, so that other systems can "
                 "reject an earlier holder. SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 are forwarded to all processes of "
-                "COMMAND, or only to COMMAND if standard input is a terminal. If coterie is killed with SIGKILL, processes of COMMAND "
-                "that still have its connection open keep the lease, at most for the time to live.\n\n"
+                "COMMAND, or only to COMMAND if standard input is a terminal. SIGTERM also resumes a paused COMMAND. If coterie is "
+                "killed with SIGKILL, processes of COMMAND that still have its connection open keep the lease, at most for the time to "
+                "live.\n\n"
                 "Examples of a DURATION: 500ms, 30s, 5min, 1h.",
         .examples = "coterie lock backup -- /usr/local/sbin/backup --full\n"
                     "coterie lock deploy --ttl 10s --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'",

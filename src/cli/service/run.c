@@ -109,7 +109,7 @@ static void supervise(const struct run *r) {
         }
         for (guint i = 0; i < n; i++)
                 if (r->runners[i])
-                        (void)kill(r->runners[i], SIGTERM);
+                        child_signal(r->runners[i], SIGTERM);
         while (wait(NULL) > 0 || errno == EINTR)
                 ;
 }

@@ -41,5 +41,7 @@ void child_init(void);
 errint_t child_start(const struct child *c, pid_t *ret);
 int child_wait(pid_t pid);                        /* the status, or -1 */
 bool child_has_ended(pid_t pid, int *ret_status); /* does not wait; ret_status may be NULL */
+/* As kill(2). SIGTERM also resumes a stopped process, which could not act on it otherwise. */
+void child_signal(pid_t pid, int number);
 /* Starts and waits. After -ETIMEDOUT and -ECANCELED, it was killed, with its own group. */
 errint_t child_run(const struct child *c, int *ret_status);
