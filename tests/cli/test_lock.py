@@ -128,6 +128,16 @@ def its_client_is_killed(t):
 
 
 @test
+def a_command_that_changed_its_user_dies_with_the_client(t):
+    d = t.daemon()
+    a = Lock(d, 'a', '--ttl=1h', '--', 'setpriv', '--reuid=65534', 'sh', '-c', 'echo $$; exec sleep 1000')
+    pid = int(a.line())
+    a.p.kill()
+    wait_until(lambda: process_state(pid) is None, 100, 'the end of the command')
+    eq((a.end(), run(d, 'a', '--wait=100s', '--', 'true')[0]), (-signal.SIGKILL, 0))
+
+
+@test
 def its_daemon_is_killed(t):
     """The command is ended; the lease outlives the daemon by its time."""
     d = t.daemon()

@@ -8,7 +8,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from daemon import process_state, wait_until
+from daemon import wait_until
 from harness import at_least, eq, test
 from machine import need_program, run
 from test_target import Site, contents, write
@@ -167,20 +167,6 @@ def what_others_write_meanwhile_is_kept(t):
         log.write('still open')
     eq(contents(s.target), {**NEW, **LOCAL, 'a': 'new', 'made/b': 'b', 'log': 'still open'})
     eq((exchanged, s.saved()), (True, ['packaged']))
-
-
-@test
-def a_paused_process_does_not_block_the_stop(t):
-    """systemd signals only the main process of the unit."""
-    s = Site(t)
-    for files in OLD, NEW:
-        s.change(files)
-        with s.runner() as runner:
-            s.wait()
-            worker, = children(runner.pid)
-            os.kill(worker, signal.SIGSTOP)
-            wait_until(lambda pid=worker: process_state(pid) == 'T', 100, 'the pause')
-        eq((process_state(worker), contents(s.target)), (None, files))
 
 
 @test

@@ -30,7 +30,7 @@ struct lock {
         uint64_t ttl_ms, grace_ms;
         char **command;
         char wait_text[24], token[24], why[CTL_MESSAGE_MAX]; /* why: it was lost, or was not kept last */
-        int fd, signals;
+        int fd, signals, death_pipe[2];
         sigset_t before;
         pid_t child;
         bool own_group, keeping, lost, ended;
@@ -185,9 +185,20 @@ static int catch_signals(struct lock *k) {
         return k->signals >= 0 ? 0 : cli_fail(k->cli, CTL_FAILED, "signalfd: %s", strerror(errno));
 }
 
+/* The kernel clears the parent-death signal of a command that changes its user. So the parent also holds both ends of a pipe: when it
+ * dies, the end that closes first makes the other one send SIGKILL. These calls fail only for lack of memory. */
+static void arm_death_pipe(const struct lock *k) {
+        for (size_t i = 0; i < ARRAY_LEN(k->death_pipe); i++) {
+                (void)fcntl(k->death_pipe[i], F_SETOWN, getpid());
+                (void)fcntl(k->death_pipe[i], F_SETSIG, SIGKILL);
+                (void)fcntl(k->death_pipe[i], F_SETFL, O_ASYNC);
+        }
+}
+
 static int run_child(void *lock) {
         const struct lock *k = lock;
 
+        arm_death_pipe(k);
         (void)setenv("COTERIE_LOCK_NAME", k->name, 1);
         (void)setenv("COTERIE_LOCK_TOKEN", k->token, 1);
         (void)fcntl(k->fd, F_SETFD, 0);
@@ -204,7 +215,7 @@ static int start(struct lock *k) {
         k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
         (void)fflush(stdout);
         const struct child c = {.run = run_child, .ctx = k, .own_group = k->own_group, .death_signal = SIGKILL};
-        errint_t r = child_start(&c, &k->child);
+        errint_t r = pipe2(k->death_pipe, O_CLOEXEC) < 0 ? -errno : child_start(&c, &k->child);
         return r < 0 ? cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(-r)) : 0;
 }
 
