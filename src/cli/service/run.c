@@ -80,10 +80,21 @@ struct service {
         const struct definition *definition;
 };
 
+static pid_t supervisor;
+
+/* The supervisor's death sends SIGCONT, because SIGTERM would not reach a paused process. */
+static void stop_if_orphaned(int number) {
+        (void)number;
+        if (getppid() != supervisor)
+                (void)raise(SIGTERM);
+}
+
 static int run_service(void *service) {
         struct service *s = service;
         g_autofree char *label = g_strconcat("service ", s->definition->name, NULL);
 
+        (void)signal(SIGCONT, stop_if_orphaned);
+        stop_if_orphaned(SIGCONT); /* it may have died before the handler was set */
         s->cli.command = label;
         runner_run(&s->cli, s->definition);
         return 0;
@@ -92,6 +103,7 @@ static int run_service(void *service) {
 static void supervise(const struct run *r) {
         const guint n = r->definitions->len;
 
+        supervisor = getpid();
         while (!interrupted()) {
                 for (guint i = 0; i < n; i++) {
                         const struct definition *d = r->definitions->pdata[i];
@@ -101,7 +113,7 @@ static void supervise(const struct run *r) {
                         } else if (!r->runners[i] && definition_name_is_valid(d->name)) {
                                 const struct child c = {.run = run_service,
                                                         .ctx = &(struct service){*r->cli, d},
-                                                        .death_signal = SIGTERM};
+                                                        .death_signal = SIGCONT};
                                 (void)child_start(&c, &r->runners[i]); /* else in the next round */
                         }
                 }
@@ -110,8 +122,9 @@ static void supervise(const struct run *r) {
         for (guint i = 0; i < n; i++)
                 if (r->runners[i])
                         child_signal(r->runners[i], SIGTERM);
-        while (wait(NULL) > 0 || errno == EINTR)
-                ;
+        for (guint i = 0; i < n; i++)
+                if (r->runners[i])
+                        (void)child_wait(r->runners[i]);
 }
 
 int service_run(struct cli *cli) {

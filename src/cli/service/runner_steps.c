@@ -39,12 +39,15 @@ bool runner_is_unchanged(const struct runner *r) {
                strcmp(change, cli_text(r->report.json, "change")) == 0;
 }
 
+static bool may_continue(const struct steps *s) {
+        return !interrupted() && (turn_keep(&s->runner->turn) || !s->in_turn);
+}
+
 static bool tick(void *steps) {
         const struct steps *s = steps;
-        struct runner *r = s->runner;
 
-        (void)report_publish(&r->report); /* the next look tries again */
-        return !interrupted() && (turn_keep(&r->turn) || !s->in_turn);
+        (void)report_publish(&s->runner->report); /* the next look tries again */
+        return may_continue(s);
 }
 
 /* A slow disk keeps the turn in this way, and one that hangs loses it. */
@@ -94,6 +97,8 @@ static bool went_well(struct steps *s, const char *step, char *problem) {
 static bool run(struct steps *s, const char *step, const char *text) {
         if (!text)
                 return true;
+        if (!go_on_if(s, may_continue(s)))
+                return false;
         s->step = step;
         command_run(&(struct command){text, s->runner->definition->timeout_ms,
                                       is_at(s, "check") && s->files ? enter_preview : NULL, tick,
@@ -128,7 +133,10 @@ static bool ask_standby(struct steps *s) {
         struct runner *r = s->runner;
         const char *text = r->definition->standby;
 
-        r->facts.standby = text && run(s, "standby", text);
+        const bool standby = text && run(s, "standby", text);
+        if (text && s->result.end == COMMAND_CANCELED)
+                return false;
+        r->facts.standby = standby;
         report_put(&r->report, "standby", json_boolean(r->facts.standby));
         return !text || s->result.answered;
 }
@@ -167,7 +175,7 @@ static bool run_turn(struct steps *s) {
         if (!went_well(s, "install", target_obstacle(d, r->view.mountpoint)) ||
             !went_well(s, "stage", target_take(d, r->view.mountpoint, false, &s->files)) ||
             !run(s, "check", d->check) || !ask_standby(s) || !test_before_reload(s) ||
-            !go_on_if(s, turn_confirm(&r->turn) && runner_is_unchanged(r)))
+            !go_on_if(s, turn_confirm(&r->turn) && runner_is_unchanged(r) && !interrupted()))
                 return false;
         if (d->n_targets > 0)
                 report_put(&r->report, "trial",
@@ -176,6 +184,7 @@ static bool run_turn(struct steps *s) {
         report_set(&r->report, "loaded", "");
         report_set(&r->report, "position", "");
         runner_learn(r, EVENT_RELOADING);
+        s->step = "install";
         const bool installed = report_publish(&r->report) &&
                                went_well(s, "install", target_install(d->name, s->files, &note));
         report_announce(&r->report, "warning", note);
@@ -217,11 +226,15 @@ static enum health symptom_of(const struct steps *s) {
 }
 
 /* As after the package was removed here. The other nodes must then judge the change. */
-static bool refuses_good_copy(struct runner *r) {
+static bool refuses_good_copy(struct steps *failed) {
+        struct runner *r = failed->runner;
         struct steps s = {.runner = r};
 
-        return r->facts.isolated && r->facts.n_peers > 0 && cli_text(r->report.json, "good")[0] &&
-               !run(&s, "check", r->definition->check);
+        if (!r->facts.isolated || r->facts.n_peers == 0 || !cli_text(r->report.json, "good")[0] ||
+            run(&s, "check", r->definition->check))
+                return false;
+        failed->result.end = s.result.end; /* a canceled check blames neither node nor change */
+        return s.result.end == COMMAND_FAILED;
 }
 
 /* Returns whether the failure counts against the change. */
@@ -290,7 +303,11 @@ void runner_restore(struct runner *r) {
                            r->facts.isolated ? cli_text(trial, "position") : "");
                 report_announce(&r->report, "warning", "put the last good copy back");
         } else if (interrupted()) {
-                return; /* the next runner reloads */
+                (void)cli_fail(r->cli, 0, "stopped during a turn; %s",
+                               restored ? "the service may not run the installed files until "
+                                          "the runner starts again"
+                                        : s.result.output);
+                return;
         } else if (r->facts.isolated || !restored) {
                 blame_node(&s);
                 r->report.standing.tried = false;
@@ -313,10 +330,12 @@ void runner_load(struct runner *r) {
         g_clear_pointer(&s.files, g_tree_unref);
         if (passed)
                 (void)json_object_del(r->report.json, "trial");
-        else if (is_at(&s, "check") && s.result.end == COMMAND_FAILED && refuses_good_copy(r))
+        else if (is_at(&s, "check") && s.result.end == COMMAND_FAILED && refuses_good_copy(&s))
                 r->report.standing.health = HEALTH_FAILS_CHECK;
         if (!(passed && r->facts.isolated) && !runner_is_unchanged(r)) {
-                (void)cli_fail(r->cli, 0, "the paths changed during the turn; starting over");
+                (void)cli_fail(
+                        r->cli, 0,
+                        "the paths changed or became unreadable during the turn; starting over");
         } else if (passed) {
                 report_set(&r->report, "loaded", r->state);
                 report_set_position(&r->report, "position");
