@@ -1,6 +1,7 @@
 """`coterie service run` is stopped or killed, or loses its turn. Like systemd, the tests signal
 only the main process."""
 import fcntl
+import json
 import os
 import signal
 import subprocess
@@ -61,6 +62,18 @@ def a_paused_process_ends_with_a_killed_runner(t):
     eq((s.conf.read_text(), s.reloads()), ('one\n', ['one']))
     with s.runner():
         wait_until(lambda: s.reloads() == ['one', 'one', 'two'], 100, 'the repeated turn')
+
+
+@test
+def a_canceled_standby_command_keeps_the_last_answer(t):
+    s = App(t, f'standby = ! grep two {t.dir}/etc/conf || ! touch {t.dir}/asked || sleep 1000',
+            target=True, health=False)
+    with s.runner():
+        s.wait()
+        s.put('two')
+        wait_until((t.dir / 'asked').exists, 100, 'the standby command')
+    report = json.loads(s.run('node', 'get', 'self', 'coterie.service.app'))
+    eq((report['standby'], s.conf.read_text(), s.reloads()), (True, 'one\n', []))
 
 
 @test

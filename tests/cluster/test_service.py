@@ -141,6 +141,26 @@ def a_killed_runner_is_no_success(c):
         eq(app.take_log('reload'), [(victim, 'good')])
 
 
+@test(timeout=120)
+def a_canceled_check_of_the_good_copy_blames_nobody(c):
+    app = App(c)
+    for n in ALL:
+        (app.dir / f'etc{n}').mkdir()
+        target = app.dir / f'etc{n}/app'
+        app.define(n, 'app', f'path = /mnt/app\ntarget = {target}\nsettle = 200ms\nreload = true\n'
+                   f'check = ! grep BAD {target}/conf && {app.dir}/step {n} check\n')
+    with app:
+        c.wait(lambda: app.coterie(1, 'node', 'get', '--json').stdout.count('good_state') == 3,
+               30, 'all nodes know the good state')
+        node, resume = app.pause_first('check', 'BAD')
+        c.inside(node, 'sh', '-c', 'kill $(cat /run/runner.pid)')
+        c.wait_ended(app.runners.pop(node), 'the runner')
+        resume()
+        said = (app.dir / f'runner{node}.log').read_text()
+        eq('check exited' in said, False, said)
+        c.wait(lambda: ('failed', True) in app.phases(1).values(), 30, 'another node checks it')
+
+
 @test(timeout=180)
 def a_node_that_dies_in_its_turn_blocks_nobody(c):
     with App(c) as app:
