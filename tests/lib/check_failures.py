@@ -56,7 +56,8 @@ def report(*entries):
 def junit(*entries, options=()):
     """What count_junit.py says about them."""
     with report(*entries) as f:
-        return subprocess.run([HERE / 'count_junit.py', *options, f.name], check=True, capture_output=True, text=True).stdout.splitlines()
+        return subprocess.run([sys.executable, HERE / 'count_junit.py', *options, f.name], check=True, capture_output=True,
+                              text=True).stdout.splitlines()
 
 
 def of_skips():
