@@ -1,4 +1,5 @@
 """The rules of a rollout on one node: targets, standby, health, and reverts that come to rest."""
+import contextlib
 import fcntl
 import hashlib
 import json
@@ -43,6 +44,15 @@ class App(Stage):
         self.pause.touch()
         self.put(text)
         wait_until(lambda: self.reloads()[-1] == text, 100, 'the reload')
+
+    @contextlib.contextmanager
+    def blocked_installation(self, text):
+        with open(next(self.services.glob('.state/*/.lock'))) as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            self.put(text)
+            wait_until(lambda: not self.status()['app']['nodes'][0]['loaded'], 100,
+                       'the installation')
+            yield
 
     def boot(self):
         self.d.stop()
@@ -128,10 +138,7 @@ def a_service_that_is_stopped_during_the_installation_stays_stopped(t):
     s = App(t, f'standby = test -e {stopped}', target=True, health=False)
     with s.runner():
         s.wait()
-        with open(next(s.services.glob('.state/*/.lock'))) as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            s.put('two')
-            wait_until(lambda: not s.status()['app']['nodes'][0]['loaded'], 100, 'the installation')
+        with s.blocked_installation('two'):
             stopped.touch()
         eq(('1 on standby' in s.wait(), s.conf.read_text(), s.reloads()), (True, 'two\n', ['one']))
 

@@ -1,6 +1,5 @@
 """`coterie service run` is stopped or killed, or loses its turn. Like systemd, the tests signal
 only the main process."""
-import fcntl
 import json
 import os
 import signal
@@ -17,10 +16,7 @@ group_options(__name__, labels=['asan-nightly'])
 def pause_in_installation(s, runner):
     s.wait()
     worker, = children(runner.pid)
-    with open(next(s.services.glob('.state/*/.lock'))) as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        s.put('two')
-        wait_until(lambda: not s.status()['app']['nodes'][0]['loaded'], 100, 'the installation')
+    with s.blocked_installation('two'):
         wait_until(lambda: waits_in(worker, 'flock'), 100, 'the wait for the records')
         os.kill(worker, signal.SIGSTOP)
         wait_until(lambda: process_state(worker) == 'T', 100, 'the pause')

@@ -51,8 +51,8 @@ class Rollout:
                 'echo $$ >/run/runner.pid && exec "$0" service run',
                 (programs or self.c.bin) / 'coterie', stderr=log)
 
-    def kill(self, node):
-        self.c.inside(node, 'sh', '-c', 'kill -KILL $(cat /run/runner.pid)', check=False)
+    def kill(self, node, signal='KILL'):
+        self.c.inside(node, 'sh', '-c', f'kill -{signal} $(cat /run/runner.pid)', check=False)
         self.c.wait_ended(self.runners.pop(node), 'the runner')
 
     def wait(self, name, status=0, node=1, *options):

@@ -153,8 +153,7 @@ def a_canceled_check_of_the_good_copy_blames_nobody(c):
         c.wait(lambda: app.coterie(1, 'node', 'get', '--json').stdout.count('good_state') == 3,
                30, 'all nodes know the good state')
         node, resume = app.pause_first('check', 'BAD')
-        c.inside(node, 'sh', '-c', 'kill $(cat /run/runner.pid)')
-        c.wait_ended(app.runners.pop(node), 'the runner')
+        app.kill(node, 'TERM')
         resume()
         said = (app.dir / f'runner{node}.log').read_text()
         eq('check exited' in said, False, said)
