@@ -414,6 +414,15 @@ static void run_txn(struct ctl_call *c) {
                 txn_command(targets_of(c), c);
 }
 
+static void run_catch_up(struct ctl_call *c) {
+        if (needs_tree(c))
+                catch_up_command(targets_of(c), c);
+}
+
+static void run_events(struct ctl_call *c) {
+        events_command(targets_of(c), c);
+}
+
 static void run_scrub(struct ctl_call *c) {
         scrubber_command(targets_of(c)->scrubber, c);
 }
@@ -443,6 +452,8 @@ const struct ctl_command daemon_commands[] = {
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"txn", 1, 2, "txn TABLE-LENGTH [dry-run]", run_txn, NULL},
+        {"catch-up", 0, 0, "catch-up", run_catch_up, NULL},
+        {"events", 0, 1, "events [EPOCH.SEQUENCE]", run_events, NULL},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"restart", 1, 1, "restart TIME-LIMIT", run_restart, NULL},

@@ -4,18 +4,17 @@ import hashlib
 import json
 import os
 import random
-import select
 import shutil
-import socket
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from daemon import BIN, Daemon, Meter, wait_until
+from daemon import Meter, wait_until
 from harness import Context, at_least, at_most, eq, group_options, test
 from inotify_watch import IN_ATTRIB, IN_CLOSE_WRITE, IN_DELETE, IN_DELETE_SELF, Watch
 from machine import need_program, run
+from relay import Relay
 from transactions import (CONDITION_FAILED, CONTENT_MAX, PATHS_MAX, assert_equal, fill, put,
                           scramble, snapshot)
 
@@ -208,36 +207,6 @@ def apply_expects_what_a_rule_forces(t: Context) -> None:
     eq(d.coterie('apply', src, '--to', d.mnt / 'ap').stdout, 'update  /ap/plain\n')
 
 
-def apply_racing(t: Context, d: Daemon, script: str, *argv: object) -> subprocess.CompletedProcess:
-    """Runs the script in the mount after apply has read the tree and before the daemon gets the
-    transaction, by standing between the two."""
-    def relay(client: socket.socket) -> None:
-        with client, socket.socket(socket.AF_UNIX) as daemon:
-            daemon.connect(str(d.run_dir / 'control.sock'))
-            while True:
-                ready = select.select([client, daemon], [], [])[0][0]
-                data, fds, _, _ = socket.recv_fds(ready, 1 << 16, 1)
-                if not data:
-                    return
-                if fds:
-                    run('sh', '-ec', script, cwd=d.mnt)
-                    socket.send_fds(daemon, [data], fds)
-                    os.close(fds[0])
-                else:
-                    (daemon if ready is client else client).sendall(data)
-
-    (t.dir / 'control.sock').unlink(missing_ok=True)
-    with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(str(t.dir / 'control.sock'))
-        listener.listen()
-        thread = threading.Thread(target=lambda: [relay(listener.accept()[0]) for _ in range(3)])
-        thread.start()
-        done = run(BIN / 'coterie', '--run-dir', t.dir, '--timeout', 100, 'apply', *argv,
-                   check=False)
-        thread.join()
-    return done
-
-
 @test
 def apply_fails_if_its_paths_changed_meanwhile(t: Context) -> None:
     d = t.daemon()
@@ -245,16 +214,17 @@ def apply_fails_if_its_paths_changed_meanwhile(t: Context) -> None:
     new = {'edited': '2', 'added': '2', 'same': '1'}
     for script, path in (('echo x >edited', 'edited'), ('chmod 600 edited', 'edited'),
                          ('rm edited', 'edited'), ('touch added', 'added'),
-                         ('echo x >gone/f', 'gone/f'), ('touch gone/more', 'gone')):
+                         ('echo x >gone/f', 'gone/f'), ('touch gone/more', 'gone'),
+                         ('echo x >same', 'same')):
         d.coterie('apply', source(t, old), '--delete')
         run('sh', '-ec', f'rm -rf expected; cp -a source expected; cd expected; {script}',
             cwd=t.dir)
-        done = apply_racing(t, d, script, source(t, new), '--delete')
+        done = Relay(d, before=script).coterie('apply', source(t, new), '--delete')
         refused(done, CONDITION_FAILED, f'"/{path}": ')
         assert_equal(d.mnt, t.dir / 'expected')
     d.coterie('apply', source(t, old), '--delete')
-    eq(apply_racing(t, d, 'echo x >same; touch other', source(t, new), '--delete').returncode, 0)
-    eq(((d.mnt / 'edited').read_text(), (d.mnt / 'same').read_text()), ('2', 'x\n'))
+    eq(Relay(d, before='touch same other').coterie('apply', source(t, new)).returncode, 0)
+    eq(((d.mnt / 'edited').read_text(), (d.mnt / 'other').exists()), ('2', True))
 
 
 @test

@@ -90,8 +90,11 @@ void upgrade_command(const struct cluster *cluster, struct ctl_call *c) {
                 cluster_fail_call(cluster, c, -EROFS, "");
                 return;
         }
-        if (s.repl.feature_level >= FEATURE_LEVEL_NEWEST) {
-                reply_level(c, s.repl.feature_level);
+        if (s.repl.feature_level >= FEATURE_LEVEL_NEWEST) { /* perhaps not on all members yet */
+                struct upgrade *same = NEW(struct upgrade);
+                *same = (struct upgrade){
+                        .cluster = cluster, .call = c, .from = s.repl.feature_level};
+                engine_barrier(cluster->engine, flushed, same);
                 return;
         }
         if (!cluster->standalone && !all_can_follow(cluster, &s.repl, c))

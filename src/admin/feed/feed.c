@@ -265,6 +265,10 @@ static struct watcher *watcher_new(void) {
         return w;
 }
 
+struct feed *feed_server_feed(const struct feed_server *s) {
+        return s->feed;
+}
+
 void feed_command(struct feed_server *s, struct ctl_call *c) {
         const char *from = ctl_call_word(c, 0);
         bool now = strcmp(from, "now") == 0;

@@ -4,6 +4,8 @@
 #include "owner_options.h"
 #include "tar.h"
 #include "tar_stream.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
 
 #include "base/io.h"
 #include "repo/inode_writer.h"
@@ -37,6 +39,8 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         char why[RESOLVE_WHY];
         cleanup_fd int root = -1;
 
+        if (plan_is_in_a_tree(into))
+                submit_try_catch_up(cli);
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
         /* Without a tree, the lookup of any name gives EIO. */

@@ -5,8 +5,6 @@
 #include "txn/plan.h"
 #include "txn/submit.h"
 
-#include <sys/xattr.h>
-
 struct lock_filter {
         const struct cli *cli;
         struct rule_shaper *rules;
@@ -15,7 +13,7 @@ struct lock_filter {
 };
 
 struct lock_filter *lock_filter_new(const struct cli *cli, const char *directory) {
-        g_autofree char *existing = g_canonicalize_filename(directory, NULL), *error = NULL;
+        g_autofree char *error = NULL;
         CLEANUP(lock_filter_freep) struct lock_filter *f = NEW(struct lock_filter);
         struct cli quiet = *cli;
         cleanup_fd int root = -1;
@@ -23,12 +21,8 @@ struct lock_filter *lock_filter_new(const struct cli *cli, const char *directory
         *f = (struct lock_filter){.cli = cli, .rules = rule_shaper_new()};
         quiet.error = &error;
         /* A restore to another filesystem must not wait for the daemon. */
-        while (getxattr(existing, "coterie.version", NULL, 0) < 0) {
-                char *slash = strrchr(existing, '/');
-                if (errno != ENOENT || !slash)
-                        return NULL;
-                *slash = '\0';
-        }
+        if (!plan_is_in_a_tree(directory))
+                return NULL;
         g_autofree char *followed = g_strconcat(directory, "/", NULL);
         if (plan_locate_past(&quiet, followed, false, NULL, &root, &f->top) != 0 ||
             submit_load_rules(&quiet, f->rules) != 0 || !rule_shaper_has_locks(f->rules))

@@ -12,6 +12,7 @@
 #include "mounted/mounted.h"
 #include "remote.h"
 #include "repl/repl.h"
+#include "txn/submit.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -81,6 +82,8 @@ static int begin(struct adoption *a) {
         if (!cli_flag(status, "writable"))
                 return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
                                 cli_text(status, "reason"));
+        if (!arg_given(args, "--dry-run") && (exit = submit_catch_up(a->cli)) != 0)
+                return exit;
         const json_t *cluster = json_object_get(status, "cluster");
         const uint64_t id = cli_number(cluster, "node");
         a->request = json_pack("{sssssssssI}", "request", "adopt", "service", args->words[0],
@@ -145,6 +148,7 @@ static int plan_copy(struct adoption *a) {
                 return report(a, g_strdup_printf("first create the directory %s%s", n->mountpoint,
                                                  parent));
         a->plan = plan_new(a->cli, n->root, (struct plan_options){0});
+        plan_cover(a->plan, n->path, NULL);
         a->planned = json_object();
         int exit =
                 n->draft.is_link ? 0 : report(a, adopt_node_read(n, excluded, a->planned, a->plan));

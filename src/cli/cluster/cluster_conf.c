@@ -22,7 +22,7 @@ static int put(const struct cli *cli, const struct where *w, const struct conf_c
         CLEANUP(conf_file_freep) struct conf_file *next = NULL;
         int exit = conf_file_next(cli, w, copies, draft, &next);
 
-        if (exit || (exit = node_dirs_follow(cli, w, copies, &next->conf, false)) || (exit = conf_put(cli, w, next)))
+        if (exit || (exit = node_dirs_follow(cli, w, copies, &next->conf, false)) || (exit = conf_put(cli, w, copies, next)))
                 return exit;
         json_auto_t *running = running_conf_read();
         g_autofree char *mistake = conf_keys_mistake(running, &next->conf);
@@ -109,6 +109,7 @@ int cluster_conf_reload(struct cli *cli) {
 
         if (exit)
                 return exit;
+        where_catch_up(cli, &w);
         for (size_t i = 0; i < n; i++) {
                 uint32_t node = (uint32_t)json_integer_value(json_object_get(json_array_get(members, i), "node"));
                 char mark[64];

@@ -28,7 +28,7 @@ struct rollout {
         const struct cli *cli;
         const struct where *where;
         const struct conf_file *file;
-        const struct conf_copies *copies; /* for node_dirs_follow; NULL when going back */
+        const struct conf_copies *copies; /* what it is based on; NULL when going back */
         char pending[PATH_MAX + 16];      /* its path */
         int fd;                           /* of the pending file, locked */
         uint64_t ino;
@@ -77,6 +77,12 @@ static int begin(struct rollout *r) {
         if (error == -EAGAIN)
                 return cli_fail(r->cli, CTL_FAILED,
                                 "another change of corosync.conf is under way; try again later");
+        /* Taking the lock was an operation, so this node now shows all that came before it. */
+        if (error == 0 && r->copies && !conf_copies_are_current(r->where, r->copies))
+                return cli_fail(r->cli, CTL_FAILED,
+                                "%s was changed in the meantime; nothing was changed; run the "
+                                "command again",
+                                r->where->tree);
         return error == 0 ? 0
                           : cli_fail(r->cli, error == -EROFS ? CTL_NO_QUORUM : CTL_FAILED,
                                      "cannot write %s: %s", r->pending, strerror(-error));
@@ -95,8 +101,9 @@ static int publish(const struct rollout *r) {
                         r->where->tree, strerror(errno));
 }
 
-int conf_put(const struct cli *cli, const struct where *w, const struct conf_file *file) {
-        struct rollout r = {.cli = cli, .where = w, .file = file};
+int conf_put(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
+             const struct conf_file *file) {
+        struct rollout r = {.cli = cli, .where = w, .file = file, .copies = copies};
         int exit = begin(&r) ?: publish(&r);
 
         if (exit != 0 && r.fd >= 0)

@@ -10,7 +10,9 @@ struct apply_options {
         bool quiet;                       /* no line about success, none about absent nodes */
         struct conf_file **ret_installed; /* may be NULL */
 };
-/* Both return 0, or an exit code after printing why. The first only replaces the tree's copy. */
-int conf_put(const struct cli *cli, const struct where *w, const struct conf_file *file);
+/* Both return 0, or an exit code after printing why. The first only replaces the tree's copy.
+ * They fail if that is no longer the one in `copies`, which may be NULL for the first. */
+int conf_put(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
+             const struct conf_file *file);
 int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
                const struct conf_file *draft, struct apply_options options);

@@ -8,6 +8,7 @@
 #include "config/corosync_check.h"
 #include "config/options.h"
 #include "running_conf.h"
+#include "txn/submit.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -32,6 +33,12 @@ int where_find(const struct cli *cli, struct where *ret) {
         (void)snprintf(ret->tree, sizeof(ret->tree), "%s/corosync.conf",
                        cli_text(ret->status, "mountpoint"));
         return 0;
+}
+
+/* Some commands must work on a read-only node, and without waiting for it. */
+void where_catch_up(const struct cli *cli, const struct where *w) {
+        if (cli_flag(w->status, "writable"))
+                submit_try_catch_up(cli);
 }
 
 char *conf_address_of(const struct conf *c, const struct conf_node *node) {
@@ -164,6 +171,7 @@ int conf_shared_load(const struct cli *cli, const struct where *w, struct conf_f
         char reason[RESOLVE_WHY];
         const char *doubt = NULL;
 
+        where_catch_up(cli, w);
         *ret = conf_shared_read(w->tree, &doubt, reason);
         return doubt ? distrust(cli, w, doubt) : *ret ? 0 : unusable(cli, w->tree, reason);
 }
@@ -181,6 +189,7 @@ int conf_copies_read(const struct cli *cli, const struct where *w, bool strict,
         struct conf_copies c = {0};
         const char *doubt = NULL;
 
+        where_catch_up(cli, w);
         c.shared = conf_shared_read(w->tree, &doubt, c.reason);
         c.installed = conf_installed_read(c.reason);
         /* Version 0.2.0 did not seal the copy that it left. */
@@ -195,6 +204,14 @@ int conf_copies_read(const struct cli *cli, const struct where *w, bool strict,
                 return 0;
         return strict ? distrust(cli, w, doubt)
                       : cli_fail(cli, 0, "ignoring %s: %s", w->tree, doubt);
+}
+
+bool conf_copies_are_current(const struct where *w, const struct conf_copies *c) {
+        char reason[RESOLVE_WHY];
+        const char *doubt = NULL;
+        CLEANUP(conf_file_freep) struct conf_file *now = conf_shared_read(w->tree, &doubt, reason);
+
+        return g_strcmp0(now && !doubt ? now->text : NULL, c->shared ? c->shared->text : NULL) == 0;
 }
 
 void conf_copies_done(struct conf_copies *c) {

@@ -18,6 +18,8 @@ struct where {
         uint32_t node;
 };
 int where_find(const struct cli *cli, struct where *ret); /* zeroed, or an earlier result */
+/* Before reading the tree's copy: see submit_catch_up. */
+void where_catch_up(const struct cli *cli, const struct where *w);
 void where_done(struct where *w);
 const json_t *where_cluster(const struct where *w, const char *key);
 /* The member with this id, or NULL. */
@@ -62,6 +64,8 @@ struct conf_copies {
 /* A doubtful copy in the tree is ignored with a warning, or with `strict` is an error. */
 int conf_copies_read(const struct cli *cli, const struct where *w, bool strict,
                      struct conf_copies *ret);
+/* Whether the tree still has the copy that was read. */
+bool conf_copies_are_current(const struct where *w, const struct conf_copies *c);
 void conf_copies_done(struct conf_copies *c);
 /* Fails if neither copy can be used. */
 int conf_copies_need_one(const struct cli *cli, const struct conf_copies *c);

@@ -116,7 +116,7 @@ static int replace_tree_copy(const struct host *h, const char *conf) {
         CLEANUP(conf_file_freep) struct conf_file *file = conf_file_of(xstrdup(conf));
 
         service.run_dir = h->options.run_dir.text;
-        int exit = where_find(&service, &w) ?: conf_put(&service, &w, file);
+        int exit = where_find(&service, &w) ?: conf_put(&service, &w, NULL, file);
         return exit != 0 ? exit
                          : cli_done(h->cli, "replaced %s, which described the previous cluster",
                                     w.tree);

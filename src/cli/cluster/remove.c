@@ -284,7 +284,7 @@ static int put_into_tree(struct removal *r) {
                 return exit;
         CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
         exit = conf_file_next(r->cli, &r->where, &r->copies, rest, &next);
-        exit = exit ?: conf_put(r->cli, &r->where, next);
+        exit = exit ?: conf_put(r->cli, &r->where, &r->copies, next);
         return exit ?: read_copies(r);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "mounted/mounted.h"
+#include "txn/submit.h"
 
 #include <pwd.h>
 #include <sys/stat.h>
@@ -561,6 +562,8 @@ static int cli_history(struct cli *cli) {
                 path[strlen(path) - 1] = '\0';
         s.forgets = forgets;
         int exit = session_when(cli, "--since", since);
+        if (exit == 0 && forgets) /* for the symlinks in the path */
+                exit = submit_catch_up(cli);
         if (exit == 0)
                 exit = session_open(&s, path);
         if (exit != 0 || forgets)

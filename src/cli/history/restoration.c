@@ -30,11 +30,16 @@ void restoration_done(struct restoration *r) {
 
 /* --- what stays as it is */
 
+bool restoration_leaves_alone(const char *exclude, const struct rule_shaper *rules,
+                              const char *path, bool is_directory) {
+        return history_excludes(exclude, path) ||
+               (is_directory && rule_shaper_is_lock(rules, path));
+}
+
 bool restoration_keeps(void *restoration, const char *path, bool is_directory) {
         const struct restoration *r = restoration;
 
-        return history_excludes(r->session->exclude, path) ||
-               (is_directory && rule_shaper_is_lock(r->rules, path));
+        return restoration_leaves_alone(r->session->exclude, r->rules, path, is_directory);
 }
 
 /* A pattern for a name, unlike one for a path, still matches after the directory is renamed. */
@@ -397,6 +402,19 @@ int restoration_make(struct restoration *r) {
 }
 
 /* --- what is missing */
+
+const char *restoration_first_difference(const struct restoration *r, struct rule_shaper *rules) {
+        for (guint i = 0; i < r->paths->len; i++) {
+                const struct restored *x = &g_array_index(r->paths, struct restored, i);
+                CLEANUP(mounted_state_done) struct mounted_state now = {0};
+                struct txn_node wanted = x->node;
+                if (wanted.mode == 0 || rule_shape(rules, x->path, &wanted) < 0 ||
+                    mounted_read(r->session->root, x->path, &now) < 0 ||
+                    !mounted_same(&now.node, &wanted))
+                        return x->path;
+        }
+        return r->missing->len > 0 ? r->missing->pdata[0] : NULL;
+}
 
 static const char *why_missing(const struct restoration *r) {
         guint damaged = 0;

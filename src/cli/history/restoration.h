@@ -46,10 +46,18 @@ void restoration_skip_locks(struct restoration *r);
 /* Whether a revert must not delete that path: it is a lock, or it has no history. */
 bool restoration_keeps(void *restoration, const char *path, bool is_directory);
 
+/* The same, by a session's `exclude`. */
+bool restoration_leaves_alone(const char *exclude, const struct rule_shaper *rules,
+                              const char *path, bool is_directory);
+
 /* Replaces an earlier result. Returns an exit status, after printing one line if it is not 0. */
 int restoration_make(struct restoration *r);
 /* Why the result will not be the state of that time; NULL if it will. `listed`: the missing paths
  * were printed before. g_free it. */
 char *restoration_shortfall(const struct restoration *r, bool listed);
+
+/* For a result without renames: a path that the mount does not show as the transaction would leave
+ * it, or whose earlier state is unknown. NULL: nothing is left to do. */
+const char *restoration_first_difference(const struct restoration *r, struct rule_shaper *rules);
 
 struct txn_node restoration_node(const struct path_state *then); /* without its content */

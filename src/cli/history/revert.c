@@ -6,6 +6,7 @@
  * end.
  * 3. Renames take files and directories back to their paths (moves.h).
  * 4. One transaction restores the rest. If it takes several, those that delete come last.
+ * 5. If somebody else's change may have come before the last step, the daemon compares again.
  *
  * Each step is atomic, and a revert keeps no record of them: another run compares again and finds
  * what is left. After an interruption or a failure the hold stays, so that the versions do too. */
@@ -25,6 +26,7 @@
 struct revert {
         const struct cli *cli;
         struct session *session;
+        struct rule_shaper *rules;
         struct restoration restoration;
         struct plan *plan;
         char when[WHEN_TEXT];
@@ -33,6 +35,7 @@ struct revert {
         bool holds;             /* this run has suspended pruning, and no earlier one had */
         bool resumes;           /* an earlier one had, and was interrupted */
         bool started;           /* the tree may have changed */
+        bool overtaken;         /* all steps were made, but their result is not that state */
         bool undoable;
         char *incomplete; /* restoration_shortfall */
 };
@@ -172,10 +175,11 @@ static int check_resumable(const struct revert *r) {
 
 /* --- changing the tree */
 
-static struct plan *new_plan(struct revert *r) {
+static struct plan *new_plan(struct revert *r, bool is_step) {
         return plan_new(r->cli, r->session->root,
                         (struct plan_options){.times = true,
                                               .split = true,
+                                              .is_step = is_step,
                                               .keeps = restoration_keeps,
                                               .ctx = &r->restoration});
 }
@@ -194,7 +198,7 @@ static int make_move(struct revert *r, const struct move *m, bool *ret_refused) 
         errint_t error = m->kind == MOVE_MKDIR ? 0 : move_make(r->session->root, m);
 
         if (m->kind == MOVE_MKDIR) {
-                CLEANUP(plan_freep) struct plan *plan = new_plan(r);
+                CLEANUP(plan_freep) struct plan *plan = new_plan(r, true);
                 const struct txn_node node = restoration_node(m->source);
                 int exit = plan_want(plan, m->to, &node);
                 return exit != 0 ? exit : plan_submit(plan);
@@ -260,6 +264,27 @@ static void say_how_to_finish(const struct revert *r) {
                                undo);
 }
 
+static int compare_again(struct revert *r) {
+        struct session *s = r->session;
+        g_autoptr(GTree) changes = NULL;
+        CLEANUP(restoration_done)
+        struct restoration rest = {
+                .session = s, .rules = r->rules, .when = r->when, .no_renames = true};
+        int exit = session_compare(s, r->when, "", &changes);
+
+        r->started = true;
+        if (exit == 0) {
+                rest.changes = changes;
+                restoration_skip_locks(&rest);
+                exit = restoration_make(&rest);
+        }
+        const char *path = exit == 0 ? restoration_first_difference(&rest, r->rules) : NULL;
+        if (path)
+                (void)submit_fail_path(r->cli, 0, path, "it was changed during the revert");
+        r->overtaken = exit != 0 || path;
+        return r->overtaken ? CTL_FAILED : 0;
+}
+
 static int carry_out(struct revert *r) {
         const bool announced = has_several_steps(r);
 
@@ -273,7 +298,8 @@ static int carry_out(struct revert *r) {
                 if (!announced)
                         say_how_to_finish(r);
         }
-        return plan_submit(r->plan);
+        exit = plan_submit(r->plan);
+        return exit != 0 || r->incomplete || plan_is_confirmed(r->plan) ? exit : compare_again(r);
 }
 
 /* --- the result */
@@ -323,12 +349,12 @@ static void print_result(const struct revert *r) {
 }
 
 static int run(struct revert *r) {
+        r->plan = new_plan(r, false);
+        plan_cover(r->plan, r->session->path, restoration_keeps);
         int exit = prepare(r);
-
         if (exit != 0 || (exit = check_resumable(r)) != 0 || (exit = check_undoable(r)) != 0)
                 return exit;
         r->before = r->session->span.end.pos;
-        r->plan = new_plan(r);
         return r->dry_run ? dry_run(r) : carry_out(r);
 }
 
@@ -338,6 +364,7 @@ static int cli_revert(struct cli *cli) {
         CLEANUP(revert_done)
         struct revert r = {.cli = cli,
                            .session = &s,
+                           .rules = rules,
                            .restoration = {.session = &s, .rules = rules, .when = r.when},
                            .dry_run = arg_given(&cli->args, "--dry-run"),
                            .partial = arg_given(&cli->args, "--partial")};
@@ -348,6 +375,8 @@ static int cli_revert(struct cli *cli) {
                 return usage;
         }
         int exit = session_when(cli, "--to", r.when);
+        if (exit == 0 && !r.dry_run)
+                exit = submit_catch_up(cli);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0])
                                ?: list_check_links(&s, r.when, CTL_USAGE);
@@ -356,12 +385,12 @@ static int cli_revert(struct cli *cli) {
         exit = run(&r);
         if (!r.dry_run && !may_leave_unfinished(&r) && (exit == 0 || (r.holds && !r.started)))
                 json_decref(ask_hold(&r, "release")); /* else it lapses */
-        if (exit != 0 && r.started && count_moves(&r) > 0) {
+        if (r.overtaken || (exit != 0 && r.started && count_moves(&r) > 0)) {
                 g_autofree char *again = session_revert_line(&s, s.from.pos);
-                return cli_fail(
-                        cli, exit,
-                        "incomplete: some paths may have been renamed back; finish it with: %s",
-                        again);
+                return cli_fail(cli, exit, "incomplete: %s; finish it with: %s",
+                                r.overtaken ? "the other paths were reverted"
+                                            : "some paths may have been renamed back",
+                                again);
         }
         if (exit != 0)
                 return exit;

@@ -7,6 +7,8 @@
 #include "repo/extract.h"
 #include "repo/inode_writer.h"
 #include "repo/writer.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
 
 #include <time.h>
 
@@ -108,6 +110,8 @@ static void print_problem(void *ctx, const char *path, const char *what, errint_
 
 static int restore_files(struct repo_session *s, const struct backup *b,
                          struct snapshot *snapshot) {
+        if (plan_is_in_a_tree(arg_text(s->args, "--to")))
+                submit_try_catch_up(s->cli);
         CLEANUP(lock_filter_freep)
         struct lock_filter *locks = lock_filter_new(s->cli, arg_text(s->args, "--to"));
         struct extract_options options = {.directory = arg_text(s->args, "--to"),

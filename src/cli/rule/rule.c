@@ -1,6 +1,7 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
 #include "commands.h"
 #include "pmxcfs_rules.h"
+#include "txn/submit.h"
 
 #include "base/resolve.h"
 #include "base/units.h"
@@ -209,6 +210,7 @@ static int change(const struct cli *cli, bool adds) {
                 words[n++] = "replace";
         if (arg_given(&cli->args, "--fix"))
                 words[n++] = "fix";
+        submit_try_catch_up(cli); /* the daemon words its answer by the rules that it has now */
         return ask(cli, n, words);
 }
 

@@ -37,7 +37,7 @@ static bool touches(const struct proposal *p, const struct definition *d) {
 
         g_free(paths_resolve(d, p->mountpoint, &paths));
         for (size_t i = 0; i < p->n; i++)
-                if (p->entries[i].action != TXN_CHECK && paths_overlap(paths, p->entries[i].path))
+                if (paths_overlap(paths, p->entries[i].path))
                         return true;
         return false;
 }

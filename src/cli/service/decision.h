@@ -79,8 +79,9 @@ bool decision_yields(struct standing s, const struct facts *f); /* another node 
 /* For a node that is current: whether its state becomes the last good one. */
 bool decision_is_good(const struct facts *f);
 
-/* What came of an attempt to revert to one position. */
-enum attempt { ATTEMPT_DONE, ATTEMPT_FAILED, ATTEMPT_WOULD_UNDO };
+/* What came of an attempt to revert to one position. ATTEMPT_OVERTAKEN: the transaction was
+ * applied, but somebody else's change came just before it. */
+enum attempt { ATTEMPT_DONE, ATTEMPT_FAILED, ATTEMPT_WOULD_UNDO, ATTEMPT_OVERTAKEN };
 /* The candidates are 0: where the good state began, 1: where it was last seen, and from 2 on the
  * good states before it, newest first. Returns whether to go on to the one after `index`. */
 bool decision_tries_next(unsigned index, enum attempt result);

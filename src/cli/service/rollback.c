@@ -15,22 +15,38 @@
 struct rollback {
         const struct view *view;
         struct report *report;
-        bool would_undo;
+        bool would_undo, applied;
         const char *good;
-        const struct rule_shaper *rules;
+        struct rule_shaper *rules;
         struct plan *plan;
-        struct restoration *current; /* of the path that is being planned */
+        char exclude[SETTING_TEXT_MAX]; /* history_exclude */
+        GPtrArray *planned;             /* the paths that are taken back */
 };
 
 static bool keeps(void *rollback, const char *path, bool is_directory) {
-        return restoration_keeps(((struct rollback *)rollback)->current, path, is_directory);
+        const struct rollback *r = rollback;
+
+        return restoration_leaves_alone(r->exclude, r->rules, path, is_directory);
 }
 
-static int plan_restoration(struct rollback *r) {
-        const struct restoration *x = r->current;
+static bool ignores(void *rollback, const char *path, bool is_directory) {
+        return paths_ignore(strrchr(path, '/') + 1) || keeps(rollback, path, is_directory);
+}
+
+static int confirm_restoration(struct rollback *r, const struct restoration *x) {
+        if (!restoration_first_difference(x, r->rules))
+                return 0;
+        return cli_fail(r->view->cli, CTL_FAILED,
+                        "only a part was taken back, as the paths changed at the same time");
+}
+
+static int plan_restoration(struct rollback *r, const struct restoration *x) {
         g_autofree char *shortfall = restoration_shortfall(x, false);
         int exit = shortfall ? cli_fail(r->view->cli, CTL_FAILED, "%s", shortfall) : 0;
 
+        (void)g_strlcpy(r->exclude, x->session->exclude, sizeof(r->exclude));
+        g_ptr_array_add(r->planned, g_strdup(x->session->path));
+        plan_cover(r->plan, x->session->path, ignores);
         for (guint i = 0; exit == 0 && i < x->paths->len; i++) {
                 const struct restored *path = &g_array_index(x->paths, struct restored, i);
                 if (!path->implied)
@@ -67,7 +83,9 @@ static void skip_ignored(int root, const char *top, GTree *changes) {
                 g_tree_remove(changes, skipped->pdata[i]);
 }
 
-static int plan_path(struct rollback *r, const char *path) {
+/* Calls `use` with what it takes to bring the path back to the good state. */
+static int compare_path(struct rollback *r, const char *path,
+                        int (*use)(struct rollback *r, const struct restoration *x)) {
         SESSION(s, r->view->cli);
         CLEANUP(restoration_done)
         struct restoration x = {
@@ -81,10 +99,7 @@ static int plan_path(struct rollback *r, const char *path) {
         skip_ignored(r->view->root, path, changes);
         x.changes = changes;
         restoration_skip_locks(&x);
-        r->current = &x;
-        exit = restoration_make(&x) ?: plan_restoration(r);
-        r->current = NULL;
-        return exit;
+        return restoration_make(&x) ?: use(r, &x);
 }
 
 /* Where a symlink of the tree leads, as a path of the tree to g_free; else NULL. */
@@ -115,7 +130,7 @@ static int plan_paths(struct rollback *r, const json_t *paths, uint64_t left_alo
                 const size_t planned = plan_count(r->plan);
                 if (!((left_alone >> (i % 64)) & 1) &&
                     !g_ptr_array_find_with_equal_func(spared, path, holds, NULL))
-                        exit = plan_path(r, path);
+                        exit = compare_path(r, path, plan_restoration);
                 if (plan_count(r->plan) > planned)
                         g_ptr_array_add(spared, target_of(r->view, path));
         }
@@ -131,8 +146,7 @@ static int refuse_to_undo(struct rollback *r) {
         json_array_foreach(reverts, i, revert) {
                 for (guint k = 0; k < entries->len; k++) {
                         const struct txn_entry *e = &g_array_index(entries, struct txn_entry, k);
-                        r->would_undo = e->action != TXN_CHECK &&
-                                        paths_overlap(json_object_get(revert, "paths"), e->path);
+                        r->would_undo = paths_overlap(json_object_get(revert, "paths"), e->path);
                         if (r->would_undo)
                                 return cli_fail(r->view->cli, CTL_FAILED,
                                                 "that would undo a revert of the service %s",
@@ -142,6 +156,15 @@ static int refuse_to_undo(struct rollback *r) {
         return reverts ? 0 : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
 }
 
+static int submit_plan(struct rollback *r) {
+        int exit = plan_submit(r->plan);
+
+        r->applied = exit == 0;
+        for (guint i = 0; exit == 0 && !plan_is_confirmed(r->plan) && i < r->planned->len; i++)
+                exit = compare_path(r, r->planned->pdata[i], confirm_restoration);
+        return exit;
+}
+
 /* The revert is published first, so that nobody can take its result for an ordinary change. */
 static int submit(struct rollback *r, json_t *paths, const char *change) {
         json_t *revert = json_pack("{sOss}", "paths", paths, "change", change);
@@ -149,7 +172,7 @@ static int submit(struct rollback *r, json_t *paths, const char *change) {
 
         report_put(r->report, "revert", revert);
         const int exit = report_publish(r->report)
-                                 ? plan_submit(r->plan)
+                                 ? submit_plan(r)
                                  : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
         if (exit != 0)
                 report_put(r->report, "revert", NULL);
@@ -158,7 +181,7 @@ static int submit(struct rollback *r, json_t *paths, const char *change) {
         return exit;
 }
 
-/* The plan has a condition on each path as it read it. The last look shows that this was still the
+/* The plan holds only for the paths as it read them. The last look shows that this was still the
  * state that failed. */
 static int revert(struct rollback *r) {
         const struct view *v = r->view;
@@ -167,12 +190,14 @@ static int revert(struct rollback *r) {
         CLEANUP(plan_freep)
         struct plan *plan =
                 plan_new(v->cli, v->root, (struct plan_options){.keeps = keeps, .ctx = r});
+        g_autoptr(GPtrArray) planned = g_ptr_array_new_with_free_func(g_free);
         json_t *paths = json_object_get(failure, "paths");
         char change[STATE_TEXT];
         int exit = submit_load_rules(v->cli, rules);
 
         r->rules = rules;
         r->plan = plan;
+        r->planned = planned;
         exit = exit ?: plan_paths(r, paths, cli_number(failure, "spared"));
         if (exit != 0)
                 return exit;
@@ -194,9 +219,11 @@ enum attempt rollback(struct report *report, const char *good, char **ret_proble
         quiet.cli = &cli;
         if (!good[0])
                 error = g_strdup("no earlier state is known to be good");
-        else if (revert(&r) == 0)
+        else if (submit_catch_up(&cli) == 0 && revert(&r) == 0)
                 return ATTEMPT_DONE;
         *ret_problem =
                 error ? g_utf8_make_valid(error, (gssize)strnlen(error, ERROR_MAX)) : g_strdup("");
+        if (r.applied)
+                return ATTEMPT_OVERTAKEN;
         return r.would_undo ? ATTEMPT_WOULD_UNDO : ATTEMPT_FAILED;
 }

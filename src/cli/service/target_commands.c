@@ -1,11 +1,14 @@
 /* target_commands.c: local changes in targets as people see them, and `coterie service diff`,
  * `publish`, `discard` and `recover`. */
+#include "base/io.h"
 #include "check.h"
 #include "common/unified.h"
+#include "paths.h"
 #include "service.h"
 #include "target.h"
 #include "target_disk.h"
 #include "txn/plan.h"
+#include "txn/submit.h"
 
 static const char *change_of(const struct target_file *f) {
         return disk_stat(f->path).stx_mode ? "changed" : "removed";
@@ -160,7 +163,7 @@ static int publish_file(const struct selection *s, struct plan *plan, int root,
                                      "its type has changed; make that change in the tree; nothing "
                                      "was changed"));
         if (!local.node.mode && !node.mode)
-                return 0;
+                return plan_want_instead(plan, f->source, &node, &node);
         if ((node.mode & S_IFMT) != (f->node.mode & S_IFMT) ||
             (!blob_equal(node.content, f->node.content) &&
              !blob_equal(node.content, local.node.content)))
@@ -178,7 +181,7 @@ static int publish_file(const struct selection *s, struct plan *plan, int root,
         node.mtime = local.node.mtime;
         if (local.node.mode != f->node.mode)
                 node.mode = local.node.mode & ~(uint32_t)(S_ISUID | S_ISGID);
-        return plan_want(plan, f->source, node.mode ? &node : &local.node);
+        return plan_want_instead(plan, f->source, &shared.node, node.mode ? &node : &local.node);
 }
 
 static bool is_unselected(void *sources, const char *path, bool is_directory) {
@@ -238,12 +241,35 @@ static int refuse_rename(const struct selection *s) {
         return 0;
 }
 
+static bool is_ignored(void *unused, const char *path, bool is_directory) {
+        (void)unused, (void)is_directory;
+        return paths_ignore(strrchr(path, '/') + 1);
+}
+
+/* The service's check judges the published files together with its others, so those must stay. */
+static int keep_other_files(const struct selection *s, struct plan *plan, int root) {
+        g_autoptr(GTree) installed = target_installed(s->definition->name);
+        char link[32];
+        g_autofree char *mountpoint = g_file_read_link(fd_path(root, link), NULL);
+        json_auto_t *paths = NULL;
+        int exit = 0;
+
+        g_free(paths_resolve(s->definition, mountpoint ?: "", &paths)); /* it gives the others */
+        for (size_t i = 0; i < json_array_size(paths); i++)
+                plan_cover(plan, json_string_value(json_array_get(paths, i)), is_ignored);
+        FOR_FILES (f, installed)
+                exit = exit ?: plan_keep(plan, f->source);
+        return exit;
+}
+
 static int publish(const struct selection *s) {
         g_autoptr(GHashTable) sources = g_hash_table_new(g_str_hash, g_str_equal);
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
         int exit = refuse_emptying(s) ?: refuse_rename(s);
-        exit = exit ?: plan_locate(s->cli, NULL, false, &root, &path);
+        exit = exit ?: submit_catch_up(s->cli) ?: plan_locate(s->cli, NULL, false, &root, &path);
+        if (exit != 0)
+                return exit;
         CLEANUP(plan_freep)
         struct plan *plan = plan_new(s->cli, root,
                                      (struct plan_options){.keeps = is_unselected, .ctx = sources});
@@ -258,12 +284,12 @@ static int publish(const struct selection *s) {
                                         "one to publish"));
         FOR_FILES (f, s->changed)
                 exit = exit ?: publish_file(s, plan, root, f);
-        if (exit != 0)
+        if (exit != 0 || (exit = keep_other_files(s, plan, root)) != 0)
                 return exit;
         g_autoptr(GArray) entries = plan_entries(plan);
         exit = check_services(s->cli, (const void *)entries->data, entries->len)
                        ?: plan_submit(plan);
-        if (exit == 0)
+        if (exit == 0) /* a name that has appeared in the tree just now takes nothing from this */
                 plan_print(plan);
         return exit;
 }

@@ -38,8 +38,8 @@ static size_t fitting(const struct txn_entry *entries, size_t n, bool from_last)
         return i;
 }
 
-bool batches_fit_one(const GArray *entries) {
-        return fitting((void *)entries->data, entries->len, false) == entries->len;
+guint batches_count_first(const GArray *entries) {
+        return (guint)fitting((void *)entries->data, entries->len, false);
 }
 
 /* Returns the number of batches so far. */

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <glib.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 struct notes {
@@ -38,6 +39,18 @@ bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root)
             resolve_path(mountpoint, (struct resolve_options){0}, ret_resolved, why) < 0)
                 return false;
         *ret_root = steal_fd(&root);
+        return true;
+}
+
+bool plan_is_in_a_tree(const char *directory) {
+        g_autofree char *existing = g_canonicalize_filename(directory, NULL);
+
+        while (getxattr(existing, "coterie.version", NULL, 0) < 0) {
+                char *slash = strrchr(existing, '/');
+                if (errno != ENOENT || !slash)
+                        return false;
+                *slash = '\0';
+        }
         return true;
 }
 

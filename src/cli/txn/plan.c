@@ -18,7 +18,10 @@ struct plan {
         const struct cli *cli;
         int root;
         struct plan_options options;
-        GHashTable *seen; /* paths that were wanted or are deleted */
+        struct read_set *read; /* paths that were wanted or are deleted */
+        struct overlap *overlap;
+        char *pruned; /* the argument of plan_prune; may be NULL */
+        bool confirmed;
         GHashTable *gone; /* directories that are deleted or replaced */
         GHashTable *dirs; /* with options.times: unchanged directory -> struct item */
         GPtrArray *items; /* struct item */
@@ -43,7 +46,8 @@ struct plan *plan_new(const struct cli *cli, int root, struct plan_options optio
         *p = (struct plan){.cli = cli,
                            .root = root,
                            .options = options,
-                           .seen = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL),
+                           .read = read_set_new(options.times),
+                           .overlap = options.is_step ? NULL : overlap_new(cli),
                            .gone = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL),
                            .dirs = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, item_free),
                            .items = g_ptr_array_new_with_free_func(item_free),
@@ -54,7 +58,9 @@ struct plan *plan_new(const struct cli *cli, int root, struct plan_options optio
 void plan_free(struct plan *p) {
         if (!p)
                 return;
-        g_hash_table_unref(p->seen);
+        read_set_free(p->read);
+        overlap_free(p->overlap);
+        g_free(p->pruned);
         g_hash_table_unref(p->gone);
         g_hash_table_unref(p->dirs);
         g_ptr_array_unref(p->items);
@@ -118,35 +124,38 @@ static int too_large(const struct plan *p) {
                         (unsigned)(LIMIT_TXN_TABLE / MIB));
 }
 
+static int fail_changed(const struct plan *p, const char *path) {
+        return submit_fail_path(p->cli, CTL_CONDITION, path,
+                                "it was changed in the meantime; nothing was changed");
+}
+
 static int fail_reading(const struct plan *p, const char *path, errint_t error) {
         if (error == -ENOENT || error == -ENOTDIR || error == -ESTALE || error == -ENODATA)
-                return submit_fail_path(p->cli, CTL_CONDITION, path,
-                                        "it was changed in the meantime; nothing was changed");
+                return fail_changed(p, path);
         return submit_fail_path(p->cli, CTL_FAILED, path,
                                 error == -EXDEV ? "another filesystem is mounted there"
                                                 : strerror(-error));
 }
 
-/* Compares one path. *ret_mode is what the tree has there. */
-static int compare(struct plan *p, const char *path, const struct txn_node *wanted,
-                   uint32_t *ret_mode) {
-        CLEANUP(mounted_state_done) struct mounted_state read = {0};
+static int read_path(const struct plan *p, const char *path, struct mounted_state *ret) {
         errint_t r = txn_path_check(path);
 
         if (r == -EINVAL)
                 return submit_fail_path(p->cli, CTL_FAILED, path,
                                         "a virtual file, not part of the tree");
         if (r == 0)
-                r = mounted_read(p->root, path, &read);
-        if (r < 0)
-                return fail_reading(p, path, r);
-        const struct txn_node now = read.node;
-        *ret_mode = now.mode;
-        if (!g_hash_table_add(p->seen, xstrdup(path)))
+                r = mounted_read(p->root, path, ret);
+        return r < 0 ? fail_reading(p, path, r) : 0;
+}
+
+static int compare(struct plan *p, const char *path, const struct txn_node *now,
+                   const struct txn_node *wanted) {
+        if (read_set_has(p->read, path))
                 return 0;
-        if (S_ISDIR(now.mode) && !S_ISDIR(wanted->mode))
+        read_set_add(p->read, path, now);
+        if (S_ISDIR(now->mode) && !S_ISDIR(wanted->mode))
                 (void)g_hash_table_add(p->gone, xstrdup(path));
-        struct item *x = item_new(p, path, &now, wanted);
+        struct item *x = item_new(p, path, now, wanted);
         if (!x->verb && x->is_directory && p->options.times) {
                 (void)g_hash_table_insert(p->dirs, (void *)(uintptr_t)x->entry.path, x);
         } else if (!x->verb) {
@@ -158,6 +167,15 @@ static int compare(struct plan *p, const char *path, const struct txn_node *want
         }
         bool fits = p->count <= LIMIT_TXN_PATHS && p->bytes <= LIMIT_TXN_CONTENT;
         return fits || p->options.split ? 0 : too_large(p);
+}
+
+/* *ret_mode is what the tree has there. */
+static int delete_path(struct plan *p, const char *path, uint32_t *ret_mode) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+        int exit = read_path(p, path, &now);
+
+        *ret_mode = now.node.mode;
+        return exit ?: compare(p, path, &now.node, &(struct txn_node){0});
 }
 
 static bool is_spared(const struct plan *p, const struct mounted_entry *e) {
@@ -182,38 +200,70 @@ static int holds_spared(const struct plan *p, const char *path, bool *ret) {
         return exit;
 }
 
-int plan_prune(struct plan *p, const char *path) {
+static bool is_never_deleted(void *plan, const char *path, bool is_directory) {
+        const struct plan_options *o = &((const struct plan *)plan)->options;
+
+        return g_strcmp0(strrchr(path, '/') + 1, o->spared) == 0 ||
+               (o->keeps && o->keeps(o->ctx, path, is_directory));
+}
+
+static int prune(struct plan *p, const char *path) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = p->root};
         int exit = S_ISDIR(mounted_type(p->root, path)) ? enter(p, &walk, path) : 0;
 
         for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));) {
                 g_autofree char *parent = g_path_get_dirname(e->path);
                 uint32_t mode = e->is_directory ? S_IFDIR : 0;
-                bool stays = g_hash_table_contains(p->seen, e->path);
-                if (is_spared(p, e) || (p->options.keeps &&
-                                        p->options.keeps(p->options.ctx, e->path, e->is_directory)))
+                bool stays = read_set_has(p->read, e->path);
+                if (is_never_deleted(p, e->path, e->is_directory))
                         continue;
                 /* A directory that goes was searched already. */
                 if (!stays && e->is_directory && !g_hash_table_contains(p->gone, parent))
                         exit = holds_spared(p, e->path, &stays);
                 if (!stays && exit == 0)
-                        exit = compare(p, e->path, &(struct txn_node){0}, &mode);
+                        exit = delete_path(p, e->path, &mode);
                 if (S_ISDIR(mode) && exit == 0)
                         exit = enter(p, &walk, e->path);
         }
         return exit;
 }
 
-int plan_want(struct plan *p, const char *path, const struct txn_node *node) {
-        uint32_t mode = 0;
-        bool holds = false;
-        int exit = compare(p, path, node, &mode);
+int plan_prune(struct plan *p, const char *path) {
+        PRE(!p->pruned);
+        p->pruned = g_strdup(path);
+        read_set_cover(p->read, (struct subtree){path, .pruned = true, is_never_deleted, p});
+        return prune(p, path);
+}
 
-        if (exit != 0 || !S_ISDIR(mode) || S_ISDIR(node->mode))
+void plan_cover(struct plan *p, const char *path, path_test_fn ignores) {
+        read_set_cover(p->read, (struct subtree){path, .ignores = ignores, p->options.ctx});
+}
+
+int plan_keep(struct plan *p, const char *path) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+
+        errint_t r = txn_path_check(path) ?: mounted_read(p->root, path, &now);
+        if (r < 0)
+                return r == -EINVAL || r == -EXDEV ? 0 : fail_reading(p, path, r);
+        return compare(p, path, &now.node, &now.node);
+}
+
+int plan_want(struct plan *p, const char *path, const struct txn_node *node) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+
+        return read_path(p, path, &now) ?: plan_want_instead(p, path, &now.node, node);
+}
+
+int plan_want_instead(struct plan *p, const char *path, const struct txn_node *now,
+                      const struct txn_node *node) {
+        bool holds = false;
+        int exit = compare(p, path, now, node);
+
+        if (exit != 0 || !S_ISDIR(now->mode) || S_ISDIR(node->mode))
                 return exit;
         exit = holds_spared(p, path, &holds);
         if (exit != 0 || !holds)
-                return exit != 0 ? exit : plan_prune(p, path);
+                return exit != 0 ? exit : prune(p, path);
         g_autofree char *why = g_strdup_printf(
                 "replacing this directory would delete a %s in it; move that away first",
                 p->options.spared);
@@ -236,6 +286,17 @@ void plan_note(struct plan *p, const char *verb, const char *from, const char *p
                            .is_directory = is_directory,
                            .from = g_strdup(from)};
         g_ptr_array_add(p->notes, x);
+}
+
+void plan_note_earlier(struct plan *p, struct plan *earlier) {
+        g_ptr_array_sort(earlier->items, by_path);
+        g_ptr_array_extend_and_steal(p->notes, earlier->notes);
+        earlier->notes = g_ptr_array_new();
+        for (guint i = 0; i < earlier->items->len; i++) {
+                const struct item *x = earlier->items->pdata[i];
+                if (x->verb)
+                        plan_note(p, x->verb, NULL, x->entry.path, x->is_directory);
+        }
 }
 
 static void set_path(json_t *o, const char *key, const char *hex_key, const char *path) {
@@ -304,29 +365,28 @@ static void keep_directory_times(struct plan *p) {
 
 GArray *plan_entries(struct plan *p) {
         GArray *all = g_array_new(false, false, sizeof(struct txn_entry));
-        const struct txn_entry nothing = {.path = "/", .action = TXN_CHECK};
 
         keep_directory_times(p);
         for (size_t i = 0; i < p->items->len; i++)
                 g_array_append_val(all, ((struct item *)p->items->pdata[i])->entry);
-        if (all->len == 0)
-                g_array_append_val(all, nothing);
         return all;
 }
 
 bool plan_may_split(struct plan *p) {
         g_autoptr(GArray) all = plan_entries(p);
 
-        return !batches_fit_one(all);
+        return batches_count_first(all) < all->len;
 }
 
-static int send_plan(struct plan *p, bool dry_run) {
-        g_autoptr(GArray) all = plan_entries(p);
-        const struct txn_entry *entries = (void *)all->data;
+static int send_entries(struct plan *p, GArray *all, bool dry_run) {
+        const struct txn_entry nothing = {.path = "/", .action = TXN_CHECK};
         CLEANUP(txn_builder_done) struct txn_builder b;
         errint_t r = 0;
         size_t at = 0;
 
+        if (all->len == 0)
+                g_array_append_val(all, nothing);
+        const struct txn_entry *entries = (void *)all->data;
         txn_builder_init(&b);
         while (at < all->len && (r = txn_builder_add(&b, &entries[at])) == 0)
                 at++;
@@ -339,10 +399,65 @@ static int send_plan(struct plan *p, bool dry_run) {
         return dry_run ? submit_dry_run(p->cli, &b) : submit_txn(p->cli, &b);
 }
 
+/* Call it just after a transaction has returned. After a gap, only a listing shows new names. */
+static int refuse_if_changed(struct plan *p) {
+        const guint planned = p->items->len;
+
+        overlap_update(p->overlap);
+        const char *path = read_set_find_change(p->read, p->overlap, SUSPECT_CERTAIN);
+        int exit = !path && p->pruned && overlap_has_gap(p->overlap) ? prune(p, p->pruned) : 0;
+        if (p->items->len > planned)
+                path = ((const struct item *)p->items->pdata[planned])->entry.path;
+        return exit == 0 && path ? fail_changed(p, path) : exit;
+}
+
+/* If the caller has made changes itself, it is too late to refuse. */
+static int make_changes(struct plan *p, GArray *entries) {
+        const bool begun = p->notes->len > 0;
+        const bool several_steps = begun || batches_count_first(entries) < entries->len;
+        int exit = begun ? 0 : submit_catch_up(p->cli) ?: refuse_if_changed(p);
+
+        if (exit != 0 || (exit = send_entries(p, entries, false)) != 0)
+                return exit;
+        overlap_update_to_own(p->overlap);
+        p->confirmed = !overlap_has_gap(p->overlap) &&
+                       !read_set_find_change(p->read, p->overlap,
+                                             several_steps ? SUSPECT_ALL : SUSPECT_POSSIBLE);
+        return 0;
+}
+
+/* Conditions take room in every node's log, so they are sent only if the feed leaves a doubt. */
+static int change_nothing(struct plan *p, GArray *checks) {
+        g_autoptr(GArray) none = g_array_new(false, false, sizeof(struct txn_entry));
+        int exit = send_entries(p, none, false);
+
+        overlap_update(p->overlap);
+        p->confirmed = !overlap_has_gap(p->overlap) &&
+                       !read_set_find_change(p->read, p->overlap, SUSPECT_ALL);
+        if (exit != 0 || p->confirmed)
+                return exit;
+        exit = send_entries(p, checks, false) ?: refuse_if_changed(p);
+        /* A gap does not count now: comparing again would show no more than this plan has. */
+        p->confirmed = !read_set_find_change(p->read, p->overlap, SUSPECT_POSSIBLE);
+        return exit;
+}
+
 int plan_submit(struct plan *p) {
-        return send_plan(p, false);
+        g_autoptr(GArray) entries = plan_entries(p);
+
+        read_set_add_checks(p->read, entries);
+        if (p->overlap && plan_count(p) == 0)
+                return change_nothing(p, entries);
+        p->confirmed = !p->overlap || !read_set_needs_overlap(p->read);
+        return p->confirmed ? send_entries(p, entries, false) : make_changes(p, entries);
+}
+
+bool plan_is_confirmed(const struct plan *p) {
+        return p->confirmed;
 }
 
 int plan_dry_run(struct plan *p) {
-        return send_plan(p, true);
+        g_autoptr(GArray) entries = plan_entries(p);
+
+        return send_entries(p, entries, true);
 }

@@ -1,17 +1,25 @@
 /* plan.h: turns wanted states of paths into a transaction, and submits it.
  *
- * A plan reads the current state through the mount and keeps only the differences, each on the
- * condition that the path is still as it was read. Paths are those of the tree ("/a/b"). Functions
- * that return int return an exit status, after printing one line if it is not 0. Main thread. */
+ * A plan reads the current state through the mount, and changes only what differs. It holds only if
+ * all that it read is still so at the position of its transaction, including the paths that it
+ * leaves alone. Conditions in the transaction ensure that for paths. New names, and paths for which
+ * the transaction has no room, are looked for in the change feed: before the transaction, to refuse
+ * it, and afterwards, for what was ordered in between (plan_is_confirmed).
+ *
+ * Paths are those of the tree ("/a/b"). Functions that return int return an exit status, after
+ * printing one line if it is not 0. Main thread. */
 #pragma once
 
 #include "cli.h"
 #include "core/txn.h"
+#include "read_set.h"
 
 #include <glib.h>
 
 /* Opens the mount, and resolves its path. False: no tree is mounted there. Prints nothing. */
 bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root);
+/* Whether a directory, which may be missing, is in some tree. Asks no daemon's socket. */
+bool plan_is_in_a_tree(const char *directory);
 /* Opens the daemon's mount and translates a path as the shell has it; NULL means the root.
  * Symlinks in directories are followed, and with `follow` also the last component. The path need
  * not exist. The caller closes *ret_root and frees *ret_path. */
@@ -37,12 +45,14 @@ int plan_protect(const struct cli *cli, int root, struct txn_entry *e);
 struct plan_options {
         bool times;         /* a different mtime alone is a difference */
         bool split;         /* above the size limit, use several transactions instead of refusing */
+        bool is_step;       /* of a larger plan, which looks for overlapping changes itself */
         const char *spared; /* entries of this name are never deleted; may be NULL */
         /* Nor are these, so deleting their directory fails with CTL_CONDITION; may be NULL. */
-        bool (*keeps)(void *ctx, const char *path, bool is_directory);
+        path_test_fn keeps;
         void *ctx;
 };
 struct plan;
+/* Make it before reading anything that it will be based on, and after submit_catch_up. */
 struct plan *plan_new(const struct cli *cli, int root, struct plan_options options);
 void plan_free(struct plan *p);
 DEFINE_FREEP(plan_free, struct plan)
@@ -50,6 +60,15 @@ DEFINE_FREEP(plan_free, struct plan)
 /* Each path once, in any order; `node` is copied. A mode of 0 deletes the path. What a deleted or
  * replaced directory contains is deleted with it. Parents must exist or be wanted. */
 int plan_want(struct plan *p, const char *path, const struct txn_node *node);
+/* Likewise, if `node` was derived from `now`, which the caller has read from the tree. */
+int plan_want_instead(struct plan *p, const char *path, const struct txn_node *now,
+                      const struct txn_node *node);
+/* After all plan_want: the path must stay as it is now, unless the plan changes it. Virtual
+ * files and other filesystems are passed over. */
+int plan_keep(struct plan *p, const char *path);
+/* Nobody else may change the path or anything below it, apart from what `ignores` matches. That
+ * may be NULL, and gets options.ctx. */
+void plan_cover(struct plan *p, const char *path, path_test_fn ignores);
 /* After all plan_want: deletes what is below `path` and was not wanted, except for spared entries
  * and the directories that hold them. */
 int plan_prune(struct plan *p, const char *path);
@@ -58,13 +77,20 @@ int plan_prune(struct plan *p, const char *path);
 void plan_note(struct plan *p, const char *verb, const char *from, const char *path,
                bool is_directory);
 
+/* Notes the changes of a plan that was submitted before this one. */
+void plan_note_earlier(struct plan *p, struct plan *earlier);
+
 size_t plan_count(const struct plan *p); /* paths that differ */
 /* One line per path that differs; with cli->json, one object: {"changes": [...]}. */
 void plan_print(struct plan *p);
-GArray *plan_entries(struct plan *p); /* struct txn_entry, which borrow from the plan */
+GArray *plan_entries(struct plan *p); /* the changes: struct txn_entry, borrowed */
 bool plan_may_split(struct plan *p);  /* false: it fits one transaction */
-/* An empty plan submits nothing, but needs a quorum. CTL_CONDITION: a path changed meanwhile. If
- * it takes several transactions, a line on standard error says so, and how far they got. */
+/* Call it once. An empty plan changes nothing, but needs a quorum. CTL_CONDITION: a path changed
+ * meanwhile. If it takes several transactions, a line on standard error says so, and how far they
+ * got. */
 int plan_submit(struct plan *p);
+/* After plan_submit has succeeded. False: the changes were made, but somebody else's may have come
+ * before them where no condition could notice. The caller has to compare again. */
+bool plan_is_confirmed(const struct plan *p);
 /* Fails as plan_submit would for rules and limits. Several transactions are not checked. */
 int plan_dry_run(struct plan *p);

@@ -106,6 +106,27 @@ int submit_dry_run(const struct cli *cli, struct txn_builder *b) {
         return exit != 0 ? exit : report(cli, &result);
 }
 
+int submit_catch_up(const struct cli *cli) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        CLEANUP(txn_builder_done) struct txn_builder b;
+
+        txn_builder_init(&b);
+        int exit = cli_request(cli, 1, (const char *const[]){"catch-up"}, &result);
+        if (exit != 0 || result.status != CTL_USAGE)
+                return exit ?: report(cli, &result);
+        /* Daemons up to 0.4.0 do not know the request. */
+        errint_t r = txn_builder_add(&b, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
+        return r < 0 ? submit_fail_path(cli, CTL_FAILED, "/", strerror(-r)) : submit_txn(cli, &b);
+}
+
+void submit_try_catch_up(const struct cli *cli) {
+        g_autofree char *error = NULL;
+        struct cli quiet = *cli;
+
+        quiet.error = &error;
+        (void)submit_catch_up(&quiet); /* see submit.h */
+}
+
 static bool parse_id(const char *text, uint32_t *ret) {
         guint64 n = 0;
 

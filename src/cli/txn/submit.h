@@ -15,6 +15,13 @@ int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_n
 bool submit_attempt(const struct cli *cli, struct txn_builder *b);
 /* Fails as the transaction would on this node's tree, and changes nothing. */
 int submit_dry_run(const struct cli *cli, struct txn_builder *b);
+/* Returns when this node shows every change that had returned on any node before the call, and has
+ * sent its own gathered writes. Call it before reading what a change will be based on. It changes
+ * nothing, but needs a quorum. At feature level 1, the node may still be behind. */
+int submit_catch_up(const struct cli *cli);
+/* The same, silently, for a command that goes on to write through the mount and meets any obstacle
+ * there. */
+void submit_try_catch_up(const struct cli *cli);
 /* Parses --owner into the node, and adds TXN_SET_UID and TXN_SET_GID to *set. */
 int submit_take_owner(const struct cli *cli, struct txn_node *node, unsigned *set);
 int submit_take_attributes(const struct cli *cli, struct txn_entry *e); /* --mode and --owner */

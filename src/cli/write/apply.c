@@ -10,7 +10,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define IGNORED ".git" /* neither copied nor deleted */
+#define IGNORED    ".git" /* neither copied nor deleted */
+#define ROUNDS_MAX 4u
 
 struct apply {
         const struct cli *cli;
@@ -53,7 +54,7 @@ static int keep_root(const struct apply *a, struct timestamp mtime) {
 
         node.mtime = mtime;
         return r < 0 ? submit_fail_path(a->cli, CTL_FAILED, "/", strerror(-r))
-                     : plan_want(a->plan, "/", &node);
+                     : plan_want_instead(a->plan, "/", &item.node, &node);
 }
 
 /* `path` is relative to the source, with a leading slash. */
@@ -94,14 +95,53 @@ static int check_plan(const struct apply *a) {
         return check_services(a->cli, (const void *)entries->data, entries->len);
 }
 
+/* Replaces a->plan by a new one, which also lists the changes of the old. */
+static int run_round(struct apply *a) {
+        const struct arguments *args = &a->cli->args;
+        CLEANUP(plan_freep) struct plan *earlier = a->plan;
+
+        a->plan = plan_new(
+                a->cli, a->root,
+                (struct plan_options){.times = arg_given(args, "--times"), .spared = IGNORED});
+        int exit = make_plan(a) ?: check_plan(a);
+        if (exit == 0)
+                exit = arg_given(args, "--dry-run") ? plan_dry_run(a->plan) : plan_submit(a->plan);
+        if (exit == 0 && earlier)
+                plan_note_earlier(a->plan, earlier);
+        return exit;
+}
+
+/* If somebody else's change was ordered just before the transaction, the subtree is a mixture that
+ * nobody has checked. Another round corrects that. */
+static int confirm(struct apply *a) {
+        for (unsigned round = 1; !plan_is_confirmed(a->plan); round++) {
+                const bool changed = plan_count(a->plan) > 0;
+                const int exit = round < ROUNDS_MAX ? run_round(a) : CTL_CONDITION;
+                if (exit != 0 && changed)
+                        return submit_fail_path(
+                                a->cli, CTL_FAILED, a->target,
+                                "incomplete: the changes were applied, but somebody else changed "
+                                "it at the same time; run the command again");
+                if (round == ROUNDS_MAX)
+                        return submit_fail_path(a->cli, exit, a->target,
+                                                "it keeps being changed; nothing was changed");
+                if (exit != 0)
+                        return exit;
+        }
+        return 0;
+}
+
 static int cli_apply(struct cli *cli) {
         struct apply a = {
                 .cli = cli, .source = cli->args.words[0], .to = arg_text(&cli->args, "--to")};
+        const bool dry_run = arg_given(&cli->args, "--dry-run");
         cleanup_free char *target = NULL;
         cleanup_fd int root = -1, source = -1;
         char why[RESOLVE_WHY];
         int exit = submit_take_owner(cli, &a.owner, &a.owner_set);
 
+        if (exit == 0 && !dry_run)
+                exit = submit_catch_up(cli);
         if (exit == 0)
                 exit = plan_locate(cli, a.to, true, &root, &target);
         if (exit != 0 || !target)
@@ -111,24 +151,19 @@ static int cli_apply(struct cli *cli) {
         g_autofree char *parent = g_path_get_dirname(target);
         if (!S_ISDIR(mounted_type(root, parent)))
                 return submit_fail_path(cli, CTL_FAILED, target, "its directory does not exist");
-        CLEANUP(plan_freep)
-        struct plan *plan =
-                plan_new(cli, root,
-                         (struct plan_options){.times = arg_given(&cli->args, "--times"),
-                                               .spared = IGNORED});
         a.source_fd = source;
         a.root = root;
         a.target = target;
-        a.plan = plan;
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
         a.rules = rules;
         exit = submit_load_rules(cli, rules); /* what a rule forces would be listed on every run */
         if (exit == 0)
-                exit = make_plan(&a) ?: check_plan(&a);
+                exit = run_round(&a);
+        if (exit == 0 && !dry_run)
+                exit = confirm(&a);
         if (exit == 0)
-                exit = arg_given(&cli->args, "--dry-run") ? plan_dry_run(plan) : plan_submit(plan);
-        if (exit == 0)
-                plan_print(plan);
+                plan_print(a.plan);
+        plan_free(a.plan);
         return exit;
 }
 
@@ -136,8 +171,8 @@ const struct cli_command command_apply = COMMAND(
         "apply", "DIR", cli_apply, "make a subtree equal to a directory, atomically",
         .help = "Copies what differs in type, content, mode, owner or xattrs, in one "
                 "transaction of at most 16384 paths and 64 MiB. Entries named .git are "
-                "ignored. If a path that it would change has changed meanwhile, nothing "
-                "changes and the exit status is 5.",
+                "ignored. If a path that DIR has, or with --delete any path in the subtree, "
+                "has changed meanwhile, nothing changes and the exit status is 5.",
         .examples = "coterie apply ./config --to /etc/cluster.d/app --delete --dry-run",
         .options = OPTIONS(
                 OPTION("--to PATH",

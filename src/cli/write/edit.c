@@ -203,7 +203,7 @@ static int cli_edit(struct cli *cli) {
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
         int exit = submit_take_attributes(cli, &e.entry)
-                           ?: plan_locate(cli, e.argument, true, &root, &path);
+                           ?: submit_catch_up(cli) ?: plan_locate(cli, e.argument, true, &root, &path);
 
         if (exit != 0 || !path)
                 return exit;

@@ -58,6 +58,8 @@ static int cli_put(struct cli *cli) {
 
         txn_builder_init(&b);
         int exit = take_options(cli, &e);
+        if (exit == 0) /* for the symlinks in the path, and for the checks */
+                exit = submit_catch_up(cli);
         if (exit == 0) /* like O_EXCL, --if-absent does not follow a symlink */
                 exit = plan_locate(cli, argument, e.condition != TXN_IF_ABSENT, &root, &path);
         if (exit != 0 || !path)

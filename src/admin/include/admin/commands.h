@@ -50,3 +50,13 @@ void rules_command(const struct command_targets *t, struct ctl_call *c);
  * refused; its body is the number of steps, in decimal. With `dry-run` as a second word, it is
  * only checked against this node's tree. */
 void txn_command(const struct command_targets *t, struct ctl_call *c);
+
+/* `catch-up` sends this node's gathered writes, and is answered when the node shows every change
+ * that had returned on any node before. It changes nothing, but needs a quorum. At feature level 1
+ * it only sends the writes. */
+void catch_up_command(const struct command_targets *t, struct ctl_call *c);
+
+/* `events [SINCE]` answers at once with the change feed's lines after that position, if one is
+ * given, and a last line of JSON: "position" is the next SINCE, "complete" is false if lines were
+ * left out, and "node" and "pid" are those that the caller's own events have. */
+void events_command(const struct command_targets *t, struct ctl_call *c);

@@ -15,6 +15,7 @@ errint_t feed_server_start(struct feed *feed, struct fs *fs, struct feed_server 
 /* Call after the engine has stopped. Sends the remaining events and frees s, which may be NULL. */
 void feed_server_stop(struct feed_server *s);
 void feed_command(struct feed_server *s, struct ctl_call *c);
+struct feed *feed_server_feed(const struct feed_server *s);
 
 /* For a restart, while no command runs. A paused server answers nobody. */
 void feed_server_pause(struct feed_server *s);
