@@ -7,7 +7,8 @@ from pathlib import Path
 from daemon import BIN, Daemon
 from harness import Context, eq, group_options, test
 from machine import need_program, run
-from test_txn import apply_racing, refused, source
+from relay import Relay
+from test_txn import refused, source
 from transactions import CONDITION_FAILED, put, snapshot
 
 group_options(__name__, labels=['asan-nightly'])
@@ -104,8 +105,8 @@ def a_symlink_that_appears_later_is_not_followed(t: Context) -> None:
         (d.mnt / 'drop/dir').rmdir()
         plant(d.mnt / 'drop/dir', '../private')
         eq(b'does not exist' in process.communicate()[1], True)
-    done = apply_racing(t, d, 'ln -s ../private drop/app', source(t, {'key': 'new'}), '--to',
-                        d.mnt / 'drop/app')
+    done = Relay(d, before='ln -s ../private drop/app').coterie(
+        'apply', source(t, {'key': 'new'}), '--to', d.mnt / 'drop/app')
     refused(done, CONDITION_FAILED, 'it exists')
     eq(snapshot(d.mnt / 'private'), before)
 
