@@ -9,7 +9,6 @@ import os
 import signal
 import sys
 import time
-import traceback
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -45,7 +44,7 @@ def run_one(test, cluster):
         raise
     except BaseException as e:
         signal.alarm(0)
-        why, short = traceback.format_exc(), [failures.headline(e), *failures.details(e, 15), *cluster.notes]
+        why, short = failures.explain(e), [failures.headline(e), *failures.values(e), *failures.details(e, 15), *cluster.notes]
         try:
             return why + cluster.logs(), short + cluster.short_stacks()
         except BaseException as e:

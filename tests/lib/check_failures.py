@@ -34,6 +34,12 @@ def is_missing(t):
 @test(needs_fuse=False, timeout=0.25)
 def hangs(t):
     time.sleep(60)
+def contains(text, word):
+    eq(word in text, True)
+@test(needs_fuse=False)
+def hides_its_values(t):
+    lines = ['first', 'x' * 1000000]
+    contains(lines[0], 'second')
 '''
 
 
@@ -117,7 +123,11 @@ def of_a_runner():
     eq(end[2:4], ['FAILED   says_much: much: (test_some.py:14)', ' ' * 9 + 'line 0'])
     eq(end[2 + LINES:4 + LINES], [' ' * 9 + 'line %d' % (LINES - 1), ' ' * 9 + '... and more, above'])
     eq(end[4 + LINES:], ["FAILED   is_missing: FileNotFoundError: [Errno 2] No such file or directory: '/nowhere' (test_some.py:17)",
-                         'FAILED   hangs: no report: ended by the time limit of 0.5 s', '1 passed, 4 failed, 0 skipped'])
+                         'FAILED   hangs: no report: ended by the time limit of 0.5 s',
+                         'FAILED   hides_its_values: got False, wanted True (test_some.py:22)',
+                         ' ' * 9 + "text = 'first'", ' ' * 9 + "word = 'second'", '1 passed, 5 failed, 0 skipped'])
+    outer = said[said.index('--- variables of hides_its_values (test_some.py)') + 1]
+    assert outer.startswith("    lines = ['first', 'xxx") and len(outer) < 3000, outer[:100]
     return True
 
 

@@ -115,8 +115,8 @@ def run_one(entry, directory, target, report):
     except Skip as e:
         outcome.update(result='skipped', why=str(e))
     except BaseException as e:
-        outcome['why'] = traceback.format_exc()
-        outcome['short'] = [failures.headline(e), *failures.details(e)]
+        outcome['why'] = failures.explain(e)
+        outcome['short'] = [failures.headline(e), *failures.values(e), *failures.details(e)]
         for d in context.daemons:
             tail = d.log_tail(1500)
             if tail:

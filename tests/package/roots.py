@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+import failures
 from machine import Skip
 from registry import group_options, test  # noqa: F401 - tests import them from here
 
@@ -97,6 +98,7 @@ class Tests:
         except Exception as e:  # noqa: BLE001 - a test may fail in any way
             self.counts['failed'] += 1
             print('failed   %s: %s: %s' % (function.__name__, type(e).__name__, e))
+            print(failures.explain(e))
         else:
             self.counts['passed'] += 1
             print('passed   %s%s' % (function.__name__, '  ' + note if note else ''))
