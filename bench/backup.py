@@ -55,7 +55,7 @@ def spread(seconds: tuple[float, ...]) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
+    parser.add_argument('--bin', type=Path, default=Path('build/release/bin'), help='the programs')
     parser.add_argument('--files', type=int, default=1_000_000)
     parser.add_argument('--directories', type=int, default=1)
     parser.add_argument('--rounds', type=int, default=5)

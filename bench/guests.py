@@ -93,7 +93,7 @@ def report(rounds: dict[str, list[dict[str, float]]]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=ROOT / 'build' / 'bin')
+    parser.add_argument('--bin', type=Path, default=ROOT / 'build/release/bin')
     parser.add_argument('--pmxcfs', type=Path, metavar='PROGRAM')
     parser.add_argument('--guests', type=int, default=10000)
     parser.add_argument('--rounds', type=int, default=9)

@@ -173,7 +173,7 @@ def measure_reverts(programs: Path) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=Path('build/bin'))
+    parser.add_argument('--bin', type=Path, default=Path('build/release/bin'))
     parser.add_argument('--rounds', type=int, default=20, help='of 4,000 replaces on each side')
     parser.add_argument('--only', choices=('replaces', 'queries', 'reverts'))
     options = parser.parse_args()

@@ -100,7 +100,7 @@ def measure(c: Any, work: Path, count: int, rounds: int) -> list[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
+    parser.add_argument('--bin', type=Path, default=Path('build/release/bin'), help='the programs')
     parser.add_argument('--count', type=int, default=100, help='replaces per round')
     parser.add_argument('--rounds', type=int, default=3)
     parser.add_argument('sizes', nargs='*', type=int, default=[3, 5, 9], metavar='NODES')

@@ -374,7 +374,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('benchmark', choices=benchmarks)
-    parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
+    parser.add_argument('--bin', type=Path, default=Path('build/release/bin'), help='the programs')
     parser.add_argument('--dir', default='/var/tmp', help='on the disk to be measured')
     parser.add_argument('--runs', type=int, default=5)
     parser.add_argument('--mib', type=int, default=256, help='of data, for sync, verify and memory')

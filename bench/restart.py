@@ -124,7 +124,7 @@ def measure(target: Target, files: int, restarts: int, crash: bool) -> list[floa
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=Path('build/bin'), help='the programs')
+    parser.add_argument('--bin', type=Path, default=Path('build/release/bin'), help='the programs')
     parser.add_argument('--cluster', action='store_true',
                         help='three nodes, with a writer on a second one too')
     parser.add_argument('--crash', action='store_true',

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""bench/rules.py [--bin build/bin] [--guests N]: what path rules cost. Run as root.
+"""bench/rules.py [--bin build/release/bin] [--guests N]: what path rules cost. Run as root.
 
 Imports a pmxcfs database with many guests on 32 nodes, with and without its rule. Then, in
 alternating rounds, creates and removes guests and reports the daemon's processor time.
@@ -73,7 +73,8 @@ def measure(base: Path, guests: int, daemons: list[daemon.Daemon]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=daemon.BIN)
+    parser.add_argument('--bin', type=Path,
+                        default=os.environ.get('COTERIE_BIN', 'build/release/bin'))
     parser.add_argument('--guests', type=int, default=10000)
     args = parser.parse_args()
     daemon.BIN = args.bin.resolve()

@@ -2,14 +2,14 @@
 # Latencies of a standalone Coterie beside those of ext4 and of libfuse's passthrough_ll on tmpfs, taken in turns in one run: what counts
 # are the ratios. Needs root, a C compiler, libfuse3-dev (passthrough_ll is one of its examples) and python3.
 # usage: sudo bench/standalone.sh [--build DIR] [--disk DIR] [--rounds N] [--count N] [--only OP,...] [--out FILE]
-#   --build  where bin/coteried is (build)
+#   --build  where bin/coteried is (build/release)
 #   --disk   a directory on ext4, for ext4's figures and for Coterie's database (/var/tmp)
 #   --rounds how often everything is measured (5); the median of the rounds is reported
 #   --count  operations per measurement (4000; fewer where one takes long)
 #   --out    all measurements, one JSON object a line
 set -euo pipefail
 cd "$(dirname "$0")/.."
-build=build disk=/var/tmp rounds=5 count=4000 only="" out=""
+build=build/release disk=/var/tmp rounds=5 count=4000 only="" out=""
 while [ $# -gt 0 ]; do
         case $1 in
         --build) build=$2 ;;

@@ -1,9 +1,10 @@
 # Link-time optimization of the daemons. A request passes through many small functions of several
-# layers, mostly with cold caches, so inlining across files saves processor time.
+# layers, mostly with cold caches, so inlining across files saves processor time. It adds a minute to
+# each build, so only the packages and the preset `release`, which the benchmarks use, turn it on.
 #
 # The libraries hold both machine code and gcc's intermediate code. Only the daemons are linked from
 # the latter: for every test program it would multiply the build time.
-option(COTERIE_LTO "link-time optimization of the daemons (gcc, release builds)" ON)
+option(COTERIE_LTO "link-time optimization of the daemons (gcc, release builds)" OFF)
 if(NOT CMAKE_C_COMPILER_ID STREQUAL GNU OR NOT CMAKE_BUILD_TYPE MATCHES ^Rel OR COTERIE_SANITIZE)
   set(COTERIE_LTO OFF)
 endif()

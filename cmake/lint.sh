@@ -29,11 +29,11 @@ shell() {
 clang() {
   need clang
   python3 - "$source" "$build" <<'END' | xargs -0 -P "$(nproc)" -n 1 bash -c || bad=1
-import json, shlex, sys
+import json, re, shlex, sys
 for entry in json.load(open(sys.argv[2] + '/compile_commands.json')):
     if not entry['file'].startswith(sys.argv[1] + '/src/'):
         continue
-    words = shlex.split(entry['command'])
+    words = shlex.split(re.sub(r' -Winvalid-pch .*cmake_pch\.h"?', '', entry['command']))  # clang cannot read gcc's precompiled header
     while not words[0].startswith('-'):
         del words[0]  # the compiler and what stands before it
     at = words.index('-o')

@@ -1,5 +1,5 @@
-# Every entry has one tier label: quick, full or nightly. Further labels choose its build in the
-# full tier; docs/CONTRIBUTING.md lists them.
+# Every entry has one tier label: quick, standard, full or nightly. Further labels choose its build
+# in the full tier; docs/CONTRIBUTING.md lists them.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
 # coterie_python_tests(): the entries that this folder's run.py derives from its tests (lib/registry.py).
@@ -20,6 +20,7 @@ function(coterie_unit name)
     target_link_libraries(unit_${name} PRIVATE coterie_${layer})
   endforeach()
   target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK)
+  target_compile_options(unit_${name} PRIVATE -O0) # optimizing the assertions takes longer than running them
   target_link_options(unit_${name} PRIVATE -Wl,--wrap=_mark_point,--wrap=_tcase_add_test) # unit.c
   target_include_directories(unit_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/unit
     ${CMAKE_SOURCE_DIR}/src/${name}) # private headers of the layer under test
@@ -82,7 +83,7 @@ endforeach()
 
 # Starts first, so that the tests of upgrades seldom wait for the earlier releases.
 add_test(NAME lib.releases COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lib/releases.py ${CMAKE_BINARY_DIR})
-set_tests_properties(lib.releases PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 1000 PROCESSORS 2)
+set_tests_properties(lib.releases PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 1000)
 
 # What the runners and tools/test.sh say about what failed.
 add_test(NAME lib.failures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/check_failures.py)

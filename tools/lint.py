@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Runs the linters on every source file that tools/lint-exempt.txt does not list."""
 import argparse
+import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -20,6 +22,7 @@ TIDY_BATCH = 16  # files per process; starting one costs more than checking most
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
 SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=3000')
 IGNORE_GCC_FLAGS = ('-Wno-ignored-optimization-argument',)  # such as -ffat-lto-objects
+PRECOMPILED_HEADER = re.compile(r' -Winvalid-pch .*cmake_pch\.h"?')
 
 
 def language(path: Path) -> str | None:
@@ -66,6 +69,14 @@ def files_to_check() -> dict[str, list[str]]:
     return files
 
 
+def write_compile_commands(build: str, directory: str) -> None:
+    """Copies the build's commands without its precompiled header, which clang cannot read."""
+    entries = json.loads(Path(build, 'compile_commands.json').read_text())
+    for entry in entries:
+        entry['command'] = PRECOMPILED_HEADER.sub('', entry['command'])
+    Path(directory, 'compile_commands.json').write_text(json.dumps(entries))
+
+
 def run(command: list[str], files: list[str]) -> bool:
     if not shutil.which(command[0]):
         print(f'{command[0]} is not installed; run tools/install-packages.sh --tests')
@@ -105,8 +116,12 @@ def main() -> int:
         return 0 if run([CLANG_FORMAT, '-i'], files['c']) else 1
 
     chosen = options.only or LINTERS
-    if 'clang-tidy' in chosen and not Path(build, 'compile_commands.json').exists():
-        sys.exit(f'lint.py: {build} has no compile_commands.json; run cmake -B {build} -G Ninja')
+    commands = tempfile.TemporaryDirectory()
+    if 'clang-tidy' in chosen:
+        if not Path(build, 'compile_commands.json').exists():
+            sys.exit(f'lint.py: {build} has no compile_commands.json; '
+                     f'run cmake -B {build} -G Ninja')
+        write_compile_commands(build, commands.name)
     words = IGNORE_GCC_FLAGS + (() if options.deep else SHORT_ANALYSIS)
     # A header borrows the flags of a file nearby, whose program may use fewer layers.
     includes = tuple(f'-I{path.resolve()}' for path in sorted(Path('src').glob('*/include')))
@@ -114,7 +129,7 @@ def main() -> int:
     linters = {
         'clang-format': ([CLANG_FORMAT, '--dry-run', '-Werror'], files['c']),
         # Headers are checked by themselves, so exempt headers raise nothing where included.
-        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', build, *extra], files['c']),
+        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', commands.name, *extra], files['c']),
         'flake8': (['flake8'], files['python']),
         # Exempt modules have no annotations, but new code may import and call them.
         'mypy': (['mypy', '--strict', '--allow-untyped-calls', '--follow-imports=silent',
@@ -129,6 +144,7 @@ def main() -> int:
         passed = run(command, paths)
         failed += not passed
         print(f'{"passed" if passed else "failed":8} {name} ({len(paths)} files)')
+    commands.cleanup()
     print(f'{len(chosen) - failed} passed, {failed} failed')
     return 1 if failed else 0
 

@@ -13,7 +13,7 @@ esac
 dir=${1:-build/package}
 
 umask 022 # what is installed must be readable
-cmake -S . -B "$dir" -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DCMAKE_INSTALL_PREFIX=/usr -DBUILD_TESTING=OFF >/dev/null
+cmake -S . -B "$dir" -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DCMAKE_INSTALL_PREFIX=/usr -DBUILD_TESTING=OFF -DCOTERIE_LTO=ON >/dev/null
 ninja -C "$dir" --quiet
 rm -f "$dir"/*.deb "$dir"/*.ddeb "$dir"/*.tar.gz
 (cd "$dir" && cpack -G DEB && cpack --config CPackSourceConfig.cmake -G TGZ) >"$dir/cpack.log" 2>&1 || { cat "$dir/cpack.log" >&2; exit 1; }

@@ -307,8 +307,8 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add('--bin', type=existing, default=str(ROOT / 'build/bin'), metavar='DIR',
-        help='directory of coteried and coterie (default: build/bin)')
+    add('--bin', type=existing, default=str(ROOT / 'build/release/bin'), metavar='DIR',
+        help='directory of coteried and coterie (default: build/release/bin)')
     add('--pmxcfs', type=existing, metavar='PATH', help='a pmxcfs binary to compare with')
     add('--baseline', type=existing, metavar='DIR', help='another build of Coterie to compare with')
     add('--no-etcd', action='store_true', help='leave etcd out although it is installed')

@@ -100,7 +100,7 @@ def cell(contender: Filesystem, cluster: Cluster, fault: str, fsync: bool, secon
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--bin', type=Path, default=ROOT / 'build/bin', metavar='DIR')
+    parser.add_argument('--bin', type=Path, default=ROOT / 'build/release/bin', metavar='DIR')
     parser.add_argument('--pmxcfs', type=Path, metavar='PATH', help='a binary to compare with')
     parser.add_argument('--seconds', type=float, default=15, help='per row and program')
     options = parser.parse_args()

@@ -84,7 +84,7 @@ def main():
     parser.add_argument('--runs', type=int, default=5)
     parser.add_argument('--fs', default='ext4,xfs,btrfs')
     parser.add_argument('--images', default='/var/tmp')
-    parser.add_argument('--bin', default=str(daemon.BIN))
+    parser.add_argument('--bin', default=os.environ.get('COTERIE_BIN', str(ROOT / 'build/release/bin')))
     parser.add_argument('--out', help='JSON of every run')
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args()

@@ -1,6 +1,4 @@
 # The pmxcfs profile: coteried-pmxcfs. Only this folder links librrd.
-pkg_check_modules(QB REQUIRED IMPORTED_TARGET libqb>=2.0)
-pkg_check_modules(RRD REQUIRED IMPORTED_TARGET librrd>=1.7)
 coterie_library(profile USES base core store net fs config engine admin daemon pmxcfs_rules
   LIBS PkgConfig::QB PkgConfig::RRD PkgConfig::NETTLE)
 

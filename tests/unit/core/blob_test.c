@@ -3,10 +3,10 @@
 
 #include <pthread.h>
 
-#define MAX (10 * BLOB_CHUNK)
+#define SIZE_LIMIT (10 * BLOB_CHUNK)
 
 static void assert_is(const struct blob *b, const uint8_t *p, size_t n) {
-        static uint8_t got[MAX + 1];
+        static uint8_t got[SIZE_LIMIT + 1];
         ck_assert_uint_eq(blob_size(b), n);
         ck_assert_uint_eq(blob_read(b, 0, got, sizeof(got)), n);
         if (n > 0)
@@ -109,7 +109,7 @@ END_TEST
 
 /* One random edit, made on a flat buffer as well. */
 static size_t edit_both(struct blob **b, uint8_t *flat, size_t size, uint64_t *state) {
-        static uint8_t data[MAX], next[MAX];
+        static uint8_t data[SIZE_LIMIT], next[SIZE_LIMIT];
         struct extent extents[4];
         size_t n = next_random(state) % 5, bytes = 0;
         uint64_t keep = next_random(state) % 3 ? BLOB_KEEP_ALL : next_random(state) % (size + 10), end = 0;
@@ -118,8 +118,8 @@ static size_t edit_both(struct blob **b, uint8_t *flat, size_t size, uint64_t *s
                          len = next_random(state) % (next_random(state) % 2 ? 20 : 30000);
                 if (next_random(state) % 3 == 0)
                         at = (at + BLOB_CHUNK - 1) / BLOB_CHUNK * BLOB_CHUNK;
-                if (at + len > MAX)
-                        len = at < MAX ? MAX - at : 0;
+                if (at + len > SIZE_LIMIT)
+                        len = at < SIZE_LIMIT ? SIZE_LIMIT - at : 0;
                 extents[i] = (struct extent){at, len, next_random(state) % 3 ? EXTENT_DATA : EXTENT_ZERO};
                 end = at + len;
                 if (extents[i].kind == EXTENT_DATA) {
@@ -127,7 +127,7 @@ static size_t edit_both(struct blob **b, uint8_t *flat, size_t size, uint64_t *s
                                 data[bytes++] = next_random(state) % 8 ? (uint8_t)(at % 3) : 0;
                 }
         }
-        uint64_t cut = next_random(state) % 3 ? BLOB_KEEP_ALL : next_random(state) % MAX;
+        uint64_t cut = next_random(state) % 3 ? BLOB_KEEP_ALL : next_random(state) % SIZE_LIMIT;
         size_t kept = MIN_OF(keep, size), now = cut == BLOB_KEEP_ALL ? MAX_OF(kept, n > 0 ? end : 0) : cut, pos = 0;
         memset(next, 0, sizeof(next));
         if (kept > 0)
@@ -137,9 +137,9 @@ static size_t edit_both(struct blob **b, uint8_t *flat, size_t size, uint64_t *s
                         next[extents[i].offset + j] = extents[i].kind == EXTENT_DATA ? data[pos++] : 0;
         }
         CLEANUP(blob_unrefp) struct blob *source = NULL, *from = NULL;
-        ck_assert_int_eq(blob_from_bytes(next, next_random(state) % 2 ? MAX : end, &source), 0);
-        memset(next + now, 0, MAX - now);
-        memcpy(flat, next, MAX);
+        ck_assert_int_eq(blob_from_bytes(next, next_random(state) % 2 ? SIZE_LIMIT : end, &source), 0);
+        memset(next + now, 0, SIZE_LIMIT - now);
+        memcpy(flat, next, SIZE_LIMIT);
         struct blob *edited = NULL;
         ck_assert_int_eq(blob_edit(*b, keep, extents, n, data, bytes, cut, &edited), 0);
         ck_assert_int_eq(blob_edit_from(*b, keep, extents, n, source, cut, &from), 0);
@@ -151,7 +151,7 @@ static size_t edit_both(struct blob **b, uint8_t *flat, size_t size, uint64_t *s
 }
 
 START_TEST(random_edits) {
-        static uint8_t flat[MAX];
+        static uint8_t flat[SIZE_LIMIT];
         uint64_t state = (uint64_t)_i;
         size_t size = 0;
         struct blob *b = NULL;
@@ -244,7 +244,7 @@ END_TEST
 
 /* The sum over the chunks is carried from version to version; it must be what counting anew gives. */
 START_TEST(sums_roll) {
-        static uint8_t flat[MAX];
+        static uint8_t flat[SIZE_LIMIT];
         uint64_t state = 1000 + (uint64_t)_i;
         size_t size = 0;
         struct blob *b = NULL;

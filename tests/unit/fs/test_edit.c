@@ -4,10 +4,10 @@
 
 #include "write/edit.h"
 
-#define MAX 4096u
+#define SIZE_LIMIT 4096u
 
 struct plain {
-        uint8_t bytes[MAX];
+        uint8_t bytes[SIZE_LIMIT];
         size_t size;
 };
 static void plain_extend(struct plain *p, size_t size) {
@@ -34,7 +34,7 @@ static void check_form(const struct edit *e) {
 
 static void step(struct edit *e, struct plain *p, uint64_t *seed) {
         uint64_t r = next_random(seed);
-        size_t at = r % (MAX - 256), len = 1 + (r >> 16) % (r >> 60 ? 40 : 256), kind = (r >> 40) % 16;
+        size_t at = r % (SIZE_LIMIT - 256), len = 1 + (r >> 16) % (r >> 60 ? 40 : 256), kind = (r >> 40) % 16;
         if (kind < 11) {
                 plain_extend(p, at + len);
                 for (size_t i = 0; i < len; i++)

@@ -1,0 +1,48 @@
+# Most sources are short, so the compiler spends much of its time on the same system headers.
+option(COTERIE_PCH "precompile the common system headers" ON)
+
+# The targets that compile sources in DIRECTORY and below it.
+function(coterie_compiled_targets directory result)
+  get_directory_property(targets DIRECTORY ${directory} BUILDSYSTEM_TARGETS)
+  get_directory_property(subdirectories DIRECTORY ${directory} SUBDIRECTORIES)
+  set(found)
+  foreach(target ${targets})
+    get_target_property(type ${target} TYPE)
+    if(type MATCHES "^(EXECUTABLE|STATIC_LIBRARY)$")
+      list(APPEND found ${target})
+    endif()
+  endforeach()
+  foreach(subdirectory ${subdirectories})
+    coterie_compiled_targets(${subdirectory} below)
+    list(APPEND found ${below})
+  endforeach()
+  set(${result} ${found} PARENT_SCOPE)
+endfunction()
+
+# coterie_precompile(): every program and static library defined so far shares the precompiled
+# headers. A compiler accepts them only at the level of optimization that made them, so the
+# targets with the option -O0 share a second set.
+function(coterie_precompile)
+  if(NOT COTERIE_PCH)
+    return()
+  endif()
+  coterie_compiled_targets(${CMAKE_SOURCE_DIR} targets)
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/headers.c CONTENT "")
+  foreach(owner coterie_headers coterie_headers_O0)
+    add_library(${owner} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/headers.c)
+    target_link_libraries(${owner} PRIVATE PkgConfig::GLIB)
+    target_compile_options(${owner} PRIVATE -pthread)
+    target_precompile_headers(${owner} PRIVATE ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/system_headers.h)
+  endforeach()
+  target_compile_options(coterie_headers_O0 PRIVATE -O0)
+  foreach(target ${targets})
+    get_target_property(options ${target} COMPILE_OPTIONS)
+    if(-O0 IN_LIST options)
+      target_precompile_headers(${target} REUSE_FROM coterie_headers_O0)
+    else()
+      target_precompile_headers(${target} REUSE_FROM coterie_headers)
+    endif()
+    target_include_directories(${target} SYSTEM PRIVATE ${GLIB_INCLUDE_DIRS})
+    target_compile_options(${target} PRIVATE -pthread) # clang wants it on both sides or neither
+  endforeach()
+endfunction()
