@@ -1,63 +1,12 @@
 """What released versions wrote (tests/data/released) opens whole and takes writes."""
 import errno
-import hashlib
 import json
-import os
-import re
-import stat
 import subprocess
-from pathlib import Path
-from urllib.parse import quote
 
-from daemon import BIN
 from harness import eq, fails, group_options, test
+from released_files import DATA, compare, coterie, describe, same_contents, same_lines, unpack
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
-
-DATA = Path(__file__).resolve().parent.parent / 'data' / 'released'
-
-
-def describe(root, name=b'.'):
-    """Yields the manifest's line for each name in the tree."""
-    path = os.path.join(bytes(root), name)
-    s = os.lstat(path)
-    line = (f'{quote(name)} {stat.filemode(s.st_mode)} {s.st_uid}:{s.st_gid} links={s.st_nlink} '
-            f'mtime={s.st_mtime_ns} atime={s.st_atime_ns} ctime={s.st_ctime_ns} '
-            f'inode={s.st_ino} blocks={s.st_blocks}')
-    if stat.S_ISREG(s.st_mode):
-        with open(path, 'rb') as f:
-            line += f' size={s.st_size} sha256={hashlib.sha256(f.read()).hexdigest()}'
-    elif stat.S_ISLNK(s.st_mode):
-        line += f' target={quote(os.readlink(path))}'
-    elif stat.S_ISCHR(s.st_mode) or stat.S_ISBLK(s.st_mode):
-        line += f' device={os.major(s.st_rdev)}:{os.minor(s.st_rdev)}'
-    for key in sorted(map(os.fsencode, os.listxattr(path, follow_symlinks=False))):
-        value = os.getxattr(path, key, follow_symlinks=False)
-        shown = value.hex() if len(value) <= 64 else 'sha256:' + hashlib.sha256(value).hexdigest()
-        line += f' xattr:{quote(key)}={shown}'
-    yield line
-    if stat.S_ISDIR(s.st_mode):
-        for child in sorted(os.listdir(path)):
-            yield from describe(root, os.path.join(name, child))
-
-
-def same_lines(got, wanted):
-    for a, b in zip(got, wanted, strict=True):
-        eq(a, b)
-
-
-def compare(d, manifest):
-    same_lines(describe(d.mnt), re.findall(r'^\..*', manifest, re.M))
-    for key, value in re.findall(r'^setting (\w+)=(.*)', manifest, re.M):
-        eq(d.coterie('get', key).stdout.strip(), value, key)
-    log = json.loads(d.coterie('log', '--json').stdout)
-    for entry, old in zip(log, map(json.loads, re.findall('^log (.*)', manifest, re.M)),
-                          strict=True):
-        eq({key: entry[key] for key in old}, old)  # later versions may add keys
-
-
-def coterie(*argv):
-    return subprocess.check_output([BIN / 'coterie', *argv], text=True)
 
 
 def verify(t, name):
@@ -100,20 +49,9 @@ def from_a_backup(t):
     verify(t, 'backup')
 
 
-def unpack_0_2_0(t):
-    subprocess.run(['tar', '-C', t.dir, '-xf', DATA / '0.2.0/fixtures.tar.zst'], check=True)
-    return t.dir / 'expected'
-
-
-def same_contents(root, expected):
-    """Compares what a revert or a restore brings back: no times, numbers or link counts."""
-    lines = [re.sub(r' links=.* blocks=\d+', '', line) for line in describe(root)]
-    same_lines(lines[1:], expected.read_text().splitlines())
-
-
 @test
 def a_database_keeps_its_rules_and_history(t):
-    expected, db = unpack_0_2_0(t), t.dir / 'db/tree.db'
+    expected, db = unpack(t.dir, '0.2.0'), t.dir / 'db/tree.db'
     coterie('check', db)
     d = t.daemon(db=db)
     compare(d, (expected / 'manifest').read_text())
@@ -130,14 +68,14 @@ def a_database_keeps_its_rules_and_history(t):
 
 @test
 def a_backup_of_format_2_is_restored(t):
-    expected, db = unpack_0_2_0(t), t.dir / 'restored.db'
+    expected, db = unpack(t.dir, '0.2.0'), t.dir / 'restored.db'
     coterie('restore', t.dir / 'tree.backup', '--db', db)
     same_contents(t.daemon(db=db).mnt, expected / 'last-backup')
 
 
 @test
 def a_repository_and_its_stream_are_restored(t):
-    expected = unpack_0_2_0(t)
+    expected = unpack(t.dir, '0.2.0')
     coterie('repo', 'init', t.dir / 'imported')
     coterie('repo', 'import', t.dir / 'imported', t.dir / 'stream')
     for repo in t.dir / 'repo', t.dir / 'imported':

@@ -3,35 +3,13 @@ import errno
 import json
 import os
 import re
-import subprocess
 
 from harness import eq, fails, group_options, test
-from test_released import DATA, compare, coterie, describe, same_contents, same_lines
+from released_files import (as_member, compare, complaints_about_notes, coterie,
+                            restore_backup_and_dump, restore_repositories, revert_to_each,
+                            same_as_archived, same_contents, same_lines, stop_and_check, unpack)
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
-
-
-def unpack(t):
-    subprocess.run(['tar', '-C', t.dir, '--warning=no-timestamp', '-xf',
-                    DATA / '0.3.0/fixtures.tar.zst'], check=True)
-    return t.dir / 'expected'
-
-
-def same_as_archived(root, expected):
-    """Compares all that an archive holds: also link counts and modification times."""
-    lines = [re.sub(r' atime=.* blocks=\d+', '', line) for line in describe(root)]
-    same_lines(lines[1:], expected.read_text().splitlines())
-
-
-def stop_and_check(d):
-    d.stop()
-    coterie('check', d.db)
-
-
-def revert_to_each(d, expected, prefix, positions):
-    for position in positions:
-        d.coterie('revert', d.mnt, '--to', position)
-        same_contents(d.mnt, expected / f'{prefix}-{position}')
 
 
 def versions(text):
@@ -42,7 +20,7 @@ def versions(text):
 
 @test
 def a_database_keeps_its_history_and_its_unfinished_revert(t):
-    expected, db = unpack(t), t.dir / 'db/tree.db'
+    expected, db = unpack(t.dir, '0.3.0'), t.dir / 'db/tree.db'
     coterie('check', db)
     d = t.daemon(db=db)
     eq(d.status()['feature_level'], 3)
@@ -65,7 +43,7 @@ def a_database_keeps_its_history_and_its_unfinished_revert(t):
 
 @test
 def a_history_begun_by_0_2_0_is_whole(t):
-    expected, db = unpack(t), t.dir / 'upgraded/tree.db'
+    expected, db = unpack(t.dir, '0.3.0'), t.dir / 'upgraded/tree.db'
     coterie('check', db)
     d = t.daemon(db=db)
     eq(d.status()['feature_level'], 2)
@@ -75,7 +53,7 @@ def a_history_begun_by_0_2_0_is_whole(t):
 
 @test
 def an_interrupted_repair_is_finished(t):
-    expected = unpack(t)
+    expected = unpack(t.dir, '0.3.0')
     d = t.daemon(db=t.dir / 'repairing/tree.db')
     same_contents(d.mnt, expected / 'repairing')
     (d.mnt / 'more').write_text('more')
@@ -84,45 +62,25 @@ def an_interrupted_repair_is_finished(t):
 
 @test
 def a_member_keeps_its_name_and_its_conflicts(t):
-    expected, db = unpack(t), t.dir / 'member/tree.db'
+    expected, db = unpack(t.dir, '0.3.0'), t.dir / 'member/tree.db'
     eq(coterie('conflicts', 'show', '/both', '--content', '--db', db),
        (expected / 'conflict').read_text())
-    d = t.daemon(db=db, start=False)
-    # In a new network namespace it finds no corosync, so its name can only come from its files.
-    command = ['unshare', '--net', *(word for word in d.command() if word != '--standalone')]
-    d.command = lambda: command
-    d.start()
+    d = as_member(t.daemon(db=db, start=False)).start()
     same_contents(d.mnt, expected / 'member')
     eq(os.readlink(d.mnt / '.coterie/local'), (expected / 'local').read_text().strip())
     stop_and_check(d)
-    eq(re.findall(r'.*(?:tree\.db-no[td]e|\bnote\b).*', d.log.read_text()), [], 'complaints')
+    eq(complaints_about_notes(d), [])
 
 
 @test
 def a_backup_and_a_dump_are_restored(t):
-    expected, db = unpack(t), t.dir / 'restored.db'
-    coterie('restore', t.dir / 'tree.backup', '--db', db)
-    restored, loaded = t.daemon('restored', db=db), t.daemon('loaded')
-    eq(restored.status()['feature_level'], 3)
-    loaded.coterie('load', t.dir / 'tree.tar', '--numeric-owner')
-    for d in restored, loaded:
-        same_as_archived(d.mnt, expected / 'portable')
-        stop_and_check(d)
+    restore_backup_and_dump(t, unpack(t.dir, '0.3.0'))
 
 
 @test
 def repositories_and_a_stream_are_restored(t):
-    expected, db = unpack(t), t.dir / 'restored.db'
-    coterie('repo', 'init', t.dir / 'imported')
-    coterie('repo', 'import', t.dir / 'imported', t.dir / 'stream', '--sync-level', 'none')
-    for name, prefix, count in ('repo', 'repo', 3), ('imported', 'repo', 3), ('mixed', 'mixed', 1):
-        coterie('repo', 'verify', t.dir / name)
-        manifests = list(expected.glob(prefix + '-*'))
-        eq(len(manifests), count)
-        for manifest in manifests:
-            backup = manifest.name.removeprefix(prefix + '-')
-            coterie('repo', 'restore', t.dir / name, backup, '--to', t.dir / (name + backup))
-            same_as_archived(t.dir / (name + backup), manifest)
+    expected, db = unpack(t.dir, '0.3.0'), t.dir / 'restored.db'
+    restore_repositories(t.dir, in_repo=3, in_mixed=1)
     backups = json.loads(coterie('repo', 'list', t.dir / 'repo', '--json'))
     eq(['{id} {tree}'.format(**b) for b in backups], (expected / 'trees').read_text().splitlines())
     coterie('repo', 'restore', t.dir / 'repo', backups[-1]['id'], '--db', db)

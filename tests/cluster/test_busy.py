@@ -5,7 +5,7 @@ import threading
 import time
 
 from harness import group_options, test, volume
-from test_upgrade import daemon_log, released, restart, start_released
+from upgrades import daemon_log, released, restart, start_released
 
 group_options(__name__, seconds=50, long=True, serial_if_long=True)
 

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import SCRIPT, Layout, on
 from harness import eq, group_options, test
-from test_upgrade import build_release, released, restart
+from upgrades import build_release, released, restart
 
 group_options(__name__, seconds=150)
 

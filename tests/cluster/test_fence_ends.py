@@ -7,7 +7,7 @@ from pathlib import Path
 
 from harness import eq, group_options, test
 from test_fencing import ALL, log_of, start
-from test_upgrade import build_release, install, released
+from upgrades import build_release, install, released
 
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500

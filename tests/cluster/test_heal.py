@@ -9,7 +9,7 @@ from damage import (ALL, conflicts, faults, file_of, flip, flip_in, kill, run_di
                     start_ok, status, stop, wait_reason, wait_reported, wait_whole)
 from flips import campaign
 from harness import eq, group_options, test, volume
-from test_upgrade import build_release
+from upgrades import build_release
 
 group_options(__name__, seconds=100, long=True)
 

@@ -11,7 +11,7 @@ from test_acknowledge import error_of, fsync, lose
 from test_conflicts import wait_alarm
 from test_faults import Writer
 from test_nemesis import ALL, Keepers, Register, draw_seed, run_faults
-from test_upgrade import build_release, released
+from upgrades import build_release, released
 
 group_options(__name__, seconds=70, long=True, serial_if_long=True)
 

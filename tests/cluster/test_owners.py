@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cluster import Cluster
 from harness import eq, test
-from test_upgrade import ALL, build_release, released, restart
+from upgrades import ALL, build_release, released, restart
 
 
 def findings(c: Cluster, node: int, timeout: str = '60s') -> list[tuple[str, str]]:

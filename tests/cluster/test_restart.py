@@ -16,7 +16,7 @@ from inotify_watch import IN_CREATE
 from open_files import Process, Python
 from redirect_cases import PAUSE
 from test_inotify import Watcher
-from test_upgrade import start_released
+from upgrades import start_released
 
 group_options(__name__, seconds=90, long=True)
 

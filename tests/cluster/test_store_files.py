@@ -6,7 +6,7 @@ import damage
 from damage import DB, file_of, start, start_ok, status, stop, wait_reason, wait_whole
 from harness import eq, test
 from test_heal import assert_healed, damage_key, prepare
-from test_upgrade import build_release
+from upgrades import build_release
 
 OPTIONS = damage.OPTIONS
 TOKEN_MS = 3000

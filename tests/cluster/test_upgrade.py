@@ -1,99 +1,19 @@
 """Rolling upgrades and feature levels, beside the real programs of the releases."""
 import contextlib
-import fcntl
 import json
 import mmap
 import os
-import subprocess
 import tarfile
-import threading
 import time
 
-import releases
-import restart_load
 from cluster import TWO_NODE, on
 from harness import eq, group_options, test
+from upgrades import (ALL, DB, build_release, daemon_log, fall_behind, hand_mounts_over, released,
+                      restart, settle, start_released, writing)
 
 group_options(__name__, seconds=140)
 
 TOKEN_MS = 1000
-DB = '/var/lib/coterie/tree.db'
-ALL = 1, 2, 3
-
-
-def build_release(c, version):
-    return releases.programs(c.bin.parent, version)
-
-
-@contextlib.contextmanager
-def released(c, programs=None):
-    """Whatever is started inside comes from `programs`, by default from version 0.1.0."""
-    new, c.bin = c.bin, programs or build_release(c, '0.1.0')
-    try:
-        yield
-    finally:
-        c.bin = new
-
-
-def restart(c, node, wipe=False):
-    c.coterie(node, 'stop')
-    if wipe:
-        c.inside(node, 'sh', '-c', 'rm -r %s*' % DB)
-    c.boot(node)
-
-
-def start_released(c):
-    with released(c):
-        c.down()
-        c.up()
-    c.write(1, 'conf', 'old')
-
-
-def settle(c):
-    nodes = range(1, c.count + 1)
-    c.wait_primary(nodes, 60, c.count)
-    c.wait_equal()
-    assert [c.status(n)['conflicts']['records'] for n in nodes] == [0] * c.count
-
-
-def daemon_log(c, node):
-    return (c.mnt(node).parent / 'run/coterie/coteried.log').read_text()
-
-
-def fall_behind(c, node, writer):
-    c.coterie(node, 'stop')
-    for _ in range(3):  # until the logs no longer reach back
-        c.write(writer, 'conf', '%d %d' % (node, c.status(writer)['sequence']))
-        for n in set(ALL) - {node}:
-            c.coterie(n, 'sync', '--checkpoint')
-    before = daemon_log(c, node).count('by difference')
-    c.boot(node)
-    settle(c)
-    assert daemon_log(c, node).count('by difference') == before + 1
-
-
-@contextlib.contextmanager
-def writing(c, node):
-    stop, written, errors = threading.Event(), [], []
-
-    def run():
-        try:
-            while not stop.wait(0.005):
-                name = 'w%d-%d' % (node, len(written))
-                c.write(node, name, name)
-                written.append(name)
-        except OSError as e:
-            errors.append(e)
-    thread = threading.Thread(target=run)
-    thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        thread.join()
-    settle(c)
-    assert written and not errors, errors
-    assert all(c.read(n, name) == name for n in ALL for name in written)
 
 
 def upgrade_is_refused(c, text, level=1):
@@ -210,65 +130,6 @@ def doctor_pings_no_released_node(c):
         time.sleep(0.5)
     levels = [line.split()[0] for line in done.stdout.splitlines() if line.split()[1] == 'peers']
     assert (done.returncode, levels) == (0, ['ok']), done.stdout
-
-
-def install(source, directory):
-    directory.mkdir(exist_ok=True)
-    for program in 'coterie', 'coteried':
-        (directory / program).unlink(missing_ok=True)
-        (directory / program).symlink_to(source / program)
-
-
-def lock_holders(c, name):
-    locks = json.loads(c.coterie(1, 'locks', '--json').stdout)
-    return [(lock['node'], lock['state']) for lock in locks if lock['path'].endswith(name)]
-
-
-def hand_mounts_over(c, release):
-    """Node by node, under load from all. Each has an open file, a lock, a waiter for another
-    node's lock, and a mount inside the tree."""
-    old, installed = build_release(c, release), c.dir.parent / 'installed'
-    version = c.coterie(1, '--version').stdout.split()[1]
-    install(old, installed)
-    with released(c, installed):
-        c.down()
-        # A restart that a loaded machine drags out must not count as a failure of the node.
-        c.up('--ack-timeout', '60s', '--read-only-grace', '120s')
-    trees = [c.mnt(n) for n in ALL]
-    with contextlib.ExitStack() as stack:
-        stack.callback(c.down)
-        files = [stack.enter_context(open(c.mnt(n) / ('held%d' % n), 'w+b', 0)) for n in ALL]
-        waiters = []
-        for n, f in zip(ALL, files):
-            fcntl.flock(f, fcntl.LOCK_EX)
-            f.write(b'old,')
-            waiters.append(subprocess.Popen(['flock', trees[n % 3] / ('held%d' % n), 'true']))
-            c.wait(lambda: len(lock_holders(c, 'held%d' % n)) == 2, 30, 'the request is queued')
-            os.mkdir(c.mnt(n) / ('mounted%d' % n))
-            c.inside(n, 'mount', '-t', 'tmpfs', 'hiding', '/mnt/mounted%d' % n)
-        locks = [lock_holders(c, 'held%d' % n) for n in ALL]
-        load = restart_load.everything(trees, 1)
-        stack.callback(load.stop.set)
-        install(c.bin, installed)
-        for upgraded in range(4):
-            if upgraded:
-                c.coterie(upgraded, 'restart', '--within', 120)
-            eq([c.status(n)['version'] for n in ALL],
-               [version] * upgraded + [release] * (3 - upgraded))
-            before = load.steps()
-            c.wait(lambda: all(a > b for a, b in zip(load.steps(), before)), 60, 'all clients work')
-            eq([lock_holders(c, 'held%d' % n) for n in ALL], locks)
-        c.notes.append('%d steps of clients' % load.end())
-        for n, f, waiter in zip(ALL, files, waiters):
-            f.write(b'new')  # fails if the lock was lost
-            f.close()
-            eq(c.wait_ended(waiter, 'a waiter gets the lock'), 0)
-            eq([c.read(other, 'held%d' % n) for other in ALL], ['old,new'] * 3)
-            c.inside(n, 'umount', '/mnt/mounted%d' % n)  # fails if it was detached
-        settle(c)
-        for client in load.clients:
-            for tree in trees:
-                client.verify(tree)
 
 
 @test(timeout=600)

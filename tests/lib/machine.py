@@ -12,6 +12,7 @@ import time
 
 libc = ctypes.CDLL(None, use_errno=True)
 FIFREEZE, FITHAW = 0xc0045877, 0xc0045878
+CLONE_NEWNS = 0x20000
 
 
 class Skip(Exception):
@@ -75,6 +76,12 @@ def run(*argv, check=True, timeout=100, **kw):
     if check and done.returncode != 0:
         raise AssertionError('%s: exit %d: %s' % (' '.join(map(str, argv)), done.returncode, (done.stderr + done.stdout).strip()[-2000:]))
     return done
+
+
+def own_mounts():
+    """From here on, what this process mounts is seen only by it and its children."""
+    if libc.unshare(CLONE_NEWNS) != 0:
+        raise OSError(ctypes.get_errno(), 'unshare')
 
 
 def syncfs(path):

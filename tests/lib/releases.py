@@ -11,8 +11,9 @@ from pathlib import Path
 from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMITS = {'0.1.0': '8b1c4ec', '0.2.0': '2baf113', '0.3.0': 'd8b9809f'}
+COMMITS = {'0.1.0': '8b1c4ec', '0.2.0': '2baf113', '0.3.0': 'd8b9809f', '0.4.0': '201e02e0'}
 LAST = list(COMMITS)[-1]
+PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'
 NO_HISTORY = 'needs the commits of earlier releases, which a tarball or shallow clone lacks'
 
 
@@ -40,7 +41,7 @@ def build(commit, directory):
     # Without optimization for speed, and without -Werror for compilers newer than the release.
     for command in (['cmake', '-B', 'build', '-G', 'Ninja', '-DBUILD_TESTING=OFF',
                      '-DCMAKE_BUILD_TYPE=Debug', '-DCMAKE_C_FLAGS_DEBUG=-w -pipe',
-                     '-DCOTERIE_WERROR=OFF'],
+                     '-DCOTERIE_WERROR=OFF', f'-DCMAKE_PROJECT_INCLUDE={PRECOMPILE}'],
                     ['ninja', '-C', 'build', 'coteried', 'coterie']):
         done = subprocess.run(command, cwd=directory, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)

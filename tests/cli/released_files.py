@@ -1,0 +1,125 @@
+"""Compares a tree with what a released version showed of it (tests/data/released)."""
+import hashlib
+import json
+import os
+import re
+import stat
+import subprocess
+from pathlib import Path
+from urllib.parse import quote
+
+from daemon import BIN
+from harness import eq
+
+DATA = Path(__file__).resolve().parent.parent / 'data' / 'released'
+
+
+def describe(root, name=b'.'):
+    """Yields the manifest's line for each name in the tree."""
+    path = os.path.join(bytes(root), name)
+    s = os.lstat(path)
+    line = (f'{quote(name)} {stat.filemode(s.st_mode)} {s.st_uid}:{s.st_gid} links={s.st_nlink} '
+            f'mtime={s.st_mtime_ns} atime={s.st_atime_ns} ctime={s.st_ctime_ns} '
+            f'inode={s.st_ino} blocks={s.st_blocks}')
+    if stat.S_ISREG(s.st_mode):
+        with open(path, 'rb') as f:
+            line += f' size={s.st_size} sha256={hashlib.sha256(f.read()).hexdigest()}'
+    elif stat.S_ISLNK(s.st_mode):
+        line += f' target={quote(os.readlink(path))}'
+    elif stat.S_ISCHR(s.st_mode) or stat.S_ISBLK(s.st_mode):
+        line += f' device={os.major(s.st_rdev)}:{os.minor(s.st_rdev)}'
+    for key in sorted(map(os.fsencode, os.listxattr(path, follow_symlinks=False))):
+        value = os.getxattr(path, key, follow_symlinks=False)
+        shown = value.hex() if len(value) <= 64 else 'sha256:' + hashlib.sha256(value).hexdigest()
+        line += f' xattr:{quote(key)}={shown}'
+    yield line
+    if stat.S_ISDIR(s.st_mode):
+        for child in sorted(os.listdir(path)):
+            yield from describe(root, os.path.join(name, child))
+
+
+def same_lines(got, wanted):
+    for a, b in zip(got, wanted, strict=True):
+        eq(a, b)
+
+
+def compare(d, manifest):
+    same_lines(describe(d.mnt), re.findall(r'^\..*', manifest, re.M))
+    for key, value in re.findall(r'^setting (\w+)=(.*)', manifest, re.M):
+        eq(d.coterie('get', key).stdout.strip(), value, key)
+    log = json.loads(d.coterie('log', '--json').stdout)
+    for entry, old in zip(log, map(json.loads, re.findall('^log (.*)', manifest, re.M)),
+                          strict=True):
+        eq({key: entry[key] for key in old}, old)  # later versions may add keys
+
+
+def coterie(*argv):
+    return subprocess.check_output([BIN / 'coterie', *argv], text=True)
+
+
+def same_contents(root, expected):
+    """Compares what a revert or a restore brings back: no times, numbers or link counts."""
+    lines = [re.sub(r' links=.* blocks=\d+', '', line) for line in describe(root)]
+    same_lines(lines[1:], expected.read_text().splitlines())
+
+
+def unpack(directory, version):
+    """Returns the directory with what the release showed."""
+    subprocess.run(['tar', '-C', directory, '--warning=no-timestamp', '--numeric-owner', '-xf',
+                    DATA / version / 'fixtures.tar.zst'], check=True)
+    return directory / 'expected'
+
+
+def same_as_archived(root, expected):
+    """Compares all that an archive holds: also link counts and modification times."""
+    lines = [re.sub(r' atime=.* blocks=\d+', '', line) for line in describe(root)]
+    same_lines(lines[1:], expected.read_text().splitlines())
+
+
+def stop_and_check(d):
+    d.stop()
+    coterie('check', d.db)
+
+
+def revert_to_each(d, expected, prefix, positions):
+    for position in positions:
+        d.coterie('revert', d.mnt, '--to', position)
+        same_contents(d.mnt, expected / f'{prefix}-{position}')
+
+
+def as_member(d):
+    """In a new network namespace the daemon finds no corosync, so it has only its files."""
+    command = ['unshare', '--net', *(word for word in d.command() if word != '--standalone')]
+    d.command = lambda: command
+    return d
+
+
+def complaints_about_notes(d):
+    return re.findall(r'.*(?:tree\.db-no[td]e|\bnote\b).*', d.log.read_text())
+
+
+def restore_backup_and_dump(t, expected):
+    db = t.dir / 'restored.db'
+    coterie('restore', t.dir / 'tree.backup', '--db', db)
+    restored, loaded = t.daemon('restored', db=db), t.daemon('loaded')
+    eq(restored.status()['feature_level'], 3)
+    loaded.coterie('load', t.dir / 'tree.tar', '--numeric-owner')
+    for d in restored, loaded:
+        same_as_archived(d.mnt, expected / 'portable')
+        stop_and_check(d)
+
+
+def restore_repositories(directory, in_repo, in_mixed):
+    """Restores every backup of `repo`, of its `stream` and of `mixed`, which have so many."""
+    coterie('repo', 'init', directory / 'imported')
+    coterie('repo', 'import', directory / 'imported', directory / 'stream', '--sync-level', 'none')
+    for name, prefix, count in (('repo', 'repo', in_repo), ('imported', 'repo', in_repo),
+                                ('mixed', 'mixed', in_mixed)):
+        coterie('repo', 'verify', directory / name)
+        manifests = list(directory.glob(f'expected/{prefix}-*'))
+        eq(len(manifests), count)
+        for manifest in manifests:
+            backup = manifest.name.removeprefix(prefix + '-')
+            restored = directory / (name + backup)
+            coterie('repo', 'restore', directory / name, backup, '--to', restored)
+            same_as_archived(restored, manifest)
