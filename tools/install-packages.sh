@@ -1,17 +1,19 @@
 #!/bin/bash
 # Installs the Debian packages that building (and with --tests: testing) Coterie needs; only those that are missing. Root.
 # Their services are neither started nor enabled: the tests run their own, in namespaces.
-# usage: tools/install-packages.sh [--tutorial | --tests [quick|full|nightly]]
+# Without apt it only checks for the programs that build; CMake then names any missing libraries.
+# usage: tools/install-packages.sh [--tutorial | --tests [quick|standard|full|nightly]]
 set -euo pipefail
 
 build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev nettle-dev
        libarchive-dev zlib1g-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcorosync-common-dev libqb-dev librrd-dev systemtap-sdt-dev check sqlite3 python3"
 quick="acl attr binutils e2fsprogs fish iproute2 kmod procps util-linux zsh zstd"
+standard="ca-certificates corosync curl nginx systemd xfsprogs"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
-full="bindfs bpftrace ca-certificates corosync corosync-qdevice corosync-qnetd git gnuplot-nox jq libacl1-dev man-db prometheus psmisc rsync systemd util-linux-extra xfsprogs
+full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox jq libacl1-dev man-db prometheus psmisc rsync util-linux-extra
       ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
       moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
-      age btrfs-progs bzip2 curl nginx restic rrdcached rrdtool strace xz-utils
+      age btrfs-progs bzip2 restic rrdcached rrdtool strace xz-utils
       clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
 nightly="cppcheck dbus haproxy lintian qemu-system-x86 spin"
 
@@ -20,13 +22,29 @@ case "$*" in
 "") ;;
 --tutorial) wanted="$build corosync e2fsprogs iproute2" ;;
 "--tests quick") wanted="$build $quick" ;;
---tests | "--tests full") wanted="$build $quick $full" ;;
-"--tests nightly") wanted="$build $quick $full $nightly" ;;
+"--tests standard") wanted="$build $quick $standard" ;;
+--tests | "--tests full") wanted="$build $quick $standard $full" ;;
+"--tests nightly") wanted="$build $quick $standard $full $nightly" ;;
 *)
-        echo "usage: tools/install-packages.sh [--tutorial | --tests [quick|full|nightly]]" >&2
+        echo "usage: tools/install-packages.sh [--tutorial | --tests [quick|standard|full|nightly]]" >&2
         exit 2
         ;;
 esac
+
+if ! type -P apt-get dpkg-query >/dev/null; then
+        missing=()
+        type -P "${CC:-cc}" >/dev/null || type -P gcc >/dev/null || type -P clang >/dev/null || missing+=(gcc)
+        for program in cmake ninja pkg-config python3; do
+                type -P $program >/dev/null || missing+=("$program")
+        done
+        if [ ${#missing[@]} -gt 0 ]; then
+                echo "install-packages: there is no apt to install these programs: ${missing[*]}" >&2
+                echo "Install them and the libraries that docs/guide/install.md lists under \"Platforms and dependencies\"." >&2
+                exit 1
+        fi
+        echo "there is no apt here; going on with what is installed"
+        exit 0
+fi
 
 read -r -d '' -a wanted <<<"$wanted" || true
 declare -A have=()

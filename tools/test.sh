@@ -1,20 +1,20 @@
 #!/bin/bash
 # Installs what is needed, builds, and runs a tier of the tests. Safe to run again. Root, for packages, FUSE and loop devices; without
 # them the tests that need them are skipped, with the reason, and counted. The last line counts tests, not programs.
-# Every test gets one try. With CI=true, a skip that tests/allowed-skips.toml does not list is a failure.
-# usage: tools/test.sh [quick|full|nightly]       full is the default, and what CI runs
+# Every test gets one try. With CI=true, a skip that tests/allowed-skips.toml does not list is a failure, and so is a warning.
+# usage: tools/test.sh [quick|standard|full|nightly]       standard is the default; CI runs full
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
-tier=${1:-full}
+tier=${1:-standard}
 case $tier in
-quick | full | nightly) ;;
+quick | standard | full | nightly) ;;
 *)
-        echo "usage: tools/test.sh [quick|full|nightly]" >&2
+        echo "usage: tools/test.sh [quick|standard|full|nightly]" >&2
         exit 2
         ;;
 esac
-[ $# -le 1 ] || { echo "usage: tools/test.sh [quick|full|nightly]" >&2; exit 2; }
+[ $# -le 1 ] || { echo "usage: tools/test.sh [quick|standard|full|nightly]" >&2; exit 2; }
 
 passed=0 failed=0 skipped=0
 lines=() reports=() ctest=(ctest)
@@ -28,16 +28,16 @@ fail() { # TEXT: one failure that is no test's own
         lines+=("FAILED   $1")
 }
 
-# build DIR TARGETS OPTION...: configures and builds; a build that fails is one failed test.
+# build PRESET DIR TARGETS OPTION...: configures and builds; a build that fails is one failed test.
 build() {
-        local dir=$1 began=$SECONDS targets
-        read -r -a targets <<<"$2"
-        shift 2
+        local preset=$1 dir=$2 began=$SECONDS targets
+        read -r -a targets <<<"$3"
+        shift 3
         local log=$dir.log
         mkdir -p "$(dirname "$dir")"
         # The packaged Python starts several times as fast as a version manager's, which may come first in PATH.
         [ ! -x /usr/bin/python3 ] || set -- -DPython3_EXECUTABLE=/usr/bin/python3 "$@"
-        if ! { cmake -S . -B "$dir" -G Ninja "$@" && ninja -C "$dir" "${targets[@]}"; } >"$log" 2>&1; then
+        if ! { cmake --preset "$preset" -B "$dir" "$@" && ninja -C "$dir" "${targets[@]}"; } >"$log" 2>&1; then
                 grep -E -A5 'error|FAILED|undefined' "$log" | head -n 60
                 tail -n 10 "$log"
                 fail "build of $dir (whole output: $log)"
@@ -46,10 +46,11 @@ build() {
         echo "built    $dir in $((SECONDS - began)) s"
 }
 
-# Optimised, the simulator runs three times as fast. GCC then warns falsely; the release build has the warnings as errors.
-asan_build=(build/asan all -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_C_FLAGS_DEBUG=-g1 -O1" -DCOTERIE_WERROR=OFF "-DCOTERIE_SANITIZE=address,undefined"
-        "-DCOTERIE_TIER=$tier")
-tsan_build=(build/tsan "coteried coterie" -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-g1 -DCOTERIE_WERROR=ON -DCOTERIE_SANITIZE=thread)
+# The quickstart and the tutorial make the same build, and -Werror would compile all of it again. CI starts from nothing anyway.
+release_build=(default build all)
+[ "${CI:-}" != true ] || release_build+=(-DCOTERIE_WERROR=ON)
+asan_build=(test-asan build/test-asan all "-DCOTERIE_TIER=$tier")
+tsan_build=(test-tsan build/test-tsan "coteried coterie coteried-pmxcfs mount.coterie coterie-generator")
 
 # Makes the sanitizer builds in the processor time that the release tests leave. Their errors are reported by the later calls of build.
 build_ahead() {
@@ -95,30 +96,32 @@ remains() {
         true
 }
 
+sanitizers=no
 case $tier in
 quick) release=(-L '^quick$') ;;
-full) release=(-L '^(quick|full)$' -LE '^asan$') asan=(-L '^asan$') tsan=(-L '^tsan$') ;;
-nightly) release=(-L '^(quick|full|nightly)$') asan=(-L '^(quick|asan)') tsan=(-L '^tsan') ;;
+standard) release=(-L '^(quick|standard)$') ;;
+full) sanitizers=yes release=(-L '^(quick|standard|full)$' -LE '^asan$') asan=(-L '^asan$') tsan=(-L '^tsan$') ;;
+nightly) sanitizers=yes release=(-L '^(quick|standard|full|nightly)$') asan=(-L '^(quick|asan)') tsan=(-L '^tsan') ;;
 esac
 
 if ! tools/install-packages.sh --tests "$tier"; then
         fail "packages could not be installed; what needs them follows"
 fi
-if build build all -DCMAKE_BUILD_TYPE=Release -DCOTERIE_WERROR=ON; then
-        unlabelled=$(ctest --test-dir build -N -LE '^(quick|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
-        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, full or nightly: $unlabelled"
-        [ "$tier" = quick ] || build_ahead >/dev/null &
+if build "${release_build[@]}"; then
+        unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
+        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full or nightly: $unlabelled"
+        [ $sanitizers = no ] || build_ahead >/dev/null &
         COTERIE_TIMEOUT_FACTOR=3 run build "${release[@]}"
         wait
 fi
-if [ "$tier" != quick ]; then
+if [ $sanitizers = yes ]; then
         if build "${asan_build[@]}"; then
-                COTERIE_TIMEOUT_FACTOR=8 run build/asan "${asan[@]}"
+                COTERIE_TIMEOUT_FACTOR=8 run build/test-asan "${asan[@]}"
         fi
         if build "${tsan_build[@]}"; then
                 # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
                 ctest=(setarch --addr-no-randomize ctest)
-                COTERIE_TIMEOUT_FACTOR=8 run build/tsan "${tsan[@]}"
+                COTERIE_TIMEOUT_FACTOR=8 run build/test-tsan "${tsan[@]}"
         fi
 fi
 left=$(remains)

@@ -105,10 +105,10 @@ check_machine() {
 build() {
         local log=$root/build/tutorial.log failed=''
         "$root/tools/install-packages.sh" --tutorial
-        echo "Building Coterie. The first time, this takes a few minutes."
+        echo "Building Coterie. The first time, this takes a minute or two."
         echo "  Its progress is in $log."
         mkdir -p "$root/build"
-        { cmake -S "$root" -B "$root/build" -G Ninja &&
+        { cmake -S "$root" --preset default &&
                 ninja -C "$root/build" coteried coterie; } >"$log" 2>&1 || failed=yes
         # The clone's owner builds there next, without sudo. Some filesystems have no owners.
         chown -R -h --from=0 --reference="$root" "$root/build" 2>/dev/null || true

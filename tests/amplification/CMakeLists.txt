@@ -1,8 +1,8 @@
-# Bytes to disk, at the block device of a loop-mounted image: the short set with upper bounds in the full tier, the matrix at night.
+# Bytes to disk, at the block device of a loop-mounted image: the short set with upper bounds in the standard tier, the matrix at night.
 set(amplify ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/amplify.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 add_test(NAME amplification.bounds COMMAND ${amplify} --short --out ${CMAKE_BINARY_DIR}/amplification/short)
-set_tests_properties(amplification.bounds PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 900 COST 150)
+set_tests_properties(amplification.bounds PROPERTIES LABELS standard SKIP_RETURN_CODE 77 TIMEOUT 900 COST 150)
 
 add_test(NAME amplification.matrix COMMAND ${amplify} --quick --out ${CMAKE_BINARY_DIR}/amplification/matrix)
 add_test(NAME amplification.matrix_file COMMAND ${amplify} --quick --level file --synced no --out ${CMAKE_BINARY_DIR}/amplification/matrix_file)

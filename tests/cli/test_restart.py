@@ -16,7 +16,7 @@ from harness import eq, group_options, test
 from inotify_watch import IN_CLOSE_WRITE, Watch
 from syscalls import link_fd
 
-group_options(__name__, labels=['asan'])
+group_options(__name__, tier='standard', labels=['asan'])
 
 
 class Installed:

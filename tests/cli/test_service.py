@@ -10,7 +10,7 @@ from pathlib import Path
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
 
-group_options(__name__, labels=['asan-nightly'])
+group_options(__name__, tier='standard', labels=['asan-nightly'])
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -12,7 +12,7 @@ from daemon import BIN, wait_until
 from harness import eq, group_options, test
 from test_service import Stage
 
-group_options(__name__, labels=['asan-nightly'])
+group_options(__name__, tier='standard', labels=['asan-nightly'])
 
 USER = 4321
 

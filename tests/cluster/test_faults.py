@@ -9,7 +9,7 @@ from pathlib import Path
 
 from harness import at_least, at_most, eq, group_options, test
 
-group_options(__name__, seconds=140)
+group_options(__name__, tier='standard', seconds=140)
 
 ALL = (1, 2, 3)
 

@@ -8,7 +8,7 @@ from test_fencing import ALL, error_of, go, log_of, start
 
 OPTIONS = ['--ack-timeout=3s', '--gather-time=60s']
 TOKEN_MS = 1500
-group_options(__name__, seconds=10)
+group_options(__name__, tier='standard', seconds=10)
 
 
 def create(c, name, text, flags=os.O_TRUNC):

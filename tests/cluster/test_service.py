@@ -8,7 +8,7 @@ import web_servers
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
 
-group_options(__name__, seconds=180, includes=[web_servers])
+group_options(__name__, tier='standard', seconds=180, includes=[web_servers])
 
 # Each step appends "NODE STEP CONTENT" to the log. It fails if the content is "STEP-fails" or
 # "STEP-fails-on-NODE", and waits while there is a file "pause-STEP-NODE".
@@ -302,7 +302,7 @@ def wait_names_a_replaced_node_and_no_old_failure(c):
         eq('the last change failed' in app.wait('app', node=3), True)
 
 
-@test(timeout=600)
+@test(tier='full', timeout=600)
 def runners_of_0_3_0_take_part(c):
     old = releases.programs(c.bin.parent, '0.3.0')
     with App(c) as app:

@@ -13,9 +13,9 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-TIERS = ('quick', 'full', 'nightly')
+TIERS = ('quick', 'standard', 'full', 'nightly')
 # Limits for a whole entry. They only end a runner that hangs: each test has its own limit.
-ENTRY_SECONDS = {'quick': 900, 'full': 1800, 'nightly': 4 * 3600}
+ENTRY_SECONDS = {'quick': 900, 'standard': 1800, 'full': 1800, 'nightly': 4 * 3600}
 
 
 @dataclasses.dataclass

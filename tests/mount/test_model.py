@@ -4,7 +4,7 @@ from pathlib import Path
 from harness import eq, group_options, test, volume
 from workload import Generator, carry_out, difference, snapshot
 
-group_options(__name__, labels=['asan'], long=True)
+group_options(__name__, tier='standard', labels=['asan'], long=True)
 
 ROUNDS = volume(4000, 200000)
 

@@ -15,7 +15,8 @@ from daemon import wait_until  # noqa: E402
 
 COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
           'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
-          'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py')
+          'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py',
+          'CMakePresets.json', 'cmake/CoterieCompiler.cmake')
 NULL_DEREFERENCE = 'int f(void) {\n        int *p = 0;\n        return *p;\n}\n'
 UNTYPED = 'def f(x):\n    return x\n'
 FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
@@ -74,6 +75,14 @@ class Lint(Project):
                 self.expect(0, '5 passed, 0 failed', 'tools/lint.py')
                 path.unlink()
 
+    def test_precompiled_header_hides_no_missing_include(self):
+        header = self.write('build/cmake_pch.h', '#include <stddef.h>\n')
+        self.write('build/compile_commands.json', json.dumps(
+            [{'directory': str(self.root), 'file': 'tests/a.c',
+              'command': f'cc -Winvalid-pch -include {header} -c tests/a.c'}]))
+        self.write('tests/a.c', 'size_t x;\n')
+        self.expect(1, "unknown type name 'size_t'", 'tools/lint.py', '--only', 'clang-tidy')
+
     def test_new_directories_are_checked(self):
         self.expect(0, '', 'git', 'init')
         self.write('contrib/a.py', 'import os\n')
@@ -121,6 +130,37 @@ class Tier(Project):
     def test_entry_without_a_tier_fails(self):
         self.prepare('true', label='other')
         self.expect(1, 'no tier runs these entries', 'tools/test.sh', 'quick')
+
+    def test_default_tier_is_standard(self):
+        for label, passed in ('standard', 11), ('full', 10):
+            self.prepare('true', label)
+            self.expect(0, f'\n{passed} passed, 0 failed\n', 'tools/test.sh')
+            self.expect(0, '\n10 passed, 0 failed\n', 'tools/test.sh', 'quick')
+        self.assertEqual(list(self.root.glob('build/*san')), [])
+
+    def add_program(self, source):
+        self.write('a.c', source)
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write('enable_language(C)\ninclude(cmake/CoterieCompiler.cmake)\n')
+            for name in 'coteried coterie coteried-pmxcfs mount.coterie coterie-generator'.split():
+                f.write(f'add_executable({name} a.c)\n')
+
+    def test_full_runs_every_lower_tier_in_folders_of_its_own(self):
+        self.prepare('true', 'standard')
+        self.add_program('int main(void) { return 0; }\n')
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write('set_tests_properties(good0 PROPERTIES LABELS "full;asan;tsan")\n')
+        self.expect(0, '\n12 passed, 0 failed\n', 'tools/test.sh', 'full')
+        self.assertEqual(sorted(path.parent.name for path in self.root.glob('build/*/build.ninja')),
+                         ['test-asan', 'test-tsan'])
+
+    def test_earlier_build_is_reused_and_warnings_fail_in_ci(self):
+        self.prepare('true')
+        self.add_program('int main(void) { int unused; return 0; }\n')
+        self.expect(0, 'unused variable', 'sh', '-c', 'cmake --preset default && ninja -C build')
+        self.expect(0, '11 passed, 0 failed', 'tools/test.sh', CI='')
+        self.assertIn('no work to do', (self.root / 'build.log').read_text())
+        self.expect(1, 'FAILED   build of build', 'tools/test.sh', CI='true')
 
     def test_summary(self):
         self.prepare('true')
