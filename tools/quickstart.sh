@@ -13,6 +13,12 @@ die() {
         echo "quickstart: $*" >&2
         exit 1
 }
+quoted() { # WORD: as a shell reads it back
+        if [[ $1 =~ ^[[:alnum:]/._+-]+$ ]]; then echo "$1"; else printf '%s\n' "${1@Q}"; fi
+}
+sudo=''
+! type -P sudo >/dev/null || sudo='sudo '
+self=$sudo$(quoted "$here/tools/quickstart.sh")
 usage() {
         sed -n '2,5s/^# //p' "$0"
 }
@@ -53,6 +59,18 @@ seconds() { # FROM TO
 verify() {
         python3 tests/lib/compare_trees.py "$@" /etc "$mnt/etc" || die "the copy of /etc in $mnt/etc differs from /etc"
 }
+# Makes a FUSE mount that no daemon serves, and removes it. Only that shows whether a container or a security module permits it.
+check_mounting() {
+        local dir said status=0
+        [ -e /dev/fuse ] || modprobe fuse 2>/dev/null || true
+        [ -c /dev/fuse ] || die "this kernel offers no /dev/fuse: load the module fuse, or give this container the device"
+        (: <>/dev/fuse) 2>/dev/null || die "cannot open /dev/fuse: allow this container to use the device, or use a virtual machine"
+        dir=$(mktemp -d)
+        said=$(mount -n -i -c -t fuse.coterie -o fd=3,rootmode=40000,user_id=0,group_id=0 coterie "$dir" 2>&1 3<>/dev/fuse) || status=$?
+        [ $status -ne 0 ] || umount -n -i -c -l "$dir"
+        rmdir "$dir"
+        [ $status -eq 0 ] || die "cannot mount here (${said%%$'\n'*}): give this container the capability CAP_SYS_ADMIN and allow it to mount, or use a virtual machine"
+}
 
 case ${1:-} in
 "") ;;
@@ -60,7 +78,7 @@ case ${1:-} in
         [ "$(id -u)" -eq 0 ] || die "needs root: sudo tools/quickstart.sh --stop"
         if daemon_pid >/dev/null; then
                 stop
-                echo "stopped; the tree is in $var and comes back with tools/quickstart.sh"
+                echo "stopped; the tree is in $var and comes back with: $self"
         else
                 echo "nothing to stop"
         fi
@@ -77,14 +95,17 @@ case ${1:-} in
 esac
 
 [ "$(id -u)" -eq 0 ] || die "needs root, for packages and to mount: sudo tools/quickstart.sh"
-[ -e /dev/fuse ] || modprobe fuse 2>/dev/null || true
-[ -c /dev/fuse ] || die "this kernel offers no /dev/fuse: load the module fuse, or give this container the device"
+check_mounting
 
 echo "installing what is missing …"
 tools/install-packages.sh
 echo "building …"
 mkdir -p build
-if ! { cmake -S . -B build -G Ninja -DCMAKE_BUILD_TYPE=Release && ninja -C build coteried coterie mount.coterie man completion; } >build/quickstart.log 2>&1; then
+if ! cmake --preset default >build/quickstart.log; then
+        [[ $here != *\"* ]] || die "CMake cannot build in a path that has a double quote; move this clone"
+        die "CMake cannot set up the build; its reason is above"
+fi
+if ! ninja -C build coteried coterie mount.coterie man completion >>build/quickstart.log 2>&1; then
         tail -n 30 build/quickstart.log >&2
         die "the build failed; its last lines are above, all of them in $here/build/quickstart.log"
 fi
@@ -121,9 +142,9 @@ again=$(now)
 echo "verified again after a restart of the daemon"
 
 position=$("$bin/coterie" --run-dir "$run" status --json | python3 -c 'import json, sys; print("%(epoch)d.%(sequence)d" % json.load(sys.stdin))')
-echo "deleting the copy:  rm -rf $mnt/etc"
+echo "deleting the copy:  rm -rf $(quoted "$mnt/etc")"
 rm -rf "${mnt:?}/etc"
-echo "bringing it back:   coterie revert $mnt/etc --to $position"
+echo "bringing it back:   coterie revert $(quoted "$mnt/etc") --to $position"
 "$bin/coterie" --run-dir "$run" revert "$mnt/etc" --to "$position" | tail -n 1
 [ "$(verify --reverted)" = "$counts" ] || die "the copy has other counts after the revert"
 echo "verified again after the revert"
@@ -139,9 +160,9 @@ cat <<END
   restart            $(seconds "$restart" "$again") s
 
 It is mounted at $mnt. Look at it:
-  ls -l $mnt/etc
-  $bin/coterie --run-dir $run status
-  $bin/coterie --run-dir $run history $mnt/etc/passwd
+  ${sudo}ls -l $(quoted "$mnt/etc")
+  $sudo$(quoted "$bin/coterie") --run-dir $run status
+  $sudo$(quoted "$bin/coterie") --run-dir $run history $(quoted "$mnt/etc/passwd")
 Stop it:
-  sudo tools/quickstart.sh --stop
+  $self --stop
 END

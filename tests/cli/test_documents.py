@@ -215,7 +215,7 @@ OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.repo_pipes
 OTHERS = (
     (r'tools/test\.sh', 'this very test is run by it'),
     (r'tools/install-packages\.sh', 'tools/test.sh begins with it'),
-    (r'tools/quickstart\.sh', 'it installs, and mounts where it lies: whoever has a checkout runs it'),
+    (r'tools/quickstart\.sh', 'cli.quickstart runs it'),
     (r'tools/tutorial\.sh', 'cli.tutorial runs it'),
     (r'tools/cluster\.sh down$', 'tests/cluster runs it'),
     (r'tools/package\.sh$', 'package.build runs it'),
