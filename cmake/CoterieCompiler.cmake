@@ -6,7 +6,9 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
-set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
+# Enough for stacks with line numbers. Describing the variables too takes a seventh longer; the types
+# Debug and RelWithDebInfo, which the packages use, do that.
+set(CMAKE_C_FLAGS_RELEASE "-O2 -g1")
 
 set(COTERIE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them (address,undefined or thread)")
 option(COTERIE_WERROR "warnings are errors, as in the presets and in CI" OFF)
