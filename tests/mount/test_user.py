@@ -141,3 +141,17 @@ def refusals_name_the_remedy(t):
     refused('directory of your own', '--standalone', t.dir / 'roots')
     home.device.chmod(0o600)
     refused('0666', '--standalone', 'mnt')
+
+
+@test
+def apply_and_revert_need_one_transaction(t):
+    """Only root can read .coterie/events, so they must learn of other changes elsewhere."""
+    home = Home(t)
+    home.start()
+    home.must('sh', '-ec', 'mkdir src; echo 1 >src/f; coterie apply src --to mnt/app')
+    before = json.loads(home.must('coterie', 'status', '--json'))
+    home.must('sh', '-ec', 'echo 2 >src/g; coterie apply src --to mnt/app --delete; '
+              'coterie revert mnt/app --to {epoch}.{sequence}'.format(**before))
+    after = json.loads(home.must('coterie', 'status', '--json'))
+    eq((after['sequence'] - before['sequence'], home.must('ls', 'mnt/app')), (2, 'f\n'))
+    home.must('coterie', 'stop')
